@@ -2,6 +2,7 @@ export { ByteReader } from "./byte-reader.ts";
 export { ByteWriter, sizeOfBig, sizeOfBytes, sizeOfInt, sizeOfUint } from "./byte-writer.ts";
 export { MalformedError } from "./malformed.ts";
 export { assert, AssertionError, unreachable } from "./assert.ts";
+export { compareShort } from "./compare-short.ts";
 export { copyShort } from "./copy-short.ts";
 export { crc32c } from "./crc32c.ts";
 export { quote, runeLength } from "./go-quote.ts";

@@ -24,13 +24,12 @@ interface Named {
  */
 function dump(index: KeyIndex, compacted: number): string[] {
   const lines: string[] = [];
-  let entry = index.entryAfter(undefined);
-  while (entry !== undefined) {
-    const { key, main, sub, create, version, lease } = entry;
-    const text = `${main}.${sub} ${create} ${version} ${lease}`;
+  const { history, slots } = index;
+  index.visitAfter(undefined, Number.POSITIVE_INFINITY, (slot) => {
+    const [key, main, version] = [slots.key(slot), slots.main(slot), slots.version(slot)];
+    const text = `${main}.${slots.sub(slot)} ${slots.create(slot)} ${version} ${slots.lease(slot)}`;
     const revisions: Named[] = [{ main, isTombstone: version === 0, text }];
-    const { history } = index;
-    for (let node = entry.older; node !== 0; node = history.older(node)) {
+    for (let node = slots.older(slot); node !== 0; node = history.older(node)) {
       const isTombstone = history.isTombstone(node);
       const name = `${history.main(node)}.${history.sub(node)}${isTombstone ? "t" : ""}`;
       revisions.push({ main: history.main(node), isTombstone, text: name });
@@ -41,8 +40,8 @@ function dump(index: KeyIndex, compacted: number): string[] {
       return isNewest && (!revision.isTombstone || revision.main === compacted);
     });
     if (kept.length > 0) lines.push(`${key}: ${kept.map((one) => one.text).join(", ")}`);
-    entry = index.entryAfter(key);
-  }
+    return true;
+  });
   return lines;
 }
 

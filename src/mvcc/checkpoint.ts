@@ -202,7 +202,7 @@ export class CheckpointFile {
         throw new Error(`${path}: found ${size} bytes, wanted ${record.sizeBytes}`);
       }
       const index = new KeyIndex();
-      const decoder = new IndexDecoder(index.loader());
+      const decoder = new IndexDecoder(index);
       let offset = 0;
       while (offset < size) {
         const block = await readBlock(file, path, offset, size);

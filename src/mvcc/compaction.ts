@@ -51,6 +51,7 @@ export class Compaction {
 
   /** Takes out of an index what a finished compaction took out of the store. */
   async catchUp(yieldToLoop: () => Promise<void>): Promise<void> {
+    if (this.revision === -1) return;
     const index = this.#index;
     let after: Key | undefined;
     do {

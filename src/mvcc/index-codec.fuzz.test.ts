@@ -26,7 +26,7 @@ function encoded(prng: Prng, slice: number): Buffer[] {
 
 function decode(blocks: readonly Buffer[]): KeyIndex {
   const index = new KeyIndex();
-  const decoder = new IndexDecoder(index.loader());
+  const decoder = new IndexDecoder(index);
   for (const block of blocks) decoder.read(block);
   decoder.finish();
   return index;
@@ -57,5 +57,26 @@ test("index codec: damaged blocks → an index or MalformedError, nothing else",
     } catch (error) {
       assert.ok(error instanceof MalformedError, String(error));
     }
+  }
+});
+
+function blockOf(keys: readonly string[]): Buffer {
+  const index = new KeyIndex();
+  for (const key of keys) index.put(key, 2, 0, 0n);
+  const writer = new ByteWriter(16);
+  new IndexEncoder(index).write(writer, 1000);
+  return writer.take();
+}
+
+test("index codec: keys of any length, those that stand apart from their slots too → the same", () => {
+  const keys = [0, 1, 8, 127, 128, 1000, 1001, 1023, 70_000].map((count) => "\xff".repeat(count));
+  const found: string[] = [];
+  decode([blockOf(keys)]).walk("", undefined, 2, (key) => found.push(key) > 0);
+  assert.deepEqual(found, keys);
+});
+
+test("index codec: a key that does not come after the last of the block before → MalformedError", () => {
+  for (const key of ["a", "b", "bb"]) {
+    assert.throws(() => decode([blockOf(["bb"]), blockOf([key])]), /keys do not ascend/);
   }
 });

@@ -1,13 +1,21 @@
 /**
  * The key index as bytes, written and read in slices of any size: what a checkpoint file holds.
+ * Keys go between slots and blocks as bytes: a string of each would cost more than all the rest.
  *
  * Shape: per key, in key order: key bytes | main | version (0 = tombstone) | main - create (not for
  *   tombstones) | sub * 4 + 2 if leased + 1 if there are older revisions | lease; then the older
  *   revisions, newest first: 1 + how much less their main is | sub * 2 + 1 for a tombstone; 0 ends
  *   them. Numbers are varints. A slice may end between any two revisions.
  */
-import { ByteReader, type ByteWriter, type Key, MalformedError } from "../base/index.ts";
-import type { IndexEntry, KeyIndex, KeyIndexLoader } from "./key-index.ts";
+import {
+  ByteReader,
+  type ByteWriter,
+  compareShort,
+  type Key,
+  MalformedError,
+} from "../base/index.ts";
+import type { KeyIndex } from "./key-index.ts";
+import type { KeyTreeLoader } from "./key-tree.ts";
 
 const LEASED = 2;
 const HAS_OLDER = 1;
@@ -29,29 +37,31 @@ export class IndexEncoder {
   /** Writes about `max` revisions; false when all is written. */
   write(writer: ByteWriter, max: number): boolean {
     let budget = this.#writeOlder(writer, max);
-    while (budget > 0) {
-      const entry = this.#index.entryAfter(this.#after);
-      if (entry === undefined) return false;
-      this.#after = entry.key;
-      this.#writeEntry(writer, entry);
+    if (budget === 0) return true;
+    this.#after = this.#index.visitAfter(this.#after, budget, (slot) => {
+      this.#writeEntry(writer, slot);
       budget = this.#writeOlder(writer, budget - 1);
-    }
-    return true;
+      return budget > 0;
+    });
+    return this.#after !== undefined;
   }
 
-  #writeEntry(writer: ByteWriter, entry: IndexEntry): void {
+  #writeEntry(writer: ByteWriter, slot: number): void {
+    const { slots } = this.#index;
+    const main = slots.main(slot);
+    const version = slots.version(slot);
+    const lease = slots.lease(slot);
+    const isLeased = lease !== 0n;
     this.keys += 1;
-    writer.latin1(entry.key);
-    writer.uint(entry.main);
-    writer.uint(entry.version);
-    if (entry.version !== 0) writer.uint(entry.main - entry.create);
-    const isLeased = entry.lease !== 0n;
-    const hasOlder = entry.older !== 0;
-    writer.uint(entry.sub * 4 + (isLeased ? LEASED : 0) + (hasOlder ? HAS_OLDER : 0));
-    if (isLeased) writer.big(entry.lease);
-    this.#isListOpen = hasOlder;
-    this.#node = entry.older;
-    this.#nodeMain = entry.main;
+    this.#node = slots.older(slot);
+    this.#nodeMain = main;
+    this.#isListOpen = this.#node !== 0;
+    slots.writeKey(slot, writer);
+    writer.uint(main);
+    writer.uint(version);
+    if (version !== 0) writer.uint(main - slots.create(slot));
+    writer.uint(slots.sub(slot) * 4 + (isLeased ? LEASED : 0) + (this.#isListOpen ? HAS_OLDER : 0));
+    if (isLeased) writer.big(lease);
   }
 
   #writeOlder(writer: ByteWriter, max: number): number {
@@ -75,19 +85,26 @@ export class IndexEncoder {
 
 /** Reads what the encoder wrote. Throws MalformedError on anything else. */
 export class IndexDecoder {
-  readonly #loader: KeyIndexLoader;
+  readonly #index: KeyIndex;
+  readonly #loader: KeyTreeLoader;
   #isListOpen = false;
   #nodeMain = 0;
   /** Main and sub-with-tombstone of the open list, newest first. */
   #older: number[] = [];
-  #last: Key | undefined;
+  /** The key read last: its slot, and where it stands in its block. */
+  #slot = 0;
+  #lastBlock: Buffer | undefined;
+  #lastLo = 0;
+  #lastHi = 0;
   keys = 0;
 
-  constructor(loader: KeyIndexLoader) {
-    this.#loader = loader;
+  /** Fills `index`, which is empty. */
+  constructor(index: KeyIndex) {
+    this.#index = index;
+    this.#loader = index.loader();
   }
 
-  /** `block` holds whole revisions. */
+  /** `block` holds whole revisions, and is not changed afterwards. */
   read(block: Buffer): void {
     const reader = new ByteReader(block);
     while (reader.pos < reader.end) {
@@ -104,19 +121,36 @@ export class IndexDecoder {
 
   #readEntry(reader: ByteReader): void {
     const start = reader.pos;
-    const key = reader.latin1();
+    const slot = this.#readKey(reader);
     const main = reader.uint();
     const version = reader.uint();
     const create = version === 0 ? 0 : main - reader.uint();
     const flags = reader.uint();
-    const lease = (flags & LEASED) !== 0 ? reader.bigInt() : 0n;
-    const isAscending = this.#last === undefined || key > this.#last;
-    if (!isAscending || main < 1 || create < 0) throw new MalformedError("impossible key", start);
-    this.#last = key;
-    this.#loader.add({ key, main, sub: Math.floor(flags / 4), create, version, lease, older: 0 });
+    if (main < 1 || create < 0) throw new MalformedError("impossible revision", start);
+    const { slots } = this.#index;
+    slots.set(slot, main, Math.floor(flags / 4), create, version);
+    if ((flags & LEASED) !== 0) slots.setLease(slot, reader.bigInt());
+    this.#loader.add(slot, main);
+    this.#slot = slot;
     this.keys += 1;
     this.#isListOpen = (flags & HAS_OLDER) !== 0;
     this.#nodeMain = main;
+  }
+
+  /** Into a new slot. */
+  #readKey(reader: ByteReader): number {
+    const length = reader.length();
+    const { buffer, pos: lo } = reader;
+    const hi = lo + length;
+    const last = this.#lastBlock;
+    if (last !== undefined && compareShort(last, this.#lastLo, this.#lastHi, buffer, lo, hi) >= 0) {
+      throw new MalformedError("keys do not ascend", lo);
+    }
+    this.#lastBlock = buffer;
+    this.#lastLo = lo;
+    this.#lastHi = hi;
+    reader.pos = hi;
+    return this.#index.slots.allocateFrom(buffer, lo, hi);
   }
 
   #readOlder(reader: ByteReader): void {
@@ -124,15 +158,23 @@ export class IndexDecoder {
     while (reader.pos < reader.end) {
       const start = reader.pos;
       const step = reader.uint();
-      if (step === 0) {
-        this.#isListOpen = false;
-        this.#loader.setOlder(older);
-        this.#older = [];
-        return;
-      }
+      if (step === 0) return this.#closeList();
       this.#nodeMain -= step - 1;
       if (this.#nodeMain < 1) throw new MalformedError("impossible revision", start);
       older.push(this.#nodeMain, reader.uint());
     }
+  }
+
+  #closeList(): void {
+    const { history, slots } = this.#index;
+    const older = this.#older;
+    let head = 0;
+    for (let at = older.length - 2; at >= 0; at -= 2) {
+      const sub = older[at + 1] as number;
+      head = history.push(head, older[at] as number, sub >>> 1, (sub & 1) === 1);
+    }
+    slots.setOlder(this.#slot, head);
+    this.#older = [];
+    this.#isListOpen = false;
   }
 }

@@ -1,7 +1,8 @@
 /** The index alone, with enough keys for a tree of several levels, against plain arrays. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { ByteWriter, Prng } from "../base/index.ts";
+import { IndexDecoder, IndexEncoder } from "./index-codec.ts";
 import { KeyIndex } from "./key-index.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2_000) / 250;
@@ -114,16 +115,14 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
   });
 }
 
-/** Of the newest revisions, as a start takes them from a checkpoint. */
+/** As a start takes it from a checkpoint. */
 function copyOf(index: KeyIndex): KeyIndex {
   const copy = new KeyIndex();
-  const loader = copy.loader();
-  let entry = index.entryAfter(undefined);
-  while (entry !== undefined) {
-    loader.add(entry);
-    entry = index.entryAfter(entry.key);
-  }
-  loader.finish();
+  const writer = new ByteWriter();
+  new IndexEncoder(index).write(writer, Number.POSITIVE_INFINITY);
+  const decoder = new IndexDecoder(copy);
+  decoder.read(writer.view());
+  decoder.finish();
   return copy;
 }
 

@@ -10,20 +10,18 @@ import { assert, type Key } from "../base/index.ts";
 import { DroppedRevisions } from "./dropped-revisions.ts";
 import { KeySlots } from "./key-slots.ts";
 import type { Leaf } from "./key-nodes.ts";
-import { KeyTree } from "./key-tree.ts";
+import { KeyTree, type KeyTreeLoader } from "./key-tree.ts";
 import { type Cut, RevisionHistory } from "./revision-history.ts";
 
 /** Newer than every revision: reads see what is current, inside a transaction too. */
 export const LATEST = Number.MAX_SAFE_INTEGER;
 
 export class KeyIndex {
-  readonly #slots = new KeySlots();
-  /** Superseded revisions; shared with what writes and reads the index as a whole. */
+  /** Newest and superseded revisions; shared with what writes and reads the index as a whole. */
+  readonly slots = new KeySlots();
   readonly history = new RevisionHistory();
   readonly #tree: KeyTree;
   readonly #cut: Cut = { head: 0, dropped: 0 };
-  /** The one entry that is given out: a checkpoint asks for each key, while clients wait. */
-  readonly #found = { key: "", main: 0, sub: 0, create: 0, version: 0, lease: 0n, older: 0 };
   /** What compactions took out of the index, until their records are deleted. */
   readonly dropped = new DroppedRevisions(this.history);
   /** What the last `locate`, `put` or `tombstone` found or made. */
@@ -33,7 +31,7 @@ export class KeyIndex {
   version = 0;
 
   constructor() {
-    this.#tree = new KeyTree(this.#slots, (slot, revision) => this.#isLiveAt(slot, revision));
+    this.#tree = new KeyTree(this.slots, (slot, revision) => this.#isLiveAt(slot, revision));
   }
 
   /** Keys with any revision, live or not. */
@@ -54,12 +52,12 @@ export class KeyIndex {
   /** A new revision of `key`; `create` and `version` tell what its record says. */
   put(key: Key, main: number, sub: number, lease: bigint): void {
     const slot = this.#slotFor(key);
-    const version = this.#slots.version(slot);
-    this.create = version === 0 ? main : this.#slots.create(slot);
+    const version = this.slots.version(slot);
+    this.create = version === 0 ? main : this.slots.create(slot);
     this.version = version + 1;
     this.#supersede(slot, main);
-    this.#slots.set(slot, main, sub, this.create, this.version);
-    this.#slots.setLease(slot, lease);
+    this.slots.set(slot, main, sub, this.create, this.version);
+    this.slots.setLease(slot, lease);
     this.#tree.touch(main, version === 0 ? 1 : 0);
   }
 
@@ -67,10 +65,10 @@ export class KeyIndex {
   tombstone(key: Key, main: number, sub: number): boolean {
     if (!this.#tree.seek(key)) return false;
     const slot = this.#tree.leaf.slotAt(this.#tree.position);
-    if (this.#slots.version(slot) === 0) return false;
+    if (this.slots.version(slot) === 0) return false;
     this.#supersede(slot, main);
-    this.#slots.set(slot, main, sub, 0, 0);
-    this.#slots.setLease(slot, 0n);
+    this.slots.set(slot, main, sub, 0, 0);
+    this.slots.setLease(slot, 0n);
     this.#tree.touch(main, -1);
     return true;
   }
@@ -78,7 +76,7 @@ export class KeyIndex {
   /** A revision found in the store, in ascending order; version 0 = a tombstone. */
   restore(key: Key, revision: RestoredRevision): void {
     const slot = this.#slotFor(key);
-    const slots = this.#slots;
+    const { slots } = this;
     const before = slots.main(slot);
     if (before > revision.main || (before === revision.main && slots.sub(slot) >= revision.sub)) {
       return;
@@ -102,7 +100,7 @@ export class KeyIndex {
    * none has. Looks at `keysMax` keys: when there are more, the answer is `revision`.
    */
   nextChange(lo: Key, hi: Key, revision: number, keysMax: number): number | undefined {
-    const slots = this.#slots;
+    const { slots } = this;
     this.#tree.seek(lo);
     let leaf: Leaf | undefined = this.#tree.leaf;
     let position = this.#tree.position;
@@ -126,9 +124,9 @@ export class KeyIndex {
    * After `locate` or a walk at LATEST: fills `create` and `version`; false when superseded since.
    */
   isNewest(slot: number): boolean {
-    if (this.#slots.main(slot) !== this.main || this.#slots.sub(slot) !== this.sub) return false;
-    this.create = this.#slots.create(slot);
-    this.version = this.#slots.version(slot);
+    if (this.slots.main(slot) !== this.main || this.slots.sub(slot) !== this.sub) return false;
+    this.create = this.slots.create(slot);
+    this.version = this.slots.version(slot);
     return true;
   }
 
@@ -138,7 +136,7 @@ export class KeyIndex {
   }
 
   lease(slot: number): bigint {
-    return this.#slots.lease(slot);
+    return this.slots.lease(slot);
   }
 
   /** Live keys with lo <= key < hi (undefined = no end) at `revision`. */
@@ -157,7 +155,7 @@ export class KeyIndex {
     revision: number,
     visit: (key: Key, slot: number) => boolean,
   ): void {
-    const slots = this.#slots;
+    const { slots } = this;
     this.#tree.seek(lo);
     let leaf: Leaf | undefined = this.#tree.leaf;
     let position = this.#tree.position;
@@ -186,7 +184,7 @@ export class KeyIndex {
     visit: (key: Key, slot: number) => boolean,
   ): void {
     const tree = this.#tree;
-    const slots = this.#slots;
+    const { slots } = this;
     if (hi !== undefined) tree.seek(hi);
     let leaf: Leaf | undefined = hi === undefined ? tree.lastLeaf() : tree.leaf;
     let position = hi === undefined ? leaf.count : tree.position;
@@ -209,115 +207,63 @@ export class KeyIndex {
    * undefined when there are no more.
    */
   compact(after: Key | undefined, revision: number, keysMax: number): Key | undefined {
-    const removed: Key[] = [];
-    let last = -1;
-    let visited = 0;
-    let leaf: Leaf | undefined;
-    let position = 0;
-    if (after === undefined) leaf = this.#tree.firstLeaf();
-    else {
-      const isFound = this.#tree.seek(after);
-      leaf = this.#tree.leaf;
-      position = this.#tree.position + (isFound ? 1 : 0);
-    }
-    while (leaf !== undefined && visited < keysMax) {
-      for (; position < leaf.count && visited < keysMax; position += 1) {
-        visited += 1;
-        last = leaf.slotAt(position);
-        if (this.#compactSlot(last, revision)) removed.push(this.#slots.key(last));
-      }
-      leaf = leaf.next;
-      position = 0;
-    }
-    const next = visited < keysMax ? undefined : this.#slots.key(last);
-    for (const key of removed) {
-      const slot = this.#tree.find(key);
-      this.#tree.remove(key);
-      this.#slots.release(slot);
+    const { slots } = this;
+    const removed: number[] = [];
+    const next = this.visitAfter(after, keysMax, (slot) => {
+      if (this.#compactSlot(slot, revision)) removed.push(slot);
+      return true;
+    });
+    for (const slot of removed) {
+      this.#tree.remove(slots.key(slot));
+      slots.release(slot);
     }
     return next;
   }
 
-  /** The first key after `after` (undefined = the first of all), live or not. Borrowed. */
-  entryAfter(after: Key | undefined): IndexEntry | undefined {
+  /**
+   * One slice of a pass over all keys, live or not: calls `visit` for those after `after`
+   * (undefined = from the first) in their order, `keysMax` times or until it returns false. Returns
+   * the key to go on after, undefined at the end. No key may come or go meanwhile.
+   */
+  visitAfter(
+    after: Key | undefined,
+    keysMax: number,
+    visit: (slot: number) => boolean,
+  ): Key | undefined {
     const tree = this.#tree;
+    const isPassed = tree.seek(after ?? "") && after !== undefined;
     let leaf: Leaf | undefined = tree.leaf;
-    let position = tree.position;
-    if (after === undefined) {
-      leaf = tree.firstLeaf();
-      position = 0;
-    } else if (
-      position < leaf.count &&
-      this.#slots.compare(leaf.slotAt(position), after, 0) === 0
-    ) {
-      // Nothing has moved the tree's place since the last call, which is the rule.
-      position += 1;
-    } else {
-      position = tree.seek(after) ? tree.position + 1 : tree.position;
-      leaf = tree.leaf;
+    let position = tree.position + (isPassed ? 1 : 0);
+    for (let left = keysMax; leaf !== undefined; leaf = leaf.next, position = 0) {
+      for (; position < leaf.count; position += 1) {
+        const slot = leaf.slotAt(position);
+        left -= 1;
+        if (!visit(slot) || left <= 0) return this.slots.key(slot);
+      }
     }
-    while (leaf !== undefined && position >= leaf.count) {
-      leaf = leaf.next;
-      position = 0;
-    }
-    if (leaf === undefined) return undefined;
-    tree.stand(leaf, position);
-    return this.#entry(leaf.slotAt(position));
+    return undefined;
   }
 
-  /** For an empty index: takes entries in key order. */
-  loader(): KeyIndexLoader {
-    const slots = this.#slots;
-    const { history } = this;
-    const tree = this.#tree.loader();
-    let slot = 0;
-    return {
-      add: (entry) => {
-        slot = slots.allocate(entry.key);
-        slots.set(slot, entry.main, entry.sub, entry.create, entry.version);
-        slots.setLease(slot, entry.lease);
-        tree.add(slot, entry.main);
-      },
-      setOlder: (pairs) => {
-        let head = 0;
-        for (let at = pairs.length - 2; at >= 0; at -= 2) {
-          const sub = pairs[at + 1] as number;
-          head = history.push(head, pairs[at] as number, sub >>> 1, (sub & 1) === 1);
-        }
-        slots.setOlder(slot, head);
-      },
-      finish: () => tree.finish(),
-    };
+  /** For an empty index: takes its `slots`, filled, in key order. */
+  loader(): KeyTreeLoader {
+    return this.#tree.loader();
   }
 
   verify(): void {
     this.#tree.verify();
   }
 
-  #entry(slot: number): IndexEntry {
-    const slots = this.#slots;
-    const found = this.#found;
-    found.key = slots.key(slot);
-    found.main = slots.main(slot);
-    found.sub = slots.sub(slot);
-    found.create = slots.create(slot);
-    found.version = slots.version(slot);
-    found.lease = slots.lease(slot);
-    found.older = slots.older(slot);
-    return found;
-  }
-
   #slotFor(key: Key): number {
     const tree = this.#tree;
     if (tree.seek(key)) return tree.leaf.slotAt(tree.position);
-    const slot = this.#slots.allocate(key);
+    const slot = this.slots.allocate(key);
     tree.insert(slot);
     return slot;
   }
 
   /** Moves the newest revision of a slot into its history. */
   #supersede(slot: number, main: number): void {
-    const slots = this.#slots;
+    const { slots } = this;
     const before = slots.main(slot);
     assert(before <= main, "revisions of a key ascend");
     if (before === 0) return;
@@ -328,7 +274,7 @@ export class KeyIndex {
 
   /** As `locate`, for a slot. */
   locateSlot(slot: number, revision: number): boolean {
-    const slots = this.#slots;
+    const { slots } = this;
     const main = slots.main(slot);
     if (main <= revision) {
       if (slots.version(slot) === 0) return false;
@@ -345,7 +291,7 @@ export class KeyIndex {
   }
 
   #isLiveAt(slot: number, revision: number): boolean {
-    const slots = this.#slots;
+    const { slots } = this;
     if (slots.main(slot) <= revision) return slots.version(slot) !== 0;
     const node = this.history.find(slots.older(slot), revision);
     return node !== 0 && !this.history.isTombstone(node);
@@ -353,7 +299,7 @@ export class KeyIndex {
 
   /** True when nothing of the key is left. */
   #compactSlot(slot: number, revision: number): boolean {
-    const slots = this.#slots;
+    const { slots } = this;
     const older = slots.older(slot);
     const main = slots.main(slot);
     if (main > revision) {
@@ -368,23 +314,6 @@ export class KeyIndex {
     this.dropped.add(isGone ? this.history.push(older, main, slots.sub(slot), true) : older);
     return isGone;
   }
-}
-
-/** All that is known of a key. */
-export interface IndexEntry extends RestoredRevision {
-  readonly key: Key;
-  /** First of its superseded revisions in the history; 0 = none. */
-  readonly older: number;
-}
-
-export interface KeyIndexLoader {
-  /** Keys ascend; `older` is set by `setOlder`. */
-  add(entry: IndexEntry): void;
-  /**
-   * The superseded revisions of the key added last, newest first: main, sub * 2 + 1 if tombstone.
-   */
-  setOlder(pairs: readonly number[]): void;
-  finish(): void;
 }
 
 export interface RestoredRevision {

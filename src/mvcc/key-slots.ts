@@ -12,7 +12,7 @@
  *   8 bytes.
  * Limits: released runs serve others of the same size. Very long keys stand apart as strings.
  */
-import { assert, type Key } from "../base/index.ts";
+import { assert, type ByteWriter, type Key } from "../base/index.ts";
 
 const CHUNK_BITS = 17;
 const CHUNK_UNITS = 1 << CHUNK_BITS;
@@ -55,13 +55,19 @@ export class KeySlots {
 
   allocate(key: Key): number {
     const isLong = key.length > INLINE_BYTES_MAX;
-    const slot = this.#takeRun(unitsOf(isLong ? 0 : key.length));
-    const { words, bytes } = this.#chunk(slot);
-    const at = slot & CHUNK_MASK;
-    words[2 * at] = 0;
-    words[2 * at + 1] = (isLong ? LONG : key.length) << LENGTH_SHIFT;
+    const slot = this.#takeSlot(isLong ? LONG : key.length);
     if (isLong) this.#long.set(slot, key);
-    else write(key, bytes, 8 * at + HEAD_BYTES);
+    else write(key, this.#chunk(slot).bytes, keyStart(slot));
+    return slot;
+  }
+
+  /** As `allocate`, for the key in `source[lo, hi)`, without making a string of it. */
+  allocateFrom(source: Buffer, lo: number, hi: number): number {
+    if (hi - lo > INLINE_BYTES_MAX) return this.allocate(source.latin1Slice(lo, hi));
+    const slot = this.#takeSlot(hi - lo);
+    const { bytes } = this.#chunk(slot);
+    const shift = keyStart(slot) - lo;
+    for (let at = lo; at < hi; at += 1) bytes[at + shift] = source[at] as number;
     return slot;
   }
 
@@ -75,7 +81,7 @@ export class KeySlots {
     words[2 * at] = 0;
     words[2 * at + 1] = 0;
     if (length === LONG) this.#long.delete(slot);
-    this.#giveRun(slot, unitsOf(length === LONG ? 0 : length));
+    this.#giveRun(slot, unitsOf(length));
   }
 
   set(slot: number, main: number, sub: number, create: number, version: number): void {
@@ -101,7 +107,20 @@ export class KeySlots {
     const at = slot & CHUNK_MASK;
     const length = lengthIn(words[2 * at + 1] as number);
     if (length === LONG) return this.#long.get(slot) as Key;
-    return bytes.latin1Slice(8 * at + HEAD_BYTES, 8 * at + HEAD_BYTES + length);
+    return bytes.latin1Slice(keyStart(slot), keyStart(slot) + length);
+  }
+
+  /** As `writer.latin1` of the slot's key, without making a string of it. */
+  writeKey(slot: number, writer: ByteWriter): void {
+    const { words, bytes } = this.#chunk(slot);
+    const length = lengthIn(words[2 * (slot & CHUNK_MASK) + 1] as number);
+    if (length === LONG) return writer.latin1(this.key(slot));
+    writer.uint(length);
+    const start = keyStart(slot);
+    writer.ensure(length);
+    const { buffer, length: end } = writer;
+    for (let at = 0; at < length; at += 1) buffer[end + at] = bytes[start + at] as number;
+    writer.length += length;
   }
 
   /** < 0, 0 or > 0: how the slot's key sorts to `key`, with which it shares its first bytes. */
@@ -110,7 +129,7 @@ export class KeySlots {
     const at = slot & CHUNK_MASK;
     const length = lengthIn(words[2 * at + 1] as number);
     if (length === LONG) return order(this.#long.get(slot) as Key, key);
-    const start = 8 * at + HEAD_BYTES;
+    const start = keyStart(slot);
     const end = Math.min(length, key.length);
     for (let index = shared; index < end; index += 1) {
       const difference = (bytes[start + index] as number) - key.charCodeAt(index);
@@ -125,7 +144,7 @@ export class KeySlots {
     const at = slot & CHUNK_MASK;
     const length = lengthIn(words[2 * at + 1] as number);
     if (length === LONG) return fourBytesOf(this.#long.get(slot) as Key, skip);
-    const start = 8 * at + HEAD_BYTES;
+    const start = keyStart(slot);
     let four = 0;
     for (let index = skip; index < skip + 4; index += 1) {
       four = (four << 8) | (index < length ? (bytes[start + index] as number) : 0);
@@ -202,7 +221,8 @@ export class KeySlots {
     const rest = this.#takeRun(REST_UNITS);
     const { floats } = this.#chunk(rest);
     const restAt = rest & CHUNK_MASK;
-    floats.fill(0, restAt, restAt + REST_UNITS);
+    // `fill` is a call of the runtime, which costs more than all the rest here.
+    for (let unit = LEASE; unit < REST_UNITS; unit += 1) floats[restAt + unit] = 0;
     floats[restAt] = main;
     floats[restAt + CREATE] = main;
     floats[restAt + VERSION] = version;
@@ -229,6 +249,16 @@ export class KeySlots {
     const free = this.#free[units] ?? [];
     free.push(run);
     this.#free[units] = free;
+  }
+
+  /** Without a revision yet. */
+  #takeSlot(length: number): number {
+    const slot = this.#takeRun(unitsOf(length));
+    const { words } = this.#chunk(slot);
+    const at = slot & CHUNK_MASK;
+    words[2 * at] = 0;
+    words[2 * at + 1] = length << LENGTH_SHIFT;
+    return slot;
   }
 
   #takeRun(units: number): number {
@@ -268,8 +298,13 @@ export function fourBytesOf(key: Key, skip: number): number {
   return four;
 }
 
-function unitsOf(keyBytes: number): number {
-  return (HEAD_BYTES + keyBytes + 7) >>> 3;
+function unitsOf(length: number): number {
+  return (HEAD_BYTES + (length === LONG ? 0 : length) + 7) >>> 3;
+}
+
+/** In the bytes of its chunk. */
+function keyStart(slot: number): number {
+  return 8 * (slot & CHUNK_MASK) + HEAD_BYTES;
 }
 
 function lengthIn(head: number): number {

@@ -182,12 +182,6 @@ export class KeyTree {
     return node;
   }
 
-  /** Puts the place that `seek` sets. A walk's, not a path's: nothing may be changed there. */
-  stand(leaf: Leaf, position: number): void {
-    this.leaf = leaf;
-    this.position = position;
-  }
-
   /** Fills an empty tree with ascending entries, a few at a time; `finish` makes it whole. */
   loader(): KeyTreeLoader {
     assert(this.size === 0, "only an empty tree is loaded");

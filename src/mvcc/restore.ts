@@ -5,7 +5,7 @@ import { decodeKeyValue } from "../wire/index.ts";
 import type { Logger } from "../seam/index.ts";
 import { CheckpointFile, type CheckpointPlace, type LoadedIndex } from "./checkpoint.ts";
 import { Compaction } from "./compaction.ts";
-import { KeyIndex, LATEST } from "./key-index.ts";
+import { KeyIndex } from "./key-index.ts";
 import { SLICE_KEYS, SLICE_ROWS } from "./limits.ts";
 import { isTombstoneKey, lowestKey, mainOf, subOf } from "./revision.ts";
 import { MvccStore } from "./store.ts";
@@ -149,7 +149,7 @@ export function indexRecord(index: KeyIndex, key: Buffer, value: Buffer): number
     create: isTombstone ? 0 : pair.createRevision,
     // A restore that raises the revision leaves a record without a pair (UT-04): no deletion.
     version: isTombstone ? 0 : Math.max(1, pair.version),
-    lease: pair.lease,
+    lease: isTombstone ? 0n : pair.lease,
   });
   return main;
 }
@@ -159,21 +159,15 @@ async function reportLeases(
   onLease: (key: Key, lease: bigint) => void,
   yieldToLoop: () => Promise<void>,
 ): Promise<void> {
-  let next: Key | undefined = "";
-  while (next !== undefined) {
-    let visited = 0;
-    const from: Key = next;
-    next = undefined;
-    index.walk(from, undefined, LATEST, (key, slot) => {
-      if (visited === SLICE_KEYS) {
-        next = key;
-        return false;
-      }
-      visited += 1;
-      const lease = index.lease(slot);
-      if (lease !== 0n) onLease(key, lease);
-      return true;
-    });
+  const report = (slot: number): boolean => {
+    // A key that was deleted has none.
+    const lease = index.lease(slot);
+    if (lease !== 0n) onLease(index.slots.key(slot), lease);
+    return true;
+  };
+  let after: Key | undefined;
+  do {
+    after = index.visitAfter(after, SLICE_KEYS, report);
     await yieldToLoop();
-  }
+  } while (after !== undefined);
 }

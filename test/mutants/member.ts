@@ -168,8 +168,8 @@ export const MEMBER: readonly Mutant[] = [
     patches: [
       {
         file: "src/mvcc/restore.ts",
-        search: "if (lease !== 0n) onLease(key, lease);",
-        replace: "if (lease === -1n) onLease(key, lease);",
+        search: "if (lease !== 0n) onLease(index.slots.key(slot), lease);",
+        replace: "if (lease === -1n) onLease(index.slots.key(slot), lease);",
       },
     ],
     trial: { kind: "simulate", members: 3, traffic: { profile: "put-delete-lease" } },

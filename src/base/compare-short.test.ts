@@ -1,0 +1,15 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { compareShort } from "./compare-short.ts";
+
+test("compareShort: all pieces of some bytes → the order of Buffer's compare", () => {
+  const bytes = Buffer.of(0, 255, 0, 255, 127, 0);
+  const ends = [...bytes.keys(), bytes.length];
+  const pieces = ends.flatMap((lo) => ends.slice(lo).map((hi) => [lo, hi] as const));
+  for (const a of pieces) {
+    for (const b of pieces) {
+      const wanted = bytes.subarray(...a).compare(bytes.subarray(...b));
+      assert.equal(Math.sign(compareShort(bytes, ...a, bytes, ...b)), wanted);
+    }
+  }
+});

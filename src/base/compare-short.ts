@@ -1,0 +1,19 @@
+/**
+ * < 0, 0 or > 0: how `a[aLo, aHi)` sorts to `b[bLo, bHi)`. For keys: the call of Buffer's `compare`
+ * costs more than some dozen bytes do.
+ */
+export function compareShort(
+  a: Uint8Array,
+  aLo: number,
+  aHi: number,
+  b: Uint8Array,
+  bLo: number,
+  bHi: number,
+): number {
+  const count = Math.min(aHi - aLo, bHi - bLo);
+  for (let at = 0; at < count; at += 1) {
+    const difference = (a[aLo + at] as number) - (b[bLo + at] as number);
+    if (difference !== 0) return difference;
+  }
+  return aHi - aLo - (bHi - bLo);
+}
