@@ -17,7 +17,7 @@ import { test } from "node:test";
 import { Prng } from "../base/index.ts";
 import { BackendFailed, CorruptRecord, isStoreDamage } from "./errors.ts";
 import { openLmdbBackend } from "./lmdb-backend.ts";
-import type { Backend } from "./types.ts";
+import { type Backend, PAGE_BYTES } from "./types.ts";
 
 const FLIPS = Number(process.env["FUZZ_RUNS"] ?? 2_000) / 250;
 const ROWS = 300;
@@ -97,7 +97,7 @@ test("lmdb: any flipped bit in the file → the right rows or an error, never ot
   for (let run = 0; run < FLIPS; run += 1) {
     const bytes = Buffer.from(whole);
     // Half of them where LMDB keeps its own structures: at the start of a page.
-    const page = prng.below(whole.length / 4096) * 4096;
+    const page = prng.below(whole.length / PAGE_BYTES) * PAGE_BYTES;
     const at = prng.chance(0.5) ? page + prng.below(64) : prng.below(whole.length);
     bytes[at] = (bytes[at] as number) ^ (1 << prng.below(8));
     writeFileSync(storeFile(directory), bytes);
@@ -305,7 +305,7 @@ test("lmdb: a store that was open a moment ago → its pages are not checked aga
   const directory = await filled();
   const file = storeFile(directory);
   const bytes = readFileSync(file);
-  const page = bytes.indexOf(keyOf(0)) & ~4095;
+  const page = bytes.indexOf(keyOf(0)) & ~(PAGE_BYTES - 1);
   bytes.writeUInt16LE(0xffff, page + 20);
   writeFileSync(file, bytes);
   await assert.rejects(openLmdbBackend({ directory }), isStoreDamage);

@@ -2,7 +2,7 @@
 import { open, type Database, type RootDatabase } from "lmdb";
 import { checkHeader } from "./lmdb-header.ts";
 import { TABLE_NAMES } from "./overlay.ts";
-import type { Table } from "./types.ts";
+import { PAGE_BYTES, type Table } from "./types.ts";
 
 /** Of the store's files: nobody else's to read. */
 export const FILE_MODE = 0o600;
@@ -60,6 +60,7 @@ export function openEnvironment(path: string, isReadOnly = false): Environment {
     ...binary,
     path,
     noSubdir: true,
+    pageSize: PAGE_BYTES,
     maxDbs: TABLE_NAMES.length + 1,
     maxReaders: 512,
     overlappingSync: false,

@@ -5,13 +5,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { Worker } from "node:worker_threads";
+import { open } from "lmdb";
 import { Prng } from "../base/index.ts";
 import { openLmdbBackend } from "./lmdb-backend.ts";
+import { checkHeader } from "./lmdb-header.ts";
 import { checkFile, checkPages } from "./page-check.ts";
 import { MemoryPageFile } from "./page-file.ts";
 import { storeFileOf } from "./read-only-backend.ts";
+import { PAGE_BYTES } from "./types.ts";
 
-const PAGE_BYTES = 4096;
 const ROUNDS = Number(process.env["PROP_RUNS"] ?? 0) > 1_000 ? 200 : 12;
 
 function temporary(t: TestContext): string {
@@ -56,6 +58,20 @@ test("pages: rows come, go and grow, files move and are opened again → nothing
     backend = await openLmdbBackend({ directory });
   }
   await backend.close();
+});
+
+test("pages: a store that was made with pages of 4 KiB → keeps them, and its rows", async (t) => {
+  const directory = temporary(t);
+  await open({ path: storeFileOf(directory, 1), pageSize: 4096, overlappingSync: false }).close();
+  const backend = await openLmdbBackend({ directory });
+  for (let at = 1; at <= 100; at += 1) backend.put("key", revisionKey(at), Buffer.alloc(100 * at));
+  await backend.commit();
+  await backend.defragment();
+  await backend.close();
+  assert.equal(checkHeader(storeFileOf(directory, 2)), 4096);
+  const again = await openLmdbBackend({ directory });
+  assert.equal(again.scan("key", revisionKey(0), undefined, 1_000).length, 100);
+  await again.close();
 });
 
 /**
@@ -174,12 +190,12 @@ function freePages(count: number): { bytes: Buffer; sizeBytes: number } {
  */
 test("pages: a million and a half are free → they are checked in the memory that the writing thread has", async () => {
   const code = `const { workerData } = require("node:worker_threads");
-    const { url, bytes, sizeBytes } = workerData;
-    const read = (page) => Buffer.from(bytes.buffer).subarray(page * 4096, (page + 1) * 4096);
-    import(url).then(({ checkPages }) => checkPages({ pageBytes: 4096, sizeBytes, read }, "whole"));`;
+    const { url, bytes, sizeBytes, pageBytes } = workerData;
+    const read = (page) => Buffer.from(bytes.buffer).subarray(page * pageBytes, (page + 1) * pageBytes);
+    import(url).then(({ checkPages }) => checkPages({ pageBytes, sizeBytes, read }, "whole"));`;
   const url = new URL("./page-check.ts", import.meta.url).href;
   const resourceLimits = { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 };
-  const workerData = { url, ...freePages(1_500_000) };
+  const workerData = { url, pageBytes: PAGE_BYTES, ...freePages(1_500_000) };
   const thread = new Worker(code, { eval: true, workerData, resourceLimits });
   // Rejects with what the thread throws, and with its end for want of memory.
   assert.deepEqual(await once(thread, "exit"), [0]);

@@ -7,6 +7,7 @@
  * Source: MDB_page_header, MDB_node, MDB_ovpage and MDB_db in lmdb-js's liblmdb/mdb.c,
  * little-endian and with 8-byte page numbers; free lists as mdb_midl_xmerge reads them.
  */
+import { compareShort } from "../base/index.ts";
 import type { PageFile } from "./page-file.ts";
 import { KEY_BYTES_MAX } from "./types.ts";
 
@@ -318,7 +319,7 @@ function compare(
   bHi: number,
   { isIntegerKey }: WalkedTree,
 ): number {
-  if (!isIntegerKey) return a.compare(b, bLo, bHi, aLo, aHi);
+  if (!isIntegerKey) return compareShort(a, aLo, aHi, b, bLo, bHi);
   if (aHi - aLo !== 8 || bHi - bLo !== 8) fail("a key of the free list is no number");
   return readNumber(a, aLo) - readNumber(b, bLo);
 }

@@ -41,6 +41,12 @@ export const STORE_FILE_NAME = "data-000001.mdb";
 /** Longest key. Names that clients choose are checked against it before they come here. */
 export const KEY_BYTES_MAX = 1978;
 
+/**
+ * Of a new store's file; one that exists keeps its own. Rows of 1 KiB leave a fifth of 4 KiB
+ * unused, and all of the file is written, cached and sent to new members (decision 0044).
+ */
+export const PAGE_BYTES = 8192;
+
 export interface AppliedPoint {
   readonly index: number;
   readonly term: number;

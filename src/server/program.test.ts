@@ -351,16 +351,22 @@ test("program: a newer data version, a file in the way, no directory to write â†
 });
 
 test("program: a full disk â†’ one line that says so, exit 1", async (t) => {
-  const directory = temporary(t);
-  const mount = `mount -t tmpfs -o size=64k tmpfs ${directory}`;
-  if (spawnSync("unshare", ["-rm", "sh", "-c", mount]).status !== 0) {
-    return t.skip("small file systems cannot be mounted here");
+  // Too small for an empty store, and too small for what comes after it.
+  for (const [size, wanted] of [
+    ["64k", /store.*no space left on device/],
+    ["128k", /No space left on device|ENOSPC/],
+  ] as const) {
+    const directory = temporary(t);
+    const mount = `mount -t tmpfs -o size=${size} tmpfs ${directory}`;
+    if (spawnSync("unshare", ["-rm", "sh", "-c", mount]).status !== 0) {
+      return t.skip("small file systems cannot be mounted here");
+    }
+    const script = `${mount} && exec "$@"`;
+    const command = ["unshare", "-rm", "sh", "-c", script, "sh", process.execPath, MAIN];
+    const [code, line] = await failing(start(t, directory, [], { command }));
+    assert.equal(code, 1);
+    assert.match(line, wanted);
   }
-  const script = `${mount} && exec "$@"`;
-  const command = ["unshare", "-rm", "sh", "-c", script, "sh", process.execPath, MAIN];
-  const [code, line] = await failing(start(t, directory, [], { command }));
-  assert.equal(code, 1);
-  assert.match(line, /^.*(No space left on device|ENOSPC)/);
 });
 
 test("program: auto-tls, http and https on several URLs, the certificate kept (TL-05 FR-11)", async (t) => {

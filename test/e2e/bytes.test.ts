@@ -9,6 +9,7 @@ import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { PAGE_BYTES } from "../../src/backend/index.ts";
 import { Prng } from "../../src/base/index.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
@@ -18,7 +19,6 @@ import { flipBit, storeFileOf } from "../harness/store-file.ts";
 const SEED = numberFromEnv("SEED", 1);
 const RUNS = numberFromEnv("BYTES_RUNS", 2);
 const KEYS = 400;
-const PAGE_BYTES = 4_096;
 const HEALED_MS_MAX = 60_000;
 /** Of one damaged byte; a member that ends more often goes round in circles. */
 const DEATHS_MAX = 2;

@@ -15,7 +15,7 @@ import { verifyEnvironment, writeCommitRecord } from "../../src/backend/commit-r
 import { type Environment, openEnvironment } from "../../src/backend/lmdb-env.ts";
 import { readRecord, rowsOf } from "../../src/backend/lmdb-rows.ts";
 import { checkFile } from "../../src/backend/page-check.ts";
-import { TABLES, type Row, type Table } from "../../src/backend/index.ts";
+import { TABLES, type Row, type Table, PAGE_BYTES } from "../../src/backend/index.ts";
 
 const [source, directory] = process.argv.slice(2) as [string, string];
 const whole = readFileSync(source);
@@ -92,7 +92,6 @@ async function outcomeOf(number: number, path: string, wanted: Contents): Promis
   }
 }
 
-const PAGE_BYTES = 4_096;
 const TRANSACTION = 152;
 
 /** The last commit is not there. */

@@ -10,7 +10,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { openLmdbBackend, type Table } from "../../src/backend/index.ts";
+import { openLmdbBackend, type Table, PAGE_BYTES } from "../../src/backend/index.ts";
 import { checkPages } from "../../src/backend/page-check.ts";
 import { MemoryPageFile } from "../../src/backend/page-file.ts";
 import { DamagedPages } from "../../src/backend/page-tree.ts";
@@ -25,7 +25,6 @@ const STRIDE = numberFromEnv("BYTES_STRIDE", 1);
 /** Short form: bytes that are flipped, and those of them that LMDB is let at. */
 const WALKED = 4_000;
 const OPENED = 60;
-const PAGE_BYTES = 4_096;
 /** After as many stores a process makes room for another. */
 const STORES_PER_PROCESS = 1_000;
 const CHILD = join(import.meta.dirname, "../harness/flip-process.ts");
