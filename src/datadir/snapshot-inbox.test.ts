@@ -59,6 +59,20 @@ test("inbox: the connection breaks → the sender goes on where it was", async (
   assert.deepEqual(await disk.readFile(path), WHOLE);
 });
 
+/** For some GB that takes longer than the sender waits, and so at each of its attempts. */
+test("inbox: the sender goes on → what is here is not read again for its hash", async (t) => {
+  const disk = new SimulatedDisk();
+  const inbox = await SnapshotInbox.open(disk, digests, DIRECTORY);
+  await assert.rejects(inbox.receive(arrival({ breakAt: 2_400_000 })), /broke/);
+  const open = disk.open.bind(disk);
+  const unread = t.mock.method(disk, "open", async (...args: Parameters<typeof open>) =>
+    Object.assign(await open(...args), { read: () => assert.fail("it was read") }),
+  );
+  const path = await inbox.receive(arrival({ offset: 2 * 1024 * 1024 }));
+  unread.mock.restore();
+  assert.deepEqual(await disk.readFile(path), WHOLE);
+});
+
 test("inbox: other bytes than were sent, or the rest of what is not here → refused and forgotten", async () => {
   const disk = new SimulatedDisk();
   const inbox = await SnapshotInbox.open(disk, digests, DIRECTORY);

@@ -8,15 +8,15 @@
  * leader sends it again. So a start removes whatever is left, and a connection that breaks does
  * not: the sender may go on from `offset`.
  */
-import type { Digest, Digests, Disk, OpenFile, SnapshotFormat } from "../seam/index.ts";
+import type { Digests, Disk, OpenFile, SnapshotFormat } from "../seam/index.ts";
+import { BlockWriter } from "./block-writer.ts";
+import { ResumableHash } from "./resumable-hash.ts";
 
 /** Arrivals at a time: of the leader and of one that was leader a moment ago. */
 const ARRIVALS_MAX = 2;
 /** Broken-off parts that are kept for their senders. */
 const PARTS_MAX = 2;
 const READ_BYTES = 1024 * 1024;
-/** What is written at once, and durably: logs on the same disk wait for it (decision 0040). */
-const BLOCK_BYTES = 1024 * 1024;
 
 export interface SnapshotName {
   readonly from: bigint;
@@ -48,8 +48,8 @@ export class SnapshotInbox {
   readonly #digests: Digests;
   readonly #directory: string;
   readonly #arriving = new Set<string>();
-  /** Broken off, oldest first. */
-  #parts: string[] = [];
+  /** Broken off, by their paths, oldest first. */
+  readonly #parts = new Map<string, ResumableHash>();
 
   private constructor(disk: Disk, digests: Digests, directory: string) {
     this.#disk = disk;
@@ -69,7 +69,7 @@ export class SnapshotInbox {
   /** Bytes of the snapshot that are here already; 0 while it arrives. */
   async offset(name: SnapshotName): Promise<number> {
     const path = this.#partPath(name);
-    if (this.#arriving.has(path) || !this.#parts.includes(path)) return 0;
+    if (this.#arriving.has(path) || !this.#parts.has(path)) return 0;
     const file = await this.#disk.open(path, "read");
     try {
       return await file.size();
@@ -106,12 +106,13 @@ export class SnapshotInbox {
 
   async #receive(arrival: Arrival, path: string): Promise<string> {
     const disk = this.#disk;
+    const hash = this.#parts.get(path)?.rewound(arrival.offset) ?? new ResumableHash(this.#digests);
     const file = await this.#openPart(arrival, path);
     try {
-      await this.#take(arrival, file);
+      await this.#take(arrival, file, hash);
     } catch (error) {
       await file.close();
-      if (error instanceof BrokenOff) await this.#keep(path);
+      if (error instanceof BrokenOff) await this.#keep(path, hash);
       else await disk.remove(path);
       // The next attempt needs the room more than senders that may never come again.
       if ((error as { code?: unknown }).code === "ENOSPC") await this.#keepAtMost(0);
@@ -128,8 +129,7 @@ export class SnapshotInbox {
 
   /** The part to go on with, or a new one. */
   async #openPart(arrival: Arrival, path: string): Promise<OpenFile> {
-    const isKept = this.#parts.includes(path);
-    this.#parts = this.#parts.filter((part) => part !== path);
+    const isKept = this.#parts.delete(path);
     if (!isKept || arrival.offset === 0) {
       if (isKept) await this.#disk.remove(path);
       if (arrival.offset > 0) {
@@ -148,16 +148,18 @@ export class SnapshotInbox {
     throw new ArrivalRefused(`the rest from byte ${arrival.offset} was sent, ${size} are here`);
   }
 
-  async #take(arrival: Arrival, file: OpenFile): Promise<void> {
-    const digest = this.#digests.sha256();
-    await hashFile(file, digest, arrival.offset);
-    const writer = new BlockWriter(file, arrival.offset, arrival.format === "store");
+  async #take(arrival: Arrival, file: OpenFile, hash: ResumableHash): Promise<void> {
+    await hashFile(file, hash, arrival.offset);
+    // A store's own file will count as it is.
+    const writer = new BlockWriter(arrival.offset, (bytes, offset) =>
+      arrival.format === "store" ? file.writeDurable(bytes, offset) : file.write(bytes, offset),
+    );
     const chunks = arrival.chunks[Symbol.asyncIterator]();
     try {
       for (;;) {
         const step = await nextOf(chunks);
         if (step.done === true) break;
-        digest.update(step.value);
+        hash.update(step.value);
         await writer.write(step.value);
       }
     } finally {
@@ -165,7 +167,7 @@ export class SnapshotInbox {
       await writer.end();
     }
     const wanted = arrival.sha256();
-    const found = digest.digest();
+    const found = hash.sha256();
     if (wanted !== undefined && !wanted.equals(found)) {
       throw new ArrivalRefused(
         `its SHA-256 is ${found.toString("hex")}, ${wanted.toString("hex")} was sent with it`,
@@ -174,14 +176,15 @@ export class SnapshotInbox {
   }
 
   /** Of broken-off parts the newest few stay. */
-  async #keep(path: string): Promise<void> {
-    this.#parts.push(path);
+  async #keep(path: string, hash: ResumableHash): Promise<void> {
+    this.#parts.set(path, hash);
     await this.#keepAtMost(PARTS_MAX);
   }
 
   async #keepAtMost(count: number): Promise<void> {
-    while (this.#parts.length > count) {
-      const oldest = this.#parts.shift() as string;
+    for (const oldest of this.#parts.keys()) {
+      if (this.#parts.size <= count) return;
+      this.#parts.delete(oldest);
       await this.#disk.remove(oldest);
     }
   }
@@ -190,58 +193,6 @@ export class SnapshotInbox {
     const id = from.toString(16).padStart(16, "0");
     const end = format === "store" ? "store.part" : "part";
     return `${this.#directory}/${id}-${hex16(term)}-${hex16(index)}.${end}`;
-  }
-}
-
-/**
- * Writes in blocks, one of them under way while the next is filled: chunks as they come from a
- * connection are small, and a trip to the disk for each would wait for a thread that is free.
- */
-class BlockWriter {
-  readonly #file: OpenFile;
-  #offset: number;
-  #filling = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-  #writing = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-  #used = 0;
-  #written: Promise<void> = Promise.resolve();
-  readonly #isDurable: boolean;
-
-  /** `isDurable`: the file will count as it is. */
-  constructor(file: OpenFile, offset: number, isDurable: boolean) {
-    this.#file = file;
-    this.#offset = offset;
-    this.#isDurable = isDurable;
-  }
-
-  /** Copies the chunk. Rejects when a block before it could not be written. */
-  async write(chunk: Buffer): Promise<void> {
-    for (let lo = 0; lo < chunk.length; ) {
-      const count = chunk.copy(this.#filling, this.#used, lo);
-      lo += count;
-      this.#used += count;
-      if (this.#used === BLOCK_BYTES) await this.#flush();
-    }
-  }
-
-  /** All of it is in the file. */
-  async end(): Promise<void> {
-    if (this.#used > 0) await this.#flush();
-    await this.#written;
-  }
-
-  async #flush(): Promise<void> {
-    await this.#written;
-    const block = this.#filling;
-    this.#filling = this.#writing;
-    this.#writing = block;
-    const bytes = block.subarray(0, this.#used);
-    this.#written = this.#isDurable
-      ? this.#file.writeDurable(bytes, this.#offset)
-      : this.#file.write(bytes, this.#offset);
-    // Told to the next block, or the end.
-    this.#written.catch(() => undefined);
-    this.#offset += this.#used;
-    this.#used = 0;
   }
 }
 
@@ -260,13 +211,14 @@ async function nextOf(chunks: AsyncIterator<Buffer>): Promise<IteratorResult<Buf
   }
 }
 
-async function hashFile(file: OpenFile, digest: Digest, endOffset: number): Promise<void> {
+/** From where the hash stands. */
+async function hashFile(file: OpenFile, hash: ResumableHash, endOffset: number): Promise<void> {
   const bytes = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, endOffset));
-  for (let offset = 0; offset < endOffset; ) {
+  for (let { offset } = hash; offset < endOffset; ) {
     const wanted = Math.min(bytes.length, endOffset - offset);
     const count = await file.read(bytes.subarray(0, wanted), offset);
     if (count === 0) throw new ArrivalRefused(`what was here has shrunk to ${offset} bytes`);
-    digest.update(bytes.subarray(0, count));
+    hash.update(bytes.subarray(0, count));
     offset += count;
   }
 }

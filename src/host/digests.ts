@@ -5,6 +5,7 @@ import type { Digest, Digests } from "../seam/index.ts";
 function digestOf(hash: Hash): Digest {
   return {
     update: (bytes) => void hash.update(bytes),
+    copy: () => digestOf(hash.copy()),
     digest: () => hash.digest(),
   };
 }

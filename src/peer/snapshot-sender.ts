@@ -6,14 +6,8 @@
  * whole file as a trailer; a peer that does not know either does not see them.
  */
 import type { Counter } from "../base/index.ts";
-import { formatId } from "../datadir/index.ts";
-import type {
-  Digest,
-  HttpClientResponse,
-  HttpHeaders,
-  SnapshotImage,
-  Timer,
-} from "../seam/index.ts";
+import { formatId, ResumableHash } from "../datadir/index.ts";
+import type { HttpClientResponse, HttpHeaders, SnapshotImage, Timer } from "../seam/index.ts";
 import { encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
@@ -41,52 +35,10 @@ export interface SnapshotSenderOptions {
 /** The peer does not want it: sending it again would change nothing. */
 class Unwanted extends Error {}
 
-/**
- * The bytes of one image, hashed once in their order however often they are sent; those that are
- * not the same each time, each time anew.
- */
-class HashedImage {
-  readonly #context: Context;
-  readonly #image: SnapshotImage;
-  #digest: Digest;
-  #hashedBytes = 0;
-  #sha256: Buffer | undefined;
-
-  constructor(context: Context, image: SnapshotImage) {
-    this.#context = context;
-    this.#image = image;
-    this.#digest = this.#context.digests.sha256();
-  }
-
-  /** The bytes from `offset` on. What lies before it and was never hashed is read and hashed. */
-  async *from(offset: number): AsyncGenerator<Buffer> {
-    if (this.#image.format === "store") this.#beginAnew();
-    let at = Math.min(offset, this.#hashedBytes);
-    for await (const chunk of this.#image.read(at)) {
-      const end = at + chunk.length;
-      if (end > this.#hashedBytes) {
-        this.#digest.update(chunk.subarray(this.#hashedBytes - at));
-        this.#hashedBytes = end;
-      }
-      if (end > offset) yield offset > at ? chunk.subarray(offset - at) : chunk;
-      at = end;
-    }
-    if (at !== this.#image.sizeBytes) {
-      throw new Error(`the image has ${at} bytes instead of ${this.#image.sizeBytes}`);
-    }
-  }
-
-  #beginAnew(): void {
-    this.#digest = this.#context.digests.sha256();
-    this.#hashedBytes = 0;
-    this.#sha256 = undefined;
-  }
-
-  /** Of the whole file, after `from` has ended. */
-  sha256(): Buffer {
-    this.#sha256 ??= this.#digest.digest();
-    return this.#sha256;
-  }
+/** An image with the hash of what was sent of it, over all attempts. */
+interface Transfer {
+  readonly image: SnapshotImage;
+  hash: ResumableHash;
 }
 
 export class SnapshotSender {
@@ -151,12 +103,12 @@ export class SnapshotSender {
   }
 
   async #attempts(message: Message, image: SnapshotImage): Promise<void> {
-    const hashed = new HashedImage(this.#context, image);
+    const transfer = { image, hash: new ResumableHash(this.#context.digests) };
     for (let attempt = 1; ; attempt += 1) {
       const url = this.#options.picker.pick();
       if (url === undefined) throw new Error("the member has no peer URL");
       try {
-        return await this.#post(url, message, { image, hashed });
+        return await this.#post(url, message, transfer);
       } catch (error) {
         this.#options.picker.unreachable(url);
         const isLast = attempt === SNAPSHOT_ATTEMPTS_MAX || !this.#options.isHoldfast();
@@ -176,15 +128,16 @@ export class SnapshotSender {
     });
   }
 
-  async #post(
-    url: string,
-    message: Message,
-    { image, hashed }: { image: SnapshotImage; hashed: HashedImage },
-  ): Promise<void> {
+  async #post(url: string, message: Message, transfer: Transfer): Promise<void> {
     const { dialTimeoutMs, http, readTimeoutMs } = this.#context;
     const { isHoldfast, measures, onRemoved } = this.#options;
+    const { image } = transfer;
     const asked = isHoldfast() ? await this.#offset(url, message, image) : 0;
-    const offset = asked <= image.sizeBytes ? asked : 0;
+    const kept = asked <= image.sizeBytes ? asked : 0;
+    const hash = transfer.hash.rewound(kept);
+    transfer.hash = hash;
+    // What is read again of a store's own file may differ from what was kept: it is sent again.
+    const offset = image.format === "store" ? hash.offset : kept;
     const headers: HttpHeaders = {
       ...requestHeaders(this.#context),
       "content-type": "application/octet-stream",
@@ -192,7 +145,7 @@ export class SnapshotSender {
       ...(image.format === "store" ? { [HEADER.snapshotFormat]: STORE_FORMAT } : {}),
       ...(offset > 0 ? { [HEADER.snapshotOffset]: String(offset) } : {}),
     };
-    const reading = new Reading(bodyOf(message, hashed, offset), measures.sentBytes);
+    const reading = new Reading(bodyOf(message, transfer, offset), measures.sentBytes);
     let answer: HttpClientResponse;
     try {
       answer = await http.request({
@@ -201,7 +154,7 @@ export class SnapshotSender {
         target: "/raft/snapshot",
         headers,
         body: reading.chunks(),
-        trailers: () => ({ [HEADER.snapshotSha256]: hashed.sha256().toString("hex") }),
+        trailers: () => ({ [HEADER.snapshotSha256]: hash.sha256().toString("hex") }),
         connectTimeoutMs: dialTimeoutMs,
         answerTimeoutMs: SNAPSHOT_KEEP_MS,
         writeTimeoutMs: SNAPSHOT_SILENCE_MS,
@@ -251,16 +204,24 @@ export class SnapshotSender {
   }
 }
 
+/** With the bytes from `offset` on. What the hash lacks before it is read for the hash alone. */
 async function* bodyOf(
   message: Message,
-  hashed: HashedImage,
+  { image, hash }: Transfer,
   offset: number,
 ): AsyncGenerator<Buffer> {
   const bytes = marshal(encodeRaftMessage, message);
   const length = Buffer.alloc(8);
   length.writeUInt32BE(bytes.length, 4);
   yield Buffer.concat([length, bytes]);
-  yield* hashed.from(offset);
+  for await (const chunk of image.read(hash.offset)) {
+    const keptBytes = Math.max(0, offset - hash.offset);
+    hash.update(chunk);
+    if (keptBytes < chunk.length) yield chunk.subarray(keptBytes);
+  }
+  if (hash.offset !== image.sizeBytes) {
+    throw new Error(`the image has ${hash.offset} bytes instead of ${image.sizeBytes}`);
+  }
 }
 
 /** One reading of the image: the next one, or its end, waits for this one's. */

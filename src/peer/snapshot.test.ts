@@ -133,7 +133,12 @@ test("snapshot: the connection breaks twice → it goes on where the receiver st
   assert.ok(image.readBytes < image.sizeBytes * 2.5, `${image.readBytes} bytes read`);
 });
 
-test("snapshot: a store's own file → said so to a member that takes it, and hashed anew at each attempt (PE-04)", async (t) => {
+/**
+ * After a broken connection the sender read the file from its start for the hash, at the pace of
+ * sending and without a byte on the wire. Free pages had changed by then, so that the receiver
+ * refused the file at its end.
+ */
+test("snapshot: a store's own file breaks off, and changes → it goes on, with the hash of what arrived (PE-04)", async (t) => {
   const [a, b] = await startConnectedPair(t);
   assert.equal(a.peers.network.takesStores?.(b.id), true);
   assert.equal(a.peers.network.takesStores?.(0xcn), false);
@@ -144,20 +149,21 @@ test("snapshot: a store's own file → said so to a member that takes it, and ha
   b.handler.onSnapshot = async (arrival) => {
     assert.equal(arrival.format, "store");
     const isFirst = kept.length === 0;
+    kept = kept.subarray(0, arrival.offset);
     for await (const chunk of arrival.chunks) {
       kept = Buffer.concat([kept, chunk]);
-      if (!isFirst || kept.length < 1_000_000) continue;
-      // In the next reading a page that the store does not use is another.
-      image.bytes.fill(7, 4096, 8192);
+      if (!isFirst || kept.length < 1_500_000) continue;
+      // In the next reading pages that the store does not use are others.
+      image.bytes.fill(7, 4096, 8192).fill(7, 1_400_000, 1_410_000);
       throw new Error("broken off");
     }
     whole.resolve(arrival);
   };
   a.peers.network.sendSnapshot(snapshotMessage(a, b), image);
   const arrival = await whole.promise;
-  // The receiver finds that what it has kept is not of this reading.
-  assert.equal(arrival.sha256()?.toString("hex"), image.sha256());
-  assert.notEqual(createHash("sha256").update(kept).digest("hex"), image.sha256());
+  assert.equal(kept.length, image.sizeBytes);
+  assert.deepEqual(arrival.sha256(), createHash("sha256").update(kept).digest());
+  assert.deepEqual(image.reads, [0, 1024 * 1024]);
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
 });
 
