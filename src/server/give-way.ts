@@ -19,7 +19,10 @@
  */
 import { spawn } from "node:child_process";
 
-/** Back after two seconds in which it was ready to run and got less than a hundredth of them. */
+/**
+ * Back after two seconds in which it was ready to run and got less than a hundredth of them. A
+ * shell reads byte by byte, and this one gives way to nobody: so it reads as little as it can.
+ */
 const LOOK_AFTER = `
 case "$(chrt -p "$1")" in *SCHED_OTHER*) ;; *) exit ;; esac
 chrt -i -p 0 $$ && chrt -o -p 0 $$ || exit
@@ -28,13 +31,13 @@ ionice -t -c 2 -n 7 -p $(ls /proc/"$1"/task) || exit
 chrt -a -i -p 0 "$1"
 left=10
 while [ -z "$over" ] && [ "$left" -gt 0 ] && sleep 0.2; do
-  now=0 ready=0
+  now=0
   for thread in /proc/"$1"/task/*; do
-    read -r stat <"$thread/stat" && read -r ran _ <"$thread/schedstat" || continue
-    now=$((now + ran))
-    case "\${stat##*) }" in R*) ready=1 ;; esac
+    read -r ran _ <"$thread/schedstat" && now=$((now + ran))
   done
-  [ $((now - before)) -lt $((2000000 * ready)) ] && left=$((left - 1))
+  if [ $((now - before)) -lt 2000000 ] && grep -qs '^State:.R' /proc/"$1"/task/*/status; then
+    left=$((left - 1))
+  fi
   before=$now
 done
 until chrt -a -o -p 0 "$1" || [ ! -e "/proc/$1" ]; do sleep 1; done
