@@ -216,11 +216,18 @@ export class ClusterService {
       "member-id": formatId(id),
       "member-peer-urls": urls,
     });
-    if (effect.kind === "added" && id !== self) network.add(id, urls);
+    if (effect.kind === "added" && id !== self) this.#expect(id, urls);
     else if (effect.kind === "updated" && id !== self) network.update(id, urls);
     else if (effect.kind === "removed" && id !== self) network.remove(id);
     else if (effect.kind === "removed") this.#leave();
     this.versions.wake();
+  }
+
+  /** A new member is likely to need the store: its key index is written while that one starts. */
+  #expect(id: bigint, peerUrls: readonly string[]): void {
+    const { network, driver, local } = this.#options;
+    network.add(id, peerUrls);
+    if (driver.isLeader) void local().checkpointer.refresh();
   }
 
   /**

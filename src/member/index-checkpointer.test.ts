@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import type { CheckpointingStore } from "../mvcc/index.ts";
 import type { Logger } from "../seam/index.ts";
 import { ManualTime } from "../testing/index.ts";
@@ -8,15 +9,15 @@ import { CHECKPOINT_CHECK_MS } from "./limits.ts";
 
 function setUp() {
   const time = new ManualTime();
-  const state = { isDue: false, written: 0, warnings: [] as string[] };
+  const state = { isDue: false, isWorthIt: false, written: 0, warnings: [] as string[] };
   let write = (): Promise<boolean> => {
     state.written += 1;
     state.isDue = false;
     return Promise.resolve(true);
   };
   const store = {
-    isCheckpointDue() {
-      return state.isDue;
+    isCheckpointDue(isLast: boolean) {
+      return state.isDue || (isLast && state.isWorthIt);
     },
     checkpoint: () => write(),
   } as unknown as CheckpointingStore;
@@ -56,6 +57,28 @@ test("index checkpointer: one that is under way is not begun twice, and a stop w
   assert.equal(isClosed, false);
   running.resolve(true);
   await closed;
+});
+
+/** A store was sent with the old file while the new one was being written. */
+test("index checkpointer: asked twice for a member that joins → written once, and both wait for it", async () => {
+  const { state, checkpointer, setWrite } = setUp();
+  setWrite(async () => {
+    state.isWorthIt = false;
+    await setImmediate();
+    state.written += 1;
+    return true;
+  });
+  state.isWorthIt = true;
+  const seen = [1, 2].map(() => checkpointer.refresh().then(() => state.written));
+  assert.deepEqual(await Promise.all(seen), [1, 1]);
+});
+
+test("index checkpointer: asked for a member when the store is closed → nothing is written", async () => {
+  const { state, checkpointer } = setUp();
+  await checkpointer.close();
+  state.isWorthIt = true;
+  await checkpointer.refresh();
+  assert.equal(state.written, 0);
 });
 
 test("index checkpointer: a disk that refuses is told, and the member goes on", async () => {

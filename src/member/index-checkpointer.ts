@@ -14,6 +14,9 @@ export interface IndexCheckpointerOptions {
   readonly logger: Logger;
 }
 
+/** For a member or a stop one is due sooner; at a stop no client is left to give way to. */
+type Occasion = "routine" | "member" | "stop";
+
 export class IndexCheckpointer {
   readonly #options: IndexCheckpointerOptions;
   readonly #timer: Timer;
@@ -22,15 +25,22 @@ export class IndexCheckpointer {
 
   constructor(options: IndexCheckpointerOptions) {
     this.#options = options;
-    this.#timer = options.timers.every(CHECKPOINT_CHECK_MS, () => this.#check(false));
+    this.#timer = options.timers.every(CHECKPOINT_CHECK_MS, () => this.#check("routine"));
   }
 
-  /** Writes a last one when it is due; the one under way is awaited. */
+  /**
+   * For a member that is to be sent the store: settles when the file lacks little, or cannot be
+   * written. Never rejects.
+   */
+  refresh(): Promise<void> {
+    return this.#writeDue("member");
+  }
+
+  /** Writes a last one when it is due. */
   async close(): Promise<void> {
     this.#timer.cancel();
-    await this.#running;
-    this.#check(true);
-    await this.#running;
+    await this.#writeDue("stop");
+    await this.stop();
   }
 
   /** None is written any more. */
@@ -40,23 +50,30 @@ export class IndexCheckpointer {
     await this.#running;
   }
 
-  #check(isLast: boolean): void {
+  /** After the one under way. */
+  async #writeDue(occasion: Occasion): Promise<void> {
+    await this.#running;
+    this.#check(occasion);
+    await this.#running;
+  }
+
+  #check(occasion: Occasion): void {
     if (
       this.#isStopped ||
       this.#running !== undefined ||
-      !this.#options.store.isCheckpointDue(isLast)
+      !this.#options.store.isCheckpointDue(occasion !== "routine")
     )
       return;
-    this.#running = this.#write(isLast).finally(() => {
+    this.#running = this.#write(occasion).finally(() => {
       this.#running = undefined;
     });
   }
 
   /** A start without a checkpoint is slow, not wrong: a failure is told and tried again later. */
-  async #write(isLast: boolean): Promise<void> {
+  async #write(occasion: Occasion): Promise<void> {
     const { store, clock, timers } = this.#options;
     try {
-      await store.checkpoint(isLast ? undefined : halfTime(clock, timers));
+      await store.checkpoint(occasion === "stop" ? undefined : halfTime(clock, timers));
     } catch (error) {
       this.#options.logger.warn("the key index could not be written to its file", {
         error: error instanceof Error ? error.message : String(error),

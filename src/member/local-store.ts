@@ -62,7 +62,7 @@ export class LocalStore {
   readonly quota: Quota;
   readonly pacer: CommitPacer;
   readonly scrubber: Scrubber;
-  readonly #checkpointer: IndexCheckpointer;
+  readonly checkpointer: IndexCheckpointer;
   readonly #options: LocalStoreOptions;
   #defragmenting: Promise<void> | undefined;
   #isCure: boolean;
@@ -135,7 +135,7 @@ export class LocalStore {
         });
       },
     });
-    this.#checkpointer = new IndexCheckpointer({ store, clock, timers, logger });
+    this.checkpointer = new IndexCheckpointer({ store, clock, timers, logger });
   }
 
   /**
@@ -223,7 +223,7 @@ export class LocalStore {
     if (hasFailed) await this.retire();
     else {
       this.scrubber.close();
-      await this.#checkpointer.close();
+      await this.checkpointer.close();
       await this.pacer.close();
     }
     await this.backend.close();
@@ -236,7 +236,7 @@ export class LocalStore {
   abandon(): void {
     this.backend.abandon();
     this.scrubber.close();
-    void this.#checkpointer.stop();
+    void this.checkpointer.stop();
   }
 
   /**
@@ -245,7 +245,7 @@ export class LocalStore {
    */
   async retire(): Promise<void> {
     this.scrubber.close();
-    await this.#checkpointer.stop();
+    await this.checkpointer.stop();
     // How it ends, who asked for it is told.
     await this.#defragmenting?.catch(() => undefined);
     await this.pacer.stop();

@@ -29,7 +29,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
   const member = {
     local: {
       backend,
-      store: { isCheckpointDue: () => true, checkpoint: () => Promise.resolve(true) },
+      checkpointer: { refresh: () => Promise.resolve() },
       chain: { at: () => undefined },
     },
     care: {

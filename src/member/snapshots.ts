@@ -34,7 +34,6 @@ import {
   type Snapshot,
   type SnapshotMetadata,
 } from "../wire/index.ts";
-import { halfTime } from "./half-time.ts";
 import { OLD_STORE_KEPT_MS, RESYNC_BYTES_PER_SECOND } from "./limits.ts";
 import type { LocalStore } from "./local-store.ts";
 import { pacedImage, snapshotRate } from "./paced-image.ts";
@@ -157,13 +156,10 @@ export class Snapshots {
 
   /** The store's own file where the receiver takes it, with the index of its keys. */
   async #openImage(to: bigint): Promise<{ image: SnapshotImage; applied: AppliedPoint }> {
-    const { member, disk, paths, clock, timers } = this.#options;
-    const { backend, store } = member.local;
+    const { member, disk, paths, timers } = this.#options;
+    const { backend, checkpointer } = member.local;
     if (!this.#bboltNext.has(to) && member.network.takesStores?.(to) === true) {
-      // What the file of the index lacks the receiver reads from the records: it can take its time.
-      if (store.isCheckpointDue(true)) {
-        await store.checkpoint(halfTime(clock, timers)).catch(() => false);
-      }
+      await checkpointer.refresh();
       const opened = await openStoreImage({ backend, disk, directory: paths.store });
       if (opened !== undefined) return opened;
     }

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { Prng } from "../../src/base/index.ts";
 import { errors } from "../../src/errors/index.ts";
 import type { MembershipChange } from "../../src/member/index.ts";
+import { IndexCheckpointer } from "../../src/member/index-checkpointer.ts";
 import { Workload } from "./clients.ts";
 import { Cluster, type ClusterOptions } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
@@ -52,6 +53,21 @@ test("member add: one becomes three → no write is refused on the way", async (
     await cluster.run(6_000);
   }
   await allWell(cluster, workload);
+});
+
+test("member add: before the new one has started → the leader alone sees to its key index's file", async (t) => {
+  const cluster = await Cluster.start({ seed: 2, size: 3, settings: { strictReconfig: false } });
+  const leader = await cluster.untilLeader();
+  const refresh = t.mock.method(IndexCheckpointer.prototype, "refresh");
+  const { peerUrls } = cluster.addHost("m4");
+  await cluster.settled(
+    cluster.ask<MembershipChange>(leader, (member, waiter) =>
+      member.addMember(peerUrls, true, waiter),
+    ),
+  );
+  await cluster.run(1_000);
+  assert.equal(refresh.mock.callCount(), 1);
+  await cluster.close();
 });
 
 test("learner: does not vote, is promoted once it has caught up, then counts (CL-03, CL-08)", async () => {
