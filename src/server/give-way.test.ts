@@ -77,6 +77,19 @@ test("it comes back when others leave it no processor", { skip, timeout }, async
   }
 });
 
+// The shell went on looking after it for ever, five times a second.
+test("it is killed while it gives way → its shell ends too", { skip, timeout }, async (t) => {
+  const member = spawn(GIVES_WAY[0], GIVES_WAY.slice(1), { stdio: "inherit" });
+  await until(IDLE, member.pid);
+  const shell = readFileSync(`/proc/${member.pid}/task/${member.pid}/children`, "latin1").trim();
+  const isRunning = (): boolean =>
+    spawnSync("grep", ["-qs", "^State:.[^Z]", `/proc/${shell}/status`]).status === 0;
+  t.after(() => isRunning() && process.kill(Number(shell)));
+  assert.ok(isRunning());
+  member.kill("SIGKILL");
+  while (isRunning()) await setImmediate();
+});
+
 test("one that could not come back stays as it is", { skip, timeout }, () => {
   // Root, too, without the capability.
   const { status, stderr } = spawnSync("setpriv", ["--bounding-set=-sys_nice", ...GIVES_WAY]);

@@ -30,7 +30,7 @@ trap over=1 HUP INT TERM
 ionice -t -c 2 -n 7 -p $(ls /proc/"$1"/task) || exit
 chrt -a -i -p 0 "$1"
 left=10
-while [ -z "$over" ] && [ "$left" -gt 0 ] && sleep 0.2; do
+while [ -z "$over" ] && [ "$left" -gt 0 ] && sleep 0.2 && [ -e "/proc/$1" ]; do
   now=0
   for thread in /proc/"$1"/task/*; do
     read -r ran _ <"$thread/schedstat" && now=$((now + ran))
