@@ -2,6 +2,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import type { HttpBody, HttpBodyEvents } from "../seam/index.ts";
+import { readDirectly } from "./direct-socket.ts";
 
 export class IncomingBody implements HttpBody {
   readonly #message: IncomingMessage;
@@ -63,7 +64,7 @@ export class IncomingBody implements HttpBody {
         if (message.readableLength > 0 || message.isPaused()) return this.#leaveOutParser(onData);
         const { socket } = message;
         socket.removeAllListeners("data");
-        socket.on("data", onData);
+        readDirectly(socket, onData);
         this.#source = socket;
       });
     });

@@ -9,6 +9,7 @@ import type {
   Logger,
 } from "../seam/index.ts";
 import { AcceptedServer } from "./accepted-server.ts";
+import { DirectWriter } from "./direct-socket.ts";
 import { IncomingBody, joinHeaders } from "./http-body.ts";
 import { peerOf } from "./socket-connection.ts";
 
@@ -69,6 +70,7 @@ class StreamResponse implements HttpStreamResponse {
   events: HttpStreamEvents | undefined;
   readonly #message: IncomingMessage;
   readonly #answer: ServerResponse;
+  #writer: DirectWriter | undefined;
 
   constructor(message: IncomingMessage, answer: ServerResponse) {
     this.#message = message;
@@ -98,7 +100,10 @@ class StreamResponse implements HttpStreamResponse {
 
   /** Past node:http, which would hold it back until everything else of the turn is done. */
   write(bytes: Buffer): boolean {
-    return this.#answer.socket?.write(bytes) ?? false;
+    const { socket } = this.#answer;
+    if (socket === null) return false;
+    this.#writer ??= new DirectWriter(socket);
+    return this.#writer.write(bytes);
   }
 
   get bufferedBytes(): number {

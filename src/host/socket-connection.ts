@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Connection, ConnectionEvents, PeerInfo } from "../seam/index.ts";
+import { DirectWriter, readDirectly } from "./direct-socket.ts";
 import { systemTimers } from "./timers.ts";
 
 /**
@@ -36,12 +37,13 @@ export function peerOf(socket: Socket): PeerInfo {
 
 /**
  * A socket, plain or TLS, as seam/Connection. One `write` is one write to the kernel; what is read
- * arrives in buffers of its own that nobody else keeps.
+ * is never written to again.
  */
 export class SocketConnection implements Connection {
   readonly peer: PeerInfo;
   events: ConnectionEvents = NOT_OWNED;
   readonly #socket: Socket;
+  readonly #writer: DirectWriter;
   readonly #isDialled: boolean;
   #error: Error | undefined;
   #isPausedByOwner = false;
@@ -49,6 +51,7 @@ export class SocketConnection implements Connection {
   /** `isDialled`: by us, who have all answers when we end it. */
   constructor(socket: Socket, isDialled = false) {
     this.#socket = socket;
+    this.#writer = new DirectWriter(socket);
     this.#isDialled = isDialled;
     this.peer = peerOf(socket);
     socket.on("error", (error: Error) => {
@@ -70,14 +73,12 @@ export class SocketConnection implements Connection {
       socket.end();
     });
     if (first !== undefined) this.events.onData(first);
-    socket.on("data", (chunk: Buffer) => this.events.onData(chunk));
+    readDirectly(socket, (chunk) => this.events.onData(chunk));
     if (!socket.destroyed && !this.#isPausedByOwner) socket.resume();
   }
 
   write(bytes: Uint8Array): boolean {
-    const socket = this.#socket;
-    if (!socket.writable) return false;
-    return socket.write(bytes);
+    return this.#writer.write(bytes);
   }
 
   get bufferedBytes(): number {
