@@ -8,7 +8,7 @@
  * Shape: operation = value length u32 LE (0xffffffff = delete) | key length u16 LE | table u8 |
  *   flags u8 | key | value | its checksum u32 LE.
  */
-import { assert, copyShort } from "../base/index.ts";
+import { assert, compareShort, copyShort } from "../base/index.ts";
 import { CHECKSUM_BYTES, rowChecksum } from "./record-checksum.ts";
 import { SEGMENT_BYTES, type Segment, SegmentPool, type SentSegment } from "./segment-pool.ts";
 import { type AppliedPoint, KEY_BYTES_MAX, TABLES, type Table } from "./types.ts";
@@ -171,7 +171,7 @@ export class Batch {
     const bytes = this.#bytesAt(location);
     const start = location & OFFSET_MASK;
     const at = start + OPERATION_HEADER_BYTES;
-    return compareBytes(bytes, at, bytes.readUInt16LE(start + 4), key);
+    return compareShort(bytes, at, at + bytes.readUInt16LE(start + 4), key, 0, key.length);
   }
 
   #grow(size: number): Segment {
@@ -231,7 +231,7 @@ export class Overlay {
 
   /** Whether a key is beyond all before; then it is the last one from now on. */
   #isAppended(key: Buffer): boolean {
-    if (compareBytes(this.#lastKey, 0, this.#lastKeyBytes, key) >= 0) return false;
+    if (compareShort(this.#lastKey, 0, this.#lastKeyBytes, key, 0, key.length) >= 0) return false;
     // A delete of the very key, before it was ever put, would hide the row.
     const others = this.current.tables.get(APPEND_TABLE);
     if (others?.locations.has(key.latin1Slice()) === true) return false;
@@ -342,16 +342,6 @@ class AppendedCursor implements OverlayCursor {
     const location = this.#batch.appended[this.#at];
     return location === undefined ? undefined : this.#batch.keyAt(location);
   }
-}
-
-/** `bytes[at, at + count)` against `key`, as unsigned bytes. */
-function compareBytes(bytes: Buffer, at: number, count: number, key: Buffer): number {
-  const shared = count < key.length ? count : key.length;
-  for (let position = 0; position < shared; position += 1) {
-    const difference = (bytes[at + position] as number) - (key[position] as number);
-    if (difference !== 0) return difference;
-  }
-  return count - key.length;
 }
 
 export function compareKeys(left: string, right: string): number {
