@@ -13,11 +13,13 @@ export const READERS_STEPS_MAX = 1_000;
 export const NEXT_CHANGE_KEYS = 64;
 /** Keys of the index that are visited before the loop turns. */
 export const SLICE_KEYS = 5_000;
-/**
- * Records since the last checkpoint that make a new one due, or as many as there are keys if more:
- * so a put pays for writing one key of the index at most.
- */
+/** Records since the last checkpoint below which no new one is due. */
 export const CHECKPOINT_RECORDS = 100_000;
+/**
+ * Of the keys, how many such records make one due: a put pays for writing two keys of the index at
+ * most. Less than all, which puts of new keys would never reach.
+ */
+export const CHECKPOINT_SHARE = 0.5;
 /** Of the free room on the disk, what a checkpoint may take. Beyond: none is written. */
 export const CHECKPOINT_ROOM_SHARE = 0.5;
 /** Of the keys, what makes a last one due at an orderly stop: the next start is worth more. */

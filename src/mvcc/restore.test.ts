@@ -182,6 +182,20 @@ async function checkpointing() {
   return { disk, store, keys };
 }
 
+test("checkpoint: only new keys are put → the next is due when they have doubled (DB-01)", async () => {
+  // It took as many new records as there are keys, the new ones included. That was never, and a
+  // start after a crash read all but the first hundred thousand.
+  const { store, keys } = await checkpointing();
+  const dueAfter = (prefix: string): boolean => {
+    put(store, ...keys.map((key) => prefix + key));
+    return store.isCheckpointDue(false);
+  };
+  await store.checkpoint();
+  assert.equal(dueAfter("a"), true);
+  await store.checkpoint();
+  assert.deepEqual([dueAfter("b"), dueAfter("c")], [false, true]);
+});
+
 test("checkpoint: the disk has no room for it → nothing is left there, and it rests until more was written", async () => {
   // Each attempt left what it had written, and the next one came after five seconds: together they
   // took the room that is kept for deletes and compactions.

@@ -15,6 +15,7 @@ import {
   CHANGES_BYTES_MAX,
   CHECKPOINT_LAST_SHARE,
   CHECKPOINT_RECORDS,
+  CHECKPOINT_SHARE,
   NEXT_CHANGE_KEYS,
 } from "./limits.ts";
 import { isEmptySpan, refusalOf, spanOf, type Span } from "./range.ts";
@@ -217,7 +218,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
 
   isCheckpointDue(isLast: boolean): boolean {
     if (this.#checkpoint === undefined || this.isCompacting || this.#isCheckpointing) return false;
-    const share = isLast ? CHECKPOINT_LAST_SHARE : 1;
+    const share = isLast ? CHECKPOINT_LAST_SHARE : CHECKPOINT_SHARE;
     const least = isLast ? CHECKPOINT_RECORDS : Math.max(CHECKPOINT_RECORDS, this.#retryRecords);
     return this.#tailRecords >= Math.max(least, this.index.keys * share);
   }
