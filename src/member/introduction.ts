@@ -30,8 +30,9 @@ export async function introduce(
     const refusal = await proposed(member, operation);
     if (refusal === undefined) break;
     if (refusal === errors.Stopped) return false;
-    // The first may be inside the store that a joiner is sent: nothing to worry about.
-    if (!isFirst || refusal !== errors.Timeout) {
+    // A joiner applies nothing before the store that it is sent, and this may be inside of that.
+    const isExpected = member.snapshots.isArriving || (isFirst && refusal === errors.Timeout);
+    if (!isExpected) {
       logger.warn("could not publish this member to the cluster yet", { error: refusal.message });
     }
     await new Promise<void>((resolve) => timers.after(RETRY_MS, resolve));

@@ -71,6 +71,7 @@ export class Snapshots {
   readonly #options: SnapshotsOptions;
   /** Members to which one is on its way. */
   readonly #sending = new Set<bigint>();
+  #arrivingCount = 0;
   /** One is being made into a store, or waits for the consensus to take it. */
   #isTaken = false;
   #installing: Promise<void> | undefined;
@@ -90,6 +91,11 @@ export class Snapshots {
 
   get isInstalling(): boolean {
     return this.#installing !== undefined;
+  }
+
+  /** A store is on its way here, or is becoming the member's. */
+  get isArriving(): boolean {
+    return this.#arrivingCount > 0 || this.#isTaken;
   }
 
   /** Reads of a store that was replaced may still be under way. */
@@ -180,6 +186,7 @@ export class Snapshots {
   }
 
   async receive(arrival: SnapshotArrival): Promise<void> {
+    this.#arrivingCount += 1;
     try {
       await this.#receive(arrival);
     } catch (error) {
@@ -187,6 +194,8 @@ export class Snapshots {
         error: error instanceof Error ? error.message : String(error),
       });
       throw error;
+    } finally {
+      this.#arrivingCount -= 1;
     }
   }
 

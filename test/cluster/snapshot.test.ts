@@ -116,6 +116,27 @@ test("snapshot: writes go on while it travels → none is lost, none comes twice
   await allWell(cluster, workload);
 });
 
+// A member that was sent 1 GB warned every seven seconds that it could not publish itself.
+test("snapshot: it travels for longer than a request may take → its receiver warns of nothing", async (t) => {
+  const { cluster, late, workload } = await lagging({ seed: 78 });
+  await cluster.settled(late.start());
+  const note = t.mock.method(cluster, "note");
+  const { snapshots } = late.running;
+  const receive = snapshots.receive.bind(snapshots);
+  async function* slowly(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    await new Promise<void>((resolve) => void cluster.time.after(20_000, resolve));
+    yield* chunks;
+  }
+  snapshots.receive = (arrival) =>
+    receive({ ...arrival, chunks: slowly(arrival.chunks), sha256: () => arrival.sha256() });
+  await cluster.run(25_000);
+  const lines = note.mock.calls.map((call) => call.arguments[0]).join("\n");
+  assert.doesNotMatch(lines, new RegExp(`${late.host} warn`));
+  assert.match(lines, /published local member/);
+  assert.equal(snapshots.isArriving, false);
+  await allWell(cluster, workload);
+});
+
 test("configuration: right after a restart it is known, before any entry is applied", async () => {
   const cluster = await Cluster.start({ seed: 76, size: 3, settings: SMALL });
   for (let number = 0; number < 60; number += 1) await cluster.put("k", String(number));
