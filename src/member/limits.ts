@@ -64,7 +64,7 @@ export const QUARANTINE_REPEAT_MS = 10_000;
  * no fewer and no more bytes a second, so that a large one comes to its end (decision 0040).
  */
 export const SNAPSHOT_SECONDS = 3.5;
-export const SNAPSHOT_BYTES_PER_SECOND = { min: 32 * 1024 * 1024, max: 104 * 1024 * 1024 };
+export const SNAPSHOT_BYTES_PER_SECOND = { min: 32 * 1024 * 1024, max: 96 * 1024 * 1024 };
 /** What a member whose state is being healed is sent of another's store, in a second. */
 export const RESYNC_BYTES_PER_SECOND = 24 * 1024 * 1024;
 /** A store that was received waits this long for the log to reach it. */
