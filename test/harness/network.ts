@@ -73,19 +73,39 @@ export function namespacesMissing(): string | false {
   return bridge.status === 0 ? false : "the kernel has no bridge";
 }
 
-/** Needs root. Names hold this process's id, addresses a random number: runs may overlap. */
+/** The N of 10.N.0.0/16. */
+const NETS = { first: 64, count: 186 };
+
+/** Makes the switch of the first free net from `start` on: only one can make it, by its name. */
+function claimNet(start: number): number {
+  let refusal = "";
+  for (let step = 0; step < NETS.count; step += 1) {
+    const net = NETS.first + ((start + step) % NETS.count);
+    const made = spawnSync("ip", ["netns", "add", switchOf(net)], { encoding: "utf8" });
+    if (made.status === 0) return net;
+    refusal = made.stderr;
+  }
+  throw new Error(`no net is free; \`ip netns\` shows what killed runs have left: ${refusal}`);
+}
+
+function switchOf(net: number): string {
+  return `hfnet${net}`;
+}
+
+/** Needs root. Its names and addresses are no other network's: runs may overlap. */
 export class NamespaceNetwork implements Network {
   static #made = 0;
   readonly #tag = `hf${process.pid.toString(36)}${letter(NamespaceNetwork.#made++)}`;
-  readonly #net = randomInt(64, 250);
+  readonly #net: number;
   readonly #switch: string;
   #count = 0;
   #isDisposed = false;
 
-  constructor() {
-    this.#switch = `${this.#tag}s`;
+  /** By chance, so that late clients of a network that has ended seldom meet the next one. */
+  constructor(start = randomInt(NETS.count)) {
+    this.#net = claimNet(start);
+    this.#switch = switchOf(this.#net);
     atExit(() => this.dispose());
-    ip("netns", "add", this.#switch);
     ip("-n", this.#switch, "link", "add", "br0", "type", "bridge");
     ip("-n", this.#switch, "link", "set", "br0", "up");
   }

@@ -1,0 +1,17 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NamespaceNetwork, namespacesMissing } from "./network.ts";
+
+const skip = namespacesMissing();
+
+// The clients of one test wrote to the cluster of another: "a put which nobody asked for".
+test("network: two at a time draw the same number → their addresses differ", {
+  skip,
+}, async (t) => {
+  const hosts = new Set<string>();
+  for (const network of [new NamespaceNetwork(7), new NamespaceNetwork(7)]) {
+    t.after(() => network.dispose());
+    hosts.add((await network.place()).clientHost);
+  }
+  assert.equal(hosts.size, 2);
+});
