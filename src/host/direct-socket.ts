@@ -9,6 +9,7 @@
 import { writeSync } from "node:fs";
 import type { Socket } from "node:net";
 import { Readable } from "node:stream";
+import type { TLSSocket } from "node:tls";
 
 const IS_KNOWN_RUNTIME = process.versions.node.startsWith("24.");
 
@@ -17,9 +18,14 @@ interface Handle {
   useUserBuffer?(buffer: Buffer): void;
 }
 
+/** By its mark, so that programs without TLS need not load it. */
+export function isTlsSocket(socket: Socket): socket is TLSSocket {
+  return (socket as TLSSocket).encrypted === true;
+}
+
 /** undefined: closed, or what goes through it is not what the socket's owner reads and writes. */
 function handleOf(socket: Socket): Handle | undefined {
-  if (!IS_KNOWN_RUNTIME || "encrypted" in socket) return undefined;
+  if (!IS_KNOWN_RUNTIME || isTlsSocket(socket)) return undefined;
   return (socket as { readonly _handle?: Handle | null })._handle ?? undefined;
 }
 

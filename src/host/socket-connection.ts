@@ -1,7 +1,6 @@
 import type { Socket } from "node:net";
-import type { TLSSocket } from "node:tls";
 import type { Connection, ConnectionEvents, PeerInfo } from "../seam/index.ts";
-import { DirectWriter, readDirectly } from "./direct-socket.ts";
+import { DirectWriter, isTlsSocket, readDirectly } from "./direct-socket.ts";
 import { systemTimers } from "./timers.ts";
 
 /**
@@ -15,11 +14,6 @@ const LAST_SILENCE_MS = 1_000;
 const IPV4_IN_IPV6 = "::ffff:";
 
 const NOT_OWNED: ConnectionEvents = { onData() {}, onDrain() {}, onClose() {} };
-
-/** By its mark, so that programs without TLS need not load it. */
-function isTlsSocket(socket: Socket): socket is TLSSocket {
-  return (socket as TLSSocket).encrypted === true;
-}
 
 /** Who is at the other end of a connected socket (and, with TLS, after the handshake). */
 export function peerOf(socket: Socket): PeerInfo {
