@@ -46,15 +46,18 @@ test(`replace: a member's disk is lost, a learner takes its place, ${times} → 
   });
 });
 
+async function growAndShrink(story: Story): Promise<void> {
+  const { cluster } = story;
+  await grow(story, false);
+  await grow(story, false);
+  await grow(story, true);
+  await grow(story, true);
+  assert.equal(cluster.members.length, 5);
+  await shrink(story, await cluster.leader());
+  while (cluster.members.length > 1) await shrink(story, cluster.member(0));
+}
+
 test(`membership: 1 -> 3 -> 5 -> 3 -> 1 members, ${times} → no retried write fails (CL-01 CL-05 CL-08)`, async (t) => {
-  await tellStory(t, { members: 1 }, async (story) => {
-    const { cluster } = story;
-    await grow(story, false);
-    await grow(story, false);
-    await grow(story, true);
-    await grow(story, true);
-    assert.equal(cluster.members.length, 5);
-    await shrink(story, await cluster.leader());
-    while (cluster.members.length > 1) await shrink(story, cluster.member(0));
-  });
+  // A cluster for each run: every new member's watch is shown all of history, and that is kept.
+  for (let run = 0; run < RUNS; run += 1) await tellStory(t, { members: 1 }, growAndShrink, 1);
 });
