@@ -1,8 +1,4 @@
-/**
- * What a member that serves asks of V8, beyond what any program gets.
- *
- * Called when the member serves, not at its start: what runs once there is not worth compiling.
- */
+/** What a member asks of V8, beyond what any program gets. */
 import { setFlagsFromString } from "node:v8";
 
 /**
@@ -28,12 +24,23 @@ const COMPILE_SOONER = [
 const COLLECT_LESS = [
   "--external-memory-accounted-in-global-limit",
   // With V8's own factor of up to four, what may gather is more than a member has.
-  "--heap-growing-percent=50",
+  "--heap-growing-percent=25",
 ];
 
 export const RUNTIME_FLAGS = [...COMPILE_SOONER, ...COLLECT_LESS];
 
-/** For the whole process, its threads included. */
+/**
+ * For the whole process, its threads included. Called when the member serves, not at its start:
+ * what runs once there is not worth compiling.
+ */
 export function setRuntimeFlags(): void {
   for (const flag of RUNTIME_FLAGS) setFlagsFromString(flag);
+}
+
+/**
+ * The young heap that `bin/holdfast` asks for is meant for this thread, which has it by now. V8
+ * would give it to each new one as well, whatever its `resourceLimits` say (decision 0046).
+ */
+export function letThreadsLimitTheirHeaps(): void {
+  setFlagsFromString("--max-semi-space-size=0");
 }

@@ -15,7 +15,7 @@ import { isFounded } from "./founding.ts";
 import { giveWay } from "./give-way.ts";
 import { USAGE } from "./help.ts";
 import { keepWatchdogQuiet, notifySystemd } from "./notify-systemd.ts";
-import { setRuntimeFlags } from "./runtime-flags.ts";
+import { letThreadsLimitTheirHeaps, setRuntimeFlags } from "./runtime-flags.ts";
 import { resolveConfig } from "./server-config.ts";
 import type { RunningMember } from "./start-member.ts";
 import { print, STDERR, STDOUT } from "./print.ts";
@@ -83,6 +83,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
     import("./start-member.ts"),
     import("./running-member.ts"),
   ]);
+  letThreadsLimitTheirHeaps();
   const member = await startMember(config, logger);
   stopAtSignal((signal) => {
     logger.info("received signal; shutting down", { signal });
