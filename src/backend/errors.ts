@@ -20,6 +20,11 @@ export class CorruptRecord extends Error {
     this.found = found;
     this.wanted = wanted;
   }
+
+  /** The same, from somebody who knows where the record is kept. */
+  inFile(file: string): CorruptRecord {
+    return new CorruptRecord(this.table, this.key, this.found, this.wanted, file);
+  }
 }
 
 /** A table whose rows cannot be as they were written, whatever their checksums say. */

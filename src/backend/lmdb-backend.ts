@@ -8,7 +8,6 @@
  */
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { Worker } from "node:worker_threads";
 import { assert, AssertionError } from "../base/index.ts";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import { giveBack } from "./give-back.ts";
@@ -17,7 +16,7 @@ import { openEnvironment } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
 import { type StartedImage, startImage } from "./lmdb-image.ts";
 import { openStoreFile } from "./lmdb-store-file.ts";
-import type { WriterOptions, WriterReply, WriterRequest } from "./lmdb-writer.ts";
+import type { SizeReply } from "./lmdb-writer.ts";
 import {
   lastKey,
   META_INDEX_KEY,
@@ -39,7 +38,9 @@ import {
   type Row,
   type StoreFile,
   type Table,
+  type VerifiedSlice,
 } from "./types.ts";
+import { WriterChannel } from "./writer-channel.ts";
 
 export interface LmdbBackendOptions {
   /** Created when missing; its parent must exist. Owned by this backend alone. */
@@ -317,6 +318,23 @@ class LmdbBackend implements Backend {
     };
   }
 
+  /** In the writing thread: between two batches the file stands still. */
+  async verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice> {
+    if (this.#isClosed) throw new BackendFailed("the store is closed", "CLOSED");
+    // The file would be another by the time that the thread comes to it.
+    if (this.#isDefragmenting) return { bytes: 0, next: lo };
+    const { descriptor } = this.#file;
+    const reply = await this.#channel.request({
+      kind: "verify",
+      descriptor,
+      lo: lo.latin1Slice(),
+      bytesMax,
+    });
+    if (reply.kind === "failed") throw backendError(reply.message, reply.code);
+    const { bytes, next } = reply;
+    return { bytes, next: next === undefined ? undefined : Buffer.from(next, "latin1") };
+  }
+
   storedRows(table: Table): number {
     return (this.#database(table).getStats() as { entryCount: number }).entryCount;
   }
@@ -398,11 +416,11 @@ class LmdbBackend implements Backend {
 
   #send(batch: Batch): void {
     const { segments, forget, transfer } = this.#overlay.message(batch);
-    const request: WriterRequest = { kind: "batch", segments, forget };
+    const request = { kind: "batch", segments, forget } as const;
     this.#channel.send(request, (reply) => this.#settle(reply), transfer);
   }
 
-  #settle(reply: WriterReply): void {
+  #settle(reply: SizeReply): void {
     if (reply.kind === "failed") {
       const message = `the store in ${this.#directory} could not be written: ${reply.message}`;
       this.#fail(backendError(message, reply.code));
@@ -423,63 +441,6 @@ class LmdbBackend implements Backend {
     this.failure = failure;
     this.#unsent.length = 0;
     for (const waiting of this.#waiting.splice(0)) waiting.reject(failure);
-  }
-}
-
-/** Requests to the writing thread and their replies, in order. */
-class WriterChannel {
-  onExit: () => void = () => {};
-  /** Settles when the thread has opened its file. */
-  readonly opened: Promise<EnvironmentSize>;
-  readonly #worker: Worker;
-  readonly #exit: Promise<void>;
-  readonly #handlers: ((reply: WriterReply) => void)[] = [];
-
-  constructor(workerData: WriterOptions) {
-    const { path } = workerData;
-    const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
-    this.#worker = new Worker(new URL(`./lmdb-writer.${suffix}`, import.meta.url), {
-      workerData,
-      resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 64 },
-    });
-    this.#exit = new Promise((resolve) => {
-      this.#worker.once("exit", () => {
-        resolve();
-        this.onExit();
-      });
-    });
-    this.opened = new Promise((resolve, reject) => {
-      this.#worker.on("error", reject);
-      this.#handlers.push((reply) => {
-        if (reply.kind === "done") resolve(reply.size);
-        else reject(backendError(`cannot open ${path}: ${reply.message}`, reply.code));
-      });
-    });
-    this.#worker.on("message", (reply: WriterReply) => {
-      const handler = this.#handlers.shift();
-      // An idle thread does not keep the process alive.
-      if (this.#handlers.length === 0) this.#worker.unref();
-      handler?.(reply);
-    });
-  }
-
-  send(
-    request: WriterRequest,
-    onReply: (reply: WriterReply) => void,
-    transfer: ArrayBuffer[] = [],
-  ): void {
-    if (this.#handlers.length === 0) this.#worker.ref();
-    this.#handlers.push(onReply);
-    this.#worker.postMessage(request, transfer);
-  }
-
-  request(request: WriterRequest): Promise<WriterReply> {
-    return new Promise((resolve) => this.send(request, resolve));
-  }
-
-  async close(): Promise<void> {
-    this.send({ kind: "close" }, () => {});
-    await this.#exit;
   }
 }
 
@@ -523,9 +484,7 @@ function newestFile(directory: string): number {
 
 /** What LMDB itself stumbles over is damage too. */
 function namedError(table: Table, error: unknown, file: string): unknown {
-  if (error instanceof CorruptRecord) {
-    return new CorruptRecord(table, error.key, error.found, error.wanted, file);
-  }
+  if (error instanceof CorruptRecord) return error.inFile(file);
   if (error instanceof DamagedTable) return error;
   if (error instanceof Error && error.message.includes("MDB_READERS_FULL")) {
     return new BackendFailed("too many read the store at once", "READERS_FULL", error);

@@ -1,8 +1,8 @@
 /** Reading rows of an LMDB table, each checked. */
-import { CorruptRecord, DamagedTable } from "./errors.ts";
+import { DamagedTable } from "./errors.ts";
 import { type BinaryDatabase, copyOf } from "./lmdb-env.ts";
 import type { RowSource } from "./merge.ts";
-import { CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
+import { CHECKSUM_BYTES, checkedValue } from "./record-checksum.ts";
 import { type AppliedPoint, META_CONSISTENT_INDEX, META_TERM, type Table } from "./types.ts";
 
 const LOWEST_KEY = Buffer.of(0);
@@ -23,7 +23,7 @@ export function readRecord(
 ): Buffer | undefined {
   const found = (database as FastDatabase).getBinaryFast(key, options);
   if (found === undefined) return undefined;
-  return checked(table, key, copyOf(found, found.length));
+  return checkedValue(table, key, copyOf(found, found.length));
 }
 
 /** Bytes of the value, unread. */
@@ -56,7 +56,7 @@ export function rowsOf(
         throw new DamagedTable(table, `key ${key.toString("hex")} does not ascend`);
       }
       previous = text;
-      return { key, text, value: checked(table, key, value) };
+      return { key, text, value: checkedValue(table, key, value) };
     },
     close: () => iterator.return?.(),
   };
@@ -87,12 +87,4 @@ export function readApplied(get: (table: Table, key: Buffer) => Buffer | undefin
     index: index === undefined ? 0 : Number(index.readBigUInt64BE()),
     term: term === undefined ? 0 : Number(term.readBigUInt64BE()),
   };
-}
-
-/** The value in front of its checksum; a view. */
-function checked(table: Table, key: Buffer, stored: Buffer): Buffer {
-  const valueBytes = stored.length - CHECKSUM_BYTES;
-  if (valueBytes < 0) throw new CorruptRecord(table, key, 0, 0);
-  checkRecord(table, key, stored, valueBytes);
-  return stored.subarray(0, valueBytes);
 }

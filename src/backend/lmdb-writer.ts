@@ -2,7 +2,8 @@
  * The writing thread: takes sealed batches in order and makes each durable in one transaction.
  *
  * A thread of its own because a batch of 10 000 records takes 10 to 20 ms of CPU and a sync; the
- * main thread only hands over memory that it has filled anyway (decision 0008).
+ * main thread only hands over memory that it has filled anyway (decision 0008). Between batches
+ * it looks for rot, when it is asked to (decision 0046).
  */
 import { chmodSync, closeSync, fsyncSync, openSync, renameSync, rmSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
@@ -18,16 +19,30 @@ import { checkFile, type PageCheck } from "./page-check.ts";
 import { DamagedPages } from "./page-tree.ts";
 import { CHECKSUM_BYTES } from "./record-checksum.ts";
 import type { SentSegment } from "./segment-pool.ts";
+import { verifyFile } from "./verify.ts";
 
 export type WriterRequest =
   | { readonly kind: "batch"; readonly segments: SentSegment[]; readonly forget: number[] }
   | { readonly kind: "copy"; readonly path: string }
   | { readonly kind: "open"; readonly path: string; readonly check?: PageCheck | undefined }
-  | { readonly kind: "close" };
+  | { readonly kind: "close" }
+  | VerifyRequest;
 
-export type WriterReply =
-  | { readonly kind: "done"; readonly size: EnvironmentSize }
-  | { readonly kind: "failed"; readonly code: string; readonly message: string };
+/** Keys as one-byte strings: of a buffer all would be sent that it is a view of. */
+interface VerifyRequest {
+  readonly kind: "verify";
+  readonly descriptor: number;
+  readonly lo: string;
+  readonly bytesMax: number;
+}
+
+type Failure = { readonly kind: "failed"; readonly code: string; readonly message: string };
+export type SizeReply = { readonly kind: "done"; readonly size: EnvironmentSize } | Failure;
+type VerifyReply =
+  | { readonly kind: "verified"; readonly bytes: number; readonly next: string | undefined }
+  | Failure;
+export type WriterReply = SizeReply | VerifyReply;
+export type ReplyTo<Request> = Request extends VerifyRequest ? VerifyReply : SizeReply;
 
 export interface WriterOptions {
   readonly path: string;
@@ -139,7 +154,22 @@ function syncPath(name: string): void {
   }
 }
 
-async function handle(request: WriterRequest): Promise<void> {
+function verify({ descriptor, lo, bytesMax }: VerifyRequest): VerifyReply {
+  try {
+    const { bytes, next } = verifyFile(descriptor, Buffer.from(lo, "latin1"), bytesMax);
+    return { kind: "verified", bytes, next: next?.latin1Slice() };
+  } catch (error) {
+    // What the disk cannot read any more is as lost as what it reads wrong.
+    const code = (error as { code?: unknown }).code === "EIO" ? "DAMAGED" : errorCode(error);
+    const message =
+      error instanceof CorruptRecord
+        ? error.inFile(path).message
+        : `${path}: ${(error as Error).message}`;
+    return { kind: "failed", code, message };
+  }
+}
+
+async function handle(request: Exclude<WriterRequest, VerifyRequest>): Promise<void> {
   switch (request.kind) {
     case "batch":
       for (const id of request.forget) memory.delete(id);
@@ -187,7 +217,7 @@ function errorCode(error: unknown): string {
 }
 
 const port = parentPort as MessagePort;
-let isBroken = false;
+let broken: Failure | undefined;
 let work: Promise<void> = Promise.resolve();
 
 function reply(message: WriterReply): void {
@@ -196,7 +226,8 @@ function reply(message: WriterReply): void {
 
 async function serve(request: WriterRequest): Promise<void> {
   // After a failed write nothing is tried again: the main thread gives the backend up.
-  if (isBroken && request.kind !== "close") return;
+  if (broken !== undefined && request.kind !== "close") return reply(broken);
+  if (request.kind === "verify") return reply(verify(request));
   try {
     await handle(request);
     if (request.kind === "close") {
@@ -207,12 +238,13 @@ async function serve(request: WriterRequest): Promise<void> {
     (environment as Environment).root.resetReadTxn();
     reply({ kind: "done", size });
   } catch (error) {
-    // A copy that did not come about leaves the store as it was.
-    if (request.kind !== "copy") isBroken = true;
     const code = errorCode(error);
     const reason = error instanceof Error ? error.message : String(error);
     const message = code === "ENOSPC" ? `no space left on device (${dirname(path)})` : reason;
-    reply({ kind: "failed", code, message });
+    const failure = { kind: "failed", code, message } as const;
+    // A copy that did not come about leaves the store as it was.
+    if (request.kind !== "copy") broken = failure;
+    reply(failure);
     if (request.kind === "close") port.close();
   }
 }

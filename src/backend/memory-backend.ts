@@ -17,7 +17,9 @@ import {
   type ReadView,
   type Row,
   type Table,
+  type VerifiedSlice,
 } from "./types.ts";
+import { verifyByScan } from "./verify.ts";
 
 interface Operation {
   readonly table: Table;
@@ -254,6 +256,10 @@ export class MemoryBackend implements Backend {
         scanTable(tables, medium, { table, lo, hi, limit, bytesMax }),
       close: () => {},
     };
+  }
+
+  async verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice> {
+    return verifyByScan(this, lo, bytesMax);
   }
 
   storedRows(table: Table): number {

@@ -5,12 +5,14 @@
  * Source: MDB_meta in lmdb-js's liblmdb/mdb.c; which of the two metas counts is mdb_pick_meta's
  * choice, and the same here.
  */
+import { closeSync, openSync } from "node:fs";
 import { checkHeader } from "./lmdb-header.ts";
 import { TABLE_NAMES } from "./overlay.ts";
 import { DiskPageFile, LARGE_PIECE_BYTES, type PageFile } from "./page-file.ts";
 import {
   fail,
   FREE,
+  largeValue,
   type LeafVisitor,
   PageWalk,
   readNumber,
@@ -55,36 +57,52 @@ export function checkFile(path: string, check: PageCheck): void {
   const pageBytes = checkHeader(path);
   if (pageBytes === undefined) return;
   const pieceBytes = check === "whole" ? LARGE_PIECE_BYTES : pageBytes;
-  const file = new DiskPageFile(path, pageBytes, pieceBytes);
+  const descriptor = openSync(path, "r");
   try {
-    checkPages(file, check);
+    checkPages(new DiskPageFile(descriptor, pageBytes, pieceBytes), check);
   } finally {
-    file.close();
+    closeSync(descriptor);
   }
 }
 
 /** Throws DamagedPages. The header's magic, version and page size are known to be right. */
 export function checkPages(file: PageFile, check: PageCheck): void {
-  const metas = [readMetaPage(file, 0), readMetaPage(file, 1)] as const;
-  const newest = metas[0].transaction >= metas[1].transaction ? 0 : 1;
-  const { transaction, lastPage, free, main } = metas[newest];
-  // Readers find the meta page of a transaction by its lowest bit.
-  if (transaction % 2 !== newest) fail(`transaction ${transaction} in meta page ${newest}`);
+  const { transaction, lastPage, free, main } = newestMetaPage(file);
   const taken = new Uint8Array(lastPage + 1);
   const walk = new PageWalk({ file, transaction, lastPage, taken });
-  const tables = new Map<string, Tree>();
-  walk.walk("the list of tables", main, {
-    row: () => fail("a row beside the tables"),
-    large: () => fail("a row beside the tables"),
-    tree: (name, tree) => tables.set(name, tree),
-  });
-  for (const [name, tree] of tables) {
+  for (const [name, tree] of readTables(walk, main)) {
     if (!NAMES.has(name)) fail(`a table "${name}"`);
     const isRead = check === "whole" || name !== KEYS || tree.depth < 2;
     walk.walk(`table ${name.slice(0, -1)}`, tree, isRead ? {} : undefined);
   }
   const list = new FreeList(file, walk, transaction);
   walk.walk(FREE, free, list);
+}
+
+/** The newest tree of a table, and what walks it. Throws DamagedPages. */
+export function findTable(file: PageFile, table: Table): { walk: PageWalk; tree: Tree } {
+  const { transaction, lastPage, main } = newestMetaPage(file);
+  const walk = new PageWalk({ file, transaction, lastPage });
+  return { walk, tree: readTables(walk, main).get(nameOf(table)) ?? fail(`no table "${table}"`) };
+}
+
+function readTables(walk: PageWalk, main: Tree): Map<string, Tree> {
+  const tables = new Map<string, Tree>();
+  walk.walk("the list of tables", main, {
+    row: () => fail("a row beside the tables"),
+    large: () => fail("a row beside the tables"),
+    tree: (name, tree) => tables.set(name, tree),
+  });
+  return tables;
+}
+
+function newestMetaPage(file: PageFile): MetaPage {
+  const metas = [readMetaPage(file, 0), readMetaPage(file, 1)] as const;
+  const newest = metas[0].transaction >= metas[1].transaction ? 0 : 1;
+  const { transaction } = metas[newest];
+  // Readers find the meta page of a transaction by its lowest bit.
+  if (transaction % 2 !== newest) fail(`transaction ${transaction} in meta page ${newest}`);
+  return metas[newest];
 }
 
 function readMetaPage(file: PageFile, page: number): MetaPage {
@@ -140,12 +158,7 @@ class FreeList implements LeafVisitor {
   }
 
   large(first: number, valueBytes: number): void {
-    const { pageBytes } = this.#file;
-    const pages: Buffer[] = [];
-    for (let at = first; (at - first) * pageBytes < valueBytes + 24; at += 1) {
-      pages.push(this.#file.read(at) ?? fail(`page ${at} lies behind the file's end`));
-    }
-    this.#list(Buffer.concat(pages), 24, valueBytes);
+    this.#list(largeValue(this.#file, first, valueBytes), 0, valueBytes);
   }
 
   #list(bytes: Buffer, at: number, valueBytes: number): void {

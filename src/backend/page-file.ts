@@ -1,5 +1,5 @@
 /** Pages of a file, read in pieces, since trees mostly lie in the order of their keys. */
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { fstatSync, readSync } from "node:fs";
 
 export interface PageFile {
   readonly pageBytes: number;
@@ -20,10 +20,10 @@ export class DiskPageFile implements PageFile {
   readonly #pieceBytes: number;
   readonly #pieces = new Map<number, Buffer>();
 
-  /** `pieceBytes`: read at once, a multiple of `pageBytes`. */
-  constructor(path: string, pageBytes: number, pieceBytes: number) {
+  /** `pieceBytes`: read at once, a multiple of `pageBytes`. The descriptor stays the caller's. */
+  constructor(descriptor: number, pageBytes: number, pieceBytes: number) {
     this.#pieceBytes = pieceBytes;
-    this.#descriptor = openSync(path, "r");
+    this.#descriptor = descriptor;
     this.pageBytes = pageBytes;
     this.sizeBytes = fstatSync(this.#descriptor).size;
   }
@@ -48,10 +48,6 @@ export class DiskPageFile implements PageFile {
     const read = piece.subarray(0, count);
     this.#pieces.set(number, read);
     return read;
-  }
-
-  close(): void {
-    closeSync(this.#descriptor);
   }
 }
 

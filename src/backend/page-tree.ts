@@ -64,7 +64,7 @@ export interface LeafVisitor {
   /** A row that lies in the page itself: its bounds in `page`. */
   row?(page: Buffer, key: readonly [number, number], value: readonly [number, number]): void;
   /** A value that has pages of its own. */
-  large?(page: number, valueBytes: number): void;
+  large?(page: number, valueBytes: number, key: Buffer): void;
   /** The root of another tree. */
   tree?(key: string, tree: Tree): void;
 }
@@ -75,8 +75,14 @@ export interface WalkOptions {
   readonly transaction: number;
   /** Of the last page. */
   readonly lastPage: number;
-  /** One for each page: whether some tree or list has it already. */
-  readonly taken: Uint8Array;
+  /** One for each page: whether some tree or list has it already. For who walks all of them. */
+  readonly taken?: Uint8Array;
+}
+
+/** The rows of a table from `lo` on, until there were enough. */
+export interface Part {
+  readonly lo: Buffer;
+  isEnough(): boolean;
 }
 
 /** Where keys of a page must lie. */
@@ -84,6 +90,8 @@ interface Bounds {
   readonly lo: Buffer | undefined;
   readonly hi: Buffer | undefined;
 }
+
+const EVERYWHERE: Bounds = { lo: undefined, hi: undefined };
 
 /** Walks trees of one file, in the order of their keys. Throws DamagedPages. */
 export class PageWalk {
@@ -104,8 +112,7 @@ export class PageWalk {
     this.#overflowPages = 0;
     this.#entries = 0;
     if (tree.root < 0) return;
-    const everywhere = { lo: undefined, hi: undefined };
-    this.#page(tree.root, tree.depth, everywhere, { name, visitor, isIntegerKey: name === FREE });
+    this.#page(tree.root, tree.depth, EVERYWHERE, { visitor, isIntegerKey: name === FREE });
     const isRead = visitor !== undefined;
     const found = [this.#branchPages, this.#leafPages];
     const wanted = [tree.branchPages, tree.leafPages];
@@ -118,12 +125,20 @@ export class PageWalk {
     }
   }
 
+  /** Reads no page that the part does not need. Returns the key of the row behind it, if any. */
+  walkPart(tree: Tree, part: Part, visitor: LeafVisitor): Buffer | undefined {
+    const of: WalkedTree = { visitor, isIntegerKey: false, part };
+    if (tree.root >= 0) this.#page(tree.root, tree.depth, EVERYWHERE, of);
+    return of.next;
+  }
+
   /** Marks pages as taken. */
   take(page: number, count: number): void {
     const { lastPage, taken } = this.#options;
     if (!(page >= 2 && count >= 1 && page + count - 1 <= lastPage)) {
       fail(`pages ${page} to ${page + count - 1} of 2 to ${lastPage}`);
     }
+    if (taken === undefined) return;
     for (let at = page; at < page + count; at += 1) {
       if (taken[at] !== 0) fail(`page ${at} is in use twice`);
       taken[at] = 1;
@@ -131,6 +146,7 @@ export class PageWalk {
   }
 
   #page(page: number, height: number, bounds: Bounds, of: WalkedTree): void {
+    if (!isPageWanted(bounds, of)) return;
     this.take(page, 1);
     if (height > 1) {
       this.#branchPages += 1;
@@ -191,7 +207,8 @@ export class PageWalk {
       if (!isAfter) fail(`page ${page}: key ${node} does not ascend`);
       previousLo = keyLo;
       previousHi = keyHi;
-      if (flags === NODE_BIG) this.#large(bytes, keyHi, valueBytes, visitor);
+      if (!isRowWanted(bytes, keyLo, keyHi, of)) continue;
+      if (flags === NODE_BIG) this.#large(bytes, [keyLo, keyHi], valueBytes, visitor);
       else if (flags === NODE_TREE) subtree(bytes, [keyLo, keyHi], valueBytes, visitor);
       else if (flags !== 0) fail(`page ${page}: row ${node} has flags ${flags}`);
       else visitor.row?.(bytes, [keyLo, keyHi], [keyHi, end]);
@@ -201,7 +218,12 @@ export class PageWalk {
     checkEnds(bytes, count, { page, bounds, of, previousLo, previousHi });
   }
 
-  #large(bytes: Buffer, at: number, valueBytes: number, visitor: LeafVisitor): void {
+  #large(
+    bytes: Buffer,
+    [keyLo, at]: readonly [number, number],
+    valueBytes: number,
+    visitor: LeafVisitor,
+  ): void {
     const page = readNumber(bytes, at);
     const transaction = readNumber(bytes, at + 8);
     const count = readNumber(bytes, at + 16);
@@ -215,7 +237,7 @@ export class PageWalk {
     if (head.readUInt32LE(20) !== count) fail(`page ${page}: not the first of ${count}`);
     if ((page + count) * file.pageBytes > file.sizeBytes) fail(`page ${page}: the file ends there`);
     this.#overflowPages += count;
-    visitor.large?.(page, valueBytes);
+    visitor.large?.(page, valueBytes, bytes.subarray(keyLo, at));
   }
 
   #read(page: number, kind: number): Buffer {
@@ -234,10 +256,36 @@ export class PageWalk {
 }
 
 interface WalkedTree {
-  readonly name: string;
   readonly visitor: LeafVisitor | undefined;
   /** Keys are 8 bytes, in the order of the numbers they stand for. */
   readonly isIntegerKey: boolean;
+  readonly part?: Part;
+  /** Of the first row behind the part, once that was met. */
+  next?: Buffer;
+}
+
+function isPageWanted({ hi }: Bounds, of: WalkedTree): boolean {
+  if (of.part === undefined) return true;
+  return of.next === undefined && isAscending({ lo: of.part.lo, hi }, of);
+}
+
+/** Notes the first that is not wanted any more. */
+function isRowWanted(bytes: Buffer, keyLo: number, keyHi: number, of: WalkedTree): boolean {
+  const { part } = of;
+  if (part === undefined) return true;
+  if (compareShort(bytes, keyLo, keyHi, part.lo, 0, part.lo.length) < 0) return false;
+  if (part.isEnough()) of.next ??= bytes.subarray(keyLo, keyHi);
+  return of.next === undefined;
+}
+
+/** A copy of a value that has pages of its own, from page `first` on. */
+export function largeValue(file: PageFile, first: number, valueBytes: number): Buffer {
+  const end = PAGE_HEADER_BYTES + valueBytes;
+  const pages: Buffer[] = [];
+  for (let at = first; (at - first) * file.pageBytes < end; at += 1) {
+    pages.push(file.read(at) ?? fail(`page ${at} lies behind the file's end`));
+  }
+  return Buffer.concat(pages).subarray(PAGE_HEADER_BYTES, end);
 }
 
 /** The tree of free pages. */

@@ -18,7 +18,8 @@ import {
 import { readApplied, readRecord, recordSize, rowsOf } from "./lmdb-rows.ts";
 import { mergeRows } from "./merge.ts";
 import { checkFile } from "./page-check.ts";
-import type { AppliedPoint, Backend, ReadView, Row, Table } from "./types.ts";
+import type { AppliedPoint, Backend, ReadView, Row, Table, VerifiedSlice } from "./types.ts";
+import { verifyByScan } from "./verify.ts";
 
 const FILE_NAME = /^data-(\d{6})\.mdb$/;
 
@@ -115,6 +116,10 @@ class ReadOnlyBackend implements Backend {
     });
   }
 
+  async verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice> {
+    return verifyByScan(this, lo, bytesMax);
+  }
+
   storedRows(table: Table): number {
     return this.#read(
       table,
@@ -165,9 +170,7 @@ class ReadOnlyBackend implements Backend {
     try {
       return read(this.#environment.tables.get(table) as BinaryDatabase);
     } catch (error) {
-      if (error instanceof CorruptRecord) {
-        throw new CorruptRecord(table, error.key, error.found, error.wanted, this.#path);
-      }
+      if (error instanceof CorruptRecord) throw error.inFile(this.#path);
       if (error instanceof DamagedTable) throw error;
       throw new DamagedTable(table, error instanceof Error ? error.message : String(error), error);
     }

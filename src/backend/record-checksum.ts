@@ -37,3 +37,11 @@ export function checkRecord(
   if (crc32c(crc32c(0, key), stored, 0, valueBytes) === wanted) return;
   throw new CorruptRecord(table, Buffer.from(key), found, wanted);
 }
+
+/** The value in front of its checksum; a view. Throws CorruptRecord. */
+export function checkedValue(table: Table, key: Buffer, stored: Buffer): Buffer {
+  const valueBytes = stored.length - CHECKSUM_BYTES;
+  if (valueBytes < 0) throw new CorruptRecord(table, key, 0, 0);
+  checkRecord(table, key, stored, valueBytes);
+  return stored.subarray(0, valueBytes);
+}

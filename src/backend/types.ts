@@ -81,6 +81,13 @@ export interface StoreFile {
   close(): void;
 }
 
+export interface VerifiedSlice {
+  /** Of the keys and values that were found sound. */
+  readonly bytes: number;
+  /** Where to go on; undefined at the end of the table. */
+  readonly next: Buffer | undefined;
+}
+
 export interface Backend {
   /** Undefined when absent. Throws CorruptRecord on a bad checksum. */
   get(table: Table, key: Buffer): Buffer | undefined;
@@ -133,6 +140,11 @@ export interface Backend {
    * origin included. Missing where the store is no file.
    */
   openFile?(): Promise<StoreFile>;
+  /**
+   * Looks for rot in about `bytesMax` of table `key`, from `lo` on (may be empty), and in what
+   * leads to those rows. Rejects with what it finds (`isStoreDamage`), or with why it cannot look.
+   */
+  verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice>;
   /** Rows of a table on the medium, as the medium itself counts them: the overlay is left out. */
   storedRows(table: Table): number;
   /** Size of the store on disk, free pages included, and without them. */

@@ -19,6 +19,7 @@ import {
   type StoreImage,
   type Table,
   TABLES,
+  type VerifiedSlice,
 } from "../backend/index.ts";
 import { xxh32 } from "../base/index.ts";
 import { decodeStateDigest, encodeStateDigest } from "../wire/index.ts";
@@ -138,6 +139,10 @@ export class DigestingBackend implements Backend {
 
   openReadView(): ReadView {
     return this.#inner.openReadView();
+  }
+
+  verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice> {
+    return this.#inner.verify(lo, bytesMax);
   }
 
   storedRows(table: Table): number {

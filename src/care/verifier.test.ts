@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Backend, CorruptRecord, MemoryBackend } from "../backend/index.ts";
+import {
+  type Backend,
+  CorruptRecord,
+  MemoryBackend,
+  type VerifiedSlice,
+} from "../backend/index.ts";
 import { ManualTime, SimulatedDisk } from "../testing/index.ts";
 import { createWal } from "../wal/index.ts";
 import { Verifier } from "./verifier.ts";
@@ -60,26 +65,31 @@ test("verifier: reads all of the store and the log, at no more than 2 MiB/s, onc
   await log.close();
 });
 
-// While the disk was busy, a slice kept the thread that serves waiting for 32 reads in a row.
-test("verifier: pages come slowly from the disk → few at a time, and the pass comes to its end", async () => {
-  const { verifier, log, state, run, time } = await setUp(2_000);
-  const inner = state.backend;
-  const pagesRead: number[] = [];
-  state.backend = Object.create(inner, {
-    scan: {
-      value: (...args: Parameters<Backend["scan"]>) => {
-        const rows = inner.scan(...args);
-        const pages = Math.ceil((300 * rows.length) / 4_096);
-        pagesRead.push(pages);
-        time.advance(pages);
-        return rows;
-      },
-    },
-  });
-  await run(5_000, 1_000);
-  await run(10_000, 8);
-  assert.equal(verifier.passes, 1);
-  assert.ok(Math.max(...pagesRead.slice(5)) <= 2, pagesRead.join(" "));
+/** The store's answer to the first slice, which the test gives. */
+async function setUpWaiting() {
+  const parts = await setUp(10);
+  const sound = parts.state.backend;
+  const slice = Promise.withResolvers<VerifiedSlice>();
+  parts.state.backend = Object.create(sound, { verify: { value: () => slice.promise } });
+  await parts.run(6_000, 1_000);
+  return { ...parts, sound, slice };
+}
+
+test("verifier: closed while a slice waits for the disk → it ends with that slice", async () => {
+  const { verifier, log, slice } = await setUpWaiting();
+  const closed = verifier.close();
+  slice.resolve({ bytes: 300, next: rowKey(1) });
+  await closed;
+  assert.equal(verifier.passes, 0);
+  await log.close();
+});
+
+test("verifier: damage of a store that was replaced meanwhile → the new one is not accused", async () => {
+  const { verifier, log, state, run, sound, slice } = await setUpWaiting();
+  state.backend = sound;
+  slice.reject(new CorruptRecord("key", rowKey(3), 1, 2));
+  await run(70_000, 1_000);
+  assert.deepEqual([state.found, verifier.passes], [[], 1]);
   await verifier.close();
   await log.close();
 });
@@ -88,7 +98,9 @@ test("verifier: told when to begin → it does so then", async () => {
   const { verifier, log, run } = await setUp(10, 300);
   await run(200, 100);
   assert.equal(verifier.bytes, 0);
-  await run(400, 64);
+  await run(100, 100);
+  assert.ok(verifier.bytes > 0);
+  await run(300, 64);
   assert.equal(verifier.passes, 1);
   await verifier.close();
   await log.close();

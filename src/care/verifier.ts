@@ -11,22 +11,14 @@ import { isDamage } from "./damage.ts";
 
 /** One slice, and the rest after it: 2 MiB/s at most, and no more than 1.5 % of a core ... */
 const SLICE_BYTES = 128 * 1024;
-const SLICE_ROWS = 512;
 const REST_MS = 64;
 const REST_SHARE = 64;
 /** ... where the processor is not so busy that a pass would never end. */
 const REST_MS_MAX = 256;
-/**
- * Each page that is not in memory keeps the loop waiting for the disk: where that is slow, slices
- * of the store are shorter, and the rest after each.
- */
-const SLICE_BYTES_MIN = 4 * 1024;
-const SLICE_MS_MAX = 1;
 const FIRST_PASS_MS = 5_000;
 const PERIOD_MS = 3_600_000;
 /** After damage that nobody could mend. */
 const RETRY_MS = 60_000;
-const ZERO = Buffer.alloc(1);
 /** What the process or its machine lacks at the moment: that says nothing of a file. */
 const SHORTAGES: ReadonlySet<unknown> = new Set(["EMFILE", "ENFILE", "ENOMEM", "EAGAIN"]);
 
@@ -85,31 +77,21 @@ export class Verifier {
   }
 
   async #store(): Promise<boolean> {
-    const { backend, clock, onStoreDamage } = this.#options;
-    let lo = Buffer.alloc(0);
-    let sliceBytes = SLICE_BYTES;
-    while (!this.#isClosed) {
-      let bytes = 0;
+    const { backend, onStoreDamage } = this.#options;
+    let lo: Buffer = Buffer.alloc(0);
+    for (;;) {
+      const asked = backend();
       try {
-        const rows = backend().scan("key", lo, undefined, SLICE_ROWS, sliceBytes);
-        const last = rows.at(-1);
-        if (last === undefined) return true;
-        for (const { key, value } of rows) bytes += key.length + value.length;
-        lo = Buffer.concat([last.key, ZERO]);
+        const { bytes, next } = await asked.verify(lo, SLICE_BYTES);
+        if (bytes > 0 || next !== undefined) await this.#rest(bytes);
+        if (next === undefined) return true;
+        lo = next;
       } catch (error) {
-        // A store that was closed under the pass is no damage; the next pass has the new one.
-        if (isDamage(error)) onStoreDamage(error);
+        // What was wrong with a store that is replaced by now says nothing of the new one.
+        if (isDamage(error) && !this.#isClosed && asked === backend()) onStoreDamage(error);
         return false;
       }
-      try {
-        const tookMs = clock.monotonicMs() - this.#sliceBeganMs;
-        await this.#rest(bytes, sliceBytes / SLICE_BYTES);
-        sliceBytes = nextSlice(sliceBytes, tookMs);
-      } catch {
-        return true;
-      }
     }
-    return true;
   }
 
   async #log(): Promise<boolean> {
@@ -127,12 +109,12 @@ export class Verifier {
     }
   }
 
-  /** `share` of a whole slice. */
-  async #rest(bytes: number, share = 1): Promise<void> {
+  async #rest(bytes: number): Promise<void> {
+    if (this.#isClosed) throw new Stopped();
     const { clock, timers } = this.#options;
     this.bytes += bytes;
     const tookMs = clock.monotonicMs() - this.#sliceBeganMs;
-    const restMs = Math.min(REST_MS_MAX * share, Math.max(REST_MS * share, tookMs * REST_SHARE));
+    const restMs = Math.min(REST_MS_MAX, Math.max(REST_MS, tookMs * REST_SHARE));
     await new Promise<void>((resolve) => {
       const timer = timers.after(restMs, resolve);
       this.#resting = () => {
@@ -144,11 +126,6 @@ export class Verifier {
     this.#sliceBeganMs = clock.monotonicMs();
     if (this.#isClosed) throw new Stopped();
   }
-}
-
-function nextSlice(bytes: number, tookMs: number): number {
-  if (tookMs > SLICE_MS_MAX) return Math.max(SLICE_BYTES_MIN, bytes / 2);
-  return tookMs < SLICE_MS_MAX / 4 ? Math.min(SLICE_BYTES, bytes * 2) : bytes;
 }
 
 /** Ends a pass in the middle. */

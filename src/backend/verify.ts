@@ -1,0 +1,42 @@
+/** Looking for rot in table `key`, a slice at a time (decision 0046). */
+import { readHead } from "./lmdb-header.ts";
+import { findTable } from "./page-check.ts";
+import { DiskPageFile } from "./page-file.ts";
+import { largeValue } from "./page-tree.ts";
+import { checkedValue } from "./record-checksum.ts";
+import type { Backend, VerifiedSlice } from "./types.ts";
+
+const SLICE_ROWS = 512;
+const ZERO = Buffer.alloc(1);
+
+/** As Backend.verify, for a store that has nothing but its rows. */
+export function verifyByScan(backend: Backend, lo: Buffer, bytesMax: number): VerifiedSlice {
+  const rows = backend.scan("key", lo, undefined, SLICE_ROWS, bytesMax);
+  const last = rows.at(-1);
+  return {
+    bytes: rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0),
+    next: last && Buffer.concat([last.key, ZERO]),
+  };
+}
+
+/**
+ * As Backend.verify, for an LMDB file that nobody writes meanwhile. Not through LMDB: a page that
+ * it has read stays in the memory of the process, and a rotten one may end it.
+ *
+ * Errors: CorruptRecord, DamagedPages, DamagedHeader, and the system's.
+ */
+export function verifyFile(descriptor: number, lo: Buffer, bytesMax: number): VerifiedSlice {
+  const pageBytes = readHead(descriptor).head.length / 2;
+  const file = new DiskPageFile(descriptor, pageBytes, pageBytes);
+  const { walk, tree } = findTable(file, "key");
+  let bytes = 0;
+  const check = (key: Buffer, stored: Buffer): void => {
+    bytes += key.length + checkedValue("key", key, stored).length;
+  };
+  const part = { lo, isEnough: () => bytes >= bytesMax };
+  const next = walk.walkPart(tree, part, {
+    row: (page, key, value) => check(page.subarray(...key), page.subarray(...value)),
+    large: (page, valueBytes, key) => check(key, largeValue(file, page, valueBytes)),
+  });
+  return { bytes, next };
+}
