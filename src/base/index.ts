@@ -16,3 +16,4 @@ export { Counter, exponentialBounds, Histogram } from "./metrics.ts";
 export { Prng } from "./prng.ts";
 export { readUint64Be, readUint64Le, writeUint64Be, writeUint64Le } from "./uint64.ts";
 export { xxh32 } from "./xxh32.ts";
+export { TransferChecksum } from "./transfer-checksum.ts";

@@ -41,7 +41,6 @@ export {
   type RestoreOptions,
   restoreSnapshot,
 } from "./restore.ts";
-export { ResumableHash } from "./resumable-hash.ts";
 export { openStoreImage, type StoreImageOptions } from "./store-image.ts";
 export { takeStore, type TakeStoreOptions } from "./take-store.ts";
 export { type ForcedLog, forceSingle, type ForceSingleOptions } from "./force-single.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { test } from "node:test";
+import { TransferChecksum } from "../base/index.ts";
 import { systemDigests as digests } from "../host/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
 import { ArrivalRefused, SnapshotInbox } from "./snapshot-inbox.ts";
@@ -9,8 +9,8 @@ const DIRECTORY = "/data/member/snap";
 const NAME = { from: 0xabcn, index: 0x20, term: 3 };
 const WHOLE = Buffer.alloc(3_000_000, "snapshot ");
 
-function sha(bytes: Buffer): Buffer {
-  return createHash("sha256").update(bytes).digest();
+function checksumOf(bytes: Buffer): Buffer {
+  return new TransferChecksum(digests).update(bytes).end();
 }
 
 async function* chunks(bytes: Buffer, breakAt = Number.POSITIVE_INFINITY): AsyncGenerator<Buffer> {
@@ -28,12 +28,12 @@ interface Given {
 }
 
 function arrival(given: Given = {}) {
-  const { bytes = WHOLE, offset = 0, breakAt, digest = sha(WHOLE) } = given;
+  const { bytes = WHOLE, offset = 0, breakAt, digest = checksumOf(WHOLE) } = given;
   return {
     ...NAME,
     offset,
     chunks: chunks(bytes.subarray(offset), breakAt),
-    sha256: () => digest,
+    checksum: () => digest,
   };
 }
 
@@ -60,7 +60,7 @@ test("inbox: the connection breaks → the sender goes on where it was", async (
 });
 
 /** For some GB that takes longer than the sender waits, and so at each of its attempts. */
-test("inbox: the sender goes on → what is here is not read again for its hash", async (t) => {
+test("inbox: the sender goes on → what is here is not read again for its checksum", async (t) => {
   const disk = new SimulatedDisk();
   const inbox = await SnapshotInbox.open(disk, digests, DIRECTORY);
   await assert.rejects(inbox.receive(arrival({ breakAt: 2_400_000 })), /broke/);
@@ -80,7 +80,7 @@ test("inbox: other bytes than were sent, or the rest of what is not here → ref
   other[5] = 0;
   await assert.rejects(inbox.receive(arrival({ bytes: other })), (error: Error) => {
     assert.ok(error instanceof ArrivalRefused);
-    return error.message.includes(sha(other).toString("hex"));
+    return error.message.includes(checksumOf(other).toString("hex"));
   });
   await assert.rejects(inbox.receive(arrival({ offset: 10 })), /nothing is here/);
   await assert.rejects(inbox.receive(arrival({ breakAt: 500_000 })), /broke/);

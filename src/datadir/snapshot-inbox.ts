@@ -8,9 +8,9 @@
  * leader sends it again. So a start removes whatever is left, and a connection that breaks does
  * not: the sender may go on from `offset`.
  */
+import { TransferChecksum } from "../base/index.ts";
 import type { Digests, Disk, OpenFile, SnapshotFormat } from "../seam/index.ts";
 import { BlockWriter } from "./block-writer.ts";
-import { ResumableHash } from "./resumable-hash.ts";
 
 /** Arrivals at a time: of the leader and of one that was leader a moment ago. */
 const ARRIVALS_MAX = 2;
@@ -32,7 +32,7 @@ export interface Arrival extends SnapshotName {
   /** Taken one by one, as fast as the disk takes them. */
   readonly chunks: AsyncIterable<Buffer>;
   /** Of the whole file, asked for after the last chunk; undefined = not known. */
-  sha256(): Buffer | undefined;
+  checksum(): Buffer | undefined;
 }
 
 /** Why a snapshot was not taken; its sender may try again. */
@@ -49,7 +49,7 @@ export class SnapshotInbox {
   readonly #directory: string;
   readonly #arriving = new Set<string>();
   /** Broken off, by their paths, oldest first. */
-  readonly #parts = new Map<string, ResumableHash>();
+  readonly #parts = new Map<string, TransferChecksum>();
 
   private constructor(disk: Disk, digests: Digests, directory: string) {
     this.#disk = disk;
@@ -106,13 +106,14 @@ export class SnapshotInbox {
 
   async #receive(arrival: Arrival, path: string): Promise<string> {
     const disk = this.#disk;
-    const hash = this.#parts.get(path)?.rewound(arrival.offset) ?? new ResumableHash(this.#digests);
+    const checksum =
+      this.#parts.get(path)?.rewound(arrival.offset) ?? new TransferChecksum(this.#digests);
     const file = await this.#openPart(arrival, path);
     try {
-      await this.#take(arrival, file, hash);
+      await this.#take(arrival, file, checksum);
     } catch (error) {
       await file.close();
-      if (error instanceof BrokenOff) await this.#keep(path, hash);
+      if (error instanceof BrokenOff) await this.#keep(path, checksum);
       else await disk.remove(path);
       // The next attempt needs the room more than senders that may never come again.
       if ((error as { code?: unknown }).code === "ENOSPC") await this.#keepAtMost(0);
@@ -148,8 +149,8 @@ export class SnapshotInbox {
     throw new ArrivalRefused(`the rest from byte ${arrival.offset} was sent, ${size} are here`);
   }
 
-  async #take(arrival: Arrival, file: OpenFile, hash: ResumableHash): Promise<void> {
-    await hashFile(file, hash, arrival.offset);
+  async #take(arrival: Arrival, file: OpenFile, checksum: TransferChecksum): Promise<void> {
+    await readInto(file, checksum, arrival.offset);
     // A store's own file will count as it is.
     const writer = new BlockWriter(arrival.offset, (bytes, offset) =>
       arrival.format === "store" ? file.writeDurable(bytes, offset) : file.write(bytes, offset),
@@ -159,25 +160,25 @@ export class SnapshotInbox {
       for (;;) {
         const step = await nextOf(chunks);
         if (step.done === true) break;
-        hash.update(step.value);
+        checksum.update(step.value);
         await writer.write(step.value);
       }
     } finally {
       await chunks.return?.();
       await writer.end();
     }
-    const wanted = arrival.sha256();
-    const found = hash.sha256();
+    const wanted = arrival.checksum();
+    const found = checksum.end();
     if (wanted !== undefined && !wanted.equals(found)) {
       throw new ArrivalRefused(
-        `its SHA-256 is ${found.toString("hex")}, ${wanted.toString("hex")} was sent with it`,
+        `its checksum is ${found.toString("hex")}, ${wanted.toString("hex")} was sent with it`,
       );
     }
   }
 
   /** Of broken-off parts the newest few stay. */
-  async #keep(path: string, hash: ResumableHash): Promise<void> {
-    this.#parts.set(path, hash);
+  async #keep(path: string, checksum: TransferChecksum): Promise<void> {
+    this.#parts.set(path, checksum);
     await this.#keepAtMost(PARTS_MAX);
   }
 
@@ -211,14 +212,18 @@ async function nextOf(chunks: AsyncIterator<Buffer>): Promise<IteratorResult<Buf
   }
 }
 
-/** From where the hash stands. */
-async function hashFile(file: OpenFile, hash: ResumableHash, endOffset: number): Promise<void> {
+/** From where the checksum stands. */
+async function readInto(
+  file: OpenFile,
+  checksum: TransferChecksum,
+  endOffset: number,
+): Promise<void> {
   const bytes = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, endOffset));
-  for (let { offset } = hash; offset < endOffset; ) {
+  for (let { offset } = checksum; offset < endOffset; ) {
     const wanted = Math.min(bytes.length, endOffset - offset);
     const count = await file.read(bytes.subarray(0, wanted), offset);
     if (count === 0) throw new ArrivalRefused(`what was here has shrunk to ${offset} bytes`);
-    hash.update(bytes.subarray(0, count));
+    checksum.update(bytes.subarray(0, count));
     offset += count;
   }
 }

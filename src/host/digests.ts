@@ -1,16 +1,24 @@
 /** seam/Digests by node:crypto. */
-import { createHash, type Hash } from "node:crypto";
+import { createCipheriv, createHash } from "node:crypto";
 import type { Digest, Digests } from "../seam/index.ts";
 
-function digestOf(hash: Hash): Digest {
+const GMAC_KEY = Buffer.alloc(16);
+const GMAC_NONCE = Buffer.alloc(12);
+
+/** GCM with nothing to encrypt: all bytes are additional data. */
+function gmac(): Digest {
+  const cipher = createCipheriv("aes-128-gcm", GMAC_KEY, GMAC_NONCE);
   return {
-    update: (bytes) => void hash.update(bytes),
-    copy: () => digestOf(hash.copy()),
-    digest: () => hash.digest(),
+    update: (bytes) => void cipher.setAAD(bytes),
+    digest: () => {
+      cipher.final();
+      return cipher.getAuthTag();
+    },
   };
 }
 
 export const systemDigests: Digests = {
-  sha1: () => digestOf(createHash("sha1")),
-  sha256: () => digestOf(createHash("sha256")),
+  sha1: () => createHash("sha1"),
+  sha256: () => createHash("sha256"),
+  gmac,
 };

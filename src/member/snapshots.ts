@@ -216,7 +216,7 @@ export class Snapshots {
       format,
       offset: arrival.offset,
       chunks: arrival.chunks,
-      sha256: () => arrival.sha256(),
+      checksum: () => arrival.checksum(),
     });
     try {
       // There is one place for an incoming store: it stays with the first until that is done.

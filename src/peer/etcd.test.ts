@@ -198,7 +198,7 @@ test("real etcd: a member that is far behind → its snapshot arrives as a store
   assert.ok((arrival.message.snapshot?.metadata.index ?? 0) > 5_000);
   assert.equal(arrival.message.snapshot?.metadata.confState.voters.length, 3);
   assert.equal(arrival.offset, 0);
-  assert.equal(arrival.sha256(), undefined);
+  assert.equal(arrival.checksum(), undefined);
   // Page 0 of a bbolt file: its magic number behind a page header of 16 bytes.
   assert.equal(file.readUInt32LE(16), 0xed0c_daed);
   assert.equal(file.length % 4096, 0);

@@ -104,7 +104,7 @@ export class SnapshotReceiver {
         format,
         offset,
         chunks: countedChunks(stream, measures),
-        sha256: () => parseSha256(stream.trailers?.[HEADER.snapshotSha256]),
+        checksum: () => parseChecksum(stream.trailers?.[HEADER.snapshotChecksum]),
       });
       measures?.snapshotsReceived.add();
       measures?.snapshotReceiveSeconds.observe((clock.monotonicMs() - startMs) / 1000);
@@ -166,6 +166,6 @@ function parseFormat(text: string | undefined): SnapshotFormat | undefined {
   return text === STORE_FORMAT ? "store" : undefined;
 }
 
-function parseSha256(text: string | undefined): Buffer | undefined {
-  return text !== undefined && /^[0-9a-f]{64}$/.test(text) ? Buffer.from(text, "hex") : undefined;
+function parseChecksum(text: string | undefined): Buffer | undefined {
+  return text !== undefined && /^[0-9a-f]{32}$/.test(text) ? Buffer.from(text, "hex") : undefined;
 }

@@ -2,11 +2,11 @@
  * A snapshot to one peer (PE-04): length, message, file, in one POST whose body is made while it is
  * sent, so that memory stays bounded by what the connection takes.
  *
- * To a peer of our own kind it goes on where an attempt broke off, and ends with the SHA-256 of the
- * whole file as a trailer; a peer that does not know either does not see them.
+ * To a peer of our own kind it goes on where an attempt broke off, and ends with the checksum of
+ * the whole file as a trailer; a peer that does not know either does not see them.
  */
-import type { Counter } from "../base/index.ts";
-import { formatId, ResumableHash } from "../datadir/index.ts";
+import { type Counter, TransferChecksum } from "../base/index.ts";
+import { formatId } from "../datadir/index.ts";
 import type { HttpClientResponse, HttpHeaders, SnapshotImage, Timer } from "../seam/index.ts";
 import { encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
 import { readAll } from "./body.ts";
@@ -35,10 +35,10 @@ export interface SnapshotSenderOptions {
 /** The peer does not want it: sending it again would change nothing. */
 class Unwanted extends Error {}
 
-/** An image with the hash of what was sent of it, over all attempts. */
+/** An image with the checksum of what was sent of it, over all attempts. */
 interface Transfer {
   readonly image: SnapshotImage;
-  hash: ResumableHash;
+  checksum: TransferChecksum;
 }
 
 export class SnapshotSender {
@@ -103,7 +103,7 @@ export class SnapshotSender {
   }
 
   async #attempts(message: Message, image: SnapshotImage): Promise<void> {
-    const transfer = { image, hash: new ResumableHash(this.#context.digests) };
+    const transfer = { image, checksum: new TransferChecksum(this.#context.digests) };
     for (let attempt = 1; ; attempt += 1) {
       const url = this.#options.picker.pick();
       if (url === undefined) throw new Error("the member has no peer URL");
@@ -134,14 +134,14 @@ export class SnapshotSender {
     const { image } = transfer;
     const asked = isHoldfast() ? await this.#offset(url, message, image) : 0;
     const kept = asked <= image.sizeBytes ? asked : 0;
-    const hash = transfer.hash.rewound(kept);
-    transfer.hash = hash;
+    const checksum = transfer.checksum.rewound(kept);
+    transfer.checksum = checksum;
     // What is read again of a store's own file may differ from what was kept: it is sent again.
-    const offset = image.format === "store" ? hash.offset : kept;
+    const offset = image.format === "store" ? checksum.offset : kept;
     const headers: HttpHeaders = {
       ...requestHeaders(this.#context),
       "content-type": "application/octet-stream",
-      trailer: HEADER.snapshotSha256,
+      trailer: HEADER.snapshotChecksum,
       ...(image.format === "store" ? { [HEADER.snapshotFormat]: STORE_FORMAT } : {}),
       ...(offset > 0 ? { [HEADER.snapshotOffset]: String(offset) } : {}),
     };
@@ -154,7 +154,7 @@ export class SnapshotSender {
         target: "/raft/snapshot",
         headers,
         body: reading.chunks(),
-        trailers: () => ({ [HEADER.snapshotSha256]: hash.sha256().toString("hex") }),
+        trailers: () => ({ [HEADER.snapshotChecksum]: checksum.end().toString("hex") }),
         connectTimeoutMs: dialTimeoutMs,
         answerTimeoutMs: SNAPSHOT_KEEP_MS,
         writeTimeoutMs: SNAPSHOT_SILENCE_MS,
@@ -204,23 +204,23 @@ export class SnapshotSender {
   }
 }
 
-/** With the bytes from `offset` on. What the hash lacks before it is read for the hash alone. */
+/** With the bytes from `offset` on. What the checksum lacks before it is read for that alone. */
 async function* bodyOf(
   message: Message,
-  { image, hash }: Transfer,
+  { image, checksum }: Transfer,
   offset: number,
 ): AsyncGenerator<Buffer> {
   const bytes = marshal(encodeRaftMessage, message);
   const length = Buffer.alloc(8);
   length.writeUInt32BE(bytes.length, 4);
   yield Buffer.concat([length, bytes]);
-  for await (const chunk of image.read(hash.offset)) {
-    const keptBytes = Math.max(0, offset - hash.offset);
-    hash.update(chunk);
+  for await (const chunk of image.read(checksum.offset)) {
+    const keptBytes = Math.max(0, offset - checksum.offset);
+    checksum.update(chunk);
     if (keptBytes < chunk.length) yield chunk.subarray(keptBytes);
   }
-  if (hash.offset !== image.sizeBytes) {
-    throw new Error(`the image has ${hash.offset} bytes instead of ${image.sizeBytes}`);
+  if (checksum.offset !== image.sizeBytes) {
+    throw new Error(`the image has ${checksum.offset} bytes instead of ${image.sizeBytes}`);
   }
 }
 

@@ -1,9 +1,8 @@
 /** Snapshots between members: whole, broken off and gone on with, refused. */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { openHttpClient } from "../host/index.ts";
+import { Prng, TransferChecksum } from "../base/index.ts";
+import { openHttpClient, systemDigests as digests } from "../host/index.ts";
 import type { SnapshotArrival, SnapshotFormat, SnapshotImage } from "../seam/index.ts";
 import { emptyConfState, encodeRaftMessage, marshal, MessageType } from "../wire/index.ts";
 import {
@@ -60,8 +59,8 @@ class TestImage implements SnapshotImage {
     this.closed += 1;
   }
 
-  sha256(): string {
-    return createHash("sha256").update(this.bytes).digest("hex");
+  checksum(): string {
+    return new TransferChecksum(digests).update(this.bytes).end().toString("hex");
   }
 }
 
@@ -90,7 +89,7 @@ test("snapshot: a file of some MiB → the same bytes, its hash behind them, tol
   assert.deepEqual(arrival.message, message);
   assert.equal(arrival.offset, 0);
   assert.ok(bytes.equals(image.bytes));
-  assert.equal(arrival.sha256()?.toString("hex"), image.sha256());
+  assert.equal(arrival.checksum()?.toString("hex"), image.checksum());
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
   assert.equal(image.closed, 1);
   const [row] = a.peers.measures();
@@ -126,7 +125,7 @@ test("snapshot: the connection breaks twice → it goes on where the receiver st
   assert.equal(offsets[0], 0);
   assert.ok((offsets[2] as number) > 4_000_000);
   assert.ok(kept.equals(image.bytes));
-  assert.equal(arrival.sha256()?.toString("hex"), image.sha256());
+  assert.equal(arrival.checksum()?.toString("hex"), image.checksum());
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
   assert.equal(image.openMax, 1);
   // What was hashed is not read again.
@@ -162,7 +161,7 @@ test("snapshot: a store's own file breaks off, and changes → it goes on, with 
   a.peers.network.sendSnapshot(snapshotMessage(a, b), image);
   const arrival = await whole.promise;
   assert.equal(kept.length, image.sizeBytes);
-  assert.deepEqual(arrival.sha256(), createHash("sha256").update(kept).digest());
+  assert.deepEqual(arrival.checksum(), new TransferChecksum(digests).update(kept).end());
   assert.deepEqual(image.reads, [0, 1024 * 1024]);
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
 });
@@ -178,7 +177,7 @@ test("snapshot: the receiver already has more than was ever sent → the rest al
   const { arrival, bytes } = await arrived.promise;
   assert.equal(arrival.offset, 700_000);
   assert.ok(bytes.equals(image.bytes.subarray(700_000)));
-  assert.equal(arrival.sha256()?.toString("hex"), image.sha256());
+  assert.equal(arrival.checksum()?.toString("hex"), image.checksum());
 });
 
 test("snapshot: a receiver that reads slowly → the image is read no faster (bounded memory)", async (t) => {

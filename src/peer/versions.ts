@@ -23,7 +23,7 @@ export const HEADER = {
   /** Who answers. */
   memberId: "x-holdfast-member-id",
   snapshotOffset: "x-holdfast-offset",
-  snapshotSha256: "x-holdfast-sha256",
+  snapshotChecksum: "x-holdfast-checksum",
   /** What a member takes beside a bbolt file; what a snapshot is when it is none. */
   snapshotsTaken: "x-holdfast-snapshots",
   snapshotFormat: "x-holdfast-format",

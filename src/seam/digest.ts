@@ -1,12 +1,16 @@
-/** A running cryptographic hash. */
+/** A running hash. */
 export interface Digest {
   update(bytes: Uint8Array): void;
-  /** One that goes on from the same bytes, by itself. */
-  copy(): Digest;
+  /** Ends it. */
   digest(): Buffer;
 }
 
 export interface Digests {
   sha1(): Digest;
   sha256(): Digest;
+  /**
+   * AES-128-GMAC (NIST SP 800-38D) with zeros for key and nonce: 16 bytes that find faults and not
+   * forgers, in a third of the time of SHA-256 (decision 0047).
+   */
+  gmac(): Digest;
 }

@@ -118,8 +118,8 @@ export interface SnapshotArrival {
   readonly offset: number;
   /** A chunk's memory is gone when the next one is asked for. */
   readonly chunks: AsyncIterable<Buffer>;
-  /** SHA-256 of the whole file, known after the last chunk; undefined from an etcd member. */
-  sha256(): Buffer | undefined;
+  /** base/TransferChecksum of the whole file, known after the last chunk; none from etcd. */
+  checksum(): Buffer | undefined;
 }
 
 /** The member as its peers meet it. */

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng, TransferChecksum } from "../base/index.ts";
 import { errors } from "../errors/index.ts";
+import { systemDigests as digests } from "../host/index.ts";
 import type {
-  Digests,
   PeerHandler,
   PeerNetwork,
   Receipt,
@@ -15,11 +14,6 @@ import { emptyRaftMessage, type Message, MessageType } from "../wire/index.ts";
 import { ManualTime } from "./manual-time.ts";
 import { type LinkConditions, SimulatedNetwork } from "./simulated-network.ts";
 import { SimulatedProcess } from "./simulated-process.ts";
-
-const digests: Digests = {
-  sha1: () => createHash("sha1"),
-  sha256: () => createHash("sha256"),
-};
 
 /** A member that only takes notes. */
 class Station implements PeerHandler {
@@ -48,8 +42,8 @@ class Station implements PeerHandler {
   async receiveSnapshot(arrival: SnapshotArrival): Promise<void> {
     this.kept = this.kept.subarray(0, arrival.offset);
     for await (const chunk of arrival.chunks) this.kept = Buffer.concat([this.kept, chunk]);
-    const sha256 = createHash("sha256").update(this.kept).digest();
-    const isIntact = arrival.sha256()?.equals(sha256) === true;
+    const checksum = new TransferChecksum(digests).update(this.kept).end();
+    const isIntact = arrival.checksum()?.equals(checksum) === true;
     this.snapshots.push({ bytes: this.kept, offset: arrival.offset, isIntact });
   }
 

@@ -1,4 +1,5 @@
 /** MsgSnap and its image on their way to another member, over simulated links. */
+import { TransferChecksum } from "../base/index.ts";
 import type { SnapshotArrival, SnapshotImage } from "../seam/index.ts";
 import { decodeRaftMessage, encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
 import type { Endpoint, SimulatedNetwork } from "./simulated-network.ts";
@@ -84,7 +85,7 @@ class Transfer implements SnapshotArrival {
   readonly #network: SimulatedNetwork;
   readonly #course: Course;
   readonly #image: SnapshotImage;
-  #sha256: Buffer | undefined;
+  #checksum: Buffer | undefined;
 
   constructor(network: SimulatedNetwork, course: Course, parcel: Parcel) {
     this.#network = network;
@@ -95,15 +96,15 @@ class Transfer implements SnapshotArrival {
     this.chunks = { [Symbol.asyncIterator]: () => this.#pieces() };
   }
 
-  sha256(): Buffer | undefined {
-    return this.#sha256;
+  checksum(): Buffer | undefined {
+    return this.#checksum;
   }
 
   async *#pieces(): AsyncGenerator<Buffer> {
-    const hash = this.#network.digests.sha256();
+    const checksum = new TransferChecksum(this.#network.digests);
     let at = 0;
     for await (const chunk of this.#prefix()) {
-      hash.update(chunk);
+      checksum.update(chunk);
       at += chunk.length;
     }
     const source = this.#image.read(at)[Symbol.asyncIterator]();
@@ -113,15 +114,15 @@ class Transfer implements SnapshotArrival {
       for (let lo = 0; lo < next.value.length; lo += PIECE_BYTES) {
         const piece = Buffer.from(next.value.subarray(lo, lo + PIECE_BYTES));
         await this.#overWire(at, () => Promise.resolve());
-        hash.update(piece);
+        checksum.update(piece);
         at += piece.length;
         yield piece;
       }
     }
-    this.#sha256 = hash.digest();
+    this.#checksum = checksum.end();
   }
 
-  /** What the receiver has already: the hash is of the whole file. */
+  /** What the receiver has already: the checksum is of the whole file. */
   async *#prefix(): AsyncGenerator<Buffer> {
     let left = this.offset;
     if (left === 0) return;

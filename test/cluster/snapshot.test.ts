@@ -128,7 +128,7 @@ test("snapshot: it travels for longer than a request may take → its receiver w
     yield* chunks;
   }
   snapshots.receive = (arrival) =>
-    receive({ ...arrival, chunks: slowly(arrival.chunks), sha256: () => arrival.sha256() });
+    receive({ ...arrival, chunks: slowly(arrival.chunks), checksum: () => arrival.checksum() });
   await cluster.run(25_000);
   const lines = note.mock.calls.map((call) => call.arguments[0]).join("\n");
   assert.doesNotMatch(lines, new RegExp(`${late.host} warn`));

@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { systemDigests } from "../host/index.ts";
+import { Prng } from "./prng.ts";
+import { TransferChecksum } from "./transfer-checksum.ts";
+
+const MiB = 1024 * 1024;
+
+function checksumOf(...pieces: Buffer[]): string {
+  const checksum = new TransferChecksum(systemDigests);
+  for (const piece of pieces) checksum.update(piece);
+  return checksum.end().toString("hex");
+}
+
+test("transfer checksum: known bytes → what other versions will expect", () => {
+  // Test case 1 of McGrew and Viega, The Galois/Counter Mode of Operation, appendix B.
+  assert.equal(checksumOf(), "58e2fccefa7e3061367f1d57a4e7455a");
+  // Chained by hand with `openssl mac GMAC`.
+  assert.equal(checksumOf(Buffer.alloc(MiB + 3, "a")), "4a75cb5821e59b21f8466596ef8f44cd");
+});
+
+test("transfer checksum: a bit flips, zeros are lost, parts change places → each has another", () => {
+  const prng = new Prng(3);
+  const [one, two, zeros] = [prng.bytes(MiB), prng.bytes(MiB), Buffer.alloc(MiB)];
+  const whole = Buffer.concat([zeros, one, two, zeros.subarray(0, 9)]);
+  const found = [
+    checksumOf(whole),
+    checksumOf(whole.subarray(MiB)),
+    checksumOf(whole.subarray(0, -1)),
+    checksumOf(zeros, two, one, whole.subarray(3 * MiB)),
+  ];
+  for (const at of [0, MiB - 1, MiB, whole.length - 1]) {
+    const flipped = Buffer.of(whole.readUInt8(at) ^ 1);
+    found.push(checksumOf(whole.subarray(0, at), flipped, whole.subarray(at + 1)));
+  }
+  assert.equal(new Set(found).size, found.length);
+});
+
+test("transfer checksum: taken back again and again, other bytes after each → that of what counts", () => {
+  const prng = new Prng(5);
+  let checksum = new TransferChecksum(systemDigests);
+  let kept = Buffer.alloc(0);
+  for (let round = 0; round < 30; round += 1) {
+    const more = Buffer.alloc(prng.chance(0.2) ? MiB : prng.below(3 * MiB), round);
+    checksum.update(more);
+    kept = Buffer.concat([kept, more]);
+    if (prng.chance(0.5)) continue;
+    assert.equal(checksum.end().toString("hex"), checksumOf(kept));
+    const arrived = prng.below(kept.length + 1);
+    checksum = checksum.rewound(arrived);
+    assert.equal(checksum.offset, arrived - (arrived % MiB));
+    kept = kept.subarray(0, checksum.offset);
+  }
+});
+
+test("transfer checksum: taken back further than it remembers → it begins anew", () => {
+  const checksum = new TransferChecksum(systemDigests);
+  const piece = Buffer.alloc(MiB);
+  for (let count = 0; count < 257; count += 1) checksum.update(piece);
+  assert.equal(checksum.rewound(2 * MiB).offset, 2 * MiB);
+  assert.equal(checksum.rewound(MiB).offset, 0);
+});
