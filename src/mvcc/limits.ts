@@ -22,5 +22,8 @@ export const CHECKPOINT_RECORDS = 100_000;
 export const CHECKPOINT_SHARE = 0.5;
 /** Of the free room on the disk, what a checkpoint may take. Beyond: none is written. */
 export const CHECKPOINT_ROOM_SHARE = 0.5;
-/** Of the keys, what makes a last one due at an orderly stop: the next start is worth more. */
-export const CHECKPOINT_LAST_SHARE = 0.25;
+/**
+ * Of the keys, what makes one due at an orderly stop, or for a member that joins: to read a record
+ * takes as long as to write ten keys (decision 0047).
+ */
+export const CHECKPOINT_LAST_SHARE = 0.1;
