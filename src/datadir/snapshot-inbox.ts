@@ -9,7 +9,7 @@
  * not: the sender may go on from `offset`.
  */
 import { TransferChecksum } from "../base/index.ts";
-import type { Digests, Disk, OpenFile, SnapshotFormat } from "../seam/index.ts";
+import type { Clock, Digests, Disk, OpenFile, SnapshotFormat } from "../seam/index.ts";
 import { BlockWriter } from "./block-writer.ts";
 
 /** Arrivals at a time: of the leader and of one that was leader a moment ago. */
@@ -43,27 +43,36 @@ export class ArrivalRefused extends Error {
   }
 }
 
+interface InboxHost {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly digests: Digests;
+}
+
 export class SnapshotInbox {
   readonly #disk: Disk;
+  readonly #clock: Clock;
   readonly #digests: Digests;
   readonly #directory: string;
   readonly #arriving = new Set<string>();
   /** Broken off, by their paths, oldest first. */
   readonly #parts = new Map<string, TransferChecksum>();
 
-  private constructor(disk: Disk, digests: Digests, directory: string) {
+  private constructor({ disk, clock, digests }: InboxHost, directory: string) {
     this.#disk = disk;
+    this.#clock = clock;
     this.#digests = digests;
     this.#directory = directory;
   }
 
   /** Makes the directory and removes everything that an earlier process has left in it. */
-  static async open(disk: Disk, digests: Digests, directory: string): Promise<SnapshotInbox> {
+  static async open(host: InboxHost, directory: string): Promise<SnapshotInbox> {
+    const { disk } = host;
     await disk.makeDirectory(directory, 0o700);
     for (const name of await disk.list(directory)) {
       if (/\.(part|snap\.db)$/.test(name)) await disk.remove(`${directory}/${name}`);
     }
-    return new SnapshotInbox(disk, digests, directory);
+    return new SnapshotInbox(host, directory);
   }
 
   /** Bytes of the snapshot that are here already; 0 while it arrives. */
@@ -152,7 +161,7 @@ export class SnapshotInbox {
   async #take(arrival: Arrival, file: OpenFile, checksum: TransferChecksum): Promise<void> {
     await readInto(file, checksum, arrival.offset);
     // A store's own file will count as it is.
-    const writer = new BlockWriter(arrival.offset, (bytes, offset) =>
+    const writer = new BlockWriter(this.#clock, arrival.offset, (bytes, offset) =>
       arrival.format === "store" ? file.writeDurable(bytes, offset) : file.write(bytes, offset),
     );
     const chunks = arrival.chunks[Symbol.asyncIterator]();

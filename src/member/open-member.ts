@@ -117,7 +117,7 @@ async function open(
   const { disk } = options;
   await checkLost(disk, paths);
   await finishInstall({ ...options, disk, paths });
-  const inbox = await SnapshotInbox.open(disk, options.digests, paths.snapshots);
+  const inbox = await SnapshotInbox.open(options, paths.snapshots);
   const link: Link = {};
   // Before the log: a disk that is too small for both is told by the store, and not by a signal.
   const opened = await openStore({
