@@ -128,7 +128,7 @@ class LmdbBackend implements Backend {
     this.applied = readApplied((table, key) => this.get(table, key));
     this.durable = this.applied;
     this.#overlay.setLastKey(lastKey(this.#database(APPEND_TABLE)));
-    channel.onExit = () => this.#fail(new BackendFailed("writer thread ended", "UNKNOWN"));
+    channel.onExit = (failure) => this.#fail(failure);
   }
 
   get pendingOperations(): number {

@@ -1,4 +1,7 @@
 import assert from "node:assert/strict";
+import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { WriterChannel } from "./writer-channel.ts";
 
@@ -12,4 +15,21 @@ test("writer: it has failed, is ending, has ended → nobody waits for a reply i
   assert.match(await ask(), /meta page/);
   const [, late] = await Promise.all([channel.close(), ask()]);
   assert.deepEqual([late, await ask()], ["writer thread ended", "writer thread ended"]);
+});
+
+test("writer: the disk cannot read what is to be verified → damage", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-writer-"));
+  const channel = new WriterChannel({ path: join(directory, "store"), check: "whole" });
+  // Nothing is mapped at address 0, so the kernel answers EIO.
+  const descriptor = openSync("/proc/self/mem", "r");
+  t.after(async () => {
+    await channel.close();
+    closeSync(descriptor);
+    rmSync(directory, { recursive: true });
+  });
+  await channel.opened;
+  const reply = await channel.request({ kind: "verify", descriptor, lo: "", bytesMax: 1 });
+  assert.ok(reply.kind === "failed");
+  assert.equal(reply.code, "DAMAGED");
+  assert.match(reply.message, /EIO/);
 });

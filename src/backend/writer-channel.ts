@@ -1,13 +1,13 @@
 /** Requests to the writing thread and their replies, in order. Each gets one, whatever happens. */
 import { Worker } from "node:worker_threads";
-import { backendError } from "./errors.ts";
+import { backendError, BackendFailed } from "./errors.ts";
 import type { EnvironmentSize } from "./lmdb-env.ts";
 import type { ReplyTo, WriterOptions, WriterReply, WriterRequest } from "./lmdb-writer.ts";
 
 const ENDED = { kind: "failed", code: "UNKNOWN", message: "writer thread ended" } as const;
 
 export class WriterChannel {
-  onExit: () => void = () => {};
+  onExit: (failure: BackendFailed) => void = () => {};
   /** Settles when the thread has opened its file. */
   readonly opened: Promise<EnvironmentSize>;
   readonly #worker: Worker;
@@ -26,7 +26,7 @@ export class WriterChannel {
       this.#worker.once("exit", () => {
         resolve();
         this.#hasEnded = true;
-        this.onExit();
+        this.onExit(new BackendFailed(ENDED.message, ENDED.code));
         for (const handler of this.#handlers.splice(0)) handler(ENDED);
       });
     });

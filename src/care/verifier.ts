@@ -9,7 +9,7 @@ import type { Clock, Disk, Timer, Timers } from "../seam/index.ts";
 import { type GrowingLog, verifyLog } from "../wal/index.ts";
 import { isDamage } from "./damage.ts";
 
-/** One slice, and the rest after it: 2 MiB/s at most, and no more than 1.5 % of a core ... */
+/** One slice, or one larger value, and the rest after it: no more than 1.5 % of a core ... */
 const SLICE_BYTES = 128 * 1024;
 const REST_MS = 64;
 const REST_SHARE = 64;
