@@ -159,7 +159,7 @@ export class SnapshotInbox {
   }
 
   async #take(arrival: Arrival, file: OpenFile, checksum: TransferChecksum): Promise<void> {
-    await readInto(file, checksum, arrival.offset);
+    await catchUp(file, checksum, arrival.offset);
     // A store's own file will count as it is.
     const writer = new BlockWriter(this.#clock, arrival.offset, (bytes, offset) =>
       arrival.format === "store" ? file.writeDurable(bytes, offset) : file.write(bytes, offset),
@@ -221,8 +221,8 @@ async function nextOf(chunks: AsyncIterator<Buffer>): Promise<IteratorResult<Buf
   }
 }
 
-/** From where the checksum stands. */
-async function readInto(
+/** Brings the checksum from where it stands to `endOffset`. */
+async function catchUp(
   file: OpenFile,
   checksum: TransferChecksum,
   endOffset: number,
