@@ -68,7 +68,7 @@ export class BlockWriter {
   async #writeTimed(block: Buffer, offset: number): Promise<void> {
     const startMs = this.#clock.monotonicMs();
     await this.#writeBlock(block, offset);
-    // One stall says little about the disk.
+    // Keeps the next block within its buffer; and one stall says little about the disk.
     const tookMs = Math.min(this.#clock.monotonicMs() - startMs, STEPS_MAX * STEP_MS);
     this.#meanMs += (tookMs - this.#meanMs) * NEWEST_WEIGHT;
   }
