@@ -6,7 +6,7 @@
  * the beginning, and pages that were free then, whose content nobody looks at. So two readings of
  * the same file are the same store, and may differ in bytes.
  */
-import { close, closeSync, fstatSync, openSync, read } from "node:fs";
+import { close, closeSync, constants, fstatSync, openSync, read } from "node:fs";
 import { BackendFailed } from "./errors.ts";
 import { readHead } from "./lmdb-header.ts";
 import type { ReadView, StoreFile, Table } from "./types.ts";
@@ -35,6 +35,8 @@ class LmdbStoreFile implements StoreFile {
   readonly #descriptor: number;
   /** The meta pages as they were. */
   readonly #head: Buffer;
+  /** The same file with O_DIRECT. */
+  #uncached: number | undefined;
   #reads = 0;
   #isClosed = false;
 
@@ -53,6 +55,10 @@ class LmdbStoreFile implements StoreFile {
     return this.#view.get(table, key);
   }
 
+  bypassCache(): void {
+    if (!this.#isClosed) this.#uncached ??= openUncached(this.#descriptor);
+  }
+
   async read(into: Uint8Array, offset: number): Promise<number> {
     const wanted = Math.max(0, Math.min(into.length, this.sizeBytes - offset));
     let filled = 0;
@@ -62,18 +68,27 @@ class LmdbStoreFile implements StoreFile {
       filled = part.length;
     }
     while (filled < wanted) {
-      const count = await this.#readOnce(into, filled, wanted - filled, offset + filled);
+      const count = await this.#readSome(into.subarray(filled, wanted), offset + filled);
       if (count === 0) throw new BackendFailed("the store's file has become shorter", "EIO");
       filled += count;
     }
     return filled;
   }
 
-  #readOnce(into: Uint8Array, at: number, count: number, offset: number): Promise<number> {
+  #readSome(into: Uint8Array, offset: number): Promise<number> {
+    if (this.#uncached === undefined) return this.#readOnce(this.#descriptor, into, offset);
+    return this.#readOnce(this.#uncached, into, offset).catch((error: NodeJS.ErrnoException) => {
+      // Not aligned as the file system wants it.
+      if (error.code !== "EINVAL") throw error;
+      return this.#readOnce(this.#descriptor, into, offset);
+    });
+  }
+
+  #readOnce(descriptor: number, into: Uint8Array, offset: number): Promise<number> {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) return reject(new BackendFailed("the store's file is closed", "CLOSED"));
       this.#reads += 1;
-      read(this.#descriptor, into, at, count, offset, (error, found) => {
+      read(descriptor, into, 0, into.length, offset, (error, found) => {
         this.#reads -= 1;
         if (this.#isClosed) this.#release();
         if (error) reject(error);
@@ -92,5 +107,17 @@ class LmdbStoreFile implements StoreFile {
     if (this.#reads > 0) return;
     this.#view.close();
     close(this.#descriptor, () => {});
+    if (this.#uncached !== undefined) close(this.#uncached, () => {});
+  }
+}
+
+/** Not by its path, which a defragmentation may have removed. Undefined where the system cannot. */
+function openUncached(descriptor: number): number | undefined {
+  try {
+    return openSync(`/proc/self/fd/${descriptor}`, constants.O_RDONLY | constants.O_DIRECT);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "EINVAL" || code === "ENOENT") return undefined;
+    throw error;
   }
 }

@@ -75,6 +75,8 @@ export interface StoreFile {
   readonly sizeBytes: number;
   /** What stands in it. Throws CorruptRecord. */
   get(table: Table, key: Buffer): Buffer | undefined;
+  /** From here on whole pages are read into a base/alignedBuffer past the system's cache. */
+  bypassCache?(): void;
   /** Fills `into` from `offset`; settles with the bytes read, fewer only at the end. */
   read(into: Uint8Array, offset: number): Promise<number>;
   /** What is still being read is let finish. May be called again. */

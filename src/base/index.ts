@@ -1,3 +1,4 @@
+export { alignedBuffer } from "./aligned-buffer.ts";
 export { ByteReader } from "./byte-reader.ts";
 export { ByteWriter, sizeOfBig, sizeOfBytes, sizeOfInt, sizeOfUint } from "./byte-writer.ts";
 export { MalformedError } from "./malformed.ts";

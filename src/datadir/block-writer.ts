@@ -7,6 +7,7 @@
  * them: a busy machine takes in less than an idle one. They grow only where each takes so long that
  * a large store would not come to its end (decision 0047).
  */
+import { alignedBuffer } from "../base/index.ts";
 import type { Clock } from "../seam/index.ts";
 
 /** All blocks but the last are a multiple of this. */
@@ -24,8 +25,8 @@ export class BlockWriter {
   readonly #clock: Clock;
   readonly #writeBlock: WriteBlock;
   #offset: number;
-  #filling = Buffer.allocUnsafeSlow(STEPS_MAX * STEP_BYTES);
-  #writing = Buffer.allocUnsafeSlow(STEPS_MAX * STEP_BYTES);
+  #filling = alignedBuffer(STEPS_MAX * STEP_BYTES);
+  #writing = alignedBuffer(STEPS_MAX * STEP_BYTES);
   #used = 0;
   #blockBytes = STEP_BYTES;
   #meanMs = 0;

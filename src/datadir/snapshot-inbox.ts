@@ -27,6 +27,8 @@ export interface SnapshotName {
 }
 
 export interface Arrival extends SnapshotName {
+  /** As SnapshotImage.isCold. */
+  readonly isCold?: boolean;
   /** Where in the file the chunks begin. */
   readonly offset: number;
   /** Taken one by one, as fast as the disk takes them. */
@@ -160,10 +162,12 @@ export class SnapshotInbox {
 
   async #take(arrival: Arrival, file: OpenFile, checksum: TransferChecksum): Promise<void> {
     await catchUp(file, checksum, arrival.offset);
-    // A store's own file will count as it is.
-    const writer = new BlockWriter(this.#clock, arrival.offset, (bytes, offset) =>
-      arrival.format === "store" ? file.writeDurable(bytes, offset) : file.write(bytes, offset),
-    );
+    const writer = new BlockWriter(this.#clock, arrival.offset, (bytes, offset) => {
+      if (arrival.format !== "store") return file.write(bytes, offset);
+      // A store's own file will count as it is.
+      if (arrival.isCold === true && file.writeUncached) return file.writeUncached(bytes, offset);
+      return file.writeDurable(bytes, offset);
+    });
     const chunks = arrival.chunks[Symbol.asyncIterator]();
     try {
       for (;;) {

@@ -6,13 +6,16 @@
  *   of the store's file, bytes of the index, number of the index's file (8 bytes LE each)
  */
 import type { AppliedPoint, Backend, StoreFile } from "../backend/index.ts";
+import { alignedBuffer, Prng } from "../base/index.ts";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "../mvcc/index.ts";
 import type { Disk, OpenFile, SnapshotImage } from "../seam/index.ts";
 
 const MAGIC = Buffer.from("HFSTORE1", "latin1");
 export const FOOTER_BYTES = 32;
-/** A turn of the loop of a leader, whose clients wait: 1 MiB takes 1.5 ms to hash and to send. */
+/** A turn of the loop of a leader, whose clients wait. */
 const PIECE_BYTES = 256 * 1024;
+/** Places that are read to see how much of a store is cached. */
+const SAMPLES = 32;
 
 export interface StoreImageOptions {
   readonly backend: Backend;
@@ -33,12 +36,32 @@ export async function openStoreImage(
   await backend.commit();
   const store = await backend.openFile();
   try {
+    const isCold = await isMostlyUncached(store, options.disk);
+    if (isCold) store.bypassCache?.();
     const index = await openIndex(store, options);
-    return { image: new StoreImage(store, index), applied: store.applied };
+    return { image: new StoreImage(store, index, isCold), applied: store.applied };
   } catch (error) {
     store.close();
     throw error;
   }
+}
+
+/**
+ * Then to send it through the system's cache would push out what is in use there, for pages that
+ * nobody asks for (decision 0047). By trying, since Node has no mincore(2).
+ */
+async function isMostlyUncached(store: StoreFile, disk: Disk): Promise<boolean> {
+  if (disk.fetchedBytes === undefined) return false;
+  // Other places each time: those that were read are cached.
+  const prng = new Prng(store.applied.index);
+  const byte = Buffer.alloc(1);
+  let misses = 0;
+  for (let sample = 0; sample < SAMPLES; sample += 1) {
+    const before = disk.fetchedBytes();
+    await store.read(byte, Math.floor((prng.uint32() / 2 ** 32) * store.sizeBytes));
+    if (disk.fetchedBytes() > before) misses += 1;
+  }
+  return misses > SAMPLES / 2;
 }
 
 interface IndexFile {
@@ -63,13 +86,15 @@ async function openIndex(
 
 class StoreImage implements SnapshotImage {
   readonly format = "store";
+  readonly isCold: boolean;
   readonly sizeBytes: number;
   readonly #store: StoreFile;
   readonly #index: IndexFile | undefined;
   readonly #footer: Buffer;
   #isClosed = false;
 
-  constructor(store: StoreFile, index: IndexFile | undefined) {
+  constructor(store: StoreFile, index: IndexFile | undefined, isCold: boolean) {
+    this.isCold = isCold;
     this.#store = store;
     this.#index = index;
     const sizes = { storeBytes: store.sizeBytes, indexBytes: index?.sizeBytes ?? 0 };
@@ -82,8 +107,8 @@ class StoreImage implements SnapshotImage {
    * would have the collector go through the whole heap every 64 MB.
    */
   async *read(offset: number): AsyncGenerator<Buffer, void, void> {
-    let into = Buffer.allocUnsafeSlow(PIECE_BYTES);
-    let spare = Buffer.allocUnsafeSlow(PIECE_BYTES);
+    let into = alignedBuffer(PIECE_BYTES);
+    let spare = alignedBuffer(PIECE_BYTES);
     let at = offset;
     let next = this.#piece(at, into);
     for (;;) {

@@ -11,6 +11,8 @@ import * as fs from "node:fs";
 import { dirname } from "node:path";
 import type { Disk, OpenFile } from "../seam/index.ts";
 
+const DURABLE = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
+
 type Done = (error: Error | null) => void;
 
 function settle(run: (done: Done) => void): Promise<void> {
@@ -43,6 +45,8 @@ class HostFile implements OpenFile {
   /** The same file opened with O_DSYNC, at the first durable write. */
   #durable: Promise<number> | undefined;
   #durableDescriptor = -1;
+  /** With O_DIRECT as well. */
+  #uncached: Promise<number> | undefined;
 
   constructor(path: string, descriptor: number) {
     this.path = path;
@@ -60,13 +64,28 @@ class HostFile implements OpenFile {
     return settle((done) => writeAll(this.#durableDescriptor, bytes, 0, offset, done));
   }
 
+  async writeUncached(bytes: Uint8Array, offset: number): Promise<void> {
+    try {
+      this.#uncached ??= this.#reopen(DURABLE | fs.constants.O_DIRECT);
+      const descriptor = await this.#uncached;
+      await settle((done) => writeAll(descriptor, bytes, 0, offset, done));
+    } catch (error) {
+      // Not on this file system, or not aligned as it wants.
+      if ((error as NodeJS.ErrnoException).code !== "EINVAL") throw error;
+      await this.writeDurable(bytes, offset);
+    }
+  }
+
   async #openDurable(): Promise<void> {
-    // Through the descriptor, not the path: the file may have been renamed since it was opened.
-    this.#durable ??= openDescriptor(
-      `/proc/self/fd/${this.#descriptor}`,
-      fs.constants.O_WRONLY | fs.constants.O_DSYNC,
-    ).catch(() => openDescriptor(this.path, fs.constants.O_WRONLY | fs.constants.O_DSYNC));
+    this.#durable ??= this.#reopen(DURABLE);
     this.#durableDescriptor = await this.#durable;
+  }
+
+  /** Through the descriptor, not the path: the file may have been renamed since it was opened. */
+  #reopen(flags: number): Promise<number> {
+    return openDescriptor(`/proc/self/fd/${this.#descriptor}`, flags).catch(() =>
+      openDescriptor(this.path, flags),
+    );
   }
 
   async read(into: Uint8Array, offset: number): Promise<number> {
@@ -102,9 +121,9 @@ class HostFile implements OpenFile {
   }
 
   async close(): Promise<void> {
-    const durable = await this.#durable?.catch(() => -1);
-    if (durable !== undefined && durable >= 0) {
-      await settle((done) => fs.close(durable, done));
+    for (const reopened of [this.#durable, this.#uncached]) {
+      const descriptor = await reopened?.catch(() => undefined);
+      if (descriptor !== undefined) await settle((done) => fs.close(descriptor, done));
     }
     await settle((done) => fs.close(this.#descriptor, done));
   }
@@ -178,6 +197,8 @@ export const hostDisk: Disk = {
     const { bavail, blocks, bsize } = await fs.promises.statfs(path);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   },
+  // In blocks of 512 bytes: ru_inblock of getrusage(2).
+  fetchedBytes: () => 512 * process.resourceUsage().fsRead,
 };
 
 /** `disk` without durability (`--unsafe-no-fsync`): a power cut may take what was written last. */

@@ -65,7 +65,7 @@ export const QUARANTINE_REPEAT_MS = 10_000;
  * member whose machine is busy takes fewer (datadir/block-writer.ts).
  */
 export const SNAPSHOT_SECONDS = 3.5;
-export const SNAPSHOT_BYTES_PER_SECOND = { min: 32 * 1024 * 1024, max: 160 * 1024 * 1024 };
+export const SNAPSHOT_BYTES_PER_SECOND = { min: 32 * 1024 * 1024, max: 144 * 1024 * 1024 };
 /** What a member whose state is being healed is sent of another's store, in a second. */
 export const RESYNC_BYTES_PER_SECOND = 24 * 1024 * 1024;
 /** A store that was received waits this long for the log to reach it. */

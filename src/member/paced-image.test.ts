@@ -43,5 +43,5 @@ test("a store takes its time to a member that is far behind, a large one not for
   const MiB = 1024 * 1024;
   assert.equal(snapshotRate(MiB), 32 * MiB);
   assert.equal(snapshotRate(210 * MiB), 60 * MiB);
-  assert.equal(snapshotRate(8_000 * MiB), 160 * MiB);
+  assert.equal(snapshotRate(8_000 * MiB), 144 * MiB);
 });

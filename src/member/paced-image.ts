@@ -25,6 +25,7 @@ export function snapshotRate(sizeBytes: number): number {
 export function pacedImage(image: SnapshotImage, options: PacedImageOptions): SnapshotImage {
   return {
     ...(image.format === undefined ? {} : { format: image.format }),
+    isCold: image.isCold === true,
     sizeBytes: image.sizeBytes,
     read: (offset) => read(image, offset, options),
     close: () => image.close(),

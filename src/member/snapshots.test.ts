@@ -49,6 +49,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
     clock,
     timers,
     logger,
+    disk: new SimulatedDisk(),
     paths: { store: "/none" },
   } as unknown as SnapshotsOptions;
   const snapshots = new Snapshots(options);

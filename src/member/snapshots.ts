@@ -214,6 +214,7 @@ export class Snapshots {
       index,
       term,
       format,
+      isCold: arrival.isCold === true,
       offset: arrival.offset,
       chunks: arrival.chunks,
       checksum: () => arrival.checksum(),

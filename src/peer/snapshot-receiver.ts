@@ -75,11 +75,18 @@ export class SnapshotReceiver {
     }
     if (handler.isRemoved(message.from)) return refuse(403, "the sender was removed");
     if (message.to !== handler.id) return refuse(403, "the snapshot is for another member");
-    await this.#keep({ message, format, offset, stream }, from, { response, refuse });
+    const isCold = request.headers[HEADER.snapshotCold] === "1";
+    await this.#keep({ message, format, isCold, offset, stream }, from, { response, refuse });
   }
 
   async #keep(
-    arrival: { message: Message; format: SnapshotFormat; offset: number; stream: BodyStream },
+    arrival: {
+      message: Message;
+      format: SnapshotFormat;
+      isCold: boolean;
+      offset: number;
+      stream: BodyStream;
+    },
     from: bigint,
     answer: {
       response: HttpStreamResponse;
@@ -87,7 +94,7 @@ export class SnapshotReceiver {
     },
   ): Promise<void> {
     const { clock, handler, logger } = this.#context;
-    const { message, format, offset, stream } = arrival;
+    const { message, format, isCold, offset, stream } = arrival;
     const measures = this.#measuresOf(from);
     const fields = {
       "remote-peer-id": formatId(from),
@@ -102,6 +109,7 @@ export class SnapshotReceiver {
       await handler.receiveSnapshot({
         message,
         format,
+        isCold,
         offset,
         chunks: countedChunks(stream, measures),
         checksum: () => parseChecksum(stream.trailers?.[HEADER.snapshotChecksum]),

@@ -78,6 +78,7 @@ export class SnapshotSender {
       "snapshot-index": message.snapshot?.metadata.index,
       format: image.format ?? "bbolt",
       size: image.sizeBytes,
+      cold: image.isCold === true,
     };
     logger.info("sending a snapshot", fields);
     const startMs = clock.monotonicMs();
@@ -143,6 +144,7 @@ export class SnapshotSender {
       "content-type": "application/octet-stream",
       trailer: HEADER.snapshotChecksum,
       ...(image.format === "store" ? { [HEADER.snapshotFormat]: STORE_FORMAT } : {}),
+      ...(image.isCold === true ? { [HEADER.snapshotCold]: "1" } : {}),
       ...(offset > 0 ? { [HEADER.snapshotOffset]: String(offset) } : {}),
     };
     const reading = new Reading(bodyOf(message, transfer, offset), measures.sentBytes);

@@ -88,6 +88,7 @@ test("snapshot: a file of some MiB → the same bytes, its hash behind them, tol
   const { arrival, bytes } = await arrived.promise;
   assert.deepEqual(arrival.message, message);
   assert.equal(arrival.offset, 0);
+  assert.equal(arrival.isCold, false);
   assert.ok(bytes.equals(image.bytes));
   assert.equal(arrival.checksum()?.toString("hex"), image.checksum());
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
@@ -96,6 +97,17 @@ test("snapshot: a file of some MiB → the same bytes, its hash behind them, tol
   assert.equal(row?.snapshotsSent.value, 1);
   assert.equal(row?.snapshotsBeingSent, 0);
   assert.equal(b.peers.measures()[0]?.snapshotsReceived.value, 1);
+});
+
+test("snapshot: a store that is cold at its sender → the receiver is told", async (t) => {
+  const [a, b] = await startConnectedPair(t);
+  const image = Object.assign(new TestImage(100), { isCold: true });
+  b.handler.onSnapshot = async (arrival) => {
+    await collect(arrival);
+    assert.equal(arrival.isCold, true);
+  };
+  a.peers.network.sendSnapshot(snapshotMessage(a, b), image);
+  assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
 });
 
 test("snapshot: the connection breaks twice → it goes on where the receiver stood, the hash is of the whole file (PE-04)", async (t) => {

@@ -22,6 +22,7 @@ export const HEADER = {
   holdfastVersion: "x-holdfast-version",
   /** Who answers. */
   memberId: "x-holdfast-member-id",
+  snapshotCold: "x-holdfast-cold",
   snapshotOffset: "x-holdfast-offset",
   snapshotChecksum: "x-holdfast-checksum",
   /** What a member takes beside a bbolt file; what a snapshot is when it is none. */

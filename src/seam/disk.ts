@@ -8,6 +8,11 @@ export interface OpenFile {
   write(bytes: Uint8Array, offset: number): Promise<void>;
   /** Writes all of `bytes` at `offset` and makes them durable, data and size, in one step. */
   writeDurable(bytes: Uint8Array, offset: number): Promise<void>;
+  /**
+   * As `writeDurable`, and past the system's cache where that can be done: whole pages of a
+   * base/alignedBuffer. Missing where there is no cache to spare.
+   */
+  writeUncached?(bytes: Uint8Array, offset: number): Promise<void>;
   /** Fills `into` from `offset`; resolves to the bytes read, fewer only at the end of the file. */
   read(into: Uint8Array, offset: number): Promise<number>;
   size(): Promise<number>;
@@ -31,6 +36,8 @@ export interface Disk {
   readFile(path: string): Promise<Buffer>;
   /** Of the disk that `path` is on: what an unprivileged process may still use, and all of it. */
   space(path: string): Promise<DiskSpaceFound>;
+  /** Of all that this process has read, what the system did not have in its cache. */
+  fetchedBytes?(): number;
 }
 
 export interface DiskSpaceFound {

@@ -14,6 +14,8 @@ export type SnapshotFormat = "bbolt" | "store";
 
 /** A consistent image of the whole store, made while it is read. */
 export interface SnapshotImage {
+  /** Its sender does without most of it in the system's cache: so can its receiver. */
+  readonly isCold?: boolean;
   /** Missing = "bbolt". */
   readonly format?: SnapshotFormat;
   readonly sizeBytes: number;
@@ -111,6 +113,8 @@ export interface PeerNetwork {
 export type Receipt = "taken" | "notForMe" | "senderRemoved";
 
 export interface SnapshotArrival {
+  /** As SnapshotImage.isCold. */
+  readonly isCold?: boolean;
   readonly message: Message;
   /** Missing = "bbolt". */
   readonly format?: SnapshotFormat;

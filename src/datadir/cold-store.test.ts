@@ -1,0 +1,65 @@
+/** What a store's way to another member leaves in the system's cache (decision 0047). */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { openLmdbBackend, STORE_FILE_NAME } from "../backend/index.ts";
+import { Prng } from "../base/index.ts";
+import { hostDisk as disk, systemClock as clock, systemDigests as digests } from "../host/index.ts";
+import { revisionKey } from "./fixture.test.ts";
+import { SnapshotInbox } from "./snapshot-inbox.ts";
+import { FOOTER_BYTES, openStoreImage } from "./store-image.ts";
+
+async function imageOf(t: TestContext, state: "cold" | "warm") {
+  // /tmp may be memory.
+  const directory = mkdtempSync("/var/tmp/holdfast-cold-");
+  const backend = await openLmdbBackend({ directory });
+  const prng = new Prng(2);
+  for (let at = 2; at < 200; at += 1) backend.put("key", revisionKey(at), prng.bytes(100_000));
+  await backend.commit();
+  const path = join(directory, STORE_FILE_NAME);
+  if (state === "cold")
+    execFileSync("dd", [`if=${path}`, "iflag=nocache", "count=0", "status=none"]);
+  else readFileSync(path);
+  const opened = await openStoreImage({ backend, disk, directory });
+  t.after(async () => {
+    opened?.image.close();
+    await backend.close();
+    rmSync(directory, { recursive: true });
+  });
+  assert.ok(opened !== undefined);
+  return { image: opened.image, path, directory };
+}
+
+function readCold(path: string): Buffer {
+  const before = process.resourceUsage().fsRead;
+  const bytes = readFileSync(path);
+  const diskBytes = 512 * (process.resourceUsage().fsRead - before);
+  assert.ok(diskBytes > bytes.length / 2, `${path}: only ${diskBytes} bytes came from the disk`);
+  return bytes;
+}
+
+test("cold store: it is in the sender's cache → it is not one", async (t) => {
+  assert.equal((await imageOf(t, "warm")).image.isCold, false);
+});
+
+test("cold store: sent and received → the same bytes, in the cache of neither", async (t) => {
+  const { image, path, directory } = await imageOf(t, "cold");
+  assert.equal(image.isCold, true);
+  const inbox = await SnapshotInbox.open({ disk, clock, digests }, join(directory, "snap"));
+  const name = { from: 1n, index: 1, term: 1, format: "store" } as const;
+  const body = { offset: 0, chunks: image.read(0), checksum: () => undefined };
+  const received = readCold(await inbox.receive({ ...name, ...body, isCold: true }));
+  const end = image.sizeBytes - FOOTER_BYTES;
+  assert.equal(received.length, image.sizeBytes);
+  assert.ok(received.subarray(0, end).equals(readCold(path).subarray(0, end)));
+});
+
+test("cold store: read from within a page → its bytes all the same", async (t) => {
+  const { image, path } = await imageOf(t, "cold");
+  const pieces: Buffer[] = [];
+  for await (const piece of image.read(100_001)) pieces.push(Buffer.from(piece));
+  const wanted = readFileSync(path).subarray(100_001, image.sizeBytes - FOOTER_BYTES);
+  assert.ok(Buffer.concat(pieces).subarray(0, -FOOTER_BYTES).equals(wanted));
+});
