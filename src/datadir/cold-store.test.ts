@@ -1,22 +1,25 @@
 /** What a store's way to another member leaves in the system's cache (decision 0047). */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { openLmdbBackend, STORE_FILE_NAME } from "../backend/index.ts";
 import { Prng } from "../base/index.ts";
 import { hostDisk as disk, systemClock as clock, systemDigests as digests } from "../host/index.ts";
+import { CHECKPOINT_KEY, checkpointName } from "../mvcc/index.ts";
 import { revisionKey } from "./fixture.test.ts";
 import { SnapshotInbox } from "./snapshot-inbox.ts";
 import { FOOTER_BYTES, openStoreImage } from "./store-image.ts";
 
-async function imageOf(t: TestContext, state: "cold" | "warm") {
+async function imageOf(t: TestContext, state: "cold" | "warm", hasIndex = true) {
   // /tmp may be memory.
   const directory = mkdtempSync("/var/tmp/holdfast-cold-");
   const backend = await openLmdbBackend({ directory });
   const prng = new Prng(2);
   for (let at = 2; at < 200; at += 1) backend.put("key", revisionKey(at), prng.bytes(100_000));
+  backend.put("local", CHECKPOINT_KEY, Buffer.from(JSON.stringify({ file: checkpointName(1) })));
+  if (hasIndex) writeFileSync(join(directory, checkpointName(1)), "");
   await backend.commit();
   const path = join(directory, STORE_FILE_NAME);
   if (state === "cold")
@@ -42,6 +45,10 @@ function readCold(path: string): Buffer {
 
 test("cold store: it is in the sender's cache → it is not one", async (t) => {
   assert.equal((await imageOf(t, "warm")).image.isCold, false);
+});
+
+test("cold store: no index comes along → the receiver, who will read it all, is to cache it", async (t) => {
+  assert.equal((await imageOf(t, "cold", false)).image.isCold, false);
 });
 
 test("cold store: sent and received → the same bytes, in the cache of neither", async (t) => {

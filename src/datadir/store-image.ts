@@ -94,7 +94,8 @@ class StoreImage implements SnapshotImage {
   #isClosed = false;
 
   constructor(store: StoreFile, index: IndexFile | undefined, isCold: boolean) {
-    this.isCold = isCold;
+    // Without the index the receiver reads every record at once.
+    this.isCold = isCold && index !== undefined;
     this.#store = store;
     this.#index = index;
     const sizes = { storeBytes: store.sizeBytes, indexBytes: index?.sizeBytes ?? 0 };

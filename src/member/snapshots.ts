@@ -214,7 +214,8 @@ export class Snapshots {
       index,
       term,
       format,
-      isCold: arrival.isCold === true,
+      // Of one that heals, every record is read at once.
+      isCold: arrival.isCold === true && !isResync,
       offset: arrival.offset,
       chunks: arrival.chunks,
       checksum: () => arrival.checksum(),
