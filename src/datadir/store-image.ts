@@ -58,7 +58,7 @@ async function isMostlyUncached(store: StoreFile, disk: Disk): Promise<boolean> 
   let misses = 0;
   for (let sample = 0; sample < SAMPLES; sample += 1) {
     const before = disk.fetchedBytes();
-    await store.read(byte, Math.floor((prng.uint32() / 2 ** 32) * store.sizeBytes));
+    await store.read(byte, prng.below(store.sizeBytes));
     if (disk.fetchedBytes() > before) misses += 1;
   }
   return misses > SAMPLES / 2;
