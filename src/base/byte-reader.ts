@@ -10,9 +10,8 @@
  *         varint, one beyond 64 bits, a field number of 0 or beyond 2^29 - 1).
  */
 import { MalformedError } from "./malformed.ts";
-import { readUint64Be, readUint64Le } from "./uint64.ts";
+import { fromHalves, readUint64Be, readUint64Le } from "./uint64.ts";
 
-const TWO_32 = 0x1_0000_0000;
 /** How deep unknown groups may nest in each other. */
 const GROUP_DEPTH_MAX = 64;
 
@@ -64,7 +63,7 @@ export class ByteReader {
       }
     }
     this.varint();
-    return (this.hi >>> 0) * TWO_32 + (this.lo >>> 0);
+    return fromHalves(this.hi >>> 0, this.lo >>> 0);
   }
 
   /** An int64 varint (two's complement); beyond 2^53 the nearest double. */
@@ -77,7 +76,7 @@ export class ByteReader {
       }
     }
     this.varint();
-    return this.hi * TWO_32 + (this.lo >>> 0);
+    return fromHalves(this.hi, this.lo >>> 0);
   }
 
   /** An enum or int32: the low 32 bits, signed. */

@@ -173,3 +173,11 @@ test("writer: take → a copy of its own; reset → a writer that grew gives its
   writer.reset();
   assert.equal(writer.buffer.length, 64);
 });
+
+test("sizeOfUint: on both sides of each power of two → as many bytes as are written", () => {
+  for (let bits = 0; bits < 64; bits += 1) {
+    for (const value of [2 ** bits - 1, 2 ** bits]) {
+      assert.equal(sizeOfUint(value), hex((writer) => writer.uint(value)).length / 2, `${value}`);
+    }
+  }
+});

@@ -234,10 +234,8 @@ export class ByteWriter {
 
 /** Bytes that `ByteWriter.uint` writes. */
 export function sizeOfUint(value: number): number {
-  if (value < 0x80) return 1;
-  if (value < 0x4000) return 2;
-  if (value < 0x20_0000) return 3;
-  if (value < 0x1000_0000) return 4;
+  // No branch for each size: V8 would drop all code of the write path when an index first takes it.
+  if (value < TWO_32) return ((38 - Math.clz32(value | 1)) / 7) | 0;
   if (value < 0x8_0000_0000) return 5;
   if (value < 0x400_0000_0000) return 6;
   if (value < 0x2_0000_0000_0000) return 7;

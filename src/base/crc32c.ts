@@ -5,10 +5,11 @@
  *
  * Source: RFC 3720 appendix B.4 for the check values in the test.
  */
-import { wordView } from "./word-view.ts";
+import { WordViews } from "./word-view.ts";
 
 const POLYNOMIAL = 0x82f63b78;
 const TABLE = new Int32Array(8 * 256);
+const views = new WordViews();
 
 for (let byte = 0; byte < 256; byte += 1) {
   let value = byte;
@@ -27,7 +28,7 @@ for (let slice = 1; slice < 8; slice += 1) {
 /** CRC of `bytes[lo, hi)` continued from `seed`; an unsigned 32-bit number. */
 export function crc32c(seed: number, bytes: Uint8Array, lo = 0, hi = bytes.length): number {
   const table = TABLE;
-  const view = wordView(bytes);
+  const view = views.of(bytes);
   const end = bytes.byteOffset + hi;
   let at = bytes.byteOffset + lo;
   let crc = ~seed;

@@ -1,3 +1,4 @@
+export { afterCallback } from "./after-callback.ts";
 export { alignedBuffer } from "./aligned-buffer.ts";
 export { ByteReader } from "./byte-reader.ts";
 export { ByteWriter, sizeOfBig, sizeOfBytes, sizeOfInt, sizeOfUint } from "./byte-writer.ts";
@@ -15,6 +16,6 @@ export { bytesFromLatin1, latin1FromBytes, latin1FromText, type Key } from "./la
 export * from "./limits.ts";
 export { Counter, exponentialBounds, Histogram } from "./metrics.ts";
 export { Prng } from "./prng.ts";
-export { readUint64Be, readUint64Le, writeUint64Be, writeUint64Le } from "./uint64.ts";
+export { fromHalves, readUint64Be, readUint64Le, writeUint64Be, writeUint64Le } from "./uint64.ts";
 export { xxh32 } from "./xxh32.ts";
 export { TransferChecksum } from "./transfer-checksum.ts";

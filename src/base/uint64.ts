@@ -30,3 +30,12 @@ export function writeUint64Be(bytes: Uint8Array, value: bigint, at: number): num
   for (let byte = 0; byte < 8; byte += 1) bytes[at + 7 - byte] = scratch8[byte] as number;
   return at + 8;
 }
+
+/**
+ * `hi` * 2^32 + `lo`, where `lo` is unsigned; beyond 2^53 the nearest double. What is multiplied
+ * by 2^32 is a double to V8 however small it comes out, and each field that ever held one is boxed
+ * in all objects of its shape.
+ */
+export function fromHalves(hi: number, lo: number): number {
+  return hi === 0 ? lo : hi * 0x1_0000_0000 + lo;
+}

@@ -4,7 +4,7 @@
  *
  * Source: xxHash fast digest algorithm, version 0.1.1, section "XXH32 algorithm description".
  */
-import { wordView } from "./word-view.ts";
+import { WordViews } from "./word-view.ts";
 
 const PRIME_1 = 0x9e3779b1 | 0;
 const PRIME_2 = 0x85ebca77 | 0;
@@ -12,10 +12,11 @@ const PRIME_3 = 0xc2b2ae3d | 0;
 const PRIME_4 = 0x27d4eb2f;
 const PRIME_5 = 0x165667b1;
 const STRIPE_BYTES = 16;
+const views = new WordViews();
 
 /** Of `bytes[lo, hi)`, with a 32-bit seed; an unsigned 32-bit number. */
 export function xxh32(seed: number, bytes: Uint8Array, lo = 0, hi = bytes.length): number {
-  const view = wordView(bytes);
+  const view = views.of(bytes);
   let at = bytes.byteOffset + lo;
   const end = bytes.byteOffset + hi;
   let hash = (seed + PRIME_5) | 0;

@@ -7,7 +7,7 @@
  * Owns:   the chunks; messages and their entries are views into them.
  * Errors: `push` throws MalformedError; the stream is to be closed then.
  */
-import { MalformedError } from "../base/index.ts";
+import { fromHalves, MalformedError } from "../base/index.ts";
 import {
   decodeEntry,
   decodeRaftMessage,
@@ -37,7 +37,6 @@ const Step = {
 type Step = (typeof Step)[keyof typeof Step];
 
 const NOTHING: Buffer = Buffer.alloc(0);
-const TWO_32 = 0x1_0000_0000;
 
 export interface FrameDecoderOptions {
   readonly kind: StreamKind;
@@ -180,7 +179,7 @@ function isLinkHeartbeat(message: Message): boolean {
 }
 
 function readNumber(bytes: Buffer, at: number): number {
-  return bytes.readUInt32BE(at) * TWO_32 + bytes.readUInt32BE(at + 4);
+  return fromHalves(bytes.readUInt32BE(at), bytes.readUInt32BE(at + 4));
 }
 
 function readLength(bytes: Buffer, at: number, max: number): number {
