@@ -86,7 +86,10 @@ export class Floors {
     const isNews = isNewer || term > row.term || votedTerm > row.votedTerm || stable > row.stable;
     if (!isNews) return;
     this.#set({
-      ...row,
+      id,
+      epoch: row.epoch,
+      nonce: row.nonce,
+      base: row.base,
       term: Math.max(term, row.term),
       votedTerm,
       ackTerm: isNewer ? term : row.ackTerm,

@@ -14,6 +14,7 @@
  *
  * Peers that never show a life are etcd's: nothing is asked of them.
  */
+import { compareShort } from "../base/index.ts";
 import {
   decodePeerNote,
   emptyRaftMessage,
@@ -287,7 +288,8 @@ export class Lives {
   /** Appends and their answers repeat the same lives, thousands of times a second. */
   #hasHeard(from: bigint, note: Buffer): boolean {
     const heard = this.#heard.get(from);
-    if (heard?.livesVersion !== this.floors.livesVersion || !heard.note.equals(note)) return false;
+    if (heard?.livesVersion !== this.floors.livesVersion) return false;
+    if (compareShort(heard.note, 0, heard.note.length, note, 0, note.length) !== 0) return false;
     heard.atMs = this.#nowMs;
     return true;
   }
@@ -342,8 +344,8 @@ export class Lives {
     } else if (type === APP_RESP) {
       const { isLeader, term: own, committed } = this.#options.view();
       const isCounted = !reject && isLeader && term === own;
-      const acked = isCounted ? { match: index, stable: Math.min(index, committed) } : {};
-      this.floors.promised(from, { term, ...acked });
+      const match = isCounted ? index : 0;
+      this.floors.promised(from, { term, match, stable: Math.min(match, committed) });
     }
   }
 

@@ -3,6 +3,7 @@
  * the input of a connection, or a batch of entries that was applied. Right after it, a microtask:
  * waiting for the event loop to come round would cost an answer as much as making it.
  */
+import { afterCallback } from "../base/index.ts";
 
 export interface Flushable {
   flush(): void;
@@ -14,7 +15,7 @@ export class FlushQueue {
   #waiting: Flushable[] = [];
 
   /** `afterThis` calls a function once the present callback has run. */
-  constructor(afterThis: (run: () => void) => void = queueMicrotask) {
+  constructor(afterThis: (run: () => void) => void = afterCallback) {
     this.#afterThis = afterThis;
   }
 

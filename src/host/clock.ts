@@ -1,3 +1,4 @@
+import { performance } from "node:perf_hooks";
 import type { Clock } from "../seam/index.ts";
 
 /** The machine's clocks. */

@@ -58,9 +58,11 @@ class HostFile implements OpenFile {
     return settle((done) => writeAll(this.#descriptor, bytes, 0, offset, done));
   }
 
-  async writeDurable(bytes: Uint8Array, offset: number): Promise<void> {
+  writeDurable(bytes: Uint8Array, offset: number): Promise<void> {
     if (bytes.length === 0) return this.sync();
-    if (this.#durableDescriptor < 0) await this.#openDurable();
+    if (this.#durableDescriptor < 0) {
+      return this.#openDurable().then(() => this.writeDurable(bytes, offset));
+    }
     return settle((done) => writeAll(this.#durableDescriptor, bytes, 0, offset, done));
   }
 

@@ -1,4 +1,5 @@
 /** rafthttp: how the members of a cluster speak to each other (surface 15). */
+import { afterCallback } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
 import type {
   LeaseAnswer,
@@ -44,7 +45,7 @@ class Network implements PeerNetwork {
   readonly #remotes = new Map<bigint, Peer>();
   readonly #timers: readonly Timer[];
   #scheduled: StreamWriter[] = [];
-  readonly #flush = (): void => this.#flushAll();
+  readonly #flush = (): void => this.flush();
   #wasRemoved = false;
   #isClosed = false;
 
@@ -118,15 +119,12 @@ class Network implements PeerNetwork {
   /** Once at the end of the turn in which the first message came, for all of them. */
   #schedule(writer: StreamWriter): void {
     writer.isScheduled = true;
-    if (this.#scheduled.push(writer) === 1) queueMicrotask(this.#flush);
+    if (this.#scheduled.push(writer) === 1) afterCallback(this.#flush);
   }
 
   flush(): void {
-    this.#flushAll();
-  }
-
-  #flushAll(): void {
     const writers = this.#scheduled;
+    if (writers.length === 0) return;
     this.#scheduled = [];
     for (const writer of writers) {
       writer.isScheduled = false;
@@ -199,7 +197,7 @@ class Network implements PeerNetwork {
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const timer of this.#timers) timer.cancel();
-    this.#flushAll();
+    this.flush();
     const peers = [...this.#peers.values(), ...this.#remotes.values()];
     for (const peer of peers) peer.end();
     const { clock, http, timers } = this.#context;

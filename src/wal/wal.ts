@@ -288,7 +288,7 @@ export class Wal {
     return this.#batch.records.length;
   }
 
-  get #hasWork(): boolean {
+  #hasWork(): boolean {
     return this.#batch.records.length > 0 || this.#isStateDue;
   }
 
@@ -305,7 +305,7 @@ export class Wal {
 
   /** The promise of the batch that is being filled; starts the write when none is under way. */
   #flush(): Promise<void> {
-    if (!this.#hasWork) return this.#writing ?? Promise.resolve();
+    if (!this.#hasWork()) return this.#writing ?? Promise.resolve();
     const { promise } = this.#batch.settled;
     this.#writing ??= this.#writeBatches();
     return promise;
@@ -313,15 +313,26 @@ export class Wal {
 
   /** Writes batch after batch until none is left. Never rejects. */
   async #writeBatches(): Promise<void> {
-    while (this.#hasWork && this.#failure === undefined) {
+    while (this.#hasWork() && this.#failure === undefined) {
       const batch = this.#seal();
       try {
-        await this.#write(batch);
+        const { segment, records } = batch;
+        const bytes = records.written;
+        if (segment === undefined) {
+          const overlap = this.#zeros.claim(this.#offset + bytes.length);
+          if (overlap !== undefined) await overlap;
+          const startMs = this.#clock.monotonicMs();
+          await this.#file.writeDurable(bytes, this.#offset);
+          this.#measure(startMs, bytes);
+          this.#offset += bytes.length;
+        } else {
+          await this.#beginSegment(segment, bytes);
+        }
         // The system tells of a lost write once: it may have told whoever writes zeros ahead.
         if (this.failure !== undefined) throw this.failure;
         batch.settled.resolve();
-        this.#prepare(batch.records.length);
-        this.#idle = batch.records;
+        this.#prepare(bytes.length);
+        this.#idle = records;
         this.#idle.clear();
       } catch (error) {
         this.#fail(error, batch);
@@ -353,23 +364,9 @@ export class Wal {
     return batch;
   }
 
-  async #write(batch: Batch): Promise<void> {
-    const bytes = batch.records.written;
-    if (batch.segment === undefined) {
-      const overlap = this.#zeros.claim(this.#offset + bytes.length);
-      if (overlap !== undefined) await overlap;
-      await this.#writeDurable(this.#file, bytes, this.#offset);
-      this.#offset += bytes.length;
-    } else {
-      await this.#beginSegment(batch.segment, bytes);
-    }
-    this.metrics.writeBytes.add(bytes.length);
-  }
-
-  async #writeDurable(file: OpenFile, bytes: Buffer, offset: number): Promise<void> {
-    const startMs = this.#clock.monotonicMs();
-    await file.writeDurable(bytes, offset);
+  #measure(startMs: number, written: Buffer): void {
     this.metrics.fsyncSeconds.observe((this.#clock.monotonicMs() - startMs) / 1000);
+    this.metrics.writeBytes.add(written.length);
   }
 
   /**
@@ -383,7 +380,9 @@ export class Wal {
     this.#spare = undefined;
     this.#file = file;
     await ended.close();
-    await this.#writeDurable(file, bytes, 0);
+    const startMs = this.#clock.monotonicMs();
+    await file.writeDurable(bytes, 0);
+    this.#measure(startMs, bytes);
     await this.#disk.rename(this.#sparePath(segment.sequence), segment.path);
     await this.#disk.syncDirectory(this.#directory);
     this.#segments = [...this.#segments, segment];
