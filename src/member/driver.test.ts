@@ -67,6 +67,7 @@ function setUp(isStateVoid = false) {
     },
     isHeldBack: () => false,
     isApplyHeld: () => store.isApplyHeld,
+    isRead: () => false,
     digests: { report: () => undefined, stamp: () => undefined },
     lives,
     events: {
@@ -197,5 +198,29 @@ test("driver: nothing can be applied → a follower takes so much of the log, an
   assert.equal(driver.applied, COUNT + 4);
   append(COUNT + 5);
   assert.equal(driver.node.raft.log.lastIndex(), COUNT + 5);
+  driver.stop();
+});
+
+test("driver: one entry alone → is written without a turn of the loop; several → wait for it", async () => {
+  const { time, driver, log, receive, run } = setUp();
+  let writes = 0;
+  log.append = () => {
+    writes += 1;
+    return Promise.resolve();
+  };
+  const append = (index: number): void => {
+    const entry = { type: EntryType.NORMAL, term: 1, index, data: Buffer.alloc(0) };
+    receive({ type: MessageType.APP, index: index - 1, logTerm: 1, entries: [entry] });
+  };
+  append(COUNT + 1);
+  await Promise.resolve();
+  assert.equal(writes, 1);
+  await run(20);
+  append(COUNT + 2);
+  append(COUNT + 3);
+  await new Promise((resolve) => void setImmediate(resolve));
+  assert.equal(writes, 1);
+  time.advance(TURN_MS);
+  assert.equal(writes, 2, "both together");
   driver.stop();
 });

@@ -9,7 +9,7 @@
  * under way.
  */
 import { deletesMany } from "../apply/index.ts";
-import { Prng } from "../base/index.ts";
+import { afterCallback, Prng } from "../base/index.ts";
 import {
   ETCD_RAFT_OPTIONS,
   type Evidence,
@@ -81,6 +81,8 @@ export interface DriverOptions {
   readonly isHeldBack: () => boolean;
   /** Nothing is applied until `storeCaughtUp`: the state is about to be replaced. */
   readonly isApplyHeld: () => boolean;
+  /** Clients watch or read here: they would notice if it heard of entries later. */
+  readonly isRead: () => boolean;
   readonly digests: StateDigests;
   readonly lives: PeerLives;
   readonly events: DriverEvents;
@@ -113,6 +115,7 @@ export class Driver {
   readonly #spares: SpareFollowers;
   readonly #changes: WaitingChanges;
   #isTurnPlanned = false;
+  #isHurried = false;
   /** Something came since the last look. */
   #isNewsWaiting = false;
   #isChangeWaiting = false;
@@ -233,6 +236,24 @@ export class Driver {
     this.#options.timers.soon(this.#turn);
   }
 
+  /**
+   * As `wake`, for a step of a single write: its turn follows the present callback, unless more
+   * comes in that. Then there is load, and the end of the event loop's turn gathers it.
+   */
+  #hurry(): void {
+    if (this.#isTurnPlanned || this.#isHurried) return this.wake();
+    this.#isNewsWaiting = true;
+    this.#isHurried = true;
+    afterCallback(this.#hurriedTurn);
+  }
+
+  readonly #hurriedTurn = (): void => {
+    this.#isHurried = false;
+    if (this.#isTurnPlanned) return;
+    this.#isTurnPlanned = true;
+    this.#turn();
+  };
+
   /** The store has caught up with what was applied. */
   storeCaughtUp(): void {
     this.#applyQueue.wake();
@@ -276,8 +297,9 @@ export class Driver {
     if (!this.#options.lives.takes(message)) return "taken";
     // Its sender finds out, and sends it again: what waits for the disk or the store must not
     // end the member.
-    if (message.type === MessageType.APP && this.#isLogFull) return "taken";
-    if (hasDigest(message.type) && message.term === this.term && this.isLeader) {
+    if (message.type === MessageType.APP && this.#isLogFull()) return "taken";
+    if (isAnswerToLeader(message.type) && message.term === this.term && this.isLeader) {
+      this.#spares.answered(message);
       this.#options.events.digestReported(message.from, message.digest);
     }
     if (message.type === MessageType.PROP) {
@@ -290,11 +312,12 @@ export class Driver {
     } else {
       this.node.step(message);
     }
-    this.wake();
+    if (isOfSingleWrite(message)) this.#hurry();
+    else this.wake();
     return "taken";
   }
 
-  get #isLogFull(): boolean {
+  #isLogFull(): boolean {
     const { log, storage } = this.#options;
     return storage.isFull || log.waitingBytes > LOG_WAITING_BYTES_MAX;
   }
@@ -394,7 +417,7 @@ export class Driver {
       this.#news.awaitNewest();
     }
     const isWanted = this.proposals.isWaiting || this.#isChangeWaiting;
-    if (isWanted && this.isLeader && this.#isBusy) {
+    if (isWanted && this.isLeader && this.#isBusy()) {
       this.heldSinceMs ??= this.#nowMs;
       return;
     }
@@ -402,7 +425,7 @@ export class Driver {
     if (this.leader !== NONE && this.proposals.isWaiting) this.#propose();
   }
 
-  get #isBusy(): boolean {
+  #isBusy(): boolean {
     return !this.#storageQueue.isIdle || this.#options.isHeldBack();
   }
 
@@ -451,7 +474,7 @@ export class Driver {
     for (const message of ready.messages) {
       if (!isStorageMessage(message)) continue;
       if (message.type === MessageType.STORAGE_APPEND) this.#storageQueue.push(message);
-      else this.#applyQueue.push(message.entries, () => this.#deliver(message.responses));
+      else this.#applyQueue.push(message.entries, () => this.#applied(message.responses));
     }
     if (this.#news.isHeld) this.#storageQueue.syncCommit();
   }
@@ -475,8 +498,15 @@ export class Driver {
 
   #written(responses: readonly Message[]): void {
     this.#deliver(responses);
+    if (this.proposals.isWaiting) this.wake();
+    else this.#hurry();
     this.#news.durable(this.#storageQueue.durableCommit);
     if (this.#isChangeWaiting) this.#applyQueue.wake();
+  }
+
+  #applied(responses: readonly Message[]): void {
+    this.#deliver(responses);
+    this.wake();
   }
 
   #deliver(responses: readonly Message[]): void {
@@ -485,16 +515,15 @@ export class Driver {
       if (response.to === this.#options.id) this.node.deliver(response);
       else this.#transmit(response);
     }
-    this.wake();
   }
 
-  /** Answers to the leader say what this member's state comes to. */
+  /** Answers to the leader say what this member's state comes to, and whether anybody reads it. */
   #transmit(message: Message): void {
     const { type } = message;
     if (!this.#options.lives.sends(message)) return;
-    if (hasDigest(type)) {
-      const digest = this.#options.digests.report(type);
-      if (digest !== undefined) message.digest = digest;
+    if (isAnswerToLeader(type)) {
+      message.digest = this.#options.digests.report(type);
+      message.isUnread = !this.#options.isRead();
     }
     this.#options.network.send(message);
   }
@@ -544,7 +573,11 @@ export class Driver {
   }
 }
 
-/** Answers to the leader, by all who know their digest. */
-function hasDigest(type: number): boolean {
+function isAnswerToLeader(type: number): boolean {
   return type === MessageType.APP_RESP || type === MessageType.HEARTBEAT_RESP;
+}
+
+/** As far as the message shows: an acknowledgement may be of many. */
+function isOfSingleWrite({ type, entries }: Message): boolean {
+  return type === MessageType.APP_RESP || (type === MessageType.APP && entries.length <= 1);
 }

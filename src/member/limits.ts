@@ -53,6 +53,10 @@ export const CLOSE_WAIT_MS = 2_000;
 export const OLD_STORE_KEPT_MS = 10_000;
 /** A moved commit index waits this long for entries to go along with. */
 export const SHARE_COMMIT_MS = 2;
+/** A spare follower that no client reads waits that long so many times in a row, at most. */
+export const UNREAD_WAITS_MAX = 5;
+/** A member counts as read for this long after a client's last read. */
+export const READ_LATELY_MS = 1_000;
 /** What the driver's work brings about is looked at this often before the event loop runs on. */
 export const TURN_ROUNDS_MAX = 4;
 /** Larger entries are not copied for the sake of a stamp (care/). */

@@ -11,7 +11,7 @@ import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
 import type { AppliedPoint } from "../backend/index.ts";
 import { formatId, openImage } from "../datadir/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
-import { type CareRow, isDamage, type Journal } from "../care/index.ts";
+import type { CareRow, Journal } from "../care/index.ts";
 import type { HashOutcome, RangeCursor, RangeQuery } from "../mvcc/index.ts";
 import { type Evidence, NONE } from "../raft/index.ts";
 import type {
@@ -54,6 +54,7 @@ import { LeaderQuestions } from "./leader-questions.ts";
 import { LeaseService } from "./lease-service.ts";
 import { type Beginnings, LifeKeeper } from "./life-keeper.ts";
 import { CLOSE_WAIT_MS, OVERLAY_BYTES_MAX, TICK_INTERVAL_MS } from "./limits.ts";
+import { LocalReads } from "./local-reads.ts";
 import type { LocalStore } from "./local-store.ts";
 import { LogReleaser } from "./log-releaser.ts";
 import { MemberCare } from "./member-care.ts";
@@ -141,6 +142,7 @@ export class RaftMember implements Member {
   onAnswered: () => void = () => undefined;
   readonly #parts: RaftMemberParts;
   readonly #watch: WatchPump;
+  readonly #reads = new LocalReads(this);
   readonly #applier: EntryApplier;
   readonly #questions: LeaderQuestions;
   readonly #releaser: LogReleaser;
@@ -203,7 +205,7 @@ export class RaftMember implements Member {
       driver: this.driver,
       alarms: this.#alarms,
       timers,
-      isStopped: () => this.#isStopped,
+      isStopped: () => this.#isStopped(),
     });
     this.#questions = new LeaderQuestions({
       id: this.id,
@@ -211,7 +213,7 @@ export class RaftMember implements Member {
       nowMs: () => clock.monotonicMs(),
       timeoutMs: this.requestTimeoutMs,
       leader: () => this.leader,
-      isStopped: () => this.#isStopped,
+      isStopped: () => this.#isStopped(),
     });
     this.cluster = this.#newCluster(electionTicks);
     this.replacements = this.#newReplacements();
@@ -286,6 +288,7 @@ export class RaftMember implements Member {
       applier: this.#applier,
       isHeldBack: () => this.local.backend.overlayBytes > OVERLAY_BYTES_MAX,
       isApplyHeld: () => this.care.state.isApplyHeld,
+      isRead: () => this.#watch.hub.hasWatchers || this.#reads.isRecent,
       digests: this.care.state.consistency,
       lives: this.keeper.lives,
       events: {
@@ -329,7 +332,7 @@ export class RaftMember implements Member {
     const { settings, clock, timers, entropy } = this.#parts;
     return new LeaseService({
       lessor: () => this.local.lessor,
-      isPrimary: () => this.#isPrimary,
+      isPrimary: () => this.#isPrimary(),
       isHeldUp: () => this.#stalls.isInDoubt,
       readIndex: (waiter) => this.readIndex(waiter),
       propose: (operation, waiter) => this.#proposeAsLeader(operation, waiter),
@@ -355,7 +358,7 @@ export class RaftMember implements Member {
     this.cluster.elections.standIfAlone();
   }
 
-  get #isStopped(): boolean {
+  #isStopped(): boolean {
     return this.#isClosing || this.#hasFailed;
   }
 
@@ -445,56 +448,32 @@ export class RaftMember implements Member {
   /* Reads */
 
   readIndex(waiter: Waiter<void>): void {
-    if (this.#isStopped) return waiter.refused(errors.Stopped);
+    if (this.#isStopped()) return waiter.refused(errors.Stopped);
     if (this.keeper.quarantine !== undefined) return waiter.refused(errors.Corrupt);
     // The only voter needs no round (KV-10). It may have committed more than it has applied, and
     // another member, promoted by one of these entries, may have acknowledged it.
     const { driver } = this;
     const hasAll = driver.applied >= driver.committed;
-    if (hasAll && this.#isPrimary && this.#isOnlyVoter) return waiter.done();
+    if (hasAll && this.#isPrimary() && this.#isOnlyVoter()) return waiter.done();
     this.driver.reads.add(waiter, this.#nowMs);
     this.driver.wake();
   }
 
-  get #isOnlyVoter(): boolean {
+  #isOnlyVoter(): boolean {
     const { voters } = this.cluster;
     return voters.length === 1 && voters[0] === this.id;
   }
 
   range(request: RangeRequest): RangeResponse | EtcdError {
-    if (this.isQuarantined) return errors.Corrupt;
-    this.#applier.operations.ranges += 1;
-    try {
-      return this.local.range(request);
-    } catch (error) {
-      return this.#readFailed(error);
-    }
+    return this.#reads.range(request);
   }
 
   openRange(query: RangeQuery): RangeCursor | EtcdError {
-    if (this.isQuarantined) return errors.Corrupt;
-    this.#applier.operations.ranges += 1;
-    try {
-      return this.local.openRange(query);
-    } catch (error) {
-      return this.#readFailed(error);
-    }
+    return this.#reads.openRange(query);
   }
 
   readTxn(request: TxnRequest): TxnResponse | EtcdError {
-    if (this.isQuarantined) return errors.Corrupt;
-    try {
-      return this.local.readTxn(request);
-    } catch (error) {
-      return this.#readFailed(error);
-    }
-  }
-
-  /** Whoever reads may stand in the middle of the consensus's work: damage is an answer. */
-  #readFailed(error: unknown): EtcdError {
-    if (!isDamage(error)) throw error;
-    this.care.report(error);
-    return errors.Corrupt;
+    return this.#reads.txn(request);
   }
 
   openWatchStream(sink: WatchSink): WatchStream {
@@ -504,7 +483,7 @@ export class RaftMember implements Member {
   /* Leases */
 
   /** This member leads, and knows all leases as of its term (RA-07). */
-  get #isPrimary(): boolean {
+  #isPrimary(): boolean {
     return this.driver.isLeader && this.local.lessor.isPrimary;
   }
 
@@ -669,6 +648,7 @@ export class RaftMember implements Member {
     this.care.tick(this.#nowMs);
     this.keeper.tick(this.#nowMs);
     this.#watch.hub.tick(this.#nowMs);
+    this.#reads.tick(this.#nowMs);
     if (driver.reads.isBusy) driver.wake();
   }
 
@@ -734,7 +714,7 @@ export class RaftMember implements Member {
       commitSeconds: pacer.commitSeconds,
       watch: this.#watch.hub.stats,
       leases: { ...this.leaseService.stats, count: lessor.size },
-      operations: this.#applier.operations,
+      operations: { ...this.#applier.operations, ranges: this.#reads.ranges },
       proposalsPending: this.driver.proposals.size,
       proposalsFailed: this.#proposer.failed,
       care: this.care.measures,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SmallCluster } from "../raft/small-cluster.test.ts";
 import { ManualTime } from "../testing/index.ts";
-import { MessageType } from "../wire/index.ts";
+import { emptyRaftMessage, MessageType } from "../wire/index.ts";
 import { SpareFollowers } from "./spare-followers.ts";
 
 /** Member 1 leads; `write` has what each follower was sent at once, as "member:entries". */
@@ -39,7 +39,15 @@ function setUp(ids: readonly bigint[], learners: bigint[] = []) {
     cluster.settle();
     return sent(from);
   };
-  return { cluster, node, spares, state, write, pass };
+  const answer = (from: bigint, isUnread: boolean): void =>
+    spares.answered({ ...emptyRaftMessage(), from, isUnread });
+  /** One write, and the two milliseconds after it: what was sent in those. */
+  const stream = (letters: string): string[] =>
+    letters.split("").map((data) => {
+      write(data);
+      return pass(2).join();
+    });
+  return { cluster, node, spares, state, write, pass, answer, stream };
 }
 
 test("spare followers: one of two gets several entries at once, a moment later (RA-03)", () => {
@@ -85,4 +93,36 @@ test("spare followers: none while somebody is to hear of a commit, and none of t
   state.isNewsAwaited = true;
   assert.deepEqual(write("a"), ["2:a", "3:a"]);
   assert.deepEqual(setUp([1n, 2n]).write("a"), ["2:a"]);
+});
+
+test("spare followers: nobody reads it and writes go on → it has them after 10 ms, all at once", () => {
+  const { write, answer, stream } = setUp([1n, 2n, 3n]);
+  answer(3n, true);
+  write("a");
+  assert.deepEqual(stream("bcdef"), ["", "", "", "", "3:abcdef"]);
+});
+
+test("spare followers: nobody reads it and writes end → it has them a moment later", () => {
+  const { write, pass, answer, stream } = setUp([1n, 2n, 3n]);
+  answer(3n, true);
+  assert.deepEqual(stream("a"), ["3:a"], "a write alone");
+  write("b");
+  assert.deepEqual(stream("c"), [""]);
+  assert.deepEqual(pass(2), ["3:bc"]);
+});
+
+test("spare followers: nobody reads it and nothing is committed → it is sent all, as ever", () => {
+  const { cluster, write, answer, stream } = setUp([1n, 2n, 3n]);
+  answer(3n, true);
+  cluster.holds = ({ from }) => from === 2n;
+  write("a");
+  assert.deepEqual(stream("b"), ["3:ab"]);
+});
+
+test("spare followers: one is read again, another is not → only the other waits longer", () => {
+  const { write, answer, stream } = setUp([1n, 2n, 3n, 4n, 5n]);
+  for (const id of [4n, 5n]) answer(id, true);
+  answer(4n, false);
+  write("a");
+  assert.deepEqual(stream("bc"), ["4:ab", "4:c"]);
 });

@@ -170,7 +170,10 @@ test("storage queue: acknowledgements that are durable together → only the las
   const acknowledge = (index: number) => {
     const message = messageOf({ entries: [index] });
     const type = MessageType.APP_RESP;
-    message.responses.push({ ...emptyRaftMessage(), type, to: 1n, term: 2, index });
+    message.responses = [
+      ...message.responses,
+      { ...emptyRaftMessage(), type, to: 1n, term: 2, index },
+    ];
     queue.push(message);
   };
   acknowledge(6);

@@ -46,11 +46,11 @@ export class WaitingChanges {
   /** Gives the node what it would take now. Whether that was anything. */
   propose(): boolean {
     let isAny = false;
-    while (!this.#isUnderWay && this.#proposeNext()) isAny = true;
+    while (!this.#isUnderWay() && this.#proposeNext()) isAny = true;
     return isAny;
   }
 
-  get #isUnderWay(): boolean {
+  #isUnderWay(): boolean {
     const { role, pendingConfIndex, log } = this.#node.raft;
     return role === "leader" && pendingConfIndex > log.applied;
   }

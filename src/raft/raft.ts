@@ -1093,21 +1093,11 @@ export class Raft {
   /* Messages out */
 
   #message(type: number, to: bigint): Message {
-    return {
-      type,
-      to,
-      from: this.id,
-      term: 0,
-      logTerm: 0,
-      index: 0,
-      entries: [],
-      commit: 0,
-      snapshot: undefined,
-      reject: false,
-      rejectHint: 0,
-      context: EMPTY,
-      vote: NONE,
-    };
+    const message = emptyRaftMessage();
+    message.type = type;
+    message.to = to;
+    message.from = this.id;
+    return message;
   }
 
   #send(message: Message): void {

@@ -332,7 +332,10 @@ export class RawNode {
     const { hardState, entries, snapshot } = ready;
     const hasWrite = hardState !== undefined || entries.length > 0 || snapshot !== undefined;
     if (hasWrite || afterAppend.length > 0) {
-      const message = this.#storageMessage(MessageType.STORAGE_APPEND, APPEND_THREAD);
+      // Messages that wait for earlier writes wait here too: writes are done in order.
+      const done = this.#appendDone(ready);
+      if (done !== undefined) afterAppend.push(done);
+      const message = this.#storageMessage(MessageType.STORAGE_APPEND, APPEND_THREAD, afterAppend);
       message.entries = entries;
       message.snapshot = snapshot;
       if (hardState !== undefined) {
@@ -340,22 +343,23 @@ export class RawNode {
         message.vote = hardState.vote;
         message.commit = hardState.commit;
       }
-      // Messages that wait for earlier writes wait here too: writes are done in order.
-      message.responses.push(...afterAppend);
-      const done = this.#appendDone(ready);
-      if (done !== undefined) message.responses.push(done);
       ready.messages.push(message);
     }
     if (ready.committedEntries.length > 0) {
-      const message = this.#storageMessage(MessageType.STORAGE_APPLY, APPLY_THREAD);
+      const responses = [this.#applyDone(ready)];
+      const message = this.#storageMessage(MessageType.STORAGE_APPLY, APPLY_THREAD, responses);
       message.entries = ready.committedEntries;
-      message.responses.push(this.#applyDone(ready));
       ready.messages.push(message);
     }
   }
 
-  #storageMessage(type: number, to: bigint): StorageMessage {
-    return { ...emptyRaftMessage(), type, to, from: this.raft.id, responses: [] };
+  #storageMessage(type: number, to: bigint, responses: Message[]): StorageMessage {
+    const message = emptyRaftMessage() as StorageMessage;
+    message.type = type;
+    message.to = to;
+    message.from = this.raft.id;
+    message.responses = responses;
+    return message;
   }
 
   /**

@@ -55,12 +55,13 @@ export function needsSync(before: HardState, after: HardState, entryCount: numbe
  * Leaves out acknowledgements of appends that a later one to the same member, of the same term,
  * covers (RA-03). Refusals stay: each tells the leader where to look.
  */
-export function withoutCoveredAcks(messages: readonly Message[]): Message[] {
+export function withoutCoveredAcks(messages: readonly Message[]): readonly Message[] {
+  if (messages.findIndex(isAck) === messages.findLastIndex(isAck)) return messages;
   const kept: Message[] = [];
   const last = new Map<bigint, Message>();
   for (let at = messages.length - 1; at >= 0; at -= 1) {
     const message = messages[at] as Message;
-    if (message.type === MessageType.APP_RESP && !message.reject) {
+    if (isAck(message)) {
       const later = last.get(message.to);
       const isCovered =
         later !== undefined && later.term === message.term && later.index >= message.index;
@@ -70,4 +71,8 @@ export function withoutCoveredAcks(messages: readonly Message[]): Message[] {
     kept.push(message);
   }
   return kept.reverse();
+}
+
+function isAck(message: Message): boolean {
+  return message.type === MessageType.APP_RESP && !message.reject;
 }

@@ -80,7 +80,7 @@ export interface ReadState {
 
 /** A message to APPEND_THREAD or APPLY_THREAD; `responses` go out once its work is done. */
 export interface StorageMessage extends Message {
-  readonly responses: Message[];
+  responses: readonly Message[];
 }
 
 export function isStorageMessage(message: Message): message is StorageMessage {

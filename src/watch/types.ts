@@ -105,4 +105,5 @@ export interface WatchHub {
   /** `progressJitterMs`: up to a tenth of the interval, added to this stream's (WA-12). */
   openStream(sink: WatchSink, progressJitterMs: number): WatchStream;
   readonly stats: WatchStats;
+  readonly hasWatchers: boolean;
 }

@@ -337,9 +337,11 @@ export interface Message {
   context: Buffer;
   vote: bigint;
   /** Of the sender's state; beside what etcd knows of. */
-  digest?: StateDigest;
+  digest: StateDigest | undefined;
   /** A peer note (peer-note.ts), encoded; likewise. */
-  note?: Buffer;
+  note: Buffer | undefined;
+  /** No client watches or reads at the follower that sends this (decision 0048); likewise. */
+  isUnread: boolean;
 }
 
 /** mvccpb.Event; `kv` of a DELETE holds only key and modRevision. */

@@ -286,6 +286,9 @@ function readSnapshot(reader: ByteReader, snapshot: Snapshot): void {
 
 /* Message */
 
+/** Field 2004 of raftpb.Message, a varint that etcd passes over. */
+const UNREAD_TAG = 2004 << 3;
+
 export function emptyRaftMessage(): Message {
   return {
     type: 0,
@@ -301,6 +304,9 @@ export function emptyRaftMessage(): Message {
     rejectHint: 0,
     context: EMPTY,
     vote: 0n,
+    digest: undefined,
+    note: undefined,
+    isUnread: false,
   };
 }
 
@@ -343,6 +349,10 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
     writer.uint(PEER_NOTE_TAG);
     writer.uint(message.note.length);
     writer.raw(message.note);
+  }
+  if (message.isUnread) {
+    writer.uint(UNREAD_TAG);
+    writer.bool(true);
   }
 }
 
@@ -404,11 +414,12 @@ function readMessageField(reader: ByteReader, message: Message, tag: number): vo
     case 104: // 13
       message.vote = reader.bigUint();
       return;
-    case STATE_DIGEST_TAG: {
-      const digest = readStateDigest(reader);
-      if (digest !== undefined) message.digest = digest;
+    case STATE_DIGEST_TAG:
+      message.digest = readStateDigest(reader);
       return;
-    }
+    case UNREAD_TAG:
+      message.isUnread = reader.bool();
+      return;
     case PEER_NOTE_TAG:
       message.note = reader.bytes();
       return;

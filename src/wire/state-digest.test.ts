@@ -37,5 +37,12 @@ test("message: the digest of its sender's state → comes through, and is missin
   const bytes = marshal(encodeRaftMessage, message);
   assert.deepEqual(decodeRaftMessage(bytes), message);
   const plain = marshal(encodeRaftMessage, emptyRaftMessage());
-  assert.equal("digest" in decodeRaftMessage(plain), false);
+  assert.equal(decodeRaftMessage(plain).digest, undefined);
+});
+
+test("message: a field of the digest with another size → is none, and what follows it is read", () => {
+  const field = Buffer.from([0x9a, 0x7d, 3, 1, 2, 3]);
+  const rest = { ...emptyRaftMessage(), to: 1n, from: 2n, isUnread: true };
+  const bytes = Buffer.concat([field, marshal(encodeRaftMessage, rest)]);
+  assert.deepEqual(decodeRaftMessage(bytes), rest);
 });

@@ -3,7 +3,7 @@
  * stamp behind the data of some log entries. Both are fields that etcd does not know and passes
  * over; so is the row of the store that has the same 16 bytes.
  */
-import { ByteReader, type ByteWriter, MalformedError } from "../base/index.ts";
+import { ByteReader, type ByteWriter, copyShort, MalformedError } from "../base/index.ts";
 
 /** Members that applied the same entries with the same effects have the same lanes at `index`. */
 export interface StateDigest {
@@ -16,20 +16,28 @@ export interface StateDigest {
 export const STATE_DIGEST_BYTES = 16;
 
 /** Index (double LE), then lanes a and b (int32 LE). */
-export function encodeStateDigest({ index, a, b }: StateDigest): Buffer {
+export function encodeStateDigest(digest: StateDigest): Buffer {
   const bytes = Buffer.allocUnsafe(STATE_DIGEST_BYTES);
-  bytes.writeDoubleLE(index, 0);
-  bytes.writeInt32LE(a, 8);
-  bytes.writeInt32LE(b, 12);
+  writeDigest(bytes, 0, digest);
   return bytes;
+}
+
+/** Returns where it ends. */
+function writeDigest(bytes: Buffer, at: number, { index, a, b }: StateDigest): number {
+  bytes.writeDoubleLE(index, at);
+  bytes.writeInt32LE(a, at + 8);
+  return bytes.writeInt32LE(b, at + 12);
 }
 
 /** Undefined for anything that is none. */
 export function decodeStateDigest(bytes: Buffer | undefined): StateDigest | undefined {
-  if (bytes?.length !== STATE_DIGEST_BYTES) return undefined;
-  const index = bytes.readDoubleLE(0);
+  return bytes?.length === STATE_DIGEST_BYTES ? digestAt(bytes, 0) : undefined;
+}
+
+function digestAt(bytes: Buffer, at: number): StateDigest | undefined {
+  const index = bytes.readDoubleLE(at);
   if (!Number.isSafeInteger(index) || index < 0) return undefined;
-  return { index, a: bytes.readInt32LE(8), b: bytes.readInt32LE(12) };
+  return { index, a: bytes.readInt32LE(at + 8), b: bytes.readInt32LE(at + 12) };
 }
 
 /** Field 2003 of raftpb.Message and of InternalRaftRequest, length-delimited. */
@@ -44,7 +52,11 @@ export const STAMP_BYTES = STAMP_HEAD.length + STATE_DIGEST_BYTES;
 
 /** The data of a normal entry with a stamp behind it; a new buffer. */
 export function stampEntry(data: Buffer, digest: StateDigest): Buffer {
-  return Buffer.concat([data, STAMP_HEAD, encodeStateDigest(digest)]);
+  const stamped = Buffer.allocUnsafe(data.length + STAMP_BYTES);
+  stamped.set(data);
+  copyShort(STAMP_HEAD, stamped, data.length);
+  writeDigest(stamped, data.length + STAMP_HEAD.length, digest);
+  return stamped;
 }
 
 /** The stamp of a normal entry; undefined when there is none. */
@@ -53,7 +65,7 @@ export function readStamp(data: Buffer): StateDigest | undefined {
   if (at < 0) return undefined;
   if (data[at] !== STAMP_HEAD[0] || data[at + 1] !== STAMP_HEAD[1]) return undefined;
   if (data[at + 2] !== STATE_DIGEST_BYTES || !isFieldAt(data, at)) return undefined;
-  return decodeStateDigest(data.subarray(at + STAMP_HEAD.length));
+  return digestAt(data, at + STAMP_HEAD.length);
 }
 
 /** A value may end with the same bytes: a field begins where the one before it ends. */
@@ -71,9 +83,13 @@ function isFieldAt(data: Buffer, at: number): boolean {
 export function fieldStateDigest(writer: ByteWriter, digest: StateDigest): void {
   writer.uint(STATE_DIGEST_TAG);
   writer.uint(STATE_DIGEST_BYTES);
-  writer.raw(encodeStateDigest(digest));
+  writer.ensure(STATE_DIGEST_BYTES);
+  writer.length = writeDigest(writer.buffer, writer.length, digest);
 }
 
 export function readStateDigest(reader: ByteReader): StateDigest | undefined {
-  return decodeStateDigest(reader.bytes());
+  const sizeBytes = reader.length();
+  const at = reader.pos;
+  reader.pos += sizeBytes;
+  return sizeBytes === STATE_DIGEST_BYTES ? digestAt(reader.buffer, at) : undefined;
 }

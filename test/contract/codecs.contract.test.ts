@@ -14,7 +14,8 @@ import { ByteReader, ByteWriter, MalformedError, Prng } from "../../src/base/ind
 import { decodeMessage, encodeMessage } from "../../src/wire/index.ts";
 import { ReferenceRefusal, referenceDecode } from "./reference-decoder.ts";
 import { COLD_ROWS, generatedOf, plain, TABLES, valuesOf } from "./cold-rows.ts";
-import { ROWS, type Row } from "./wire-rows.ts";
+import type { Row } from "./row.ts";
+import { ROWS } from "./wire-rows.ts";
 
 const PROP_RUNS = Number(process.env["PROP_RUNS"] ?? 150);
 const FUZZ_RUNS = Number(process.env["FUZZ_RUNS"] ?? 1_000);

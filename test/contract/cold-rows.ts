@@ -15,7 +15,7 @@ import { file_etcdserverpb_lease } from "./gen/etcdserverpb/lease_pb.ts";
 import { file_etcdserverpb_maintenance } from "./gen/etcdserverpb/maintenance_pb.ts";
 import { file_grpc_health_v1_health } from "./gen/grpc/health/v1/health_pb.ts";
 import { file_leasepb_lease } from "./gen/leasepb/lease_pb.ts";
-import type { Row } from "./wire-rows.ts";
+import type { Row } from "./row.ts";
 
 type Values = Record<string, unknown>;
 

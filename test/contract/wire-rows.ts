@@ -4,7 +4,7 @@
  */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import {
-  ByteWriter,
+  type ByteWriter,
   type Key,
   latin1FromBytes,
   MalformedError,
@@ -28,52 +28,8 @@ import { LeaseSchema } from "./gen/leasepb/lease_pb.ts";
 import { type KeyValue as PbKeyValue, KeyValueSchema } from "./gen/mvccpb/kv_pb.ts";
 import * as raftpb from "./gen/raftpb/raft_pb.ts";
 import * as wire from "../../src/wire/index.ts";
-import type { Omits } from "./reference-decoder.ts";
+import { type Row, row } from "./row.ts";
 import * as make from "./wire-values.ts";
-
-export interface Row {
-  readonly name: string;
-  readonly schema: DescMessage;
-  readonly make: (prng: Prng) => unknown;
-  /** Bytes by hand. */
-  readonly encode: (value: unknown) => Buffer;
-  /** Value by hand, with the pairs in it decoded, so that it compares by meaning. */
-  readonly decode: (bytes: Buffer) => unknown;
-  /** A made value in the form that `decode` gives. */
-  readonly view: (value: unknown) => unknown;
-  /** The generated (or the reference's) message in that form. */
-  readonly from: (message: unknown) => unknown;
-  /** Fields that the hand-written codec passes over, content and all. */
-  readonly omits: Omits;
-}
-
-function row<Schema extends DescMessage, T>(
-  schema: Schema,
-  codec: {
-    make: (prng: Prng) => T;
-    encode: (writer: ByteWriter, value: T) => void;
-    decode: (bytes: Buffer) => T;
-    from: (message: MessageShape<Schema>) => unknown;
-    view?: (value: T) => unknown;
-    omits?: Omits;
-  },
-): Row {
-  const view = codec.view ?? ((value: T) => value);
-  return {
-    name: schema.typeName,
-    schema,
-    make: codec.make,
-    encode: (value) => {
-      const writer = new ByteWriter(16);
-      codec.encode(writer, value as T);
-      return writer.take();
-    },
-    decode: (bytes) => view(codec.decode(bytes)),
-    view: (value) => view(value as T),
-    from: (message) => codec.from(message as MessageShape<Schema>),
-    omits: codec.omits ?? (() => false),
-  };
-}
 
 const key = (bytes: Uint8Array): Key => latin1FromBytes(bytes);
 const buffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
@@ -639,6 +595,7 @@ const raftRows: Row[] = [
   }),
   row(raftpb.MessageSchema, {
     make: (prng): wire.Message => ({
+      ...wire.emptyRaftMessage(),
       type: prng.below(24),
       to: make.bigUint(prng),
       from: make.bigUint(prng),
@@ -658,6 +615,7 @@ const raftRows: Row[] = [
     encode: wire.encodeRaftMessage,
     decode: wire.decodeRaftMessage,
     from: (m) => ({
+      ...wire.emptyRaftMessage(),
       type: m.type,
       to: m.to,
       from: m.from,

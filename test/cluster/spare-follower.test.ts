@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Follower } from "./clients.ts";
+import { Cluster } from "./harness.ts";
+import type { ClusterNode } from "./node.ts";
+
+/** Of the follower that is furthest behind, while one client writes at the leader without rest. */
+async function entriesBehindMax(cluster: Cluster, leader: ClusterNode): Promise<number> {
+  // Followers say whether they are read when they answer a heartbeat.
+  await cluster.run(300);
+  let behindMax = 0;
+  for (let count = 0; count < 100; count += 1) {
+    await cluster.settled(cluster.putOn(leader, "k", String(count)));
+    const ends = cluster.live.map(({ running }) => running.driver.node.raft.log.lastIndex());
+    behindMax = Math.max(behindMax, Math.max(...ends) - Math.min(...ends));
+  }
+  return behindMax;
+}
+
+test("spare follower: further behind only while no client reads or watches there (RA-03)", async () => {
+  const cluster = await Cluster.start({ seed: 91, size: 3, diskDelayMaxMs: 0 });
+  const leader = await cluster.untilLeader();
+  const unread = await entriesBehindMax(cluster, leader);
+
+  for (const node of cluster.followers()) cluster.read(node, "k");
+  const read = await entriesBehindMax(cluster, leader);
+  assert.ok(2 * read < unread, `${read} entries behind when read, ${unread} when not`);
+
+  await cluster.run(1_000);
+  assert.ok((await entriesBehindMax(cluster, leader)) > 2 * read, "the reads are long ago");
+
+  for (const node of cluster.followers()) new Follower(cluster, "k", "l").follow(node);
+  const watched = await entriesBehindMax(cluster, leader);
+  assert.ok(2 * watched < unread, `${watched} entries behind when watched, ${unread} when not`);
+  await cluster.untilEven();
+  await cluster.close();
+});
