@@ -32,6 +32,8 @@ import { KV_PUT, KV_RANGE } from "./load/channel.ts";
 const QUORUM = 2;
 const LENGTH_BYTES = 4;
 const RETRY_MS = 20;
+/** Minutes of one client's puts. */
+const ZEROS_BYTES = 64 * 1024 * 1024;
 
 function flag(name: string): string {
   const found = process.argv.findLast((arg) => arg.startsWith(`--${name}=`));
@@ -49,6 +51,9 @@ const ids = members.map((_, at) => BigInt(at + 1));
 const directory = flag("data-dir");
 await hostDisk.makeDirectory(directory);
 const log = await hostDisk.open(join(directory, "log"), "create");
+// As the real log has zeros ahead: a write that makes its file grow takes longer.
+const zeros = Buffer.alloc(512 * 1024);
+for (let at = 0; at < ZEROS_BYTES; at += zeros.length) await log.writeDurable(zeros, at);
 let logBytes = 0;
 
 function append(bytes: Buffer): Promise<void> {
