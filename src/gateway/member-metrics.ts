@@ -182,7 +182,6 @@ function failureSample([id, value]: [string, number]): Sample {
 }
 
 function storeMetrics(member: Member): MetricSource[] {
-  const { operations } = member.measures;
   return [
     gauge(
       "etcd_mvcc_db_total_size_in_bytes",
@@ -194,11 +193,11 @@ function storeMetrics(member: Member): MetricSource[] {
       "Bytes of it that are in use.",
       () => member.status().dbSizeInUseBytes,
     ),
-    counter("etcd_mvcc_put_total", "Keys put.", () => operations.puts),
-    counter("etcd_mvcc_delete_total", "Keys deleted.", () => operations.deletes),
-    counter("etcd_mvcc_txn_total", "Transactions applied.", () => operations.txns),
-    counter("etcd_mvcc_range_total", "Ranges read.", () => operations.ranges),
-    counter("etcd_debugging_mvcc_put_total", "Keys put.", () => operations.puts),
+    counter("etcd_mvcc_put_total", "Keys put.", () => member.measures.operations.puts),
+    counter("etcd_mvcc_delete_total", "Keys deleted.", () => member.measures.operations.deletes),
+    counter("etcd_mvcc_txn_total", "Transactions applied.", () => member.measures.operations.txns),
+    counter("etcd_mvcc_range_total", "Ranges read.", () => member.measures.operations.ranges),
+    counter("etcd_debugging_mvcc_put_total", "Keys put.", () => member.measures.operations.puts),
     gauge("etcd_debugging_mvcc_keys_total", "Keys in the store.", () => member.measures.keys),
     gauge(
       "etcd_debugging_mvcc_current_revision",
@@ -262,17 +261,16 @@ function watchMetrics(member: Member): MetricSource[] {
 }
 
 function leaseMetrics(member: Member): MetricSource[] {
-  const { operations } = member.measures;
   return [
     counter(
       "etcd_debugging_lease_granted_total",
       "Leases granted.",
-      () => operations.leasesGranted,
+      () => member.measures.operations.leasesGranted,
     ),
     counter(
       "etcd_debugging_lease_revoked_total",
       "Leases revoked.",
-      () => operations.leasesRevoked,
+      () => member.measures.operations.leasesRevoked,
     ),
     counter(
       "etcd_debugging_lease_renewed_total",
