@@ -283,6 +283,7 @@ export type MetricName =
   | "cpu"
   | "peakRss"
   | "generatorBusy"
+  | "stolen"
   | "failed"
   | "loadSeconds"
   | "rssAfterLoad"
@@ -315,6 +316,7 @@ export const METRICS: readonly MetricSpec[] = [
   { id: "cpu", title: "server CPU per request", unit: "us" },
   { id: "peakRss", title: "peak RSS", unit: "bytes" },
   { id: "generatorBusy", title: "generator's CPU share of a core", unit: "share" },
+  { id: "stolen", title: "processors' time that the host took", unit: "share" },
   { id: "failed", title: "requests that failed", unit: "count" },
   { id: "loadSeconds", title: "load", unit: "seconds" },
   { id: "rssAfterLoad", title: "RSS after the load", unit: "bytes" },

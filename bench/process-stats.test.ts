@@ -3,6 +3,7 @@ import { test } from "node:test";
 import {
   parseCpuMicros,
   parseMemory,
+  parseStolenMs,
   PeakWatch,
   readCpuMicros,
   readMemory,
@@ -12,6 +13,12 @@ test("process stats: a stat line of a program with an odd name → user and syst
   const line = "77 (a) S (b) S 1 77 77 0 -1 4194560 900 0 0 0 250 50 7 8 20 0 12 0 100 1000 200";
   assert.equal(parseCpuMicros(line), 3_000_000);
   assert.throws(() => parseCpuMicros("nonsense"), /not a line/);
+});
+
+test("process stats: 30 ticks stolen from two processors → 150 ms from each", () => {
+  const page = "cpu  1 2 3 4 5 6 7 30 9 0\ncpu0 1 1 1 1 1 1 1 10 0 0\ncpu1 0 1 2 3 4 5 6 20 9 0\n";
+  assert.equal(parseStolenMs(page), 150);
+  assert.throws(() => parseStolenMs("nonsense"), /not a page/);
 });
 
 test("process stats: a status page → resident and peak bytes", () => {

@@ -1,4 +1,4 @@
-/** What the kernel knows about a server process: CPU time and memory. Linux only. */
+/** What the kernel knows about a server process, and about the machine's host. Linux only. */
 import { readFileSync } from "node:fs";
 
 /** USER_HZ: the unit of times in /proc, 100 on every Linux that Node runs on. */
@@ -11,6 +11,21 @@ export function parseCpuMicros(stat: string): number {
   const ticks = Number(fields[11]) + Number(fields[12]);
   if (!Number.isSafeInteger(ticks)) throw new Error(`not a line of /proc/PID/stat: "${stat}"`);
   return ticks * (1_000_000 / TICKS_PER_SECOND);
+}
+
+/**
+ * `steal` of /proc/stat, in milliseconds for each processor: how long this virtual machine had work
+ * while its host ran something else. 0 on a real machine.
+ */
+export function parseStolenMs(stat: string): number {
+  const ticks = Number(/^cpu +(?:[0-9]+ ){7}([0-9]+)/.exec(stat)?.[1]);
+  const processors = stat.match(/^cpu[0-9]/gm)?.length;
+  if (Number.isNaN(ticks) || processors === undefined) throw new Error("not a page of /proc/stat");
+  return (ticks * (1000 / TICKS_PER_SECOND)) / processors;
+}
+
+export function readStolenMs(): number {
+  return parseStolenMs(readFileSync("/proc/stat", "utf8"));
 }
 
 export interface Memory {

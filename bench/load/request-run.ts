@@ -7,12 +7,14 @@
  * from then on, so that a stall shows in every request that it delays (no coordinated omission).
  */
 import { LatencyHistogram } from "../histogram.ts";
-import { sumCpuMicros } from "../process-stats.ts";
+import { readStolenMs, sumCpuMicros } from "../process-stats.ts";
 import type { Figures } from "../cases.ts";
 import type { Caller } from "./channel.ts";
 
-/** How often a run that gets no answers looks at the clock; also the steps of the fixed rate. */
-const TICK_MS = 1;
+/** The steps of the fixed rate. */
+const RATE_TICK_MS = 1;
+/** A closed loop looks at the clock at each answer; without any, this often. */
+const CLOSED_TICK_MS = 50;
 const FAILED_MAX = 1_000;
 /** What a run waits for its last answers. */
 const DRAIN_MS = 10_000;
@@ -67,6 +69,7 @@ export class RequestRun {
   #windowStartedMs = 0;
   #serverCpuMicros = 0;
   #ownCpuMicros = 0;
+  #stolenMs = 0;
   #underWay = 0;
   #failed = 0;
   #figures: Figures = {};
@@ -97,7 +100,8 @@ export class RequestRun {
     }
     if (this.#options.rate > 0) this.#idle.push(...clients);
     else for (const client of clients) this.#send(client, nowMs);
-    this.#timer = setInterval(() => this.#tick(), TICK_MS);
+    const tickMs = this.#options.rate > 0 ? RATE_TICK_MS : CLOSED_TICK_MS;
+    this.#timer = setInterval(() => this.#tick(), tickMs);
     return this.#done;
   }
 
@@ -157,6 +161,7 @@ export class RequestRun {
       this.#histogram.reset();
       this.#serverCpuMicros = sumCpuMicros(this.#options.serverPids);
       this.#ownCpuMicros = ownCpuMicros();
+      this.#stolenMs = readStolenMs();
     } else if (this.#phase === "window") {
       this.#phase = "drain";
       this.#phaseEndsMs = nowMs + DRAIN_MS;
@@ -178,6 +183,7 @@ export class RequestRun {
       max: histogram.maxMs,
       cpu: serverCpuMicros / histogram.count,
       generatorBusy: (ownCpuMicros() - this.#ownCpuMicros) / (windowMs * 1000),
+      stolen: (readStolenMs() - this.#stolenMs) / windowMs,
     };
   }
 
