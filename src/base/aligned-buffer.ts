@@ -7,8 +7,9 @@ declare const WebAssembly: {
 const WASM_PAGE_BYTES = 64 * 1024;
 
 /**
- * Begins at a page, which Node's buffers do not and WebAssembly's memory does. Where a limit on the
- * address space refuses that it is a usual one, whose bytes go through the system's cache.
+ * Zeros that begin at a page, which Node's buffers do not and WebAssembly's memory does. Where a
+ * limit on the address space refuses that it is a usual one, whose bytes go through the system's
+ * cache.
  */
 export function alignedBuffer(sizeBytes: number): Buffer {
   const pages = Math.ceil(sizeBytes / WASM_PAGE_BYTES);
@@ -17,6 +18,6 @@ export function alignedBuffer(sizeBytes: number): Buffer {
     return Buffer.from(memory.buffer, 0, sizeBytes);
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
-    return Buffer.allocUnsafeSlow(sizeBytes);
+    return Buffer.alloc(sizeBytes);
   }
 }

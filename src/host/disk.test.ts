@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { alignedBuffer } from "../base/index.ts";
 import { hostDisk, withoutSync } from "./disk.ts";
 
 function temporary(): { path: string; [Symbol.dispose](): void } {
@@ -36,6 +37,28 @@ test("disk: durable writes go to the opened file after it was renamed", async ()
   await file.close();
   assert.deepEqual(await hostDisk.list(directory.path), ["new"]);
   assert.equal((await hostDisk.readFile(join(directory.path, "new"))).toString(), "x");
+});
+
+test("disk: past the cache, over what a reader has cached → it reads what is new", async () => {
+  using directory = temporary();
+  const file = await hostDisk.open(join(directory.path, "a"), "create");
+  const pages = alignedBuffer(8192);
+  const into = Buffer.alloc(8192);
+  for (const byte of [1, 2]) {
+    await file.writeUncached?.(pages.fill(byte), 4096);
+    await file.read(into, 4096);
+    assert.deepEqual(into, pages);
+  }
+  await file.close();
+});
+
+test("disk: past the cache, but not in whole pages → written all the same", async () => {
+  using directory = temporary();
+  const file = await hostDisk.open(join(directory.path, "a"), "create");
+  await file.writeUncached?.(Buffer.from("abc"), 1);
+  await file.writeUncached?.(Buffer.from("de"), 4);
+  await file.close();
+  assert.equal(readFileSync(join(directory.path, "a"), "latin1"), "\0abcde");
 });
 
 test("disk: open modes → create refuses what exists, write and read need it", async () => {

@@ -39,18 +39,51 @@ function writeAll(fd: number, bytes: Uint8Array, from: number, offset: number, d
   });
 }
 
+/** The same file once more, with other flags; opened when it is first needed. */
+class Reopened {
+  /** -1 until `open` has settled. */
+  descriptor = -1;
+  readonly #paths: readonly [string, string];
+  readonly #flags: number;
+  #opening: Promise<void> | undefined;
+
+  constructor(path: string, descriptor: number, flags: number) {
+    // Through the descriptor first: the file may have been renamed since it was opened.
+    this.#paths = [`/proc/self/fd/${descriptor}`, path];
+    this.#flags = flags;
+  }
+
+  open(): Promise<void> {
+    const [first, second] = this.#paths;
+    this.#opening ??= openDescriptor(first, this.#flags)
+      .catch((error: NodeJS.ErrnoException) => {
+        // The flags are refused, which the path does not change, and it may be an old one.
+        if (error.code === "EINVAL") throw error;
+        return openDescriptor(second, this.#flags);
+      })
+      .then((descriptor) => void (this.descriptor = descriptor));
+    return this.#opening;
+  }
+
+  async close(): Promise<void> {
+    // Whoever wanted to write was told of a failure.
+    await this.#opening?.catch(() => undefined);
+    if (this.descriptor >= 0) await settle((done) => fs.close(this.descriptor, done));
+  }
+}
+
 class HostFile implements OpenFile {
   readonly path: string;
   readonly #descriptor: number;
-  /** The same file opened with O_DSYNC, at the first durable write. */
-  #durable: Promise<number> | undefined;
-  #durableDescriptor = -1;
-  /** With O_DIRECT as well. */
-  #uncached: Promise<number> | undefined;
+  readonly #durable: Reopened;
+  readonly #uncached: Reopened;
+  #isUncachedRefused = false;
 
   constructor(path: string, descriptor: number) {
     this.path = path;
     this.#descriptor = descriptor;
+    this.#durable = new Reopened(path, descriptor, DURABLE);
+    this.#uncached = new Reopened(path, descriptor, DURABLE | fs.constants.O_DIRECT);
   }
 
   write(bytes: Uint8Array, offset: number): Promise<void> {
@@ -60,34 +93,32 @@ class HostFile implements OpenFile {
 
   writeDurable(bytes: Uint8Array, offset: number): Promise<void> {
     if (bytes.length === 0) return this.sync();
-    if (this.#durableDescriptor < 0) {
-      return this.#openDurable().then(() => this.writeDurable(bytes, offset));
+    const { descriptor } = this.#durable;
+    if (descriptor < 0) return this.#durable.open().then(() => this.writeDurable(bytes, offset));
+    return settle((done) => writeAll(descriptor, bytes, 0, offset, done));
+  }
+
+  writeUncached(bytes: Uint8Array, offset: number): Promise<void> {
+    if (this.#isUncachedRefused) return this.writeDurable(bytes, offset);
+    const { descriptor } = this.#uncached;
+    if (descriptor < 0) {
+      return this.#uncached.open().then(
+        () => this.writeUncached(bytes, offset),
+        (error: Error) => this.#writeRefused(error, bytes, offset),
+      );
     }
-    return settle((done) => writeAll(this.#durableDescriptor, bytes, 0, offset, done));
+    return new Promise((resolve) => {
+      writeAll(descriptor, bytes, 0, offset, (error) =>
+        resolve(error === null ? undefined : this.#writeRefused(error, bytes, offset)),
+      );
+    });
   }
 
-  async writeUncached(bytes: Uint8Array, offset: number): Promise<void> {
-    try {
-      this.#uncached ??= this.#reopen(DURABLE | fs.constants.O_DIRECT);
-      const descriptor = await this.#uncached;
-      await settle((done) => writeAll(descriptor, bytes, 0, offset, done));
-    } catch (error) {
-      // Not on this file system, or not aligned as it wants.
-      if ((error as NodeJS.ErrnoException).code !== "EINVAL") throw error;
-      await this.writeDurable(bytes, offset);
-    }
-  }
-
-  async #openDurable(): Promise<void> {
-    this.#durable ??= this.#reopen(DURABLE);
-    this.#durableDescriptor = await this.#durable;
-  }
-
-  /** Through the descriptor, not the path: the file may have been renamed since it was opened. */
-  #reopen(flags: number): Promise<number> {
-    return openDescriptor(`/proc/self/fd/${this.#descriptor}`, flags).catch(() =>
-      openDescriptor(this.path, flags),
-    );
+  /** Not on this file system, or not aligned as it wants: through the cache from here on. */
+  #writeRefused(error: NodeJS.ErrnoException, bytes: Uint8Array, offset: number): Promise<void> {
+    if (error.code !== "EINVAL") return Promise.reject(error);
+    this.#isUncachedRefused = true;
+    return this.writeDurable(bytes, offset);
   }
 
   async read(into: Uint8Array, offset: number): Promise<number> {
@@ -123,10 +154,8 @@ class HostFile implements OpenFile {
   }
 
   async close(): Promise<void> {
-    for (const reopened of [this.#durable, this.#uncached]) {
-      const descriptor = await reopened?.catch(() => undefined);
-      if (descriptor !== undefined) await settle((done) => fs.close(descriptor, done));
-    }
+    await this.#durable.close();
+    await this.#uncached.close();
     await settle((done) => fs.close(this.#descriptor, done));
   }
 }

@@ -2,6 +2,8 @@
 import type { Prng } from "../base/index.ts";
 
 export const SECTOR_BYTES = 512;
+/** File systems give room by 4 KiB. */
+const BLOCK_SECTORS = 8;
 const ZEROS = Buffer.alloc(SECTOR_BYTES);
 
 const MANY_ZEROS = Buffer.alloc(1024 * 1024);
@@ -29,14 +31,22 @@ export class FileNode {
     return count;
   }
 
-  /** How many sectors of a range hold nothing. */
+  /** How many a write needs room for: none in a block that the file has a sector of. */
   missingSectors(offset: number, count: number): number {
     let missing = 0;
     const end = Math.ceil((offset + count) / SECTOR_BYTES);
     for (let number = Math.floor(offset / SECTOR_BYTES); number < end; number += 1) {
-      if (!this.durable.has(number) && !this.dirty.has(number)) missing += 1;
+      if (!this.#hasBlockOf(number)) missing += 1;
     }
     return missing;
+  }
+
+  #hasBlockOf(sector: number): boolean {
+    const first = sector - (sector % BLOCK_SECTORS);
+    for (let number = first; number < first + BLOCK_SECTORS; number += 1) {
+      if (this.durable.has(number) || this.dirty.has(number)) return true;
+    }
+    return false;
   }
 
   sector(number: number): Buffer {

@@ -2,6 +2,7 @@
 import type { Disk, OpenFile } from "../seam/index.ts";
 import type { Entry, HardState } from "../wire/index.ts";
 import { RecordBuffer } from "./encoder.ts";
+import { pageStart } from "./page-writer.ts";
 import {
   marshalHardState,
   marshalMetadata,
@@ -84,6 +85,7 @@ export async function createWal(
     segments: [{ path: joinPath(directory, name), sequence: 0, firstIndex: 0 }],
     file,
     offset: records.length,
+    lastPage: records.written.subarray(pageStart(records.length)),
     crc,
     lastIndex: founding?.entries.at(-1)?.index ?? founding?.snapshot?.index ?? 0,
     hardState: founding?.hardState ?? { term: 0, vote: 0n, commit: 0 },
@@ -119,11 +121,14 @@ export async function resumeWal(reader: WalReader, options: WalOptions): Promise
   // A process that was killed may have left names in memory alone: what is written under them from
   // here on would go with them when the power fails.
   await disk.syncDirectory(directory);
+  const lastPage = Buffer.alloc(tail.offset - pageStart(tail.offset));
+  await file.read(lastPage, pageStart(tail.offset));
   const position = {
     metadata,
     segments: tail.segments,
     file,
     offset: tail.offset,
+    lastPage,
     crc: tail.crc,
     lastIndex: reader.lastIndex,
     hardState: reader.hardState,

@@ -18,6 +18,7 @@ import type { Clock, Disk, OpenFile } from "../seam/index.ts";
 import type { Entry, HardState } from "../wire/index.ts";
 import { RecordBuffer } from "./encoder.ts";
 import { WalFailed } from "./errors.ts";
+import { pageEnd, pageStart, PageWriter } from "./page-writer.ts";
 import {
   marshalHardState,
   marshalMetadata,
@@ -51,6 +52,8 @@ export interface WalPosition {
   readonly segments: readonly Segment[];
   readonly file: OpenFile;
   readonly offset: number;
+  /** What the file holds from the start of a page to `offset`. Copied. */
+  readonly lastPage: Uint8Array;
   readonly crc: number;
   readonly lastIndex: number;
   readonly hardState: HardState;
@@ -87,6 +90,7 @@ export class Wal {
   #isCutDue = false;
   readonly #zeroAheadBytes: number;
   readonly #metadata: Buffer;
+  readonly #pages: PageWriter;
   readonly metrics = new WalMetrics();
 
   #segments: Segment[];
@@ -122,6 +126,7 @@ export class Wal {
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
     this.#zeroAheadBytes = options.zeroAheadBytes ?? ZERO_AHEAD_BYTES;
     this.#metadata = marshalMetadata(position.metadata);
+    this.#pages = new PageWriter(position.lastPage);
     this.#segments = [...position.segments];
     this.#file = position.file;
     this.#offset = position.offset;
@@ -318,16 +323,19 @@ export class Wal {
       try {
         const { segment, records } = batch;
         const bytes = records.written;
-        if (segment === undefined) {
-          const overlap = this.#zeros.claim(this.#offset + bytes.length);
-          if (overlap !== undefined) await overlap;
-          const startMs = this.#clock.monotonicMs();
-          await this.#file.writeDurable(bytes, this.#offset);
-          this.#measure(startMs, bytes);
-          this.#offset += bytes.length;
-        } else {
-          await this.#beginSegment(segment, bytes);
+        if (segment !== undefined) await this.#takeSpare(segment);
+        const offset = segment === undefined ? this.#offset : 0;
+        const overlap = this.#zeros.claim(pageEnd(offset + bytes.length));
+        if (overlap !== undefined) await overlap;
+        const startMs = this.#clock.monotonicMs();
+        await this.#pages.write(this.#file, bytes, offset);
+        this.metrics.fsyncSeconds.observe((this.#clock.monotonicMs() - startMs) / 1000);
+        this.metrics.writeBytes.add(bytes.length);
+        if (segment !== undefined) {
+          await this.#name(segment);
+          this.#segments = [...this.#segments, segment];
         }
+        this.#offset = offset + bytes.length;
         // The system tells of a lost write once: it may have told whoever writes zeros ahead.
         if (this.failure !== undefined) throw this.failure;
         batch.settled.resolve();
@@ -364,30 +372,24 @@ export class Wal {
     return batch;
   }
 
-  #measure(startMs: number, written: Buffer): void {
-    this.metrics.fsyncSeconds.observe((this.#clock.monotonicMs() - startMs) / 1000);
-    this.metrics.writeBytes.add(written.length);
-  }
-
-  /**
-   * The new segment appears whole or not at all. The old one ends with its records as it is: it is
-   * full because they reached its size, or beyond.
-   */
-  async #beginSegment(segment: Segment, bytes: Buffer): Promise<void> {
+  async #takeSpare(segment: Segment): Promise<void> {
     await this.#zeros.stop();
     const ended = this.#file;
-    const file = (await this.#spare) ?? (await this.#makeSpare(segment.sequence));
+    this.#file = (await this.#spare) ?? (await this.#makeSpare(segment.sequence));
     this.#spare = undefined;
-    this.#file = file;
-    await ended.close();
-    const startMs = this.#clock.monotonicMs();
-    await file.writeDurable(bytes, 0);
-    this.#measure(startMs, bytes);
+    this.#zeros = this.#newZeros(this.#file, this.#zeroAheadBytes);
+    try {
+      // A full segment ends with its records, as etcd's. Zeros that a crash leaves do no harm.
+      await ended.truncate(Math.max(this.#offset, this.#segmentBytes));
+    } finally {
+      await ended.close();
+    }
+  }
+
+  /** After its first batch is durable: a segment appears whole or not at all. */
+  async #name(segment: Segment): Promise<void> {
     await this.#disk.rename(this.#sparePath(segment.sequence), segment.path);
     await this.#disk.syncDirectory(this.#directory);
-    this.#segments = [...this.#segments, segment];
-    this.#offset = bytes.length;
-    this.#zeros = this.#newZeros(file, Math.max(bytes.length, this.#zeroAheadBytes));
   }
 
   /** What is done ahead of the writes, in the background. */
@@ -434,7 +436,8 @@ export class Wal {
   }
 
   #newZeros(file: OpenFile, at: number): ZeroAhead {
-    const limits = { at, limit: this.#segmentBytes, aheadBytes: this.#zeroAheadBytes };
+    const limit = pageStart(this.#segmentBytes);
+    const limits = { at: pageEnd(at), limit, aheadBytes: this.#zeroAheadBytes };
     return new ZeroAhead(file, limits, (error) => this.#fail(error, undefined));
   }
 

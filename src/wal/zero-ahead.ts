@@ -3,11 +3,16 @@
  *
  * Invariant: a zero is never written below an offset that was claimed, and at most one run of zeros
  *   is being written.
+ * Offsets are starts of pages, as `PageWriter` writes them: zeros in the cache would have to be
+ * thrown out of it for each record.
  */
+import { alignedBuffer } from "../base/index.ts";
 import type { OpenFile } from "../seam/index.ts";
+import { writePages } from "./page-writer.ts";
 
 const RUN_BYTES = 512 * 1024;
-const ZEROS = Buffer.alloc(RUN_BYTES);
+/** Made when first needed: tools that only read a log load this too. */
+let zeros: Buffer | undefined;
 
 export class ZeroAhead {
   readonly #file: OpenFile;
@@ -56,7 +61,8 @@ export class ZeroAhead {
 
   async #write(lo: number, hi: number): Promise<void> {
     try {
-      await this.#file.writeDurable(ZEROS.subarray(0, hi - lo), lo);
+      zeros ??= alignedBuffer(RUN_BYTES);
+      await writePages(this.#file, zeros.subarray(0, hi - lo), lo);
       this.#run = undefined;
       this.advance(this.#tail);
     } catch (error) {
