@@ -41,10 +41,13 @@ export function openGateway(options: GatewayOptions): Gateway {
   const probe = { member, timers };
   const counts = new CheckCounts();
   const health = new HealthPage({ ...probe, hasReason: minorVersion >= 5 });
-  const sources = [...memberMetrics(options, counts), ...healthMetrics(health), ...options.metrics];
+  const others = [...healthMetrics(health), ...options.metrics];
   const probes = new Map<string, Route>([
     ["/health", (request) => health.answer(request)],
-    ["/metrics", () => Promise.resolve(metricsPage(sources))],
+    [
+      "/metrics",
+      () => Promise.resolve(metricsPage([...memberMetrics(options, counts), ...others])),
+    ],
   ]);
   for (const [type, checks] of CHECK_PAGES) {
     const run = (subset: Checks) => (request: HttpRequest) =>

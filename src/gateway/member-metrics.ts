@@ -1,6 +1,6 @@
 /** The member's metrics under etcd's names (surface 14). */
 import { type ErrorId, errors } from "../errors/index.ts";
-import type { Member } from "../member/index.ts";
+import type { Member, MemberMeasures } from "../member/index.ts";
 import { alarmName } from "../wire/index.ts";
 import type { CheckCounts } from "./checks.ts";
 import { counter, gauge, type MetricSource, type Sample } from "./exposition.ts";
@@ -10,14 +10,19 @@ export interface MemberMetricsOptions {
   readonly serverVersion: string;
 }
 
+/** For one scrape: the member's measures are taken once, here. */
 export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts): MetricSource[] {
+  const { member } = options;
+  const { measures } = member;
   return [
     ...serverMetrics(options),
-    ...storeMetrics(options.member),
-    ...diskMetrics(options.member),
-    ...watchMetrics(options.member),
-    ...leaseMetrics(options.member),
-    ...careMetrics(options.member),
+    ...proposalMetrics(member, measures),
+    ...clusterMetrics(measures),
+    ...storeMetrics(member, measures),
+    ...diskMetrics(measures),
+    ...watchMetrics(measures),
+    ...leaseMetrics(measures),
+    ...careMetrics(member, measures),
     ...checkMetrics(checks),
   ];
 }
@@ -42,7 +47,6 @@ function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricS
     gauge("etcd_server_is_learner", "1 when this member is a learner.", () =>
       member.status().isLearner ? 1 : 0,
     ),
-    ...clusterMetrics(member),
     one("etcd_server_id", "This member's id.", () => ({ server_id: member.id.toString(16) })),
     one("etcd_server_version", "The etcd version that this member answers as.", () => ({
       server_version: serverVersion,
@@ -51,26 +55,6 @@ function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricS
       member.clusterVersion === undefined
         ? undefined
         : { cluster_version: member.clusterVersion.split(".").slice(0, 2).join(".") },
-    ),
-    gauge(
-      "etcd_server_proposals_committed_total",
-      "Index of the last committed entry.",
-      () => member.status().raftIndex,
-    ),
-    gauge(
-      "etcd_server_proposals_applied_total",
-      "Index of the last applied entry.",
-      () => member.status().raftAppliedIndex,
-    ),
-    gauge(
-      "etcd_server_proposals_pending",
-      "Proposals not answered yet.",
-      () => member.measures.proposalsPending,
-    ),
-    counter(
-      "etcd_server_proposals_failed_total",
-      "Proposals that were given up.",
-      () => member.measures.proposalsFailed,
     ),
     gauge(
       "etcd_server_quota_backend_bytes",
@@ -93,51 +77,75 @@ function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricS
   ];
 }
 
+function proposalMetrics(member: Member, measures: MemberMeasures): MetricSource[] {
+  return [
+    gauge(
+      "etcd_server_proposals_committed_total",
+      "Index of the last committed entry.",
+      () => member.status().raftIndex,
+    ),
+    gauge(
+      "etcd_server_proposals_applied_total",
+      "Index of the last applied entry.",
+      () => member.status().raftAppliedIndex,
+    ),
+    gauge(
+      "etcd_server_proposals_pending",
+      "Proposals not answered yet.",
+      () => measures.proposalsPending,
+    ),
+    counter(
+      "etcd_server_proposals_failed_total",
+      "Proposals that were given up.",
+      () => measures.proposalsFailed,
+    ),
+  ];
+}
+
 /** A member by itself has seen one leader, itself, and nothing else of this. */
-function clusterMetrics(member: Member): MetricSource[] {
-  const read = () => member.measures.cluster;
+function clusterMetrics({ cluster }: MemberMeasures): MetricSource[] {
   return [
     counter(
       "etcd_server_leader_changes_seen_total",
       "Leaders seen since the start.",
-      () => read()?.leaderChanges ?? 1,
+      () => cluster?.leaderChanges ?? 1,
     ),
     counter(
       "etcd_server_heartbeat_send_failures_total",
       "Heartbeats that went out late.",
-      () => read()?.heartbeatSendFailures ?? 0,
+      () => cluster?.heartbeatSendFailures ?? 0,
     ),
     counter(
       "etcd_server_slow_read_indexes_total",
       "Rounds for linearizable reads that took long.",
-      () => read()?.slowReadIndexes ?? 0,
+      () => cluster?.slowReadIndexes ?? 0,
     ),
     counter(
       "etcd_server_read_indexes_failed_total",
       "Rounds for linearizable reads that were given up.",
-      () => read()?.readIndexesFailed ?? 0,
+      () => cluster?.readIndexesFailed ?? 0,
     ),
     counter(
       "etcd_server_learner_promote_successes",
       "Learners made voters by this member as leader.",
-      () => read()?.learnerPromotions ?? 0,
+      () => cluster?.learnerPromotions ?? 0,
     ),
     {
       name: "etcd_server_learner_promote_failures",
       help: "Refused promotions of learners, by the reason.",
       type: "counter",
-      samples: () => [...(read()?.learnerPromotionFailures ?? [])].map(failureSample),
+      samples: () => [...(cluster?.learnerPromotionFailures ?? [])].map(failureSample),
     },
     gauge(
       "etcd_server_snapshot_apply_in_progress_total",
       "1 while a snapshot of the leader is taken over.",
-      () => read()?.snapshotsBeingApplied ?? 0,
+      () => cluster?.snapshotsBeingApplied ?? 0,
     ),
   ];
 }
 
 /** What no etcd has: care/ (decision 0028). */
-function careMetrics(member: Member): MetricSource[] {
+function careMetrics(member: Member, measures: MemberMeasures): MetricSource[] {
   return [
     gauge(
       "holdfast_quarantined",
@@ -147,7 +155,7 @@ function careMetrics(member: Member): MetricSource[] {
     counter(
       "holdfast_digest_mismatch_total",
       "Times that a state was found to differ.",
-      () => member.measures.care?.mismatches ?? 0,
+      () => measures.care?.mismatches ?? 0,
     ),
     gauge(
       "holdfast_digest_index",
@@ -157,19 +165,19 @@ function careMetrics(member: Member): MetricSource[] {
     counter(
       "holdfast_verified_bytes_total",
       "Bytes of store and log that were read again, to find rot.",
-      () => member.measures.care?.verifiedBytes ?? 0,
+      () => measures.care?.verifiedBytes ?? 0,
     ),
     counter(
       "holdfast_verify_passes_total",
       "Times that all of store and log was read again.",
-      () => member.measures.care?.verifyPasses ?? 0,
+      () => measures.care?.verifyPasses ?? 0,
     ),
     {
       name: "holdfast_care_events_total",
       help: "What care has found and done, by kind.",
       type: "counter",
       samples: () =>
-        [...(member.measures.care?.events ?? [])].map(([kind, value]) => ({
+        [...(measures.care?.events ?? [])].map(([kind, value]) => ({
           labels: { kind },
           value,
         })),
@@ -181,7 +189,7 @@ function failureSample([id, value]: [string, number]): Sample {
   return { labels: { Reason: errors[id as ErrorId]?.message ?? id }, value };
 }
 
-function storeMetrics(member: Member): MetricSource[] {
+function storeMetrics(member: Member, measures: MemberMeasures): MetricSource[] {
   return [
     gauge(
       "etcd_mvcc_db_total_size_in_bytes",
@@ -193,12 +201,12 @@ function storeMetrics(member: Member): MetricSource[] {
       "Bytes of it that are in use.",
       () => member.status().dbSizeInUseBytes,
     ),
-    counter("etcd_mvcc_put_total", "Keys put.", () => member.measures.operations.puts),
-    counter("etcd_mvcc_delete_total", "Keys deleted.", () => member.measures.operations.deletes),
-    counter("etcd_mvcc_txn_total", "Transactions applied.", () => member.measures.operations.txns),
-    counter("etcd_mvcc_range_total", "Ranges read.", () => member.measures.operations.ranges),
-    counter("etcd_debugging_mvcc_put_total", "Keys put.", () => member.measures.operations.puts),
-    gauge("etcd_debugging_mvcc_keys_total", "Keys in the store.", () => member.measures.keys),
+    counter("etcd_mvcc_put_total", "Keys put.", () => measures.operations.puts),
+    counter("etcd_mvcc_delete_total", "Keys deleted.", () => measures.operations.deletes),
+    counter("etcd_mvcc_txn_total", "Transactions applied.", () => measures.operations.txns),
+    counter("etcd_mvcc_range_total", "Ranges read.", () => measures.operations.ranges),
+    counter("etcd_debugging_mvcc_put_total", "Keys put.", () => measures.operations.puts),
+    gauge("etcd_debugging_mvcc_keys_total", "Keys in the store.", () => measures.keys),
     gauge(
       "etcd_debugging_mvcc_current_revision",
       "The store's revision.",
@@ -207,80 +215,72 @@ function storeMetrics(member: Member): MetricSource[] {
     gauge(
       "etcd_debugging_mvcc_compact_revision",
       "Compacted up to here.",
-      () => member.measures.compactRevision,
+      () => measures.compactRevision,
     ),
   ];
 }
 
-function diskMetrics(member: Member): MetricSource[] {
+function diskMetrics(measures: MemberMeasures): MetricSource[] {
   return [
     {
       name: "etcd_disk_wal_fsync_duration_seconds",
       help: "Time to make a batch of log records durable.",
       type: "histogram",
-      histograms: () => [{ histogram: member.measures.fsyncSeconds }],
+      histograms: () => [{ histogram: measures.fsyncSeconds }],
     },
     {
       name: "etcd_disk_backend_commit_duration_seconds",
       help: "Time to make a batch of effects durable in the store.",
       type: "histogram",
-      histograms: () => [{ histogram: member.measures.commitSeconds }],
+      histograms: () => [{ histogram: measures.commitSeconds }],
     },
     counter(
       "etcd_disk_wal_write_bytes_total",
       "Bytes written to the log.",
-      () => member.measures.walWriteBytes.value,
+      () => measures.walWriteBytes.value,
     ),
   ];
 }
 
-function watchMetrics(member: Member): MetricSource[] {
+function watchMetrics(measures: MemberMeasures): MetricSource[] {
   return [
-    gauge(
-      "etcd_debugging_mvcc_watch_stream_total",
-      "Watch streams.",
-      () => member.measures.watch.streams,
-    ),
-    gauge("etcd_debugging_mvcc_watcher_total", "Watches.", () => member.measures.watch.watchers),
+    gauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams.", () => measures.watch.streams),
+    gauge("etcd_debugging_mvcc_watcher_total", "Watches.", () => measures.watch.watchers),
     gauge(
       "etcd_debugging_mvcc_slow_watcher_total",
       "Watches that are behind.",
-      () => member.measures.watch.slowWatchers,
+      () => measures.watch.slowWatchers,
     ),
     counter(
       "etcd_debugging_mvcc_events_total",
       "Events sent to watches.",
-      () => member.measures.watch.eventsSent,
+      () => measures.watch.eventsSent,
     ),
     gauge(
       "etcd_debugging_mvcc_pending_events_total",
       "Events not sent yet.",
-      () => member.measures.watch.pendingChanges,
+      () => measures.watch.pendingChanges,
     ),
   ];
 }
 
-function leaseMetrics(member: Member): MetricSource[] {
+function leaseMetrics(measures: MemberMeasures): MetricSource[] {
   return [
     counter(
       "etcd_debugging_lease_granted_total",
       "Leases granted.",
-      () => member.measures.operations.leasesGranted,
+      () => measures.operations.leasesGranted,
     ),
     counter(
       "etcd_debugging_lease_revoked_total",
       "Leases revoked.",
-      () => member.measures.operations.leasesRevoked,
+      () => measures.operations.leasesRevoked,
     ),
-    counter(
-      "etcd_debugging_lease_renewed_total",
-      "Leases renewed.",
-      () => member.measures.leases.renewed,
-    ),
+    counter("etcd_debugging_lease_renewed_total", "Leases renewed.", () => measures.leases.renewed),
     counter(
       "etcd_debugging_server_lease_expired_total",
       "Leases found expired.",
-      () => member.measures.leases.expired,
+      () => measures.leases.expired,
     ),
   ];
 }
