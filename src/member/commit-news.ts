@@ -59,7 +59,9 @@ export class CommitNews {
       timers.after(SHARE_COMMIT_MS, () => {
         this.#isSharePlanned = false;
         node.shareCommit(committed);
-        wake();
+        // While writes follow each other their appends have told it: no turn is needed.
+        this.share();
+        if (node.hasReady()) wake();
       });
     }
   }

@@ -9,7 +9,7 @@
  * under way.
  */
 import { deletesMany } from "../apply/index.ts";
-import { afterCallback, Prng } from "../base/index.ts";
+import { Prng } from "../base/index.ts";
 import {
   ETCD_RAFT_OPTIONS,
   type Evidence,
@@ -38,7 +38,6 @@ import {
   INFLIGHT_BYTES_MAX,
   LOG_WAITING_BYTES_MAX,
   STAMPED_BYTES_MAX,
-  TURN_ROUNDS_MAX,
   UNCOMMITTED_BYTES_MAX,
 } from "./limits.ts";
 import { Proposals } from "./proposals.ts";
@@ -46,6 +45,7 @@ import type { RaftStorage } from "./raft-storage.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import { SpareFollowers } from "./spare-followers.ts";
 import { type DurableLog, StorageQueue } from "./storage-queue.ts";
+import { Turns } from "./turns.ts";
 import { WaitingChanges } from "./waiting-changes.ts";
 
 export interface DriverEvents {
@@ -114,10 +114,7 @@ export class Driver {
   readonly #news: CommitNews;
   readonly #spares: SpareFollowers;
   readonly #changes: WaitingChanges;
-  #isTurnPlanned = false;
-  #isHurried = false;
-  /** Something came since the last look. */
-  #isNewsWaiting = false;
+  readonly #turns: Turns;
   #isChangeWaiting = false;
   /** The disk knows of a snapshot beyond all that is to be applied: so all of it is committed. */
   #isSnapshotRecorded = false;
@@ -146,6 +143,7 @@ export class Driver {
       asyncStorageWrites: true,
       gatherCommits: true,
     });
+    this.#turns = new Turns({ timers, work: () => this.#work(), ended: () => this.#checkIdle() });
     const sending = { node: this.node, timers, wake: () => this.wake() };
     this.#news = new CommitNews(sending);
     this.#spares = new SpareFollowers({ ...sending, isNewsAwaited: () => this.#news.isAwaited });
@@ -230,29 +228,8 @@ export class Driver {
 
   /** Something was put into `proposals` or `reads`, or changed that they wait for. */
   wake(): void {
-    this.#isNewsWaiting = true;
-    if (this.#isTurnPlanned || this.#isStopped) return;
-    this.#isTurnPlanned = true;
-    this.#options.timers.soon(this.#turn);
+    this.#turns.wake();
   }
-
-  /**
-   * As `wake`, for a step of a single write: its turn follows the present callback, unless more
-   * comes in that. Then there is load, and the end of the event loop's turn gathers it.
-   */
-  #hurry(): void {
-    if (this.#isTurnPlanned || this.#isHurried) return this.wake();
-    this.#isNewsWaiting = true;
-    this.#isHurried = true;
-    afterCallback(this.#hurriedTurn);
-  }
-
-  readonly #hurriedTurn = (): void => {
-    this.#isHurried = false;
-    if (this.#isTurnPlanned) return;
-    this.#isTurnPlanned = true;
-    this.#turn();
-  };
 
   /** The store has caught up with what was applied. */
   storeCaughtUp(): void {
@@ -312,7 +289,7 @@ export class Driver {
     } else {
       this.node.step(message);
     }
-    if (isOfSingleWrite(message)) this.#hurry();
+    if (isOfSingleWrite(message)) this.#turns.hurry();
     else this.wake();
     return "taken";
   }
@@ -383,30 +360,16 @@ export class Driver {
     this.wake();
   }
 
-  /** What it causes itself belongs to the same turn, but for news without end. */
-  readonly #turn = (): void => {
-    if (!this.#isStopped) {
-      try {
-        for (let round = 0; round < TURN_ROUNDS_MAX && this.#isNewsWaiting; round += 1) {
-          this.#isNewsWaiting = false;
-          this.#work();
-        }
-      } catch (error) {
-        this.#broken(error);
-      }
-    }
-    this.#isTurnPlanned = false;
-    if (this.#isNewsWaiting) this.wake();
-    this.#checkIdle();
-  };
-
   #work(): void {
-    this.#feed();
-    this.#news.share();
-    while (this.node.hasReady()) {
-      this.#process(this.node.ready());
-      this.#feed();
-      this.#news.share();
+    try {
+      for (;;) {
+        this.#feed();
+        this.#news.share();
+        if (!this.node.hasReady()) return;
+        this.#process(this.node.ready());
+      }
+    } catch (error) {
+      this.#broken(error);
     }
   }
 
@@ -499,7 +462,7 @@ export class Driver {
   #written(responses: readonly Message[]): void {
     this.#deliver(responses);
     if (this.proposals.isWaiting) this.wake();
-    else this.#hurry();
+    else this.#turns.hurry();
     this.#news.durable(this.#storageQueue.durableCommit);
     if (this.#isChangeWaiting) this.#applyQueue.wake();
   }
@@ -539,6 +502,7 @@ export class Driver {
   stop(): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
+    this.#turns.stop();
     this.#applyQueue.stop();
     this.refuseAll();
     this.#checkIdle();

@@ -72,11 +72,12 @@ export class SpareFollowers {
 
   #defer(id: bigint): void {
     this.#options.node.defer(id);
-    if (!this.#isWaiting) this.#wait(1);
+    this.#wait(1);
   }
 
   /** The `count`th wait in a row; those who are still deferred after it begin another. */
   #wait(count: number): void {
+    if (this.#isWaiting) return;
     const { node, timers, wake } = this.#options;
     const { log, tracker } = node.raft;
     const { committed } = log;
@@ -89,7 +90,7 @@ export class SpareFollowers {
         const progress = tracker.progress(id) as Progress;
         if (!progress.isDeferred) continue;
         if (!mayWait || !this.#unread.has(progress)) node.resumeSending(id);
-        else if (!this.#isWaiting) this.#wait(count + 1);
+        else this.#wait(count + 1);
       }
       if (node.hasReady()) wake();
     });

@@ -2,6 +2,8 @@
  * Keys of table `key`: 8 bytes big-endian main | `_` | 8 bytes big-endian sub, and `t` behind them
  * when the revision is a tombstone (surface 19, DB-03).
  */
+import { fromHalves } from "../base/index.ts";
+
 export const REVISION_BYTES = 17;
 export const TOMBSTONE_BYTES = 18;
 const TWO_32 = 0x1_0000_0000;
@@ -31,7 +33,7 @@ export function lowestKey(main: number): Buffer {
 }
 
 export function mainOf(key: Uint8Array): number {
-  return uint32(key, 0) * TWO_32 + uint32(key, 4);
+  return fromHalves(uint32(key, 0), uint32(key, 4));
 }
 
 /** Sub-revisions are counted in memory, so they fit 31 bits. */
