@@ -7,12 +7,13 @@
  *   node bench/duel.ts 25 1,100 etcd /tmp/before/bin/holdfast bin/holdfast
  *
  * Puts of 256 B over all members. The first program is what the others are compared with: geometric
- * means of the ratios, and their standard errors.
+ * means of the ratios, and their standard errors. On a virtual machine the same again for the rounds
+ * in which its host took little and much of the processors: that adds to both sides of a ratio.
  */
 import type { Figures } from "./cases.ts";
 import { ClusterHome } from "./cluster-home.ts";
 import { GeneratorProcess } from "./generator-process.ts";
-import { meanRatio } from "./ratio.ts";
+import { meanRatio, type Pair, pairsByStolen } from "./ratio.ts";
 import { abandonAllOnSignals, etcdProgram, holdfastProgram } from "./targets.ts";
 
 /** Until V8 has compiled what is worth it. */
@@ -89,17 +90,31 @@ async function duel(
 
 function report(sides: readonly Side[], clients: readonly number[]): string {
   const rows = clients.flatMap((count) =>
-    sides.map((side) => {
-      const of = (from: Side, name: (typeof SHOWN)[number]): number[] =>
-        (from.figures.get(count) ?? []).map((figures) => figures[name] ?? Number.NaN);
-      const cells = SHOWN.map((name) => {
-        const { ratio, error } = meanRatio(of(side, name), of(sides[0] as Side, name));
-        return `${name} ${ratio.toFixed(3)} ±${error.toFixed(3)}`;
-      });
-      return `${String(count).padStart(4)} clients  ${cells.join("  ")}  ${side.name}\n`;
+    sides.slice(1).flatMap((side) => {
+      const theirs = sides[0]?.figures.get(count) ?? [];
+      const pairs = (side.figures.get(count) ?? []).map(
+        (figures, round): Pair => [figures, theirs[round] as Figures],
+      );
+      const classes = pairsByStolen(pairs);
+      return [
+        `${count} clients, ${side.name} / ${sides[0]?.name}\n`,
+        row("all", pairs),
+        ...(classes.length < 2 ? [] : classes).map(({ stolenMax, members }) =>
+          row(`stolen <= ${100 * stolenMax} %`, members),
+        ),
+      ];
     }),
   );
   return rows.join("");
+}
+
+function row(title: string, pairs: readonly Pair[]): string {
+  const cells = SHOWN.map((name) => {
+    const of = (side: 0 | 1): number[] => pairs.map((pair) => pair[side][name] ?? Number.NaN);
+    const { ratio, error } = meanRatio(of(0), of(1));
+    return `${name} ${ratio.toFixed(3)} ±${error.toFixed(3)}`;
+  });
+  return `  ${title.padEnd(16)}${String(pairs.length).padStart(4)} rounds  ${cells.join("  ")}\n`;
 }
 
 async function main([rounds, clients = "", ...names]: readonly string[]): Promise<number> {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { meanRatio, median, pairedRatio } from "./ratio.ts";
+import { meanRatio, median, type Pair, pairedRatio, pairsByStolen } from "./ratio.ts";
 
 test("ratio: median of odd, even and no values → the middle, the mean of the two, NaN", () => {
   assert.equal(median([9, 1, 5]), 5);
@@ -27,4 +27,16 @@ test("ratio: mean of pairs → as much above as below cancels out, with how sure
   assert.ok(Math.abs(ratio - 1) < 1e-9);
   assert.ok(Math.abs(error - 0.4) < 0.001);
   assert.equal(meanRatio([300, 30], [100, 10]).error < 1e-9, true);
+});
+
+test("ratio: rounds by what the host took → by both runs alike, and none is left out", () => {
+  const calm: Pair = [{ stolen: 0.04 }, { stolen: 0 }];
+  const ours: Pair = [{ stolen: 0.3 }, { stolen: 0 }];
+  const theirs: Pair = [{ stolen: 0 }, { stolen: 0.3 }];
+  const beyond: Pair = [{ stolen: 1.1 }, { stolen: 1 }];
+  assert.deepEqual(pairsByStolen([ours, beyond, calm, theirs]), [
+    { stolenMax: 0.02, members: [calm] },
+    { stolenMax: 0.2, members: [ours, theirs] },
+    { stolenMax: 1, members: [beyond] },
+  ]);
 });

@@ -1,4 +1,11 @@
 /** Numbers of several rounds put together: medians, and ratios of what ran side by side. */
+import type { Figures } from "./cases.ts";
+
+/** Of one round: ours, theirs. */
+export type Pair = readonly [Figures, Figures];
+
+/** Upper ends of the classes, as shares of the processors' time. */
+const STOLEN_MAXES = [0.02, 0.05, 0.1, 0.2, 1];
 
 /** NaN when there is nothing. */
 export function median(values: readonly number[]): number {
@@ -32,6 +39,18 @@ export function meanRatio(
   const mean = sum(logs) / logs.length;
   const variance = sum(logs.map((log) => (log - mean) ** 2)) / Math.max(1, logs.length - 1);
   return { ratio: Math.exp(mean), error: Math.sqrt(variance / logs.length) };
+}
+
+/** By what the host took during both runs, least first. Each pair is in one class; none is empty. */
+export function pairsByStolen(pairs: readonly Pair[]): { stolenMax: number; members: Pair[] }[] {
+  const classOf = ([ours, theirs]: Pair): number => {
+    const stolen = ((ours.stolen ?? 0) + (theirs.stolen ?? 0)) / 2;
+    return STOLEN_MAXES.find((stolenMax) => stolen <= stolenMax) ?? 1;
+  };
+  return STOLEN_MAXES.map((stolenMax) => ({
+    stolenMax,
+    members: pairs.filter((pair) => classOf(pair) === stolenMax),
+  })).filter(({ members }) => members.length > 0);
 }
 
 function sum(values: readonly number[]): number {
