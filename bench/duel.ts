@@ -7,8 +7,8 @@
  *   node bench/duel.ts 25 1,100 etcd /tmp/before/bin/holdfast bin/holdfast
  *
  * Puts of 256 B over all members. The first program is what the others are compared with: geometric
- * means of the ratios, and their standard errors. On a virtual machine the same again for the rounds
- * in which its host took little and much of the processors: that adds to both sides of a ratio.
+ * means of the ratios, and their standard errors. On a virtual machine the same again by how much
+ * of the processors its host took in a round (decision 0050).
  */
 import type { Figures } from "./cases.ts";
 import { ClusterHome } from "./cluster-home.ts";

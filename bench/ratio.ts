@@ -41,7 +41,7 @@ export function meanRatio(
   return { ratio: Math.exp(mean), error: Math.sqrt(variance / logs.length) };
 }
 
-/** By what the host took during both runs, least first. Each pair is in one class; none is empty. */
+/** By what the host took during both runs, least first. No pair is left out, no class empty. */
 export function pairsByStolen(pairs: readonly Pair[]): { stolenMax: number; members: Pair[] }[] {
   const classOf = ([ours, theirs]: Pair): number => {
     const stolen = ((ours.stolen ?? 0) + (theirs.stolen ?? 0)) / 2;
