@@ -11,4 +11,4 @@ export {
   startEmbedded as startMember,
   type StartMemberOptions,
 } from "./server/index.ts";
-export type { LogFields, Logger, LogLevel } from "./seam/index.ts";
+export type { LogFields, Logger, LogLevel } from "./io/index.ts";

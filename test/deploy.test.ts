@@ -7,9 +7,13 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "
 import { join } from "node:path";
 import { test } from "node:test";
 import { parseAllDocuments } from "yaml";
-import { readCommandLine, readEnvironment, type Settings } from "../src/server/command-line.ts";
-import { FLAGS } from "../src/server/flag-table.ts";
-import { resolveConfig } from "../src/server/server-config.ts";
+import {
+  readCommandLine,
+  readEnvironment,
+  type Settings,
+} from "../src/server/config/command-line.ts";
+import { FLAGS } from "../src/server/config/flag-table.ts";
+import { resolveConfig } from "../src/server/config/server-config.ts";
 import { ROOT, run, temporaryDirectory } from "./harness/process.ts";
 
 const UNIT = "deploy/systemd/holdfast.service";

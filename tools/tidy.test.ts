@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { ENTRY_POINTS, LARGE_FILES, ROOMS, UNTESTED } from "./house.ts";
+import { ENTRY_POINTS, LARGE_FILES, ROOMS, UNTESTED } from "./layers.ts";
 import {
   bans,
   cycles,
@@ -66,7 +66,7 @@ test("tidy: a room kept from a lower one → refused", () => {
   });
   assert.deepEqual(found, [
     "src/rpc/kv.ts:1 rpc/ must never import wal/",
-    "src/member/a.ts:1 host/ is handed in through seam/",
+    "src/member/a.ts:1 host/ is handed in through io/",
     "src/rpc/b.ts:1 testing/ is for tests only",
   ]);
 });
@@ -86,7 +86,7 @@ test("tidy: an import past a front door → refused, except from a test or by a 
 
 test("tidy: an unknown room → refused until it has a floor", () => {
   const found = messages(floors, { "src/cellar/a.ts": 'import { b } from "../base/index.ts";' });
-  assert.deepEqual(found, ['src/cellar/a.ts:1 room "cellar" has no floor in tools/house.ts']);
+  assert.deepEqual(found, ['src/cellar/a.ts:1 room "cellar" has no floor in tools/layers.ts']);
 });
 
 test("tidy: files that import each other in a ring → named with the ring", () => {

@@ -18,7 +18,7 @@ import {
   SIDE_DOORS,
   SUITES,
   UNTESTED,
-} from "./house.ts";
+} from "./layers.ts";
 import { lineAt, parseSource, resolveImport } from "./source.ts";
 import type { SourceFile } from "./source.ts";
 
@@ -82,10 +82,10 @@ function productFiles(tree: Tree): SourceFile[] {
 function mayImport(room: string, target: string): string | undefined {
   const from = ROOMS[room];
   const to = ROOMS[target];
-  if (from === undefined) return `room "${room}" has no floor in tools/house.ts`;
-  if (to === undefined) return `room "${target}" has no floor in tools/house.ts`;
+  if (from === undefined) return `room "${room}" has no floor in tools/layers.ts`;
+  if (to === undefined) return `room "${target}" has no floor in tools/layers.ts`;
   if (target === "testing") return "testing/ is for tests only";
-  if (target === "host" && !HOST_USERS.includes(room)) return "host/ is handed in through seam/";
+  if (target === "host" && !HOST_USERS.includes(room)) return "host/ is handed in through io/";
   if (from.only?.includes(target) === false)
     return `${room}/ may import only ${from.only.join(", ")}`;
   if (from.never?.includes(target) === true) return `${room}/ must never import ${target}/`;
@@ -352,7 +352,7 @@ export const tested: Rule = (tree) => {
       rule: "test beside",
       path: file.path,
       line: 1,
-      message: "no test in its room reaches it; add one, or list it in tools/house.ts",
+      message: "no test in its room reaches it; add one, or list it in tools/layers.ts",
     }));
 };
 

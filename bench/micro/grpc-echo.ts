@@ -14,7 +14,7 @@ import {
   systemClock,
   systemTimers,
 } from "../../src/host/index.ts";
-import type { Logger } from "../../src/seam/index.ts";
+import type { Logger } from "../../src/io/index.ts";
 
 const PATH = "/bench.Echo/Unary";
 const WARM_UP_SECONDS = 2;

@@ -19,7 +19,7 @@ import {
   systemTimers,
 } from "../../src/host/index.ts";
 import { openPeers, type Peers } from "../../src/peer/index.ts";
-import type { HttpStreamHandler, Logger, PeerHandler } from "../../src/seam/index.ts";
+import type { HttpStreamHandler, Logger, PeerHandler } from "../../src/io/index.ts";
 import { emptyRaftMessage, type Message, MessageType } from "../../src/wire/index.ts";
 
 const LEADER = 1n;

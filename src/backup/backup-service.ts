@@ -7,7 +7,7 @@
  * here is the member's. What fails is told in the log and in the measures, and tried again.
  */
 import { parentOf } from "../datadir/index.ts";
-import type { SnapshotImage, Timer } from "../seam/index.ts";
+import type { SnapshotImage, Timer } from "../io/index.ts";
 import { readChain } from "./chain.ts";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { checkImage, ImageMismatch, writeImage } from "./image-file.ts";

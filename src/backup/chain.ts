@@ -4,7 +4,7 @@
  * Images and pieces are one chain: an image holds the log up to its index, and the pieces go on
  * from there. A chain that has a hole is followed to the hole and no further.
  */
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { BackupRefused } from "./errors.ts";
 import { type ImageName, type PieceName, readName } from "./names.ts";
 

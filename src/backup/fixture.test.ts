@@ -1,12 +1,12 @@
 /** A member without consensus, whose log the test writes; and its backups on a simulated disk. */
 import { MemoryBackend, MemoryMedium } from "../backend/index.ts";
-import { DigestingBackend } from "../care/index.ts";
+import { DigestingBackend } from "../integrity/index.ts";
 import { Prng } from "../base/index.ts";
 import { openImage, Replay } from "../datadir/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
 import { systemDigests, systemTimers } from "../host/index.ts";
 import type { HashOutcome } from "../mvcc/index.ts";
-import type { LogFields, Logger, SnapshotImage } from "../seam/index.ts";
+import type { LogFields, Logger, SnapshotImage } from "../io/index.ts";
 import { ManualTime, SimulatedDisk } from "../testing/index.ts";
 import {
   emptyPutRequest,

@@ -11,7 +11,7 @@
  */
 import type { AppliedPoint } from "../backend/index.ts";
 import type { HashOutcome } from "../mvcc/index.ts";
-import type { Digests, Disk, SnapshotImage } from "../seam/index.ts";
+import type { Digests, Disk, SnapshotImage } from "../io/index.ts";
 import type { ImageReader } from "./image-reader.ts";
 import type { Pace } from "./pace.ts";
 

@@ -6,7 +6,7 @@
  */
 import type { AppliedPoint } from "../backend/index.ts";
 import { hashRows } from "../mvcc/index.ts";
-import type { Digest, OpenFile } from "../seam/index.ts";
+import type { Digest, OpenFile } from "../io/index.ts";
 import {
   BboltFile,
   type BucketRow,

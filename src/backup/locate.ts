@@ -3,7 +3,7 @@
  * up there, in each life of the cluster; any of them will do that leads to the target.
  */
 import { LOST_AND_FOUND } from "../datadir/index.ts";
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import {
   type Chain,
   endOf,

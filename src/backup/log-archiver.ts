@@ -9,7 +9,7 @@
  * the medium and was read back.
  */
 import type { AppliedPoint } from "../backend/index.ts";
-import type { Clock, Disk, Logger, OpenFile } from "../seam/index.ts";
+import type { Clock, Disk, Logger, OpenFile } from "../io/index.ts";
 import { type LogPoint, PieceReader, PieceWriter } from "../wal/index.ts";
 import type { Entry } from "../wire/index.ts";
 import { type Chain, endOf, reachOf } from "./chain.ts";

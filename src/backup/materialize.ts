@@ -11,9 +11,9 @@
  */
 import { CLUSTER_INCARNATION } from "../apply/index.ts";
 import type { Backend } from "../backend/index.ts";
-import { DigestingBackend } from "../care/index.ts";
+import { DigestingBackend } from "../integrity/index.ts";
 import { importStore, openImage, Replay, requestOf } from "../datadir/index.ts";
-import type { Digests, Disk, OpenFile, Timers } from "../seam/index.ts";
+import type { Digests, Disk, OpenFile, Timers } from "../io/index.ts";
 import { verifySnapshotFile } from "../snapshot/index.ts";
 import { type LogPoint, PieceReader } from "../wal/index.ts";
 import { type Entry, EntryType, readStamp } from "../wire/index.ts";

@@ -6,7 +6,7 @@
  * counts as a later life.
  */
 import { formatId } from "../datadir/index.ts";
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { PieceReader, WalCorrupt } from "../wal/index.ts";
 import type { Entry } from "../wire/index.ts";
 import { type Chain, endOf, readChain } from "./chain.ts";

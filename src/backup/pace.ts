@@ -1,5 +1,5 @@
 /** Slows a long piece of work down to a rate, and ends it when the member closes. */
-import type { Clock, Timers } from "../seam/index.ts";
+import type { Clock, Timers } from "../io/index.ts";
 import { BackupStopped } from "./errors.ts";
 import { BYTES_PER_SECOND_MAX } from "./limits.ts";
 

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import { FileImageReader, type ImageFacts } from "./image-reader.ts";
 import { BYTES_PER_SECOND_MAX } from "./limits.ts";
 

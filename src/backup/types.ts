@@ -2,7 +2,7 @@
 import type { AppliedPoint } from "../backend/index.ts";
 import type { EtcdError } from "../errors/index.ts";
 import type { HashOutcome } from "../mvcc/index.ts";
-import type { Clock, Digests, Disk, Logger, SnapshotImage, Timers } from "../seam/index.ts";
+import type { Clock, Digests, Disk, Logger, SnapshotImage, Timers } from "../io/index.ts";
 import type { Entry } from "../wire/index.ts";
 import type { ImageReader } from "./image-reader.ts";
 

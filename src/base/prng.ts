@@ -1,6 +1,6 @@
 /**
  * A seeded pseudo-random generator (sfc32): the same seed gives the same run everywhere. For tests,
- * the simulator and jitter; never for anything that must not be guessed (that is `seam/Entropy`).
+ * the simulator and jitter; never for anything that must not be guessed (that is `io/Entropy`).
  */
 export class Prng {
   #a: number;

@@ -11,7 +11,7 @@ const LINK_BYTES = 1024 * 1024;
 /** The newest: more MiB than a connection has under way. Beyond: it goes back to the start. */
 const LINKS_MAX = 256;
 
-/** What it needs of seam/Digests. */
+/** What it needs of io/Digests. */
 interface Digests {
   gmac(): { update(bytes: Uint8Array): void; digest(): Buffer };
 }

@@ -3,7 +3,7 @@
  * serve come last, and calls wait here while none is connected.
  */
 import { Code } from "../errors/index.ts";
-import type { Clock } from "../seam/index.ts";
+import type { Clock } from "../io/index.ts";
 import { ClientError, closing } from "./error.ts";
 import { EXTRA_ENDPOINTS_MAX, SUSPECT_MS, WAITING_CALLS_MAX } from "./limits.ts";
 import { Link, type LinkEvents, type LinkOptions } from "./link.ts";

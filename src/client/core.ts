@@ -1,7 +1,7 @@
 /** What all calls of a client share: endpoints, time, the token and the limits. */
 import { Code } from "../errors/index.ts";
 import type { HeaderList } from "../http2/index.ts";
-import type { Clock, Timers } from "../seam/index.ts";
+import type { Clock, Timers } from "../io/index.ts";
 import type { Balancer } from "./balancer.ts";
 import { ClientError, closing, isRefusal } from "./error.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";

@@ -1,7 +1,7 @@
 /** Streaming calls as users see them: a queue of what came, and the server is held back by it. */
 import { Code } from "../errors/index.ts";
 import type { ClientCall, GrpcClient } from "../grpc/index.ts";
-import type { Timer } from "../seam/index.ts";
+import type { Timer } from "../io/index.ts";
 import type { Waiter } from "./balancer.ts";
 import type { Core } from "./core.ts";
 import { cancelled, ClientError, deadlineExceeded } from "./error.ts";

@@ -8,7 +8,7 @@ import {
   type Method,
   type ServerStream,
 } from "../grpc/index.ts";
-import type { Logger } from "../seam/index.ts";
+import type { Logger } from "../io/index.ts";
 import { connectionPair, ManualTime, type PairedConnection } from "../testing/index.ts";
 import type { ByteWriter } from "../base/index.ts";
 import {

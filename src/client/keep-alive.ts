@@ -6,7 +6,7 @@
  * comes before another can hold what hangs on the lease.
  */
 import { errors } from "../errors/index.ts";
-import type { Timer } from "../seam/index.ts";
+import type { Timer } from "../io/index.ts";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing } from "./error.ts";

@@ -4,7 +4,7 @@
  * host that accepts and says nothing is a failed one.
  */
 import type { ClientGroup, GrpcClient } from "../grpc/index.ts";
-import type { Clock, Connection, Timer, Timers } from "../seam/index.ts";
+import type { Clock, Connection, Timer, Timers } from "../io/index.ts";
 import {
   CLIENT_API_VERSION,
   RECONNECT_MS_MAX,

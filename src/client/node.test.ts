@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GrpcServer, type Method } from "../grpc/index.ts";
 import { ConnectionGate, listen, systemClock, systemTimers } from "../host/index.ts";
-import type { Logger } from "../seam/index.ts";
+import type { Logger } from "../io/index.ts";
 import { rangeAnswer } from "./fixture.test.ts";
 import { ClientError, connect } from "./index.ts";
 

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from "../seam/index.ts";
+import type { Timer, Timers } from "../io/index.ts";
 import { RETRY_MS_MAX, RETRY_MS_MIN } from "./limits.ts";
 
 /** Rests between attempts, each twice as long as the one before, until something succeeds. */

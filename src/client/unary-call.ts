@@ -6,7 +6,7 @@
  */
 import { Code, errors } from "../errors/index.ts";
 import type { ClientCall } from "../grpc/index.ts";
-import type { Timer } from "../seam/index.ts";
+import type { Timer } from "../io/index.ts";
 import type { Waiter } from "./balancer.ts";
 import type { Core } from "./core.ts";
 import { cancelled, ClientError, deadlineExceeded } from "./error.ts";

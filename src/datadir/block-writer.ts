@@ -8,7 +8,7 @@
  * a large store would not come to its end (decision 0047).
  */
 import { alignedBuffer } from "../base/index.ts";
-import type { Clock } from "../seam/index.ts";
+import type { Clock } from "../io/index.ts";
 
 /** All blocks but the last are a multiple of this. */
 const STEP_BYTES = 256 * 1024;

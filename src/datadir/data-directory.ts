@@ -5,7 +5,7 @@
  *   <data>/member/wal/     the log, in etcd's segment format
  *   <data>/member/store/   the store
  *   <data>/member/store.damaged-1/  one that could not be used (set-aside.ts), the newest two
- *   <data>/member/care.jsonl        what care has found and done (care/journal.ts)
+ *   <data>/member/care.jsonl        what care has found and done (integrity/event-log.ts)
  *   <data>/member/peers.json        the members as this one knew them last (peers-file.ts)
  *   <data>/member/store.incoming/   a store being made from a snapshot (install-store.ts)
  *   <data>/member/store.old/        the store that such a one has replaced, until it is removed
@@ -14,7 +14,7 @@
  *   <data>/restore.scratch/         where a restore from backups works (backup/)
  *   <data>/disaster.ready/ a recovery that was begun and must be finished first (disaster/)
  */
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { sealed, unsealed, writeSealed } from "./sealed-file.ts";
 import { parentOf, readWhole } from "./whole-file.ts";
 

@@ -12,7 +12,7 @@ import {
   TABLES,
 } from "../backend/index.ts";
 import { hostDisk, systemTimers } from "../host/index.ts";
-import type { Disk, Timers } from "../seam/index.ts";
+import type { Disk, Timers } from "../io/index.ts";
 import { marshalKeyValue } from "../wire/index.ts";
 import { openStoreImage } from "./store-image.ts";
 

@@ -2,7 +2,7 @@
  * Member and cluster ids, as etcd derives them, so that the same flags give the same ids
  * (surface 15.6).
  */
-import type { Digests } from "../seam/index.ts";
+import type { Digests } from "../io/index.ts";
 
 /** First 8 bytes of SHA-1 over the sorted peer URLs and the cluster token (ID-01). */
 export function deriveMemberId(

@@ -1,6 +1,6 @@
 /** The whole store as a snapshot for a follower or a backup (PE-04, MA-07). */
 import { type AppliedPoint, type Backend, imageOfView } from "../backend/index.ts";
-import type { SnapshotImage, Timers } from "../seam/index.ts";
+import type { SnapshotImage, Timers } from "../io/index.ts";
 
 export interface ImageOptions {
   readonly backend: Backend;

@@ -10,7 +10,7 @@
  */
 import type { AppliedPoint, Backend, EtcdTable } from "../backend/index.ts";
 import { META_CONSISTENT_INDEX, META_TERM, TABLES } from "../backend/index.ts";
-import type { Disk, Timers } from "../seam/index.ts";
+import type { Disk, Timers } from "../io/index.ts";
 import { BboltFile, type BucketRow } from "../snapshot/index.ts";
 import { checkRow, RowChecker } from "./row-checker.ts";
 import { parentOf } from "./data-directory.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { MemoryBackend } from "../backend/index.ts";
 import { Prng } from "../base/index.ts";
 import { systemClock as clock, systemTimers } from "../host/index.ts";
-import type { Disk, SnapshotFormat } from "../seam/index.ts";
+import type { Disk, SnapshotFormat } from "../io/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
 import { createWal, readSnapshots, readWal, resumeWal } from "../wal/index.ts";
 import { emptyConfState, EntryType } from "../wire/index.ts";

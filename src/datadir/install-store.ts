@@ -9,7 +9,7 @@
  * Invariant: at each point of it `finishInstall` finds one whole store, and says which.
  */
 import { type AppliedPoint, type Backend, isStoreDamage } from "../backend/index.ts";
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { readSnapshots, walExists } from "../wal/index.ts";
 import { type DataDirectory, parentOf } from "./data-directory.ts";
 import { importedPoint } from "./import-store.ts";

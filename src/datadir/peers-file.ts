@@ -2,7 +2,7 @@
  * Who this member is and the members as it knew them last, in a file beside store and log: where to
  * find the others when one of these is lost. Never a source of truth.
  */
-import type { Disk, PeerMember } from "../seam/index.ts";
+import type { Disk, PeerMember } from "../io/index.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";

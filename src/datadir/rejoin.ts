@@ -9,7 +9,7 @@
  * All are names in directories that exist, since a data directory is often a volume of its own. The
  * note is durable before anything is moved, so that each start goes on where a crash has come.
  */
-import type { Disk, PeerMember } from "../seam/index.ts";
+import type { Disk, PeerMember } from "../io/index.ts";
 import { DataDirectoryError } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";

@@ -4,7 +4,7 @@ import { MemoryBackend } from "../backend/index.ts";
 import { Prng } from "../base/index.ts";
 import { systemClock as clock, systemDigests as digests } from "../host/index.ts";
 import { openStore } from "../mvcc/index.ts";
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
 import { walExists } from "../wal/index.ts";
 import { findDataDirectory, openDataDirectory, RESTORE_UNFINISHED } from "./data-directory.ts";

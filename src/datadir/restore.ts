@@ -13,7 +13,7 @@
  */
 import { encodeConfStateRow, encodeMemberRecord, META_CONF_STATE } from "../apply/index.ts";
 import { type Backend, META_DIGEST } from "../backend/index.ts";
-import type { Clock, Digests, Disk, Timers } from "../seam/index.ts";
+import type { Clock, Digests, Disk, Timers } from "../io/index.ts";
 import { CHECKSUM_BYTES, SnapshotCorrupt, verifySnapshotFile } from "../snapshot/index.ts";
 import { createWal } from "../wal/index.ts";
 import { emptyConfState, encodeStateDigest } from "../wire/index.ts";

@@ -5,7 +5,7 @@
  * Shape: `<text> #<CRC-32C of the text, 8 hex digits>\n`, two times.
  */
 import { crc32c } from "../base/index.ts";
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { writeWhole } from "./whole-file.ts";
 
 /** Of " #" and eight digits and the line's end. */

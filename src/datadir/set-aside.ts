@@ -1,5 +1,5 @@
 /** What cannot be used makes room for another, and is kept for who looks into it. */
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { type DataDirectory, parentOf } from "./data-directory.ts";
 
 /** Stores, and logs, kept beside the one in use; the oldest is removed for a new one. */

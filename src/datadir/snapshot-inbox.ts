@@ -9,7 +9,7 @@
  * not: the sender may go on from `offset`.
  */
 import { TransferChecksum } from "../base/index.ts";
-import type { Clock, Digests, Disk, OpenFile, SnapshotFormat } from "../seam/index.ts";
+import type { Clock, Digests, Disk, OpenFile, SnapshotFormat } from "../io/index.ts";
 import { BlockWriter } from "./block-writer.ts";
 
 /** Arrivals at a time: of the leader and of one that was leader a moment ago. */

@@ -8,7 +8,7 @@
 import type { AppliedPoint, Backend, StoreFile } from "../backend/index.ts";
 import { alignedBuffer, Prng } from "../base/index.ts";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "../mvcc/index.ts";
-import type { Disk, OpenFile, SnapshotImage } from "../seam/index.ts";
+import type { Disk, OpenFile, SnapshotImage } from "../io/index.ts";
 
 const MAGIC = Buffer.from("HFSTORE1", "latin1");
 export const FOOTER_BYTES = 32;

@@ -10,7 +10,7 @@
 import type { AppliedPoint, Backend } from "../backend/index.ts";
 import { META_DIGEST, STORE_FILE_NAME, TABLES } from "../backend/index.ts";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "../mvcc/index.ts";
-import type { Disk, OpenFile } from "../seam/index.ts";
+import type { Disk, OpenFile } from "../io/index.ts";
 import { decodeStateDigest, type StateDigest } from "../wire/index.ts";
 import { parentOf } from "./data-directory.ts";
 import { SnapshotRefused } from "./errors.ts";

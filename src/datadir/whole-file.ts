@@ -1,5 +1,5 @@
 /** Small files that are written as a whole: after a crash there is the old one or the new one. */
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 
 /** Settles when it is durable. */
 export async function writeWhole(disk: Disk, path: string, bytes: Buffer): Promise<void> {

@@ -7,7 +7,7 @@ import { constants, copyFileSync, mkdirSync, readdirSync, statfsSync, statSync }
 import { chmod } from "node:fs/promises";
 import { newestSequence, storeFileOf } from "../backend/index.ts";
 import { failureOf, hostDisk } from "../host/index.ts";
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 
 const PIECE_BYTES = 4 * 1024 * 1024;
 const MODE = 0o600;

@@ -9,7 +9,7 @@ import {
   writeRejoin,
 } from "../datadir/index.ts";
 import { hostDisk } from "../host/index.ts";
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { makeMember, type MemberOptions, recordsOf, temporary } from "./fixture.test.ts";
 import { finishRecovery, recover, REVISION_BUMP } from "./recover.ts";
 import { type Place, readSurvivor } from "./survivor.ts";

@@ -40,7 +40,7 @@ import {
 } from "../datadir/index.ts";
 import { giveOwner, systemClock, systemDigests, systemEntropy } from "../host/index.ts";
 import { CHECKPOINT_KEY } from "../mvcc/index.ts";
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { createWal, readWal, SEGMENT_BYTES } from "../wal/index.ts";
 import { emptyConfState, encodeStateDigest } from "../wire/index.ts";
 import { copyStore } from "./copy-store.ts";

@@ -11,7 +11,7 @@ import {
   PreparedHeaders,
   type Stream,
 } from "../http2/index.ts";
-import type { Clock, Connection, Timer, Timers } from "../seam/index.ts";
+import type { Clock, Connection, Timer, Timers } from "../io/index.ts";
 import { ClientCall, type ClientHost, type UnaryDone } from "./client-call.ts";
 import { type ByteCounts, Driver } from "./driver.ts";
 import { FlushQueue } from "./flush-queue.ts";

@@ -3,7 +3,7 @@
  * once a turn, and back-pressure in between. The same for servers and clients.
  */
 import type { Http2Connection } from "../http2/index.ts";
-import type { Clock, Connection, ConnectionEvents } from "../seam/index.ts";
+import type { Clock, Connection, ConnectionEvents } from "../io/index.ts";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
 import { CLOSE_GRACE_MS } from "./limits.ts";
 

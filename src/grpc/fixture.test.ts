@@ -1,7 +1,7 @@
 /** A server and a client of gRPC in one thread, for the tests of both. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Logger } from "../seam/index.ts";
+import type { Logger } from "../io/index.ts";
 import { connectionPair, ManualTime, type PairedConnection, rawFrame } from "../testing/index.ts";
 import { type CallOptions, ClientGroup, type ClientOptions, type GrpcClient } from "./client.ts";
 import type { ClientCall } from "./client-call.ts";

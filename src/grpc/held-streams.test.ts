@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HTTP2_LIMITS_DEFAULT, PreparedHeaders } from "../http2/index.ts";
-import type { Logger } from "../seam/index.ts";
+import type { Logger } from "../io/index.ts";
 import { connectionPair, ManualTime, uint32 } from "../testing/index.ts";
 import { ClientGroup } from "./client.ts";
 import { FlushQueue } from "./flush-queue.ts";

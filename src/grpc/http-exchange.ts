@@ -2,7 +2,7 @@
  * A plain HTTP request over HTTP/2 (FR-11): /health, /version, /metrics, the JSON gateway. Not hot.
  */
 import type { HeaderBlock, Http2Connection, Stream } from "../http2/index.ts";
-import type { HttpHandler, HttpRequest, HttpResponse, Logger, PeerInfo } from "../seam/index.ts";
+import type { HttpHandler, HttpRequest, HttpResponse, Logger, PeerInfo } from "../io/index.ts";
 import type { Exchange } from "./exchange.ts";
 import { KEPT_MESSAGE_BYTES } from "./limits.ts";
 import { type BufferBudget, compact } from "./message-reader.ts";

@@ -12,7 +12,7 @@ import {
   PreparedHeaders,
   type Stream,
 } from "../http2/index.ts";
-import type { PeerInfo } from "../seam/index.ts";
+import type { PeerInfo } from "../io/index.ts";
 import type { Exchange } from "./exchange.ts";
 import { type GrpcLimits, KEPT_MESSAGE_BYTES, MESSAGE_PREFIX_BYTES } from "./limits.ts";
 import type { HeldStreams } from "./held-streams.ts";

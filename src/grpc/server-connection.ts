@@ -7,7 +7,7 @@ import {
   PreparedHeaders,
   type Stream,
 } from "../http2/index.ts";
-import type { Connection, HttpHandler, Logger, PeerInfo } from "../seam/index.ts";
+import type { Connection, HttpHandler, Logger, PeerInfo } from "../io/index.ts";
 import { Driver } from "./driver.ts";
 import type { Exchange } from "./exchange.ts";
 import { HttpExchange } from "./http-exchange.ts";

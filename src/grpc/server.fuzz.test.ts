@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
 import type { Code } from "../errors/index.ts";
-import type { Logger } from "../seam/index.ts";
+import type { Logger } from "../io/index.ts";
 import {
   connectionPair,
   literalBlock,

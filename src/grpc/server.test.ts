@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "../errors/index.ts";
 import { HpackDecoder } from "../http2/hpack-decoder.ts";
-import type { HttpHandler } from "../seam/index.ts";
+import type { HttpHandler } from "../io/index.ts";
 import {
   literalBlock,
   type PairedConnection,

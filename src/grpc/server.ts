@@ -1,5 +1,5 @@
 /** A gRPC server: its methods, and the connections that were given to it. */
-import type { Clock, Connection, HttpHandler, Logger, Timer, Timers } from "../seam/index.ts";
+import type { Clock, Connection, HttpHandler, Logger, Timer, Timers } from "../io/index.ts";
 import { FlushQueue } from "./flush-queue.ts";
 import { KEEPALIVE_DEFAULT, type KeepaliveOptions } from "./keepalive.ts";
 import { GRPC_LIMITS_DEFAULT, type GrpcLimits, TICK_MS } from "./limits.ts";

@@ -6,7 +6,7 @@
  * answering one that is over is allowed and does nothing.
  */
 import type { Code } from "../errors/index.ts";
-import type { PeerInfo } from "../seam/index.ts";
+import type { PeerInfo } from "../io/index.ts";
 
 export interface ServerCall {
   /** "/etcdserverpb.KV/Put". */

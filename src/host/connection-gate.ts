@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
-import type { Logger } from "../seam/index.ts";
+import type { Logger } from "../io/index.ts";
 
 /** Descriptors left for files and everything else (FR-07). */
 const DESCRIPTORS_RESERVED = 150;

@@ -1,6 +1,6 @@
-/** seam/Digests by node:crypto. */
+/** io/Digests by node:crypto. */
 import { createCipheriv, createHash } from "node:crypto";
-import type { Digest, Digests } from "../seam/index.ts";
+import type { Digest, Digests } from "../io/index.ts";
 
 const GMAC_KEY = Buffer.alloc(16);
 const GMAC_NONCE = Buffer.alloc(12);

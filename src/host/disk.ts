@@ -1,5 +1,5 @@
 /**
- * The real file system behind seam/Disk.
+ * The real file system behind io/Disk.
  *
  * Every call is one hop through the thread pool. A durable write is one hop as well: it goes
  * through a second descriptor opened with O_DSYNC, so that the kernel does the write and the
@@ -9,7 +9,7 @@
  */
 import * as fs from "node:fs";
 import { dirname } from "node:path";
-import type { Disk, OpenFile } from "../seam/index.ts";
+import type { Disk, OpenFile } from "../io/index.ts";
 
 const DURABLE = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
 

@@ -1,4 +1,4 @@
-import type { Entropy } from "../seam/index.ts";
+import type { Entropy } from "../io/index.ts";
 
 /** The kernel's generator, through OpenSSL. */
 export const systemEntropy: Entropy = {

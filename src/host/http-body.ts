@@ -1,7 +1,7 @@
-/** Bodies that node:http reads, as seam/HttpBody. */
+/** Bodies that node:http reads, as io/HttpBody. */
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
-import type { HttpBody, HttpBodyEvents } from "../seam/index.ts";
+import type { HttpBody, HttpBodyEvents } from "../io/index.ts";
 import { readDirectly } from "./direct-socket.ts";
 
 export class IncomingBody implements HttpBody {

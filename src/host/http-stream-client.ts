@@ -1,9 +1,9 @@
-/** seam/HttpClient by node:http: requests of a member to other members' peer URLs. */
+/** io/HttpClient by node:http: requests of a member to other members' peer URLs. */
 import type { ClientRequest, ClientRequestArgs, IncomingMessage } from "node:http";
 import { connect as connectSocket, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect as connectTls } from "node:tls";
-import type { HttpClient, HttpClientRequest, HttpClientResponse } from "../seam/index.ts";
+import type { HttpClient, HttpClientRequest, HttpClientResponse } from "../io/index.ts";
 import { HostError } from "./host-error.ts";
 import { failed, IncomingBody, joinHeaders } from "./http-body.ts";
 import { type ListenAddress, parseListenUrl, serverNameOf } from "./listen-url.ts";

@@ -1,4 +1,4 @@
-/** seam/HttpStreamHandler by node:http, for connections that the listener accepted and sniffed. */
+/** io/HttpStreamHandler by node:http, for connections that the listener accepted and sniffed. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type {
   HttpHeaders,
@@ -7,7 +7,7 @@ import type {
   HttpStreamRequest,
   HttpStreamResponse,
   Logger,
-} from "../seam/index.ts";
+} from "../io/index.ts";
 import { AcceptedServer } from "./accepted-server.ts";
 import { DirectWriter } from "./direct-socket.ts";
 import { IncomingBody, joinHeaders } from "./http-body.ts";

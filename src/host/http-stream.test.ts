@@ -13,7 +13,7 @@ import type {
   HttpStreamHandler,
   HttpStreamRequest,
   Logger,
-} from "../seam/index.ts";
+} from "../io/index.ts";
 import { ConnectionGate, listen, openHttpClient } from "./index.ts";
 
 const logger: Logger = {

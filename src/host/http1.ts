@@ -1,7 +1,7 @@
 /** HTTP/1.1 by node:http, for connections that the listener accepted and sniffed. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX } from "../base/index.ts";
-import type { HttpHandler, HttpRequest, HttpResponse, Logger } from "../seam/index.ts";
+import type { HttpHandler, HttpRequest, HttpResponse, Logger } from "../io/index.ts";
 import { AcceptedServer } from "./accepted-server.ts";
 import { joinHeaders } from "./http-body.ts";
 import { peerOf } from "./socket-connection.ts";

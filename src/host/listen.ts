@@ -3,18 +3,12 @@
  *
  * A port that both http and https URLs name takes both: a TLS ClientHello is told from plain text
  * by its first byte. Inside, the HTTP/2 preface decides; ALPN only offers. HTTP/2 connections are
- * handed over as seam/Connection, everything else goes to node:http and one HttpHandler.
+ * handed over as io/Connection, everything else goes to node:http and one HttpHandler.
  */
 import { rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
-import type {
-  Connection,
-  HttpHandler,
-  HttpStreamHandler,
-  Listener,
-  Logger,
-} from "../seam/index.ts";
+import type { Connection, HttpHandler, HttpStreamHandler, Listener, Logger } from "../io/index.ts";
 import { type ConnectionGate } from "./connection-gate.ts";
 import { failureOf, HostError } from "./host-error.ts";
 import type { AcceptedServer } from "./accepted-server.ts";

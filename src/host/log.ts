@@ -6,7 +6,7 @@
  */
 import { createRequire } from "node:module";
 import type { pino } from "pino";
-import type { LogFields, Logger, LogLevel } from "../seam/index.ts";
+import type { LogFields, Logger, LogLevel } from "../io/index.ts";
 import { LineWriter } from "./line-writer.ts";
 
 /** Bytes that may wait for one output. Beyond: lines are dropped. */

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { Connection, ConnectionEvents, PeerInfo } from "../seam/index.ts";
+import type { Connection, ConnectionEvents, PeerInfo } from "../io/index.ts";
 import { DirectWriter, isTlsSocket, readDirectly } from "./direct-socket.ts";
 import { systemTimers } from "./timers.ts";
 
@@ -30,7 +30,7 @@ export function peerOf(socket: Socket): PeerInfo {
 }
 
 /**
- * A socket, plain or TLS, as seam/Connection. One `write` is one write to the kernel; what is read
+ * A socket, plain or TLS, as io/Connection. One `write` is one write to the kernel; what is read
  * is never written to again.
  */
 export class SocketConnection implements Connection {

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from "../seam/index.ts";
+import type { Timer, Timers } from "../io/index.ts";
 
 /** Some 24 days. Node takes a longer delay for one of a millisecond. */
 const DELAY_MS_MAX = 2 ** 31 - 1;

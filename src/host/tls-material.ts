@@ -14,7 +14,7 @@ import { X509Certificate } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";
 import { isIP } from "node:net";
 import { createSecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
-import type { Logger } from "../seam/index.ts";
+import type { Logger } from "../io/index.ts";
 import { failureOf, HostError } from "./host-error.ts";
 import { readRevokedSerials, serialKey } from "./revocations.ts";
 import { opensslCiphers, tlsVersion } from "./tls-names.ts";

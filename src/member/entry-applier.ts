@@ -6,12 +6,12 @@ import type { ApplyOutcome } from "../apply/index.ts";
 import { EtcdError, errors } from "../errors/index.ts";
 import type { RevisionChanges } from "../mvcc/index.ts";
 import { NONE } from "../raft/index.ts";
-import type { Clock, Timers } from "../seam/index.ts";
+import type { Clock, Timers } from "../io/index.ts";
 import type { Entry, RaftRequest } from "../wire/index.ts";
-import type { Applier } from "./apply-queue.ts";
+import type { Applier } from "./replication/apply-queue.ts";
 import type { RaftMember } from "./raft-member.ts";
-import type { RaftStorage } from "./raft-storage.ts";
-import type { WatchPump } from "./watch-pump.ts";
+import type { RaftStorage } from "./log/raft-storage.ts";
+import type { WatchPump } from "./state/watch-pump.ts";
 
 export interface EntryApplierOptions {
   readonly member: RaftMember;

@@ -59,7 +59,7 @@ export const UNREAD_WAITS_MAX = 5;
 export const READ_LATELY_MS = 1_000;
 /** What the driver's work brings about is looked at this often before the event loop runs on. */
 export const TURN_ROUNDS_MAX = 4;
-/** Larger entries are not copied for the sake of a stamp (care/). */
+/** Larger entries are not copied for the sake of a stamp (integrity/). */
 export const STAMPED_BYTES_MAX = 64 * 1024;
 /** A member that waits for a store says so again after this long. */
 export const QUARANTINE_REPEAT_MS = 10_000;

@@ -1,4 +1,4 @@
-/** The member as its peers meet it (seam/peers.ts): each call goes to the part that answers it. */
+/** The member as its peers meet it (io/peers.ts): each call goes to the part that answers it. */
 import { EtcdError, errors } from "../errors/index.ts";
 import { NONE } from "../raft/index.ts";
 import type {
@@ -11,10 +11,10 @@ import type {
   Receipt,
   SnapshotArrival,
   SnapshotFormat,
-} from "../seam/index.ts";
+} from "../io/index.ts";
 import { type Message, MessageType } from "../wire/index.ts";
 import type { RaftMember } from "./raft-member.ts";
-import { promised } from "./replacements.ts";
+import { promised } from "./repair/replacements.ts";
 
 export class PeerSide implements PeerHandler {
   readonly #member: RaftMember;

@@ -4,17 +4,17 @@
  */
 import { type ApplyResponse, costOfOperation } from "../apply/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
-import type { Timers } from "../seam/index.ts";
+import type { Timers } from "../io/index.ts";
 import {
   marshalRaftRequest,
   type RaftOperation,
   type RaftRequest,
   type RaftRequestHeader,
 } from "../wire/index.ts";
-import type { AlarmRaiser } from "./alarm-raiser.ts";
-import type { Driver } from "./driver.ts";
+import type { AlarmRaiser } from "./state/alarm-raiser.ts";
+import type { Driver } from "./replication/driver.ts";
 import { PROPOSALS_MAX } from "./limits.ts";
-import type { LocalStore } from "./local-store.ts";
+import type { LocalStore } from "./state/local-store.ts";
 import type { Waiter } from "./types.ts";
 
 export interface ProposerOptions {

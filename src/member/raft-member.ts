@@ -11,7 +11,7 @@ import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
 import type { AppliedPoint } from "../backend/index.ts";
 import { formatId, openImage } from "../datadir/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
-import type { CareRow, Journal } from "../care/index.ts";
+import type { CareRow, Journal } from "../integrity/index.ts";
 import type { HashOutcome, RangeCursor, RangeQuery } from "../mvcc/index.ts";
 import { type Evidence, NONE } from "../raft/index.ts";
 import type {
@@ -27,7 +27,7 @@ import type {
   SnapshotImage,
   Timer,
   Timers,
-} from "../seam/index.ts";
+} from "../io/index.ts";
 import { RangeReader, type Wal } from "../wal/index.ts";
 import type { WatchSink, WatchStream } from "../watch/index.ts";
 import {
@@ -43,31 +43,31 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "../wire/index.ts";
-import { AppliedLog } from "./applied-log.ts";
-import { AlarmRaiser } from "./alarm-raiser.ts";
-import { AutoCompactor } from "./auto-compactor.ts";
-import { ClusterService } from "./cluster-service.ts";
-import { answerCovered } from "./covered-proposals.ts";
-import { Driver } from "./driver.ts";
+import { AppliedLog } from "./log/applied-log.ts";
+import { AlarmRaiser } from "./state/alarm-raiser.ts";
+import { AutoCompactor } from "./state/auto-compactor.ts";
+import { ClusterService } from "./cluster/cluster-service.ts";
+import { answerCovered } from "./replication/covered-proposals.ts";
+import { Driver } from "./replication/driver.ts";
 import { EntryApplier } from "./entry-applier.ts";
-import { LeaderQuestions } from "./leader-questions.ts";
-import { LeaseService } from "./lease-service.ts";
-import { type Beginnings, LifeKeeper } from "./life-keeper.ts";
+import { LeaderQuestions } from "./replication/leader-forwarder.ts";
+import { LeaseService } from "./leases/lease-service.ts";
+import { type Beginnings, LifeKeeper } from "./repair/rollback-recovery.ts";
 import { CLOSE_WAIT_MS, OVERLAY_BYTES_MAX, TICK_INTERVAL_MS } from "./limits.ts";
-import { LocalReads } from "./local-reads.ts";
-import type { LocalStore } from "./local-store.ts";
-import { LogReleaser } from "./log-releaser.ts";
-import { MemberCare } from "./member-care.ts";
+import { LocalReads } from "./state/local-reads.ts";
+import type { LocalStore } from "./state/local-store.ts";
+import { LogReleaser } from "./log/log-releaser.ts";
+import { MemberCare } from "./repair/member-repair.ts";
 import { PeerSide } from "./peer-side.ts";
-import type { Proposal } from "./proposals.ts";
+import type { Proposal } from "./replication/proposals.ts";
 import { Proposer } from "./proposer.ts";
-import type { RaftStorage } from "./raft-storage.ts";
-import { Replacements } from "./replacements.ts";
+import type { RaftStorage } from "./log/raft-storage.ts";
+import { Replacements } from "./repair/replacements.ts";
 import type { MemberSettings } from "./settings.ts";
-import type { Snapshots } from "./snapshots.ts";
-import { StallWatch } from "./stall-watch.ts";
-import { openSnapshot } from "./store-image.ts";
-import { WatchPump } from "./watch-pump.ts";
+import type { Snapshots } from "./snapshot/snapshots.ts";
+import { StallWatch } from "./leases/stall-detector.ts";
+import { openSnapshot } from "./state/store-snapshot.ts";
+import { WatchPump } from "./state/watch-pump.ts";
 import type {
   ClusterMember,
   Member,

@@ -1,6 +1,6 @@
 import type { CommitRhythm } from "../backend/index.ts";
-import type { RollbackProtection } from "../care/index.ts";
-import type { Retention } from "./auto-compactor.ts";
+import type { RollbackProtection } from "../integrity/index.ts";
+import type { Retention } from "./state/auto-compactor.ts";
 
 /** What the operator may set; every field has etcd's default in server/. */
 export interface MemberSettings {

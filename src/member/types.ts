@@ -1,13 +1,13 @@
 /**
- * A member as the edges (rpc/, gateway/, peer/) see it: a small interface of callbacks, so that
+ * A member as the edges (rpc/, monitoring/, peer/) see it: a small interface of callbacks, so that
  * connections may one day live on other threads (decision 2).
  */
 import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
 import type { Counter, Histogram } from "../base/index.ts";
-import type { CareKind, CareRow } from "../care/index.ts";
+import type { CareKind, CareRow } from "../integrity/index.ts";
 import type { EtcdError } from "../errors/index.ts";
 import type { HashOutcome, RangeCursor, RangeQuery } from "../mvcc/index.ts";
-import type { LeaseAnswer } from "../seam/index.ts";
+import type { LeaseAnswer } from "../io/index.ts";
 import type { WatchSink, WatchStats, WatchStream } from "../watch/index.ts";
 import type {
   AlarmMember,
@@ -87,7 +87,7 @@ export interface MemberMeasures {
   readonly cluster?: ClusterMeasures;
 }
 
-/** See care/. */
+/** See integrity/. */
 export interface CareMeasures {
   /** What was found and done since the start, by kind. */
   readonly events: ReadonlyMap<CareKind, number>;
@@ -191,6 +191,6 @@ export interface Member {
   readonly measures: MemberMeasures;
   /** What care has found and done, oldest first, restarts included. */
   readonly careLog: readonly CareRow[];
-  /** What this member's state comes to (care/); undefined while it is not known. */
+  /** What this member's state comes to (integrity/); undefined while it is not known. */
   readonly stateDigest: StateDigest | undefined;
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "../backend/index.ts";
 import { Prng } from "../base/index.ts";
-import type { LogFields, Logger } from "../seam/index.ts";
+import type { LogFields, Logger } from "../io/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { openStore } from "./restore.ts";

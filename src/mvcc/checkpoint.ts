@@ -14,7 +14,7 @@
  */
 import type { Backend } from "../backend/index.ts";
 import { ByteWriter, crc32c } from "../base/index.ts";
-import type { Disk, OpenFile } from "../seam/index.ts";
+import type { Disk, OpenFile } from "../io/index.ts";
 import { IndexDecoder, IndexEncoder } from "./index-codec.ts";
 import { KeyIndex } from "./key-index.ts";
 import { CHECKPOINT_ROOM_SHARE } from "./limits.ts";

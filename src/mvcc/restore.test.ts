@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend, MemoryMedium } from "../backend/index.ts";
-import type { LogFields, Logger } from "../seam/index.ts";
+import type { LogFields, Logger } from "../io/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
 import { CHECKPOINT_RECORDS } from "./limits.ts";
 import { LostRecord } from "./records.ts";

@@ -2,7 +2,7 @@
 import type { Backend } from "../backend/index.ts";
 import type { Key } from "../base/index.ts";
 import { decodeKeyValue } from "../wire/index.ts";
-import type { Logger } from "../seam/index.ts";
+import type { Logger } from "../io/index.ts";
 import { CheckpointFile, type CheckpointPlace, type LoadedIndex } from "./checkpoint.ts";
 import { Compaction } from "./compaction.ts";
 import { KeyIndex } from "./key-index.ts";

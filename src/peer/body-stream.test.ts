@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { HttpBody, HttpBodyEvents } from "../seam/index.ts";
+import type { HttpBody, HttpBodyEvents } from "../io/index.ts";
 import { BodyStream } from "./body-stream.ts";
 
 /** A store that arrives is a gigabyte in pieces of 64 KiB: V8 collected its heap forty times. */

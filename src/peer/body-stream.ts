@@ -1,5 +1,5 @@
 /** A body as chunks that are asked for, read ahead by a bounded amount. */
-import type { HttpBody, HttpHeaders } from "../seam/index.ts";
+import type { HttpBody, HttpHeaders } from "../io/index.ts";
 
 /** Read ahead of who asks. Beyond: the connection is left unread until half of it is used. */
 const AHEAD_BYTES_MAX = 1024 * 1024;

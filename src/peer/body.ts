@@ -1,5 +1,5 @@
 /** Bodies as a whole, for the small questions. */
-import type { HttpBody, HttpBodyEvents } from "../seam/index.ts";
+import type { HttpBody, HttpBodyEvents } from "../io/index.ts";
 
 /**
  * Rejects when the body is longer than `bytesMax`, breaks off, or is silent for `silenceMs`. One

@@ -1,6 +1,6 @@
 /** What the parts of the room share: its options with their defaults, and the common headers. */
 import { formatId } from "../datadir/index.ts";
-import type { HttpHeaders } from "../seam/index.ts";
+import type { HttpHeaders } from "../io/index.ts";
 import { DIAL_TIMEOUT_MS, QUESTION_MS, READ_TIMEOUT_MS, WRITE_TIMEOUT_MS } from "./limits.ts";
 import type { PeerOptions } from "./types.ts";
 import { HEADER, MIN_CLUSTER_VERSION, STORE_FORMAT } from "./versions.ts";

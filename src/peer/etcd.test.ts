@@ -12,7 +12,7 @@ import { test, type TestContext } from "node:test";
 import { promisify } from "node:util";
 import { deriveClusterId, deriveMemberId } from "../datadir/index.ts";
 import { openHttpClient, systemDigests } from "../host/index.ts";
-import type { Receipt, SnapshotArrival } from "../seam/index.ts";
+import type { Receipt, SnapshotArrival } from "../io/index.ts";
 import { type Message, MessageType } from "../wire/index.ts";
 import { messageOf, startTestMember, type TestMember } from "./fixture.test.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";

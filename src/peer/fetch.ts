@@ -1,5 +1,5 @@
 /** What is asked of a cluster before one is a member of it (PV-04, PV-05). */
-import type { HttpClient, PeerMember, PeerVersions } from "../seam/index.ts";
+import type { HttpClient, PeerMember, PeerVersions } from "../io/index.ts";
 import { readAll } from "./body.ts";
 import { decodeMembers } from "./members-json.ts";
 import { HEADER, parseId } from "./versions.ts";

@@ -22,7 +22,7 @@ import type {
   PeerVersions,
   Receipt,
   SnapshotArrival,
-} from "../seam/index.ts";
+} from "../io/index.ts";
 import { emptyRaftMessage, type Entry, type Message } from "../wire/index.ts";
 import { openPeers, type PeerOptions, type Peers } from "./index.ts";
 

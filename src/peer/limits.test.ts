@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Counter } from "../base/index.ts";
-import type { HttpStreamResponse } from "../seam/index.ts";
+import type { HttpStreamResponse } from "../io/index.ts";
 import { MessageType } from "../wire/index.ts";
 import {
   connected,

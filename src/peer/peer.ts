@@ -5,14 +5,14 @@
  * is dropped and reported; the consensus sends it again.
  */
 import { formatId } from "../datadir/index.ts";
-import type { HttpHeaders, HttpStreamResponse, SnapshotImage } from "../seam/index.ts";
+import type { HttpHeaders, HttpStreamResponse, SnapshotImage } from "../io/index.ts";
 import { type Message, MessageType } from "../wire/index.ts";
 import type { Context } from "./context.ts";
 import type { StreamKind } from "./frame-encoder.ts";
-import { Measures } from "./measures.ts";
+import { Measures } from "./metrics.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
-import { Questions } from "./questions.ts";
+import { Questions } from "./forwarded-requests.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { StreamReader } from "./stream-reader.ts";
 import { StreamWriter } from "./stream-writer.ts";

@@ -11,12 +11,12 @@ import type {
   PeerVersions,
   SnapshotImage,
   Timer,
-} from "../seam/index.ts";
+} from "../io/index.ts";
 import type { Message } from "../wire/index.ts";
 import { type Context, makeContext } from "./context.ts";
 import { CLOSE_MS, PROBE_PERIOD_MS, REMOTES_MAX } from "./limits.ts";
 import { Peer, type PeerEvents } from "./peer.ts";
-import type { Questions } from "./questions.ts";
+import type { Questions } from "./forwarded-requests.ts";
 import { Router } from "./router.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import type { StreamWriter } from "./stream-writer.ts";

@@ -3,7 +3,7 @@ import { formatId } from "../datadir/index.ts";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import { CLOCK_DIFFERENCE_SECONDS_MAX, QUESTION_BYTES_MAX } from "./limits.ts";
-import type { Measures } from "./measures.ts";
+import type { Measures } from "./metrics.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 export interface ProberOptions {

@@ -6,7 +6,7 @@ import type {
   HttpStreamRequest,
   HttpStreamResponse,
   PeerMember,
-} from "../seam/index.ts";
+} from "../io/index.ts";
 import {
   decodeLeaseKeepAliveRequest,
   decodeMessage,
@@ -23,7 +23,7 @@ import type { StreamKind } from "./frame-encoder.ts";
 import { FRAME_BYTES_MAX, QUESTION_BYTES_MAX } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 import type { Peer } from "./peer.ts";
-import { REPLACE_TARGET } from "./questions.ts";
+import { REPLACE_TARGET } from "./forwarded-requests.ts";
 import type { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { areCompatible, HEADER, parseId } from "./versions.ts";
 

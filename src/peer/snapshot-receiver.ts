@@ -6,12 +6,12 @@ import type {
   HttpStreamRequest,
   HttpStreamResponse,
   SnapshotFormat,
-} from "../seam/index.ts";
+} from "../io/index.ts";
 import { decodeRaftMessage, type Message, MessageType } from "../wire/index.ts";
 import { BodyStream } from "./body-stream.ts";
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
 import { SNAPSHOT_MESSAGE_BYTES_MAX, SNAPSHOT_SILENCE_MS } from "./limits.ts";
-import type { Measures } from "./measures.ts";
+import type { Measures } from "./metrics.ts";
 import { HEADER, parseId, STORE_FORMAT } from "./versions.ts";
 
 interface Arriving {

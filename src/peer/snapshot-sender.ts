@@ -7,7 +7,7 @@
  */
 import { type Counter, TransferChecksum } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
-import type { HttpClientResponse, HttpHeaders, SnapshotImage, Timer } from "../seam/index.ts";
+import type { HttpClientResponse, HttpHeaders, SnapshotImage, Timer } from "../io/index.ts";
 import { encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
@@ -18,7 +18,7 @@ import {
   SNAPSHOT_RETRY_MS,
   SNAPSHOT_SILENCE_MS,
 } from "./limits.ts";
-import type { Measures } from "./measures.ts";
+import type { Measures } from "./metrics.ts";
 import { isRemoval } from "./pipeline.ts";
 import type { UrlPicker } from "./url-picker.ts";
 import { HEADER, STORE_FORMAT } from "./versions.ts";

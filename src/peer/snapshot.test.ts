@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng, TransferChecksum } from "../base/index.ts";
 import { openHttpClient, systemDigests as digests } from "../host/index.ts";
-import type { SnapshotArrival, SnapshotFormat, SnapshotImage } from "../seam/index.ts";
+import type { SnapshotArrival, SnapshotFormat, SnapshotImage } from "../io/index.ts";
 import { emptyConfState, encodeRaftMessage, marshal, MessageType } from "../wire/index.ts";
 import {
   CLUSTER_ID,

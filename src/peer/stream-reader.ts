@@ -7,7 +7,7 @@
  */
 import { MalformedError } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
-import type { HttpBody, HttpClientResponse, HttpHeaders, Timer } from "../seam/index.ts";
+import type { HttpBody, HttpClientResponse, HttpHeaders, Timer } from "../io/index.ts";
 import type { Message } from "../wire/index.ts";
 import { readAll } from "./body.ts";
 import { type Context, isRefused, reasonOf, requestHeaders } from "./context.ts";

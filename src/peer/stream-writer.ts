@@ -6,7 +6,7 @@
  * bytes, so a slow peer costs what its queue holds and delays nobody.
  */
 import { ByteWriter, type Counter } from "../base/index.ts";
-import type { HttpStreamResponse } from "../seam/index.ts";
+import type { HttpStreamResponse } from "../io/index.ts";
 import type { Message } from "../wire/index.ts";
 import { type FrameEncoder, frameEncoder, type StreamKind } from "./frame-encoder.ts";
 import {

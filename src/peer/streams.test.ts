@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openHttpClient, systemClock } from "../host/index.ts";
-import type { HttpBody } from "../seam/index.ts";
+import type { HttpBody } from "../io/index.ts";
 import { type Message, MessageType } from "../wire/index.ts";
 import {
   Arrivals,

@@ -9,7 +9,7 @@ import type {
   PeerMeasures,
   PeerNetwork,
   Timers,
-} from "../seam/index.ts";
+} from "../io/index.ts";
 
 export interface PeerOptions {
   readonly handler: PeerHandler;

@@ -1,5 +1,5 @@
 /** Whom a member may speak to: versions, cluster and names in the headers (PE-39, surface 15.2). */
-import type { HttpHeaders } from "../seam/index.ts";
+import type { HttpHeaders } from "../io/index.ts";
 
 /** Members before it are not understood, and do not understand us. */
 export const MIN_CLUSTER_VERSION = "3.0.0";

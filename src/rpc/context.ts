@@ -7,7 +7,7 @@ import { type ByteWriter, MalformedError } from "../base/index.ts";
 import { Code, EtcdError, errors } from "../errors/index.ts";
 import type { ServerCall } from "../grpc/index.ts";
 import type { Member, Waiter } from "../member/index.ts";
-import type { Logger, Timers } from "../seam/index.ts";
+import type { Logger, Timers } from "../io/index.ts";
 import { type AlarmMember, AlarmType, type ResponseHeader } from "../wire/index.ts";
 
 export interface RpcOptions {

@@ -11,7 +11,7 @@ import type {
   MemberStatus,
   Waiter,
 } from "../member/index.ts";
-import type { LeaseAnswer, Logger } from "../seam/index.ts";
+import type { LeaseAnswer, Logger } from "../io/index.ts";
 import { connectionPair, ManualTime, type PairedConnection } from "../testing/index.ts";
 import {
   type AlarmMember,

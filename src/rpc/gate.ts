@@ -1,12 +1,12 @@
 /**
  * Who is let in before a service sees the call: clients that want a leader only while there is one
  * (FR-21), at a learner only what it may answer (FR-25), and nobody who asks for the member's state
- * while that is in doubt (care/).
+ * while that is in doubt (integrity/).
  */
 import { type EtcdError, errors } from "../errors/index.ts";
 import type { ServerCall, ServerStream } from "../grpc/index.ts";
 import type { Member } from "../member/index.ts";
-import type { Timer, Timers } from "../seam/index.ts";
+import type { Timer, Timers } from "../io/index.ts";
 import { decodeRangeRequest } from "../wire/index.ts";
 import { doubtOf, failCall } from "./context.ts";
 

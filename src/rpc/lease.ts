@@ -3,7 +3,7 @@ import { LEASE_TTL_SECONDS_MAX } from "../base/index.ts";
 import { bytesFromLatin1 } from "../base/index.ts";
 import { errors } from "../errors/index.ts";
 import type { Method, ServerStream } from "../grpc/index.ts";
-import type { LeaseAnswer } from "../seam/index.ts";
+import type { LeaseAnswer } from "../io/index.ts";
 import {
   decodeLeaseGrantRequest,
   decodeLeaseKeepAliveRequest,

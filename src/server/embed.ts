@@ -1,10 +1,10 @@
-import type { Logger } from "../seam/index.ts";
-import { isValue, type Settings } from "./command-line.ts";
-import { ConfigError } from "./config-error.ts";
-import { FLAG_BY_NAME } from "./flag-table.ts";
-import { resolveConfig } from "./server-config.ts";
-import { startMember } from "./running-member.ts";
-import type { RunningMember } from "./start-member.ts";
+import type { Logger } from "../io/index.ts";
+import { isValue, type Settings } from "./config/command-line.ts";
+import { ConfigError } from "./config/config-error.ts";
+import { FLAG_BY_NAME } from "./config/flag-table.ts";
+import { resolveConfig } from "./config/server-config.ts";
+import { startMember } from "./startup/running-member.ts";
+import type { RunningMember } from "./startup/start-member.ts";
 
 /** Every part has a default but the directory. */
 export interface StartMemberOptions {

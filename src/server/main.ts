@@ -4,8 +4,8 @@
  */
 import { enableCompileCache } from "node:module";
 import { join } from "node:path";
-import type { Verb } from "./command-line.ts";
-import { printAll, STDERR, STDOUT } from "./print.ts";
+import type { Verb } from "./config/command-line.ts";
+import { printAll, STDERR, STDOUT } from "./process/print.ts";
 
 // What V8 made of the files, kept beside them for the next start; where nothing can be written,
 // each start compiles anew (decision 0031).
@@ -45,7 +45,7 @@ if (program === undefined) await runServer(process.argv.slice(2));
 else process.exitCode = await program(process.argv.slice(3));
 
 async function runServer(parts: readonly string[]): Promise<void> {
-  const { textFor } = await import("./texts.ts");
+  const { textFor } = await import("./config/texts.ts");
   const text = textFor(parts);
   if (text !== undefined) printAll(STDOUT, text);
   else await (await import("./serve.ts")).serve(parts);

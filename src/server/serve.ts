@@ -5,22 +5,22 @@
  */
 import { readFileSync } from "node:fs";
 import { failureOf, type HostLogger, openLog, systemTimers } from "../host/index.ts";
-import type { Logger } from "../seam/index.ts";
-import { readCommandLine, readEnvironment, type Settings } from "./command-line.ts";
-import { ConfigError, UsageError } from "./config-error.ts";
-import type { ServerConfig } from "./config.ts";
-import { endProcess } from "./end-process.ts";
-import { applyFileRules } from "./file-rules.ts";
-import { isFounded } from "./founding.ts";
-import { giveWay } from "./give-way.ts";
-import { USAGE } from "./help.ts";
-import { keepWatchdogQuiet, notifySystemd } from "./notify-systemd.ts";
-import { letThreadsLimitTheirHeaps, setRuntimeFlags } from "./runtime-flags.ts";
-import { resolveConfig } from "./server-config.ts";
-import type { RunningMember } from "./start-member.ts";
-import { print, STDERR, STDOUT } from "./print.ts";
-import { endAtSignal, stopAtSignal } from "./stop-signals.ts";
-import { HOLDFAST_VERSION, serverVersionOf } from "./versions.ts";
+import type { Logger } from "../io/index.ts";
+import { readCommandLine, readEnvironment, type Settings } from "./config/command-line.ts";
+import { ConfigError, UsageError } from "./config/config-error.ts";
+import type { ServerConfig } from "./config/config.ts";
+import { endProcess } from "./process/end-process.ts";
+import { applyFileRules } from "./config/file-rules.ts";
+import { isFounded } from "./config/bootstrap-checks.ts";
+import { giveWay } from "./process/give-way.ts";
+import { USAGE } from "./config/help.ts";
+import { keepWatchdogQuiet, notifySystemd } from "./process/notify-systemd.ts";
+import { letThreadsLimitTheirHeaps, setRuntimeFlags } from "./process/runtime-flags.ts";
+import { resolveConfig } from "./config/server-config.ts";
+import type { RunningMember } from "./startup/start-member.ts";
+import { print, STDERR, STDOUT } from "./process/print.ts";
+import { endAtSignal, stopAtSignal } from "./process/stop-signals.ts";
+import { HOLDFAST_VERSION, serverVersionOf } from "./config/versions.ts";
 
 /** From the first signal to the end, whatever hangs (FR-13). */
 const STOP_MS_MAX = 4_500;
@@ -55,7 +55,7 @@ async function allSettings(
   } catch (error) {
     throw new ConfigError(`--config-file ${path} cannot be read: ${failureOf(error)}`);
   }
-  const { readConfigFile } = await import("./config-file.ts");
+  const { readConfigFile } = await import("./config/config-file.ts");
   const given = readConfigFile(path, text, warn);
   const ignored = [...settings.keys()].filter(
     (name) => name !== "config-file" && name !== "compat",
@@ -80,8 +80,8 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
   const givingWay = isJoining(config) ? giveWay() : undefined;
   // Only now: texts and refusals need not wait for everything to be loaded.
   const [{ MemberRemoved }, { startMember }] = await Promise.all([
-    import("./start-member.ts"),
-    import("./running-member.ts"),
+    import("./startup/start-member.ts"),
+    import("./startup/running-member.ts"),
   ]);
   letThreadsLimitTheirHeaps();
   const member = await startMember(config, logger);

@@ -5,7 +5,7 @@
  * ascend over the whole bucket, and a page is entered once, so a walk ends after at most as many
  * steps as the file has pages. Nested buckets, which no etcd writes, are refused.
  */
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import { BUCKET_HEADER_BYTES, getU64 } from "./bbolt-format.ts";
 import { childOf, type LeafRow, leafRows } from "./page-rows.ts";
 import { type Page, PageSource } from "./page-source.ts";

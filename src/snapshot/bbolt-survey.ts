@@ -2,7 +2,7 @@
  * A bbolt file page by page: which pages its buckets are made of, which are free, which are neither
  * or both. For whoever looks into a file that may be damaged: what is wrong is told, page by page.
  */
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import {
   BUCKET_HEADER_BYTES,
   ELEMENT_BYTES,

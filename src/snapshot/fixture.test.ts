@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hostDisk } from "../host/index.ts";
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import { marshalKeyValue } from "../wire/index.ts";
 import { BboltFile } from "./bbolt-reader.ts";
 import { streamSnapshot } from "./stream.ts";

@@ -4,7 +4,7 @@
  * The file may be hostile: an id, a length or a count is believed only inside the bounds of the
  * file.
  */
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import {
   ELEMENT_BYTES,
   fnv1a64,

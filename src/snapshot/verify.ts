@@ -1,5 +1,5 @@
 /** Checks a snapshot file as its receivers do, and says what is in it (UT-02). */
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import { keyValueKey } from "../wire/index.ts";
 import { BboltFile } from "./bbolt-reader.ts";
 import { DbHash } from "./db-hash.ts";

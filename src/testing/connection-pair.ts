@@ -2,7 +2,7 @@
  * Two ends of a byte stream in memory. What is written at one end waits until `deliver`, so that a
  * test says when bytes travel, in which pieces, and how much an end that does not read may hold up.
  */
-import type { Connection, ConnectionEvents, PeerInfo } from "../seam/index.ts";
+import type { Connection, ConnectionEvents, PeerInfo } from "../io/index.ts";
 
 export class PairedConnection implements Connection {
   readonly peer: PeerInfo = { address: "127.0.0.1:1", isTls: false };

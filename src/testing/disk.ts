@@ -1,5 +1,5 @@
 /**
- * A disk in memory that loses what a crash loses (seam/Disk).
+ * A disk in memory that loses what a crash loses (io/Disk).
  *
  * Model: a file is sectors of 512 bytes. A write changes the cached sectors; `sync` puts all of
  * them on the medium, `writeDurable` those that it touches, each with the size. A crash decides for
@@ -13,7 +13,7 @@
  * `flip`.
  */
 import type { Prng } from "../base/index.ts";
-import type { Disk, DiskSpaceFound, OpenFile } from "../seam/index.ts";
+import type { Disk, DiskSpaceFound, OpenFile } from "../io/index.ts";
 import { DirectoryNode, FileNode, type Node, SECTOR_BYTES } from "./disk-nodes.ts";
 
 export type DiskOperation =

@@ -1,6 +1,6 @@
 /** Time that moves only when a test says so: a Clock and Timers of one instant. */
 import { Heap } from "../base/index.ts";
-import type { Clock, Timer, Timers } from "../seam/index.ts";
+import type { Clock, Timer, Timers } from "../io/index.ts";
 
 /** So many timers at one instant are one that plans itself again and again. */
 const AT_ONCE_MAX = 1_000_000;

@@ -9,7 +9,7 @@ import type {
   Receipt,
   SnapshotArrival,
   SnapshotImage,
-} from "../seam/index.ts";
+} from "../io/index.ts";
 import { emptyRaftMessage, type Message, MessageType } from "../wire/index.ts";
 import { ManualTime } from "./manual-time.ts";
 import { type LinkConditions, SimulatedNetwork } from "./simulated-network.ts";

@@ -1,5 +1,5 @@
 /**
- * The network between members in one process (seam/peers.ts), on simulated time and from a seed:
+ * The network between members in one process (io/peers.ts), on simulated time and from a seed:
  * delay, loss, duplication, reordering, links cut one way or both ways, members that are gone.
  *
  * Model: every host has links to every other one, each direction on its own. What is sent is
@@ -8,7 +8,7 @@
  * anywhere; the sender then asks where to go on, some times.
  */
 import type { Prng } from "../base/index.ts";
-import type { Digests, PeerHandler, PeerNetwork, SnapshotImage } from "../seam/index.ts";
+import type { Digests, PeerHandler, PeerNetwork, SnapshotImage } from "../io/index.ts";
 import {
   decodeRaftMessage,
   encodeRaftMessage,

@@ -3,7 +3,7 @@
  *
  * A process that has ended runs nothing any more; its successor is a new one on the same time.
  */
-import type { Clock, Timer, Timers } from "../seam/index.ts";
+import type { Clock, Timer, Timers } from "../io/index.ts";
 import type { ManualTime } from "./manual-time.ts";
 
 export class SimulatedProcess implements Clock, Timers {

@@ -1,6 +1,6 @@
 /** A member asks another one something and gets its answer, over simulated links. */
 import { EtcdError } from "../errors/index.ts";
-import type { PeerHandler } from "../seam/index.ts";
+import type { PeerHandler } from "../io/index.ts";
 import type { Endpoint, SimulatedNetwork } from "./simulated-network.ts";
 
 /** Rejects as `PeerNetwork` says. The answer is a copy. */

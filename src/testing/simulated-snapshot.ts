@@ -1,6 +1,6 @@
 /** MsgSnap and its image on their way to another member, over simulated links. */
 import { TransferChecksum } from "../base/index.ts";
-import type { SnapshotArrival, SnapshotImage } from "../seam/index.ts";
+import type { SnapshotArrival, SnapshotImage } from "../io/index.ts";
 import { decodeRaftMessage, encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
 import type { Endpoint, SimulatedNetwork } from "./simulated-network.ts";
 import { reach, settledIn } from "./simulated-question.ts";

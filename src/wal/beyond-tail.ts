@@ -10,7 +10,7 @@
  * only zeros, and reading them is all that this costs.
  */
 import { crc32c } from "../base/index.ts";
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import { FRAME_BYTES, RecordType } from "./record.ts";
 import { Frame, parseFrame } from "./frame.ts";
 

@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
 import type { Entry, HardState } from "../wire/index.ts";
 import { createWal, resumeWal } from "./open.ts";

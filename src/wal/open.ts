@@ -1,5 +1,5 @@
 /** Makes a new log, and goes on with one that was read. */
-import type { Disk, OpenFile } from "../seam/index.ts";
+import type { Disk, OpenFile } from "../io/index.ts";
 import type { Entry, HardState } from "../wire/index.ts";
 import { RecordBuffer } from "./encoder.ts";
 import { pageStart } from "./page-writer.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
 import { DIRECTORY, entry, newLog, readAll, reopen } from "./fixture.test.ts";
 import { pageEnd, PageWriter } from "./page-writer.ts";

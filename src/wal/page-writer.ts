@@ -8,7 +8,7 @@
  * Invariant: one write at a time; behind the records a segment holds only zeros.
  */
 import { alignedBuffer } from "../base/index.ts";
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 
 /** No common disk has larger sectors, nor file system larger blocks. */
 const PAGE_BYTES = 4096;

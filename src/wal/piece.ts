@@ -8,7 +8,7 @@
  * Invariant: a piece is whole or refused. There is no torn end, since its name comes last.
  */
 import { ByteReader, ByteWriter, MalformedError } from "../base/index.ts";
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import type { Entry } from "../wire/index.ts";
 import { RecordBuffer } from "./encoder.ts";
 import { WalCorrupt } from "./errors.ts";

@@ -1,7 +1,7 @@
 /** Entries read back from a log that is being written, and what the reading costs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Disk, OpenFile } from "../seam/index.ts";
+import type { Disk, OpenFile } from "../io/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
 import { DIRECTORY, entries, entry, newLog, state } from "./fixture.test.ts";
 import { RangeReader } from "./range-reader.ts";

@@ -14,7 +14,7 @@
  * Errors: WalCorrupt for damage and for entries that are not where they must be; what the disk
  * rejects with, ENOENT among them when the segment was purged meanwhile.
  */
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { type Entry, sizeEntry } from "../wire/index.ts";
 import { WalCorrupt } from "./errors.ts";
 import { readEntry, readSnapshot, RecordType } from "./record.ts";

@@ -7,7 +7,7 @@
  *
  * Next: segment-reader.ts for the bytes, wal.ts for going on at the tail.
  */
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import type { Entry, HardState } from "../wire/index.ts";
 import { WalCorrupt } from "./errors.ts";
 import {

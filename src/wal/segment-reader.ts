@@ -9,7 +9,7 @@
  * damage.
  */
 import { crc32c } from "../base/index.ts";
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import { findLaterBatch } from "./beyond-tail.ts";
 import { WalCorrupt } from "./errors.ts";
 import { Frame, parseFrame } from "./frame.ts";

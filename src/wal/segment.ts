@@ -1,5 +1,5 @@
 /** Segment files: their names and their order (WL-01). */
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import { WalCorrupt } from "./errors.ts";
 
 /** etcd's size of a segment; one may end a little beyond, with the batch that filled it. */

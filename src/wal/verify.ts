@@ -1,5 +1,5 @@
 /** Reads once more what the log holds, and believes none of it: rot is found before it matters. */
-import type { Disk } from "../seam/index.ts";
+import type { Disk } from "../io/index.ts";
 import type { GrowingLog } from "./range-reader.ts";
 import { SegmentReader } from "./segment-reader.ts";
 

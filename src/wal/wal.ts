@@ -14,7 +14,7 @@
  *   nothing is tried again, because what a failed sync left behind cannot be known.
  */
 import { assert, Counter, exponentialBounds, Histogram } from "../base/index.ts";
-import type { Clock, Disk, OpenFile } from "../seam/index.ts";
+import type { Clock, Disk, OpenFile } from "../io/index.ts";
 import type { Entry, HardState } from "../wire/index.ts";
 import { RecordBuffer } from "./encoder.ts";
 import { WalFailed } from "./errors.ts";

@@ -7,7 +7,7 @@
  * thrown out of it for each record.
  */
 import { alignedBuffer } from "../base/index.ts";
-import type { OpenFile } from "../seam/index.ts";
+import type { OpenFile } from "../io/index.ts";
 import { writePages } from "./page-writer.ts";
 
 const RUN_BYTES = 512 * 1024;

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { errors } from "../../src/errors/index.ts";
-import type { Disk } from "../../src/seam/index.ts";
+import type { Disk } from "../../src/io/index.ts";
 import { emptyDeleteRangeRequest } from "../../src/wire/index.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode, NodeImage } from "./node.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { LeaseAnswer } from "../../src/seam/index.ts";
+import type { LeaseAnswer } from "../../src/io/index.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Prng } from "../../src/base/index.ts";
 import { errors } from "../../src/errors/index.ts";
 import type { MembershipChange } from "../../src/member/index.ts";
-import { IndexCheckpointer } from "../../src/member/index-checkpointer.ts";
+import { IndexCheckpointer } from "../../src/member/state/index-checkpointer.ts";
 import { Workload } from "./clients.ts";
 import { Cluster, type ClusterOptions } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";

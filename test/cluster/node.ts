@@ -3,7 +3,7 @@ import { type Backend, MemoryMedium } from "../../src/backend/index.ts";
 import { Prng } from "../../src/base/index.ts";
 import { systemDigests } from "../../src/host/index.ts";
 import { type Beginning, type MemberSettings, openMember } from "../../src/member/index.ts";
-import type { Disk, LogFields, Logger } from "../../src/seam/index.ts";
+import type { Disk, LogFields, Logger } from "../../src/io/index.ts";
 import {
   DiskCrashed,
   type DiskImage,

@@ -17,7 +17,7 @@ import {
   systemClock,
   systemTimers,
 } from "../../src/host/index.ts";
-import type { HttpHandler, Logger } from "../../src/seam/index.ts";
+import type { HttpHandler, Logger } from "../../src/io/index.ts";
 
 export const QUIET: Logger = {
   debug() {},

@@ -21,7 +21,7 @@ export const CONSENSUS: readonly Mutant[] = [
     story: "The same in whole clusters: the log does not write votes down.",
     patches: [
       {
-        file: "src/member/storage-queue.ts",
+        file: "src/member/replication/storage-queue.ts",
         search: "vote: message.vote, commit",
         replace: "vote: 0n, commit",
       },

@@ -2,7 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const ACKNOWLEDGED_EARLY = {
-  file: "src/member/storage-queue.ts",
+  file: "src/member/replication/storage-queue.ts",
   search: `      .then(() => this.#done(write))
       .catch(this.#broken);
   }`,
@@ -35,7 +35,7 @@ export const MEMBER: readonly Mutant[] = [
     story: "A linearizable read does not wait until what it must see is applied.",
     patches: [
       {
-        file: "src/member/read-rounds.ts",
+        file: "src/member/replication/read-rounds.ts",
         search: "if (index <= this.#options.applied()) return this.#answer(round.reads);",
         replace: "if (index >= 0) return this.#answer(round.reads);",
       },
@@ -48,7 +48,7 @@ export const MEMBER: readonly Mutant[] = [
       "etcd: after a pause of the process, an answer to an earlier question confirmed a later read.",
     patches: [
       {
-        file: "src/member/read-rounds.ts",
+        file: "src/member/replication/read-rounds.ts",
         search: "if (round === undefined || !round.context.equals(context)) return;",
         replace: "if (round === undefined) return;",
       },
@@ -65,7 +65,7 @@ export const MEMBER: readonly Mutant[] = [
       "What was handed to a leader of old is proposed once more under the new one: it may be done twice.",
     patches: [
       {
-        file: "src/member/proposals.ts",
+        file: "src/member/replication/proposals.ts",
         search:
           "for (const proposal of this.#open.select(isAbandoned)) this.refuse(proposal, error);",
         replace: `for (const proposal of this.#open.select(isAbandoned)) {
@@ -83,7 +83,7 @@ export const MEMBER: readonly Mutant[] = [
       "etcd: a second snapshot arrived while the first was being taken over, and the member failed.",
     patches: [
       {
-        file: "src/member/snapshots.ts",
+        file: "src/member/snapshot/snapshots.ts",
         search: 'if (this.#isTaken) throw new Error("another snapshot is being taken over");',
         replace: "",
       },
@@ -107,7 +107,7 @@ export const MEMBER: readonly Mutant[] = [
       "etcd 3.5.0 to 3.5.2: the index that came with a snapshot was overwritten by the member's own older one.",
     patches: [
       {
-        file: "src/member/snapshots.ts",
+        file: "src/member/snapshot/snapshots.ts",
         search: "storage.installSnapshot({ index, term });",
         replace: "storage.installSnapshot({ index: index - 1, term });",
       },
@@ -149,7 +149,7 @@ export const MEMBER: readonly Mutant[] = [
         replace: "",
       },
       {
-        file: "src/member/proposals.ts",
+        file: "src/member/replication/proposals.ts",
         search: "if (proposal.isLeaders && !isLeader) {",
         replace: "if (proposal.isLeaders && !isLeader && refusal === undefined) {",
       },

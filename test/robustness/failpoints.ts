@@ -18,8 +18,8 @@ export interface Failpoint {
   readonly way?: "defragment" | "updateMember" | "stayAway";
 }
 
-const STORAGE_QUEUE = "src/member/storage-queue.ts";
-const SNAPSHOTS = "src/member/snapshots.ts";
+const STORAGE_QUEUE = "src/member/replication/storage-queue.ts";
+const SNAPSHOTS = "src/member/snapshot/snapshots.ts";
 const WRITER = "src/backend/lmdb-writer.ts";
 const COMPACTION = "src/mvcc/compaction.ts";
 
@@ -30,7 +30,11 @@ export const FAILPOINTS: readonly Failpoint[] = [
     before: "this.#options.log\n      .append(entries",
   },
   { name: "raftAfterSave", file: STORAGE_QUEUE, before: "write.isDone = true;" },
-  { name: "raftBeforeSend", file: "src/member/driver.ts", before: "this.#send(ready.messages);" },
+  {
+    name: "raftBeforeSend",
+    file: "src/member/replication/driver.ts",
+    before: "this.#send(ready.messages);",
+  },
   {
     name: "raftBeforeSaveSnap",
     file: SNAPSHOTS,
@@ -63,7 +67,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   },
   {
     name: "raftBeforeWALRelease",
-    file: "src/member/log-releaser.ts",
+    file: "src/member/log/log-releaser.ts",
     before: "await wal.purge(settings.walsMax);",
   },
   {

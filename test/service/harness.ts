@@ -10,7 +10,7 @@ import { ClientGroup, type ClientCall, type GrpcClient, GrpcServer } from "../..
 import { systemDigests } from "../../src/host/index.ts";
 import { type MemberSettings, openMember, type RaftMember } from "../../src/member/index.ts";
 import { openRpc, type Rpc } from "../../src/rpc/index.ts";
-import type { Logger, PeerNetwork, Timers } from "../../src/seam/index.ts";
+import type { Logger, PeerNetwork, Timers } from "../../src/io/index.ts";
 import {
   connectionPair,
   ManualTime,

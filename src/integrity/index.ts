@@ -1,0 +1,11 @@
+export { DiskSpace } from "./disk-space.ts";
+export { type DivergenceRange, writeDivergence } from "./divergence.ts";
+export type { EffectLog } from "./effect-log.ts";
+export { isDamage } from "./damage.ts";
+export { Consistency } from "./consistency.ts";
+export { Doubts } from "./unresolved-mismatches.ts";
+export { DigestingBackend } from "./digesting-backend.ts";
+export { type CareEvent, type CareKind, type CareRow, Journal } from "./event-log.ts";
+export { Verifier } from "./scrubber.ts";
+export { Lives, type LivesView, type RollbackProtection } from "./rollback-detector.ts";
+export { formatDigest, type StateChain } from "./state-chain.ts";

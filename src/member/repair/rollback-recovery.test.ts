@@ -1,0 +1,126 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openDataDirectory } from "../../datadir/index.ts";
+import { errors } from "../../errors/index.ts";
+import { ManualTime, SimulatedDisk } from "../../testing/index.ts";
+import {
+  emptyConfState,
+  emptyRaftMessage,
+  encodePeerNote,
+  type Message,
+  MessageType,
+} from "../../wire/index.ts";
+import { LifeKeeper, type LifeKeeperOptions } from "./rollback-recovery.ts";
+import { REPLACE_RETRY_MS } from "../limits.ts";
+
+const SUCCESSOR = { id: 4n, name: "", peerUrls: ["http://c"], clientUrls: [], isLearner: true };
+
+/** Member 3 of three, whose disk went back in time; the others replace it when they are asked. */
+async function setUp({
+  voters = [1n, 2n, 3n],
+  knownPeers = [] as object[],
+  disk = new SimulatedDisk(),
+} = {}) {
+  const clock = new ManualTime();
+  const paths = await openDataDirectory(disk, "/data");
+  const told: string[] = [];
+  const sent: number[] = [];
+  const errorsLogged: string[] = [];
+  const log = { term: () => 1, lastTerm: () => 1, lastIndex: () => 5, committed: 5 };
+  const nothing = (): void => undefined;
+  const node = { raft: { term: 1, vote: 1n, log }, forgetPromises: nothing };
+  const keeper = new LifeKeeper({
+    id: 3n,
+    clusterId: 9n,
+    beginnings: { paths, stored: { epoch: 2, nonce: 7, base: 0 }, floors: [], rejoin: undefined },
+    knownPeers,
+    settings: { rollbackProtection: "detect", heartbeatMs: 100 },
+    disk,
+    clock,
+    logger: { warn: nothing, error: (text: string) => void errorsLogged.push(text) },
+    journal: { note: nothing },
+    driver: () => ({ node, applied: 5, ownMatch: 5 }),
+    cluster: () => ({ changes: { confState: { ...emptyConfState(), voters } } }),
+    local: () => ({ machine: { members: () => [], isRemovedMember: () => false } }),
+    network: () => ({
+      send: ({ type }: Message) => void sent.push(type),
+      replace: (id: bigint) => {
+        if (id !== 1n) return Promise.reject(errors.NotLeader);
+        told.push("asked");
+        return Promise.resolve([SUCCESSOR]);
+      },
+    }),
+    onReplaced: () => void told.push("replaced"),
+  } as unknown as LifeKeeperOptions);
+  const tick = async (): Promise<string[]> => {
+    clock.advance(REPLACE_RETRY_MS);
+    keeper.tick(clock.monotonicMs());
+    for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+    return told.splice(0);
+  };
+  return { keeper, disk, sent, errorsLogged, tick };
+}
+
+// What it had to write down before it may ask did not fit on the disk, and it never tried again.
+test("life keeper: its quarantine cannot be noted → noted later, and the others are asked then (BT-d1)", async () => {
+  const { keeper, disk, tick } = await setUp();
+  disk.failNext("writeDurable", "ENOSPC");
+  keeper.lives.prove("an old copy");
+  assert.deepEqual(await tick(), []);
+  assert.deepEqual([await tick(), await tick()].flat(), ["asked", "replaced"]);
+  assert.deepEqual(await tick(), []);
+});
+
+// The others had made a place for it, and as whom it comes back did not fit on the disk.
+test("life keeper: its new id cannot be noted → the others are asked once more (BT-d1)", async () => {
+  const { keeper, disk, tick } = await setUp();
+  keeper.lives.prove("an old copy");
+  await tick();
+  disk.failNext("writeDurable", "ENOSPC");
+  assert.deepEqual(await tick(), ["asked"]);
+  assert.deepEqual(await tick(), ["asked", "replaced"]);
+  assert.deepEqual(await tick(), []);
+});
+
+// Its disk went back to the moment of its first start: it had no members yet, and asked nobody.
+test("life keeper: an old copy without a log → the members that it was to join are asked (BT-d1)", async () => {
+  const knownPeers = [1n, 3n].map((id) => ({ id, peerUrls: [`http://${id}`] }));
+  const { keeper, tick } = await setUp({ voters: [], knownPeers });
+  keeper.lives.prove("an old copy");
+  assert.deepEqual([await tick(), await tick()].flat(), ["asked", "replaced"]);
+});
+
+/** The second greeting found nothing left to write down, and was answered at once. */
+test("life keeper: a peer greets twice while its new life is on its way to the disk → no answer before it is there (BT-d4)", async () => {
+  const gate = Promise.withResolvers<void>();
+  let isSlow = false;
+  const disk = new SimulatedDisk({ delay: () => (isSlow ? gate.promise : Promise.resolve()) });
+  const { keeper, sent } = await setUp({ disk });
+  isSlow = true;
+  const note = encodePeerNote({ life: { epoch: 5, nonce: 1, base: 0 }, floors: [], epochs: [] });
+  const greeting = { ...emptyRaftMessage(), type: MessageType.HELLO, from: 1n, to: 3n, note };
+  const answers = async (): Promise<number> => {
+    for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+    return sent.filter((type) => type === MessageType.HELLO_RESP).length;
+  };
+  for (let count = 0; count < 2; count += 1) {
+    keeper.lives.takes(greeting);
+    assert.equal(await answers(), 0);
+  }
+  isSlow = false;
+  gate.resolve();
+  assert.equal(await answers(), 2);
+});
+
+/**
+ * All were put back from copies of different moments: it was said to wait for the others, and later
+ * to start the one with the newest data with the flag. Nobody may be able to accuse that one.
+ */
+test("life keeper: the others answer, and nobody leads for long → the log says how to begin again (BT-d1)", async () => {
+  const { keeper, tick, errorsLogged } = await setUp({ voters: [2n, 3n] });
+  keeper.lives.prove("it acknowledged index 9, and its log ends at 5");
+  for (let count = 0; count < 45; count += 1) await tick();
+  const [first, ...later] = errorsLogged.filter((line) => line.includes("waits to be replaced"));
+  assert.match(first ?? "", /takes a quorum of the others/);
+  assert.match(later.at(-1) ?? "", /nobody can lead.*of those that say this.*--accept-rollback/);
+});

@@ -1,0 +1,116 @@
+/**
+ * A commit takes a majority. The followers beyond it hear of new entries a moment later, with all
+ * that came meanwhile, unless clients of theirs wait: under light load each of them would cost a
+ * message, a durable write and an answer for every write, while those it takes are at work
+ * (decision 0042). One that no client reads waits longer while commits follow each other (0048).
+ */
+import type { Progress } from "../../raft/index.ts";
+import type { Message } from "../../wire/index.ts";
+import type { CommitNewsOptions } from "./commit-notifier.ts";
+import { SHARE_COMMIT_MS, UNREAD_WAITS_MAX } from "../limits.ts";
+
+export interface SpareFollowersOptions extends CommitNewsOptions {
+  /** Followers are to hear of a commit at once: nobody is spare. */
+  readonly isNewsAwaited: () => boolean;
+}
+
+interface Follower {
+  readonly id: bigint;
+  readonly match: number;
+}
+
+export class SpareFollowers {
+  readonly #options: SpareFollowersOptions;
+  readonly #asking = new Set<bigint>();
+  readonly #unread = new WeakSet<Progress>();
+  #isWaiting = false;
+  /** Entries were proposed since the present wait began. */
+  #hasProposed = false;
+
+  constructor(options: SpareFollowersOptions) {
+    this.#options = options;
+  }
+
+  /** A client of this follower waits for what is proposed next, or for what there is already. */
+  asks(id: bigint): void {
+    this.#asking.add(id);
+    this.#resume(id);
+  }
+
+  /** An answer to an append or a heartbeat of this term. etcd's members never say `isUnread`. */
+  answered({ from, isUnread }: Message): void {
+    const progress = this.#options.node.raft.tracker.progress(from);
+    if (progress === undefined) return;
+    if (isUnread) this.#unread.add(progress);
+    else this.#unread.delete(progress);
+  }
+
+  /** To be called before entries are proposed: whom they are not sent to yet. */
+  choose(): void {
+    const { node, isNewsAwaited } = this.#options;
+    const { id: self, log, tracker } = node.raft;
+    this.#hasProposed = true;
+    if (isNewsAwaited()) return this.#asking.clear();
+    let needed = tracker.quorumSize - (tracker.isVoter(self) ? 1 : 0);
+    const others: Follower[] = [];
+    for (const id of tracker.ids) {
+      const progress = tracker.progress(id);
+      if (id === self || progress?.state !== "replicate") continue;
+      if (this.#asking.has(id)) needed -= progress.isLearner ? 0 : 1;
+      // One that is behind for another reason catches up as fast as it can.
+      else if (progress.isDeferred || progress.next > log.lastIndex()) {
+        insert(others, { id, match: progress.isLearner ? -1 : progress.match });
+      }
+    }
+    if (this.#asking.size > 0) this.#asking.clear();
+    for (const { id, match } of others) {
+      if (needed > 0 && match >= 0) this.#resume(id);
+      else this.#defer(id);
+      needed -= 1;
+    }
+  }
+
+  #defer(id: bigint): void {
+    this.#options.node.defer(id);
+    this.#wait(1);
+  }
+
+  /** The `count`th wait in a row; those who are still deferred after it begin another. */
+  #wait(count: number): void {
+    if (this.#isWaiting) return;
+    const { node, timers, wake } = this.#options;
+    const { log, tracker } = node.raft;
+    const { committed } = log;
+    this.#isWaiting = true;
+    this.#hasProposed = false;
+    timers.after(SHARE_COMMIT_MS, () => {
+      this.#isWaiting = false;
+      const mayWait = this.#hasProposed && log.committed > committed && count < UNREAD_WAITS_MAX;
+      for (const id of tracker.ids) {
+        const progress = tracker.progress(id) as Progress;
+        if (!progress.isDeferred) continue;
+        if (!mayWait || !this.#unread.has(progress)) node.resumeSending(id);
+        else this.#wait(count + 1);
+      }
+      if (node.hasReady()) wake();
+    });
+  }
+
+  resumeAll(): void {
+    for (const id of this.#options.node.raft.tracker.ids) this.#resume(id);
+  }
+
+  #resume(id: bigint): void {
+    const { node } = this.#options;
+    if (node.raft.tracker.progress(id)?.isDeferred === true) node.resumeSending(id);
+  }
+}
+
+/** Those that were quick so far stand first. Array's `sort` takes a kilobyte, even for two. */
+function insert(followers: Follower[], follower: Follower): void {
+  let at = followers.length;
+  for (; at > 0 && (followers[at - 1] as Follower).match < follower.match; at -= 1) {
+    followers[at] = followers[at - 1] as Follower;
+  }
+  followers[at] = follower;
+}

@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { SnapshotImage } from "../../io/index.ts";
+import { ManualTime } from "../../testing/index.ts";
+import { pacedImage, snapshotRate } from "./rate-limited-snapshot.ts";
+
+const turns = () => new Promise((resolve) => setImmediate(resolve));
+
+test("paced image: as many bytes a second as it may, from any offset; what it stands for is closed with it (BT-f4)", async () => {
+  const time = new ManualTime();
+  let isClosed = false;
+  const whole: SnapshotImage = {
+    format: "store",
+    sizeBytes: 3_000,
+    async *read(offset) {
+      for (let at = offset; at < 3_000; at += 1_000) yield Buffer.alloc(1_000, at / 1_000);
+    },
+    close: () => {
+      isClosed = true;
+    },
+  };
+  const image = pacedImage(whole, { clock: time, timers: time, bytesPerSecond: 10_000 });
+  assert.deepEqual([image.format, image.sizeBytes], ["store", 3_000]);
+  const chunks: number[] = [];
+  const all = (async () => {
+    for await (const chunk of image.read(1_000)) chunks.push(chunk[0] as number);
+  })();
+  await turns();
+  assert.deepEqual(chunks, [1]);
+  time.advance(99);
+  await turns();
+  assert.deepEqual(chunks, [1]);
+  time.advance(1);
+  await turns();
+  assert.deepEqual(chunks, [1, 2]);
+  time.advance(100);
+  await all;
+  image.close();
+  assert.equal(isClosed, true);
+});
+
+test("a store takes its time to a member that is far behind, a large one not for ever", () => {
+  const MiB = 1024 * 1024;
+  assert.equal(snapshotRate(MiB), 32 * MiB);
+  assert.equal(snapshotRate(210 * MiB), 60 * MiB);
+  assert.equal(snapshotRate(8_000 * MiB), 144 * MiB);
+});

@@ -1,0 +1,225 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryBackend, type StoreFile } from "../../backend/index.ts";
+import { openDataDirectory, openImage } from "../../datadir/index.ts";
+import { systemClock as clock, systemTimers as timers } from "../../host/index.ts";
+import type { SnapshotArrival, SnapshotImage } from "../../io/index.ts";
+import { SimulatedDisk } from "../../testing/index.ts";
+import { emptyConfState, emptyRaftMessage, MessageType } from "../../wire/index.ts";
+import { Snapshots, type SnapshotsOptions } from "./snapshots.ts";
+
+const APPLIED = { index: 5, term: 2 };
+
+class FileBackend extends MemoryBackend {
+  openFile(): Promise<StoreFile> {
+    return Promise.resolve({
+      applied: APPLIED,
+      sizeBytes: 8192,
+      get: () => undefined,
+      read: (into) => Promise.resolve(into.length),
+      close: () => {},
+    });
+  }
+}
+
+/** Only what sending asks of a member. */
+function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true) {
+  const told = Promise.withResolvers<boolean>();
+  const images: ((image: SnapshotImage) => void)[] = [];
+  const member = {
+    local: {
+      backend,
+      checkpointer: { refresh: () => Promise.resolve() },
+      chain: { at: () => undefined },
+    },
+    care: {
+      state: { attested: async () => assert.ok(isAttested, "the others have another state") },
+    },
+    logHold: { hold: () => {}, unhold: () => {} },
+    confStateAt: () => emptyConfState(),
+    driver: { snapshotSent: (_to: bigint, isFailure: boolean) => told.resolve(isFailure) },
+    network: {
+      takesStores: () => takesStores,
+      sendSnapshot: (_message: unknown, image: SnapshotImage) => images.shift()?.(image),
+    },
+  };
+  const logger = { error: () => undefined };
+  const options = {
+    member,
+    clock,
+    timers,
+    logger,
+    disk: new SimulatedDisk(),
+    paths: { store: "/none" },
+  } as unknown as SnapshotsOptions;
+  const snapshots = new Snapshots(options);
+  const next = async (): Promise<string> => {
+    const sent = new Promise<SnapshotImage>((resolve) => images.push(resolve));
+    snapshots.send({ ...emptyRaftMessage(), to: 7n });
+    const image = await sent;
+    image.close();
+    return image.format ?? "bbolt";
+  };
+  /** What becomes of a second one, while the first is on its way. */
+  const second = (): Promise<string> => {
+    const sent = new Promise<string>((resolve) => images.push(() => resolve("sent")));
+    snapshots.send({ ...emptyRaftMessage(), to: 7n });
+    return Promise.race([sent, told.promise.then(() => "refused")]);
+  };
+  return { snapshots, next, second, isFailure: told.promise };
+}
+
+test("snapshots: the others have another state than this member's → it gives that to nobody (BT-f2)", async () => {
+  const { snapshots, isFailure } = sending(new FileBackend(), true, false);
+  snapshots.send({ ...emptyRaftMessage(), to: 7n });
+  assert.equal(await isFailure, true);
+});
+
+test("snapshots: a member that takes stores → the store's own file; after a failure bbolt, once (PE-04)", async () => {
+  const { snapshots, next } = sending(new FileBackend(), true);
+  const formats: string[] = [];
+  for (const isFailure of [false, true, true, true, false]) {
+    formats.push(await next());
+    snapshots.sent(7n, isFailure);
+  }
+  assert.deepEqual(formats, ["store", "store", "bbolt", "store", "bbolt"]);
+});
+
+/**
+ * A member was started again while it was sent a store, and that went on. The consensus, which had
+ * forgotten what it knew of it, wanted to send another one at each heartbeat: each was opened, with
+ * its index written anew, only for the network to refuse it.
+ */
+test("snapshots: one is on its way to a member → no other is opened for it (RA-05)", async () => {
+  const { next, second } = sending(new FileBackend(), true);
+  await next();
+  assert.equal(await second(), "refused");
+});
+
+test("snapshots: a member that takes none, or a store that is no file → bbolt (PE-04)", async () => {
+  assert.equal(await sending(new FileBackend(), false).next(), "bbolt");
+  assert.equal(await sending(new MemoryBackend(), true).next(), "bbolt");
+});
+
+/**
+ * `defrag` came while a store from the leader was put in place of the member's own. The old store
+ * wrote its copy into the directory of the new one and removed the file that was there: everything
+ * that was written from then on was gone at the next start.
+ */
+test("snapshots: while the store is replaced → it is not defragmented, and then the new one is", async () => {
+  const disk = new SimulatedDisk();
+  const paths = await openDataDirectory(disk, "/data");
+  await disk.makeDirectory(paths.incoming);
+  const steps: string[] = [];
+  const opened = Promise.withResolvers<void>();
+  const storeOf = (name: string) => ({
+    retire: () => Promise.resolve(),
+    drop: () => Promise.resolve(),
+    machine: { confState: () => emptyConfState() },
+    defragment: async () => void steps.push(`defragmented ${name}`),
+  });
+  const member = {
+    local: storeOf("old"),
+    driver: { allApplied: () => Promise.resolve() },
+    care: { state: { isQuarantined: false } },
+    storeReplaced: (local: ReturnType<typeof storeOf>) => {
+      steps.push("replaced");
+      member.local = local;
+    },
+  };
+  const opening = Promise.withResolvers<void>();
+  const snapshots = new Snapshots({
+    member,
+    disk,
+    paths,
+    timers,
+    logger: { info: () => undefined },
+    wal: { installSnapshot: () => Promise.resolve() },
+    storage: { installSnapshot: () => undefined },
+    openBackend: () => Promise.resolve(undefined),
+    openStore: async () => {
+      opening.resolve();
+      await opened.promise;
+      return storeOf("new");
+    },
+  } as unknown as SnapshotsOptions);
+  const metadata = { ...APPLIED, confState: emptyConfState() };
+  const installed = snapshots.install({ data: Buffer.alloc(0), metadata });
+  await opening.promise;
+  const defragmented = snapshots.swapped().then(() => member.local.defragment());
+  opened.resolve();
+  await Promise.all([installed, defragmented]);
+  assert.deepEqual(steps, ["replaced", "defragmented new"]);
+  await snapshots.close();
+});
+
+/** A member that waits for another's store, which has arrived; `steps`: what becomes of it. */
+async function healing() {
+  const disk = new SimulatedDisk();
+  const paths = await openDataDirectory(disk, "/data");
+  const sender = new MemoryBackend();
+  sender.setApplied(APPLIED);
+  const { image } = await openImage({ backend: sender, timers });
+  const pieces: Buffer[] = [];
+  for await (const piece of image.read(0)) pieces.push(Buffer.from(piece));
+  disk.place("/data/image", Buffer.concat(pieces));
+  const steps: string[] = [];
+  const reached = Promise.withResolvers<void>();
+  const opening = Promise.withResolvers<void>();
+  const opened = Promise.withResolvers<void>();
+  const member = {
+    local: {
+      backend: new MemoryBackend(),
+      retire: async () => void steps.push("retired"),
+      drop() {},
+    },
+    driver: { term: 2, isInstalling: () => false },
+    care: { state: { wantsStore: true, reaches: () => reached.promise } },
+    cluster: { changes: { confState: emptyConfState() } },
+    storeReplaced: () => void steps.push("replaced"),
+  };
+  const snapshots = new Snapshots({
+    member,
+    disk,
+    paths,
+    timers,
+    logger: { info: () => undefined, warn: () => undefined },
+    storage: { isFull: false },
+    inbox: { receive: async () => "/data/image", remove: () => Promise.resolve() },
+    openBackend: () => Promise.resolve(new MemoryBackend()),
+    openStore: async () => {
+      opening.resolve();
+      await opened.promise;
+    },
+  } as unknown as SnapshotsOptions);
+  const snapshot = { data: Buffer.alloc(0), metadata: { ...APPLIED, confState: emptyConfState() } };
+  const context = Buffer.from("resync");
+  const message = { ...emptyRaftMessage(), type: MessageType.SNAP, term: 2, context, snapshot };
+  const received = snapshots.receive({ message } as unknown as SnapshotArrival);
+  return { snapshots, received, steps, reached, opening, opened };
+}
+
+/**
+ * A member was closed while another's store took the place of its own. The new one was opened when
+ * all else was closed, and stayed open: whoever started the member again in the same process had
+ * its store open twice.
+ */
+test("snapshots: closed while another's store is put in place → closed when that is done", async () => {
+  const { snapshots, received, steps, reached, opening, opened } = await healing();
+  reached.resolve();
+  await opening.promise;
+  const closed = snapshots.close().then(() => steps.push("closed"));
+  for (let turn = 0; turn < 5; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+  opened.resolve();
+  await Promise.all([closed, received]);
+  assert.deepEqual(steps, ["retired", "replaced", "closed"]);
+});
+
+test("snapshots: closed before another's store is put in place → the member's own stays", async () => {
+  const { snapshots, received, steps, reached, opened } = await healing();
+  opened.resolve();
+  await snapshots.close();
+  reached.resolve();
+  await assert.rejects(received, /keeps its own store/);
+  assert.deepEqual(steps, []);
+});

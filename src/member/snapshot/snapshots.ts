@@ -1,0 +1,363 @@
+/**
+ * Whole stores to and from other members: an image for a follower that is too far behind, and the
+ * leader's image in place of our own store (thesis 5.1, RA-05, PE-04).
+ *
+ * A received image is made into a store beside the present one before the consensus hears of it; so
+ * what is left to do when the consensus takes it is a record in the log and two renames.
+ */
+import type { AppliedPoint, Backend } from "../../backend/index.ts";
+import {
+  type DataDirectory,
+  importStore,
+  installStore,
+  openImage,
+  openStoreImage,
+  type SnapshotInbox,
+  type SnapshotName,
+  takeStore,
+} from "../../datadir/index.ts";
+import type {
+  Clock,
+  Disk,
+  Logger,
+  SnapshotArrival,
+  SnapshotFormat,
+  SnapshotImage,
+  Timers,
+} from "../../io/index.ts";
+import type { Wal } from "../../wal/index.ts";
+import {
+  type ConfState,
+  emptyRaftMessage,
+  type Message,
+  MessageType,
+  type Snapshot,
+  type SnapshotMetadata,
+} from "../../wire/index.ts";
+import { OLD_STORE_KEPT_MS, RESYNC_BYTES_PER_SECOND } from "../limits.ts";
+import type { LocalStore } from "../state/local-store.ts";
+import { pacedImage, snapshotRate } from "./rate-limited-snapshot.ts";
+import type { RaftMember } from "../raft-member.ts";
+import type { RaftStorage } from "../log/raft-storage.ts";
+
+/** The context of a MsgSnap that is to replace a state, and not a log. */
+const RESYNC = Buffer.from("resync", "latin1");
+
+class StoreNotWanted extends Error {
+  constructor() {
+    super("this member keeps its own store");
+  }
+}
+
+export interface SnapshotsOptions {
+  readonly member: RaftMember;
+  readonly inbox: SnapshotInbox;
+  readonly disk: Disk;
+  readonly paths: DataDirectory;
+  readonly wal: Wal;
+  readonly storage: RaftStorage;
+  /** `isChecked`: it was open a moment ago, under another name. */
+  readonly openBackend: (
+    directory: string,
+    how?: { readonly isChecked: boolean },
+  ) => Promise<Backend>;
+  readonly openStore: (backend: Backend) => Promise<LocalStore>;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+export class Snapshots {
+  readonly #options: SnapshotsOptions;
+  /** Members to which one is on its way. */
+  readonly #sending = new Set<bigint>();
+  #arrivingCount = 0;
+  /** One is being made into a store, or waits for the consensus to take it. */
+  #isTaken = false;
+  #installing: Promise<void> | undefined;
+  /** Another store is taking the place of the member's own. */
+  #swapping: Promise<void> | undefined;
+  /** Replaced stores whose reads may still be under way. */
+  readonly #replaced = new Set<LocalStore>();
+  /** Images that are being opened. */
+  readonly #preparing = new Set<Promise<void>>();
+  /** Members that did not take our store's own file, or not to its end: bbolt next. */
+  readonly #bboltNext = new Set<bigint>();
+  #isClosed = false;
+
+  constructor(options: SnapshotsOptions) {
+    this.#options = options;
+  }
+
+  get isInstalling(): boolean {
+    return this.#installing !== undefined;
+  }
+
+  /** A store is on its way here, or is becoming the member's. */
+  get isArriving(): boolean {
+    return this.#arrivingCount > 0 || this.#isTaken;
+  }
+
+  /** Reads of a store that was replaced may still be under way. */
+  get isOldStoreRead(): boolean {
+    return this.#replaced.size > 0;
+  }
+
+  /* To others */
+
+  /** One at a time to each member: the network takes no other, and to open it costs much. */
+  send(message: Message): void {
+    const { to } = message;
+    if (this.#sending.has(to)) {
+      const { member, timers } = this.#options;
+      timers.soon(() => member.driver.snapshotSent(to, true));
+      return;
+    }
+    const sent = this.#send(message).finally(() => this.#preparing.delete(sent));
+    this.#preparing.add(sent);
+  }
+
+  /**
+   * To a member whose log is sound and whose state is not: the consensus, which knows all of this,
+   * has no part in it.
+   */
+  resync(to: bigint): void {
+    const { member } = this.#options;
+    const { id, driver } = member;
+    const message = { ...emptyRaftMessage(), type: MessageType.SNAP, from: id, to };
+    this.send({ ...message, term: driver.term, context: RESYNC });
+  }
+
+  /** The image may be newer than the state that the consensus named: so is the message then. */
+  async #send(message: Message): Promise<void> {
+    const { member, logger, clock, timers } = this.#options;
+    const { to, context } = message;
+    this.#sending.add(to);
+    member.logHold.hold();
+    try {
+      const { image, applied } = await this.#openImage(to);
+      try {
+        if (!this.#isClosed) await member.care.state.attested(applied.index, to);
+      } catch (error) {
+        image.close();
+        throw error;
+      }
+      if (this.#isClosed) return image.close();
+      const metadata = { ...applied, confState: member.confStateAt(applied.index) };
+      const snapshot = { data: Buffer.alloc(0), metadata };
+      const digest = member.local.chain.at(applied.index);
+      const named = digest === undefined ? message : { ...message, digest };
+      const isResync = context.equals(RESYNC);
+      const bytesPerSecond = isResync ? RESYNC_BYTES_PER_SECOND : snapshotRate(image.sizeBytes);
+      const paced = pacedImage(image, { clock, timers, bytesPerSecond });
+      member.network.sendSnapshot({ ...named, snapshot }, paced);
+    } catch (error) {
+      logger.error("cannot make a snapshot of the store", {
+        error: error instanceof Error ? error.message : String(error),
+      });
+      this.sent(to, true);
+      member.driver.snapshotSent(to, true);
+    }
+  }
+
+  /** The store's own file where the receiver takes it, with the index of its keys. */
+  async #openImage(to: bigint): Promise<{ image: SnapshotImage; applied: AppliedPoint }> {
+    const { member, disk, paths, timers } = this.#options;
+    const { backend, checkpointer } = member.local;
+    if (!this.#bboltNext.has(to) && member.network.takesStores?.(to) === true) {
+      await checkpointer.refresh();
+      const opened = await openStoreImage({ backend, disk, directory: paths.store });
+      if (opened !== undefined) return opened;
+    }
+    return openImage({ backend, timers });
+  }
+
+  /** The network is done with it, either way. */
+  sent(to: bigint, isFailure: boolean): void {
+    if (isFailure && !this.#bboltNext.has(to)) this.#bboltNext.add(to);
+    else this.#bboltNext.delete(to);
+    if (this.#sending.delete(to)) this.#options.member.logHold.unhold(isFailure);
+  }
+
+  /* From the leader */
+
+  offset(name: SnapshotName): Promise<number> {
+    return this.#options.inbox.offset(name);
+  }
+
+  async receive(arrival: SnapshotArrival): Promise<void> {
+    this.#arrivingCount += 1;
+    try {
+      await this.#receive(arrival);
+    } catch (error) {
+      this.#options.logger.warn("could not take over a snapshot; its sender may try again", {
+        error: error instanceof Error ? error.message : String(error),
+      });
+      throw error;
+    } finally {
+      this.#arrivingCount -= 1;
+    }
+  }
+
+  async #receive(arrival: SnapshotArrival): Promise<void> {
+    const isResync = arrival.message.context.equals(RESYNC);
+    const { wantsStore } = this.#options.member.care.state;
+    // One that stays out needs it once its log is full, or it acknowledges nothing more.
+    if (isResync && !wantsStore && !this.#options.storage.isFull) throw new StoreNotWanted();
+    const { inbox } = this.#options;
+    const { message, format = "bbolt" } = arrival;
+    const metadata = message.snapshot?.metadata;
+    if (metadata === undefined) throw new Error("a snapshot message without a snapshot");
+    const { index, term } = metadata;
+    const path = await inbox.receive({
+      from: message.from,
+      index,
+      term,
+      format,
+      // Of one that heals, every record is read at once.
+      isCold: arrival.isCold === true && !isResync,
+      offset: arrival.offset,
+      chunks: arrival.chunks,
+      checksum: () => arrival.checksum(),
+    });
+    try {
+      // There is one place for an incoming store: it stays with the first until that is done.
+      if (this.#isTaken) throw new Error("another snapshot is being taken over");
+      await this.#takeOver({ path, format }, message, metadata);
+    } finally {
+      await inbox.remove(path);
+    }
+  }
+
+  async #takeOver(
+    image: { readonly path: string; readonly format: SnapshotFormat },
+    message: Message,
+    metadata: SnapshotMetadata,
+  ): Promise<void> {
+    const { driver } = this.#options.member;
+    this.#isTaken = true;
+    try {
+      await this.#import(image, message, metadata);
+      const isResync = message.context.equals(RESYNC);
+      // A log that is full cannot grow up to the store: then the consensus begins anew with it.
+      const isBeyondLog = this.#options.storage.isFull && metadata.index > driver.committed;
+      if (!isResync || isBeyondLog) driver.receive(message);
+      if (isResync && !driver.isInstalling(metadata.index)) await this.#replace(message, metadata);
+    } finally {
+      // Not taken by the consensus: it was older than what is here by now.
+      if (!driver.isInstalling(metadata.index)) this.#isTaken = false;
+    }
+  }
+
+  /** The log goes on from where it is; entries that the new store has are passed over. */
+  async #replace(message: Message, point: AppliedPoint): Promise<void> {
+    const { member, logger } = this.#options;
+    const { driver } = member;
+    const care = member.care.state;
+    if (message.term < driver.term) throw new Error("the sender leads no more");
+    await care.reaches(point);
+    const { index } = member.local.backend.applied;
+    if (point.index < index) throw new Error(`it is of index ${point.index}, here is ${index}`);
+    // Whatever came meanwhile, a state that is sound again is not replaced.
+    if (!care.wantsStore || this.#isClosed) throw new StoreNotWanted();
+    await this.#swap(() => member.cluster.changes.confState, { keepsReplaced: true });
+    logger.info("took over the store of another member", {
+      index: point.index,
+      revision: member.currentRevision,
+    });
+  }
+
+  async #import(
+    { path, format }: { readonly path: string; readonly format: SnapshotFormat },
+    { digest, context }: Message,
+    { index, term }: SnapshotMetadata,
+  ): Promise<void> {
+    const { disk, timers, paths, openBackend, logger } = this.#options;
+    const point = { index, term };
+    logger.info("taking over a snapshot", { ...point, format, path });
+    const options = { disk, imagePath: path, directory: paths.incoming, openBackend, point };
+    if (format === "bbolt") await importStore({ ...options, timers });
+    else {
+      const turn = (): Promise<void> => new Promise((resolve) => timers.soon(resolve));
+      const areRecordsChecked = context.equals(RESYNC);
+      await takeStore({ ...options, turn, digest, areRecordsChecked });
+    }
+  }
+
+  /** The consensus has taken it: everything before it is void. */
+  install(snapshot: Snapshot): Promise<void> {
+    this.#installing = this.#install(snapshot.metadata).finally(() => {
+      this.#installing = undefined;
+      this.#isTaken = false;
+    });
+    return this.#installing;
+  }
+
+  async #install(metadata: SnapshotMetadata): Promise<void> {
+    const { member, wal, storage, logger } = this.#options;
+    const { index, term, confState } = metadata;
+    await wal.installSnapshot({ index, term, confState });
+    await member.driver.allApplied(() => member.care.state.isQuarantined);
+    const confStateOf = (local: LocalStore): ConfState => {
+      if (local.machine.confState() === undefined) local.machine.putConfState(confState);
+      storage.installSnapshot({ index, term });
+      return confState;
+    };
+    await this.#swap(confStateOf, { keepsReplaced: member.care.state.isQuarantined });
+    logger.info("applied a snapshot", { index, term, revision: member.currentRevision });
+  }
+
+  /** The store that was made beside the member's own takes its place; that is closed later. */
+  #swap(
+    confStateOf: (local: LocalStore) => ConfState,
+    how: { readonly keepsReplaced: boolean },
+  ): Promise<void> {
+    this.#swapping = this.#swapNow(confStateOf, how).finally(() => {
+      this.#swapping = undefined;
+    });
+    return this.#swapping;
+  }
+
+  async #swapNow(
+    confStateOf: (local: LocalStore) => ConfState,
+    how: { readonly keepsReplaced: boolean },
+  ): Promise<void> {
+    const { member, disk, paths, openBackend, openStore } = this.#options;
+    const old = member.local;
+    await old.retire();
+    await installStore({ disk, paths }, how);
+    const backend = await openBackend(paths.store, { isChecked: true });
+    const local = await openStore(backend);
+    member.storeReplaced(local, confStateOf(local));
+    this.#dropLater(old);
+  }
+
+  /**
+   * Settles when the member's store has its files to itself: while it is replaced, the name of its
+   * directory belongs to the new one.
+   */
+  async swapped(): Promise<void> {
+    while (this.#swapping !== undefined) await this.#swapping;
+  }
+
+  #dropLater(old: LocalStore): void {
+    this.#replaced.add(old);
+    this.#options.timers.after(OLD_STORE_KEPT_MS, () => {
+      if (!this.#replaced.delete(old)) return;
+      old.drop().catch((error: unknown) => {
+        const text = error instanceof Error ? error.message : String(error);
+        this.#options.logger.warn("cannot close a store that was replaced", { error: text });
+      });
+    });
+  }
+
+  /** The store is not to be closed before this has settled: images of it are read elsewhere. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all(this.#preparing);
+    await this.#installing?.catch(() => undefined);
+    await this.#swapping?.catch(() => undefined);
+    for (const old of this.#replaced) await old.drop();
+    this.#replaced.clear();
+  }
+}

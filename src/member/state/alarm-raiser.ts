@@ -1,0 +1,133 @@
+/** Alarms that a member raises, of itself or another: each once, through the log (surface 6). */
+import type { AlarmSet } from "../../alarm/index.ts";
+import type { ApplyResponse } from "../../apply/index.ts";
+import type { Logger } from "../../io/index.ts";
+import { AlarmAction, type AlarmMember, AlarmType, type RaftOperation } from "../../wire/index.ts";
+import type { Waiter } from "../types.ts";
+
+export interface AlarmRaiserOptions {
+  readonly id: bigint;
+  readonly alarmSet: () => AlarmSet;
+  readonly propose: (operation: RaftOperation, waiter: Waiter<ApplyResponse>) => void;
+  readonly logger: Logger;
+}
+
+export class AlarmRaiser {
+  readonly #options: AlarmRaiserOptions;
+  /** On their way: type and member. */
+  readonly #raising = new Set<string>();
+  /** NOSPACE was raised for the quota last: that is an operator's to disarm, as in etcd. */
+  #isOfQuota = false;
+
+  constructor(options: AlarmRaiserOptions) {
+    this.#options = options;
+  }
+
+  noSpace(quotaBytes: number, inUseBytes: number): void {
+    const { id, alarmSet } = this.#options;
+    if (this.#isRaising(AlarmType.NOSPACE, id) || alarmSet().isCapped) return;
+    this.#options.logger.warn("the space quota is used up; raising the NOSPACE alarm", {
+      "quota-size-bytes": quotaBytes,
+      "in-use-bytes": inUseBytes,
+    });
+    this.#isOfQuota = true;
+    this.#raise({ memberId: id, alarm: AlarmType.NOSPACE });
+  }
+
+  /**
+   * The disk is nearly full. While the others can go on without this member, the alarm concerns it
+   * alone. May be called again.
+   */
+  noRoom(isSpared: boolean): void {
+    const { id } = this.#options;
+    const known = this.#noSpaceRow;
+    if (this.#isRaising(AlarmType.NOSPACE, id)) return;
+    if (known !== undefined && (this.#isOfQuota || (known.isScoped ?? false) === isSpared)) return;
+    this.#isOfQuota = false;
+    this.#raise({ memberId: id, alarm: AlarmType.NOSPACE, isScoped: isSpared });
+  }
+
+  /** NOSPACE stands for this member. */
+  get hasNoSpace(): boolean {
+    return this.#noSpaceRow !== undefined;
+  }
+
+  get #noSpaceRow(): AlarmMember | undefined {
+    const { id, alarmSet } = this.#options;
+    const isOwn = (row: AlarmMember) => row.memberId === id && row.alarm === AlarmType.NOSPACE;
+    return alarmSet().list().find(isOwn);
+  }
+
+  /** There is room again. True when the disk's alarm is gone; else to be called again. */
+  roomBack(): boolean {
+    const { id } = this.#options;
+    if (this.#isOfQuota) return true;
+    // One that is on its way would come after it was found gone.
+    if (this.#isRaising(AlarmType.NOSPACE, id)) return false;
+    if (!this.hasNoSpace) return true;
+    this.#clearNoSpace(id);
+    return false;
+  }
+
+  #clearNoSpace(id: bigint): void {
+    this.#propose(AlarmAction.DEACTIVATE, { memberId: id, alarm: AlarmType.NOSPACE });
+  }
+
+  /** Who was removed takes back none of its alarms. To be called by the leader, again and again. */
+  clearRemoved(isRemoved: (id: bigint) => boolean): void {
+    for (const { memberId, alarm } of this.#options.alarmSet().list()) {
+      // The third kind is of a removed member by its nature: its successor clears it.
+      const isOfDisk = alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT;
+      if (!isOfDisk || !isRemoved(memberId) || this.#isRaising(alarm, memberId)) continue;
+      this.#propose(AlarmAction.DEACTIVATE, { memberId, alarm });
+    }
+  }
+
+  /** What this member has is damaged, and nobody else has it. */
+  damaged(error: Error): void {
+    const { id, logger } = this.#options;
+    if (this.#isRaising(AlarmType.CORRUPT, id) || this.#hasCorrupt(id)) return;
+    logger.error("the store is damaged; raising the CORRUPT alarm", { error: error.message });
+    this.#raise({ memberId: id, alarm: AlarmType.CORRUPT });
+  }
+
+  /** A member's state differs from that of the majority; 0n = nobody can tell whose is right. */
+  corrupt(memberId: bigint): void {
+    if (this.#isRaising(AlarmType.CORRUPT, memberId) || this.#hasCorrupt(memberId)) return;
+    this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: memberId !== 0n });
+  }
+
+  /** Again, since the alarm that is in this member's table may be gone elsewhere. */
+  repeat(memberId: bigint): void {
+    if (this.#isRaising(AlarmType.CORRUPT, memberId)) return;
+    this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: true });
+  }
+
+  /** This member has a sound state again. */
+  healed(): void {
+    const { id } = this.#options;
+    if (this.#isRaising(AlarmType.CORRUPT, id) || !this.#hasCorrupt(id)) return;
+    this.#propose(AlarmAction.DEACTIVATE, { memberId: id, alarm: AlarmType.CORRUPT });
+  }
+
+  #hasCorrupt(id: bigint): boolean {
+    const alarms = this.#options.alarmSet().list();
+    return alarms.some((row) => row.memberId === id && row.alarm === AlarmType.CORRUPT);
+  }
+
+  #isRaising(type: number, id: bigint): boolean {
+    return this.#raising.has(`${type} ${id}`);
+  }
+
+  #raise(alarm: AlarmMember): void {
+    this.#propose(AlarmAction.ACTIVATE, alarm);
+  }
+
+  #propose(action: number, alarm: AlarmMember): void {
+    const key = `${alarm.alarm} ${alarm.memberId}`;
+    this.#raising.add(key);
+    const settled = () => void this.#raising.delete(key);
+    const waiter = { done: settled, refused: settled };
+    this.#options.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter);
+  }
+}

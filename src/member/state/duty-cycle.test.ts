@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ManualTime } from "../../testing/index.ts";
+import { halfTime } from "./duty-cycle.ts";
+
+test("half time: the thread is left alone for as long as it was taken", async () => {
+  const time = new ManualTime();
+  const rest = halfTime(time, time);
+  const restsFrom = time.monotonicMs() + 5;
+  time.advance(5);
+  const rested = rest();
+  assert.equal(time.nextDueMs, restsFrom + 5);
+  time.advance(5);
+  await rested;
+  // Slices too short for a timer add up.
+  const short = rest();
+  assert.deepEqual([time.nextDueMs, time.hasSoon], [undefined, true]);
+  time.advance(1);
+  await short;
+  const second = rest();
+  assert.equal(time.nextDueMs, time.monotonicMs() + 1);
+  time.advance(1);
+  await second;
+});

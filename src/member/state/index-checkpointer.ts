@@ -1,0 +1,83 @@
+/**
+ * Keeps the checkpoint of the key index fresh, so that the next start need not read every record:
+ * looked at every few seconds and written when a restart would have much to read.
+ */
+import type { CheckpointingStore } from "../../mvcc/index.ts";
+import type { Clock, Logger, Timer, Timers } from "../../io/index.ts";
+import { halfTime } from "./duty-cycle.ts";
+import { CHECKPOINT_CHECK_MS } from "../limits.ts";
+
+export interface IndexCheckpointerOptions {
+  readonly store: CheckpointingStore;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+}
+
+/** For a member or a stop one is due sooner; at a stop no client is left to give way to. */
+type Occasion = "routine" | "member" | "stop";
+
+export class IndexCheckpointer {
+  readonly #options: IndexCheckpointerOptions;
+  readonly #timer: Timer;
+  #running: Promise<void> | undefined;
+  #isStopped = false;
+
+  constructor(options: IndexCheckpointerOptions) {
+    this.#options = options;
+    this.#timer = options.timers.every(CHECKPOINT_CHECK_MS, () => this.#check("routine"));
+  }
+
+  /**
+   * For a member that is to be sent the store: settles when the file lacks little, or cannot be
+   * written. Never rejects.
+   */
+  refresh(): Promise<void> {
+    return this.#writeDue("member");
+  }
+
+  /** Writes a last one when it is due. */
+  async close(): Promise<void> {
+    this.#timer.cancel();
+    await this.#writeDue("stop");
+    await this.stop();
+  }
+
+  /** None is written any more. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#timer.cancel();
+    await this.#running;
+  }
+
+  /** After the one under way. */
+  async #writeDue(occasion: Occasion): Promise<void> {
+    await this.#running;
+    this.#check(occasion);
+    await this.#running;
+  }
+
+  #check(occasion: Occasion): void {
+    if (
+      this.#isStopped ||
+      this.#running !== undefined ||
+      !this.#options.store.isCheckpointDue(occasion !== "routine")
+    )
+      return;
+    this.#running = this.#write(occasion).finally(() => {
+      this.#running = undefined;
+    });
+  }
+
+  /** A start without a checkpoint is slow, not wrong: a failure is told and tried again later. */
+  async #write(occasion: Occasion): Promise<void> {
+    const { store, clock, timers } = this.#options;
+    try {
+      await store.checkpoint(occasion === "stop" ? undefined : halfTime(clock, timers));
+    } catch (error) {
+      this.#options.logger.warn("the key index could not be written to its file", {
+        error: error instanceof Error ? error.message : String(error),
+      });
+    }
+  }
+}

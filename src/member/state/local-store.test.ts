@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { MemoryBackend } from "../../backend/index.ts";
+import type { Logger } from "../../io/index.ts";
+import { ManualTime, SimulatedDisk } from "../../testing/index.ts";
+import { LocalStore } from "./local-store.ts";
+
+const nothing = (): void => undefined;
+
+/** `work`, while time goes on by `stepMs` in each turn. */
+async function during<T>(time: ManualTime, stepMs: number, work: Promise<T>): Promise<T> {
+  let isDone = false;
+  const end = (): void => void (isDone = true);
+  work.then(end, end);
+  while (!isDone) {
+    time.advance(stepMs);
+    await setImmediate();
+  }
+  return work;
+}
+
+/**
+ * A hash needs what a compaction takes away, so that waits. While clients went on asking for one
+ * hash after the other no compaction removed anything, until the quota was used up.
+ */
+test("local store: hashes are asked for without end → a compaction ends all the same (CP-04)", async () => {
+  const time = new ManualTime();
+  const disk = new SimulatedDisk();
+  await disk.makeDirectory("/store");
+  const opening = LocalStore.open(new MemoryBackend(), {
+    directory: "/store",
+    settings: {
+      quotaBytes: 0,
+      commitRhythm: { intervalMs: 5_000, operations: 10_000 },
+      compactStepRecords: 1_000,
+      compactRestMs: 10,
+      keysOnlyWithLease: false,
+    },
+    disk,
+    clock: time,
+    timers: time,
+    logger: { info: nothing, warn: nothing, error: nothing } as unknown as Logger,
+    onDurable: nothing,
+    onFatal: assert.fail,
+  });
+  const local = await during(time, 0, opening);
+  for (let number = 0; number < 10; number += 1) {
+    const tx = local.store.begin();
+    tx.put("a", Buffer.from(String(number)), 0n);
+    tx.end();
+  }
+  let isOver = false;
+  let hashes = 0;
+  const client = async (): Promise<void> => {
+    for (; !isOver; hashes += 1) await local.hashKv(0);
+  };
+  const clients = Promise.all([client(), client()]);
+  assert.equal(local.store.compact(9), "ok");
+  local.scrubber.wake();
+  for (let turn = 0; turn < 100; turn += 1) {
+    time.advance(10);
+    await setImmediate();
+  }
+  assert.equal(local.store.isCompacting, false);
+  assert.ok(hashes > 10, "and hashes go on");
+  isOver = true;
+  await during(time, 0, clients);
+  await during(time, 0, local.close(false));
+});

@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Store } from "../../mvcc/index.ts";
+import { ManualTime, ModelStore, WatchRecorder } from "../../testing/index.ts";
+import { WatchPump } from "./watch-pump.ts";
+
+const INTERVAL_MS = 600_000;
+
+/** Clients that come back together after a restart were all told of progress in the same tick. */
+test("watch pump: streams opened together → their progress is spread over a tenth of the interval (WA-12)", () => {
+  const shares = [0x0000, 0x8000];
+  const store = new ModelStore();
+  const pump = new WatchPump({
+    store: () => store as unknown as Store,
+    isPaused: () => false,
+    progressIntervalMs: INTERVAL_MS,
+    fragmentBytesMax: 1_000_000,
+    timers: new ManualTime(),
+    entropy: {
+      bytes: () => {
+        const bytes = Buffer.alloc(2);
+        bytes.writeUInt16BE(shares.shift() ?? 0);
+        return bytes;
+      },
+    },
+    onBroken: assert.fail,
+  });
+  const sinks = [new WatchRecorder(), new WatchRecorder()];
+  for (const sink of sinks) {
+    const options = { progressNotify: true, filters: [], prevKv: false, watchId: 0 };
+    const range = { key: "a", rangeEnd: "", startRevision: 0, fragment: false };
+    pump.openStream(sink).create({ ...range, ...options });
+    sink.take();
+  }
+  const told = (nowMs: number): number[] => {
+    pump.hub.tick(nowMs);
+    return sinks.map((sink) => sink.take().length);
+  };
+  assert.deepEqual(told(1), [0, 0]);
+  assert.deepEqual(told(1 + INTERVAL_MS), [1, 0]);
+  assert.deepEqual(told(INTERVAL_MS * 1.05), [0, 0]);
+  assert.deepEqual(told(1 + INTERVAL_MS * 1.05), [0, 1]);
+});

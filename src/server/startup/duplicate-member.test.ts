@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { test, type TestContext } from "node:test";
+import { openDataDirectory, writePeers } from "../../datadir/index.ts";
+import { openHttpClient } from "../../host/index.ts";
+import { SimulatedDisk } from "../../testing/index.ts";
+import { refuseSecondCopy } from "./duplicate-member.ts";
+
+const OWN = 0xcafen;
+
+/** What answers at the member's own address there. */
+async function url(t: TestContext, status: number, memberId?: string): Promise<string> {
+  const headers = memberId === undefined ? {} : { "x-holdfast-member-id": memberId };
+  const server = createServer((_request, response) => response.writeHead(status, headers).end("x"));
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  t.after(() => server.close());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+async function refuse(
+  t: TestContext,
+  peerUrls: readonly string[],
+  listening: readonly string[] = [],
+): Promise<void> {
+  const disk = new SimulatedDisk();
+  const paths = await openDataDirectory(disk, "/data");
+  const row = { id: OWN, name: "a", peerUrls, clientUrls: [], isLearner: false };
+  await writePeers(disk, paths, { clusterId: 1n, id: OWN, members: [{ ...row, id: 7n }, row] });
+  const http = openHttpClient({});
+  t.after(() => http.close());
+  await refuseSecondCopy({ dataDirectory: "/data", disk, http, listening });
+}
+
+test("second copy: the member answers at one of its addresses → refused, and named", async (t) => {
+  const there = await url(t, 200, "cafe");
+  await assert.rejects(refuse(t, ["http://127.0.0.1:1", there]), {
+    name: "DataDirectoryError",
+    message: new RegExp(`^member cafe runs already, at ${there}: /data is a copy`),
+  });
+});
+
+test("second copy: nobody, ourselves, another member or one of etcd answers → it starts", async (t) => {
+  await refuse(t, ["http://127.0.0.1:1"]);
+  await refuse(t, [await url(t, 503, "cafe")]);
+  await refuse(t, [await url(t, 200, "cafd"), await url(t, 200)]);
+  const ours = await url(t, 200, "cafe");
+  await refuse(t, [ours], [ours]);
+});

@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { MemoryBackend } from "../../backend/index.ts";
+import { deriveMemberId, openDataDirectory, openImage } from "../../datadir/index.ts";
+import { hostDisk, systemDigests, systemTimers } from "../../host/index.ts";
+import type { Logger } from "../../io/index.ts";
+import { readWal } from "../../wal/index.ts";
+import type { ServerConfig } from "../config/config.ts";
+import { restoreInitially } from "./initial-restore.ts";
+
+const PEER_URL = "http://10.0.0.1:2380";
+const TOKEN = "etcd-cluster";
+
+function temporary(t: TestContext): string {
+  const path = mkdtempSync(join(tmpdir(), "holdfast-initial-restore-"));
+  t.after(() => rmSync(path, { recursive: true, force: true }));
+  return path;
+}
+
+/** What a member leaves in its directory there: an image of a store without keys. */
+async function backUp(location: string): Promise<string> {
+  const backend = new MemoryBackend();
+  backend.setApplied({ index: 9, term: 2 });
+  const { image } = await openImage({ backend, timers: systemTimers });
+  const pieces: Uint8Array[] = [];
+  for await (const piece of image.read(0)) pieces.push(Buffer.from(piece));
+  image.close();
+  const sha256 = systemDigests.sha256();
+  for (const piece of pieces) sha256.update(piece);
+  const directory = join(location, "00112233445566aa-8e9e");
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  const name = "2026-11-21T15:04:05.123Z_etcd_r1_i9.db";
+  writeFileSync(join(directory, name), Buffer.concat([...pieces, sha256.digest()]));
+  return directory;
+}
+
+async function start(dataDirectory: string, location: string): Promise<string[]> {
+  const lines: string[] = [];
+  const say = (message: string): void => void lines.push(message);
+  const logger: Logger = {
+    debug: say,
+    info: say,
+    warn: say,
+    error: say,
+    isEnabled: () => true,
+    child: () => logger,
+  };
+  const config = {
+    name: "m1",
+    dataDirectory,
+    walDirectory: undefined,
+    initialRestoreFrom: location,
+    initialCluster: [{ name: "m1", peerUrls: [PEER_URL] }],
+    initialClusterState: "new",
+    clusterToken: TOKEN,
+  };
+  await restoreInitially(config as unknown as ServerConfig, logger);
+  return lines;
+}
+
+async function idsOf(dataDirectory: string) {
+  const wal = join(dataDirectory, "member/wal");
+  const reader = await readWal(hostDisk, wal, { index: 1, term: 1 });
+  for await (const _ of reader.batches());
+  assert.ok(reader.metadata !== undefined);
+  return reader.metadata;
+}
+
+/**
+ * The restored cluster had the ids of the lost one, which come from URLs and token. A member of the
+ * lost one that came back was taken for one of its own, and the restored member for a liar: it
+ * answered `corrupt cluster` from then on.
+ */
+test("initial restore: the flags of the lost cluster → other ids than it had; kept at later starts (EQ-c5)", async (t) => {
+  const root = temporary(t);
+  await backUp(`${root}/backups`);
+  const [first, second] = [`${root}/first`, `${root}/second`];
+  await start(first, `${root}/backups`);
+  await start(second, `${root}/backups`);
+  const ids = await idsOf(first);
+  assert.notEqual(ids.nodeId, deriveMemberId([PEER_URL], TOKEN, systemDigests));
+  assert.notEqual(ids.nodeId, (await idsOf(second)).nodeId);
+  assert.notEqual(ids.clusterId, (await idsOf(second)).clusterId);
+  assert.deepEqual(await start(first, `${root}/backups`), []);
+  assert.deepEqual(await idsOf(first), ids);
+});
+
+/**
+ * Nobody was at hand, and the member stayed down: its data directory was a volume with lost+found,
+ * or the directory above belonged to root, or a restore had been killed there.
+ */
+test("initial restore: a volume, what a killed restore left → begins all the same (EQ-c5)", async (t) => {
+  const root = temporary(t);
+  await backUp(`${root}/backups`);
+  const data = `${root}/data`;
+  mkdirSync(`${data}/lost+found`, { recursive: true });
+  await start(data, `${root}/backups`);
+  const { nodeId } = await idsOf(data);
+  for (const mark of ["restore.unfinished", "restore.scratch"]) {
+    rmSync(`${data}/member/wal`, { recursive: true });
+    mkdirSync(`${data}/${mark}`);
+    assert.deepEqual(await start(data, `${root}/none`), []);
+    await assert.rejects(openDataDirectory(hostDisk, data), /was ended on its way/);
+    const lines = await start(data, `${root}/backups`);
+    assert.equal(lines[0], "a restore was ended on its way; beginning it again");
+    assert.notEqual((await idsOf(data)).nodeId, nodeId);
+    await openDataDirectory(hostDisk, data);
+  }
+});
