@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { fileOf, roomOf, showSummary, summarize, unbundled } from "./profile-summary.ts";
+import { fileOf, moduleOf, showSummary, summarize, unbundled } from "./profile-summary.ts";
 
 const frame = (functionName: string, url: string, lineNumber = 0) => ({
   functionName,
@@ -52,10 +52,10 @@ test("profile summary: the beginning skipped → only what comes after it", () =
 test("profile summary: URLs of a checkout, a package and Node → file and room", () => {
   assert.equal(fileOf("file:///work/main/src/mvcc/index.ts"), "src/mvcc/index.ts");
   assert.equal(fileOf("node:internal/timers"), "node:internal/timers");
-  assert.equal(roomOf("src/mvcc/index.ts"), "mvcc");
-  assert.equal(roomOf("dist/index.js"), "dist/index.js");
-  assert.equal(roomOf("node_modules/lmdb/node-index.js"), "node_modules/lmdb");
-  assert.equal(roomOf("node:internal/timers"), "node");
+  assert.equal(moduleOf("src/mvcc/index.ts"), "mvcc");
+  assert.equal(moduleOf("dist/index.js"), "dist/index.js");
+  assert.equal(moduleOf("node_modules/lmdb/node-index.js"), "node_modules/lmdb");
+  assert.equal(moduleOf("node:internal/timers"), "node");
 });
 
 test("profile summary: a file with a map beside it → the module that a function was written in", (t) => {

@@ -67,7 +67,7 @@ export function summarize(profiles: readonly CpuProfile[], skipSeconds = 0): Pro
       const place = frame.url === "" ? name : `${name} ${file}:${frame.lineNumber + 1}`;
       add(functions, place, micros);
       add(files, frame.url === "" ? name : file, micros);
-      add(rooms, frame.url === "" ? name : roomOf(file), micros);
+      add(rooms, frame.url === "" ? name : moduleOf(file), micros);
     }
   }
   return {
@@ -121,7 +121,7 @@ export function fileOf(url: string): string {
   return found?.[1] ?? url;
 }
 
-export function roomOf(file: string): string {
+export function moduleOf(file: string): string {
   const parts = file.split("/");
   if (parts[0] === "src" || parts[0] === "dist") return parts.length > 2 ? (parts[1] ?? "") : file;
   if (parts[0] === "node_modules") return `node_modules/${parts[1] ?? ""}`;

@@ -1,12 +1,12 @@
-/** The plan of the house: which room may see which, and the listed exceptions to the rules. */
+/** The layer table: which module may see which, and the listed exceptions to the rules. */
 
-export interface Room {
-  readonly floor: number;
-  /** Rooms of the same floor that it may import. */
+export interface Module {
+  readonly layer: number;
+  /** Modules of the same layer that it may import. */
   readonly friends?: readonly string[];
-  /** Rooms below that it must not import all the same. */
+  /** Modules below that it must not import all the same. */
   readonly never?: readonly string[];
-  /** If given, the only rooms it may import. */
+  /** If given, the only modules it may import. */
   readonly only?: readonly string[];
   /** May import `node:` modules. */
   readonly usesNode?: boolean;
@@ -16,68 +16,68 @@ export interface Room {
 
 const DURABLE_AND_BELOW = ["raft", "wal", "backend", "snapshot"];
 
-/** Floors of ARCHITECTURE.md. A room imports what stands below it, and its listed friends. */
-export const ROOMS: Readonly<Record<string, Room>> = {
-  base: { floor: 0 },
-  errors: { floor: 0, friends: ["base"] },
-  wire: { floor: 0, friends: ["base", "errors"] },
-  io: { floor: 1 },
+/** Layers of ARCHITECTURE.md. A module imports what stands below it, and its listed friends. */
+export const MODULES: Readonly<Record<string, Module>> = {
+  base: { layer: 0 },
+  errors: { layer: 0, friends: ["base"] },
+  wire: { layer: 0, friends: ["base", "errors"] },
+  io: { layer: 1 },
   host: {
-    floor: 1,
+    layer: 1,
     friends: ["io"],
     only: ["base", "errors", "io"],
     usesNode: true,
     touchesWorld: true,
   },
   testing: {
-    floor: 1,
+    layer: 1,
     friends: ["io"],
     only: ["base", "errors", "wire", "io"],
     usesNode: true,
   },
-  raft: { floor: 2, only: ["base", "errors", "wire", "io"] },
-  http2: { floor: 2, only: ["base", "errors", "io"] },
-  grpc: { floor: 2, friends: ["http2"] },
-  wal: { floor: 3, never: ["raft", "http2", "grpc"] },
+  raft: { layer: 2, only: ["base", "errors", "wire", "io"] },
+  http2: { layer: 2, only: ["base", "errors", "io"] },
+  grpc: { layer: 2, friends: ["http2"] },
+  wal: { layer: 3, never: ["raft", "http2", "grpc"] },
   // A store gives an image of itself as a bbolt file, made by a thread of its own.
-  backend: { floor: 3, friends: ["snapshot"], never: ["raft", "http2", "grpc"], usesNode: true },
-  snapshot: { floor: 3, never: ["raft", "http2", "grpc"] },
-  mvcc: { floor: 4, never: ["wal", "raft", "http2", "grpc"] },
-  watch: { floor: 4, friends: ["mvcc"], never: ["wal", "raft", "http2", "grpc"] },
-  lease: { floor: 4, friends: ["mvcc"], never: ["wal", "raft", "http2", "grpc"] },
-  auth: { floor: 4, never: ["wal", "raft", "http2", "grpc"] },
-  alarm: { floor: 4, never: ["wal", "raft", "http2", "grpc"] },
-  apply: { floor: 5, never: ["wal", "raft", "http2", "grpc", "snapshot"] },
-  datadir: { floor: 5, friends: ["apply"], never: ["raft", "http2", "grpc"] },
-  member: { floor: 6, friends: ["integrity"], never: ["http2", "grpc"] },
-  integrity: { floor: 6, never: ["http2", "grpc"] },
-  rpc: { floor: 7, never: DURABLE_AND_BELOW },
-  monitoring: { floor: 7, never: DURABLE_AND_BELOW },
-  peer: { floor: 7, never: ["backend"] },
-  client: { floor: 7, only: ["base", "errors", "wire", "io", "raft", "http2", "grpc", "host"] },
+  backend: { layer: 3, friends: ["snapshot"], never: ["raft", "http2", "grpc"], usesNode: true },
+  snapshot: { layer: 3, never: ["raft", "http2", "grpc"] },
+  mvcc: { layer: 4, never: ["wal", "raft", "http2", "grpc"] },
+  watch: { layer: 4, friends: ["mvcc"], never: ["wal", "raft", "http2", "grpc"] },
+  lease: { layer: 4, friends: ["mvcc"], never: ["wal", "raft", "http2", "grpc"] },
+  auth: { layer: 4, never: ["wal", "raft", "http2", "grpc"] },
+  alarm: { layer: 4, never: ["wal", "raft", "http2", "grpc"] },
+  apply: { layer: 5, never: ["wal", "raft", "http2", "grpc", "snapshot"] },
+  datadir: { layer: 5, friends: ["apply"], never: ["raft", "http2", "grpc"] },
+  member: { layer: 6, friends: ["integrity"], never: ["http2", "grpc"] },
+  integrity: { layer: 6, never: ["http2", "grpc"] },
+  rpc: { layer: 7, never: DURABLE_AND_BELOW },
+  monitoring: { layer: 7, never: DURABLE_AND_BELOW },
+  peer: { layer: 7, never: ["backend"] },
+  client: { layer: 7, only: ["base", "errors", "wire", "io", "raft", "http2", "grpc", "host"] },
   // A finished backup is read back by a thread of its own.
-  backup: { floor: 7, never: ["raft", "http2", "grpc", "peer", "rpc"], usesNode: true },
+  backup: { layer: 7, never: ["raft", "http2", "grpc", "peer", "rpc"], usesNode: true },
   server: {
-    floor: 8,
+    layer: 8,
     friends: ["ctl", "dev", "disaster", "utl"],
     usesNode: true,
     touchesWorld: true,
   },
-  dev: { floor: 8, only: ["base", "wire"], usesNode: true, touchesWorld: true },
+  dev: { layer: 8, only: ["base", "wire"], usesNode: true, touchesWorld: true },
   ctl: {
-    floor: 8,
+    layer: 8,
     only: ["base", "errors", "wire", "client", "host"],
     usesNode: true,
     touchesWorld: true,
   },
-  disaster: { floor: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
-  utl: { floor: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
-  guard: { floor: 8, only: ["base", "errors", "client", "host"], usesNode: true },
-  subnet: { floor: 8, only: ["base", "errors", "client", "host"], usesNode: true },
-  agent: { floor: 8, only: ["base", "errors", "client", "host"], usesNode: true },
+  disaster: { layer: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
+  utl: { layer: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
+  guard: { layer: 8, only: ["base", "errors", "client", "host"], usesNode: true },
+  subnet: { layer: 8, only: ["base", "errors", "client", "host"], usesNode: true },
+  agent: { layer: 8, only: ["base", "errors", "client", "host"], usesNode: true },
 };
 
-/** Above host, only these may import it: everyone else gets its seams handed in. */
+/** Above host, only these may import it: everyone else gets its I/O interfaces handed in. */
 export const HOST_USERS: readonly string[] = [
   "server",
   "client",
@@ -89,13 +89,15 @@ export const HOST_USERS: readonly string[] = [
   "agent",
 ];
 
-/** npm packages that more rooms than one may know: those that read command lines. */
+/** npm packages that more modules than one may know: those that read command lines. */
 export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {
   commander: ["ctl", "dev", "disaster", "utl"],
 };
 
-/** Front doors beside a room's index.ts, for programs that need a small part of a large room. */
-export const SIDE_DOORS: readonly string[] = ["src/host/outbound.ts"];
+/**
+ * entry point beside a module's index.ts, for programs that need a small part of a large module.
+ */
+export const EXTRA_ENTRY_POINTS: readonly string[] = ["src/host/outbound.ts"];
 
 /** Files of `src/` that nobody needs to import, since something outside starts there. */
 export const ENTRY_POINTS: readonly string[] = [
@@ -130,7 +132,8 @@ export const UNTESTED: Readonly<Record<string, string>> = {
 };
 
 /**
- * Rooms that are proven from outside their folder, each with the suite that goes through its door.
+ * Modules that are proven from outside their folder, each with the suite that goes through its
+ * entry point.
  */
 export const SUITES: Readonly<Record<string, string>> = {
   // Its tests stand beside the code, and use it as others do.

@@ -1,6 +1,6 @@
 /**
- * A source file as the house rules see it: its text, its code without comments and literals, and
- * what it imports. A scanner of some eighty lines is enough; the compiler checks the grammar.
+ * A source file as the repository rules see it: its text, its code without comments and literals,
+ * and what it imports. A scanner of some eighty lines is enough; the compiler checks the grammar.
  */
 
 export interface Import {

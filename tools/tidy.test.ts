@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { ENTRY_POINTS, LARGE_FILES, ROOMS, UNTESTED } from "./layers.ts";
+import { ENTRY_POINTS, LARGE_FILES, MODULES, UNTESTED } from "./layers.ts";
 import {
   bans,
   cycles,
   dead,
   dependencies,
-  floors,
+  layers,
   makeTree,
   nodeModules,
   readTree,
@@ -40,26 +40,26 @@ test("tidy: files named in the lists of exceptions exist", () => {
   // A large file may still be to come (raft/), but one that came must be there.
   const missing = named.filter((path) => !real.files.has(path));
   assert.deepEqual(missing, []);
-  assert.ok(LARGE_FILES.every((path) => ROOMS[path.split("/")[1] ?? ""] !== undefined));
+  assert.ok(LARGE_FILES.every((path) => MODULES[path.split("/")[1] ?? ""] !== undefined));
 });
 
 test("tidy: an import upwards → refused", () => {
   assert.deepEqual(
-    messages(floors, { "src/wal/a.ts": 'import { x } from "../member/index.ts";' }),
-    ["src/wal/a.ts:1 wal/ (floor 3) must not import member/ (floor 6)"],
+    messages(layers, { "src/wal/a.ts": 'import { x } from "../member/index.ts";' }),
+    ["src/wal/a.ts:1 wal/ (layer 3) must not import member/ (layer 6)"],
   );
 });
 
 test("tidy: an import between neighbours → refused unless they are listed friends", () => {
-  const found = messages(floors, {
+  const found = messages(layers, {
     "src/lease/a.ts": 'import type { S } from "../mvcc/index.ts";',
     "src/mvcc/a.ts": '\nimport type { L } from "../lease/index.ts";',
   });
-  assert.deepEqual(found, ["src/mvcc/a.ts:2 mvcc/ (floor 4) must not import lease/ (floor 4)"]);
+  assert.deepEqual(found, ["src/mvcc/a.ts:2 mvcc/ (layer 4) must not import lease/ (layer 4)"]);
 });
 
-test("tidy: a room kept from a lower one → refused", () => {
-  const found = messages(floors, {
+test("tidy: a module kept from a lower one → refused", () => {
+  const found = messages(layers, {
     "src/rpc/kv.ts": 'import { open } from "../wal/index.ts";',
     "src/member/a.ts": 'import { Disk } from "../host/index.ts";',
     "src/rpc/b.ts": 'import { sim } from "../testing/index.ts";',
@@ -71,8 +71,8 @@ test("tidy: a room kept from a lower one → refused", () => {
   ]);
 });
 
-test("tidy: an import past a front door → refused, except from a test or by a listed side door", () => {
-  const found = messages(floors, {
+test("tidy: an import past a entry point → refused, except from a test or by a listed side door", () => {
+  const found = messages(layers, {
     "src/client/a.ts": 'import { connect } from "../host/outbound.ts";',
     "src/grpc/a.ts": 'import { f } from "../http2/frame.ts";',
     "src/grpc/a.test.ts": 'import { f } from "../http2/frame.ts";',
@@ -84,9 +84,9 @@ test("tidy: an import past a front door → refused, except from a test or by a 
   ]);
 });
 
-test("tidy: an unknown room → refused until it has a floor", () => {
-  const found = messages(floors, { "src/cellar/a.ts": 'import { b } from "../base/index.ts";' });
-  assert.deepEqual(found, ['src/cellar/a.ts:1 room "cellar" has no floor in tools/layers.ts']);
+test("tidy: an unknown module → refused until it has a layer", () => {
+  const found = messages(layers, { "src/cellar/a.ts": 'import { b } from "../base/index.ts";' });
+  assert.deepEqual(found, ['src/cellar/a.ts:1 module "cellar" has no layer in tools/layers.ts']);
 });
 
 test("tidy: files that import each other in a ring → named with the ring", () => {
@@ -100,7 +100,7 @@ test("tidy: files that import each other in a ring → named with the ring", () 
   ]);
 });
 
-test("tidy: a package in two rooms, undeclared or unused → refused", () => {
+test("tidy: a package in two modules, undeclared or unused → refused", () => {
   const found = messages(
     dependencies,
     {
@@ -114,7 +114,7 @@ test("tidy: a package in two rooms, undeclared or unused → refused", () => {
   assert.deepEqual(found, [
     "src/wal/a.ts:1 lmdb belongs to backend/ alone",
     "src/wire/a.ts:1 @scope/thing is not in package.json's dependencies",
-    "package.json:1 yaml is imported by no room",
+    "package.json:1 yaml is imported by no module",
   ]);
 });
 
@@ -124,10 +124,10 @@ test("tidy: a Node module outside host/, server/ and backend/ → refused", () =
     "src/mvcc/a.ts": 'import { open } from "node:fs";',
     "src/mvcc/a.test.ts": 'import { test } from "node:test";',
   });
-  assert.deepEqual(found, ["src/mvcc/a.ts:1 node:fs belongs behind a seam"]);
+  assert.deepEqual(found, ["src/mvcc/a.ts:1 node:fs belongs behind an io/ interface"]);
 });
 
-test("tidy: clock, randomness, timers, process and console → refused in a room of the middle", () => {
+test("tidy: clock, randomness, timers, process and console → refused in a module of the middle", () => {
   const code = [
     "const a = Date.now();",
     "const b = Math.random();",
@@ -195,7 +195,7 @@ test("tidy: a file that only a test imports → dead, except in testing/", () =>
   assert.deepEqual(found, ["src/a/unused.ts:1 no file of the product imports it"]);
 });
 
-test("tidy: a file that no test of its room reaches → refused, unless it holds data alone", () => {
+test("tidy: a file that no test of its module reaches → refused, unless it holds data alone", () => {
   const found = messages(tested, {
     "src/a/index.ts": 'export { C } from "./bare.ts"; export function f() {}',
     "src/a/types.ts": "export interface A {}\nexport type B = A;",
@@ -215,7 +215,7 @@ test("tidy: a file that no test of its room reaches → refused, unless it holds
   );
 });
 
-test("tidy: a suite under test/ proves its room through the front door, other rooms not", () => {
+test("tidy: a suite under test/ proves its module through the entry point, other modules not", () => {
   const found = messages(tested, {
     "src/rpc/index.ts": 'export { f } from "./kv.ts";',
     "src/rpc/kv.ts": "export function f() {}",

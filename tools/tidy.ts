@@ -1,6 +1,6 @@
 /**
- * The house rules that neither the compiler, the linter nor the formatter knows: floors and front
- * doors, what may touch the world, one room for each dependency, and no dead files.
+ * The repository rules that neither the compiler, the linter nor the formatter knows: layers and
+ * front doors, what may touch the world, one module for each dependency, and no dead files.
  *
  * Every rule is a function of a `Tree`, so that its test can show it a small tree that breaks it.
  */
@@ -13,9 +13,9 @@ import {
   LARGE_FILE_LINES_MAX,
   LARGE_FILES,
   LINE_COLUMNS_MAX,
-  ROOMS,
+  MODULES,
   SHARED_PACKAGES,
-  SIDE_DOORS,
+  EXTRA_ENTRY_POINTS,
   SUITES,
   UNTESTED,
 } from "./layers.ts";
@@ -70,7 +70,7 @@ export function isTest(path: string): boolean {
 }
 
 /** "wire" for src/wire/kv.ts; "" for src/index.ts. */
-function roomOf(path: string): string {
+function moduleOf(path: string): string {
   const parts = path.split("/");
   return parts.length > 2 ? (parts[1] ?? "") : "";
 }
@@ -79,27 +79,27 @@ function productFiles(tree: Tree): SourceFile[] {
   return [...tree.files.values()].filter((file) => !isTest(file.path));
 }
 
-function mayImport(room: string, target: string): string | undefined {
-  const from = ROOMS[room];
-  const to = ROOMS[target];
-  if (from === undefined) return `room "${room}" has no floor in tools/layers.ts`;
-  if (to === undefined) return `room "${target}" has no floor in tools/layers.ts`;
+function mayImport(module: string, target: string): string | undefined {
+  const from = MODULES[module];
+  const to = MODULES[target];
+  if (from === undefined) return `module "${module}" has no layer in tools/layers.ts`;
+  if (to === undefined) return `module "${target}" has no layer in tools/layers.ts`;
   if (target === "testing") return "testing/ is for tests only";
-  if (target === "host" && !HOST_USERS.includes(room)) return "host/ is handed in through io/";
+  if (target === "host" && !HOST_USERS.includes(module)) return "host/ is handed in through io/";
   if (from.only?.includes(target) === false)
-    return `${room}/ may import only ${from.only.join(", ")}`;
-  if (from.never?.includes(target) === true) return `${room}/ must never import ${target}/`;
-  const isBelow = to.floor < from.floor;
+    return `${module}/ may import only ${from.only.join(", ")}`;
+  if (from.never?.includes(target) === true) return `${module}/ must never import ${target}/`;
+  const isBelow = to.layer < from.layer;
   const isFriend = from.friends?.includes(target) === true;
   if (isBelow || isFriend) return undefined;
-  return `${room}/ (floor ${from.floor}) must not import ${target}/ (floor ${to.floor})`;
+  return `${module}/ (layer ${from.layer}) must not import ${target}/ (layer ${to.layer})`;
 }
 
-/** Imports between rooms go downwards, and through the other room's front door. */
-export const floors: Rule = (tree) => {
+/** Imports between modules go downwards, and through the other module's entry point. */
+export const layers: Rule = (tree) => {
   const findings: Finding[] = [];
   for (const file of productFiles(tree)) {
-    const room = roomOf(file.path);
+    const module = moduleOf(file.path);
     for (const { specifier, line } of file.imports) {
       if (!specifier.startsWith(".")) continue;
       const target = resolveImport(file.path, specifier);
@@ -107,19 +107,20 @@ export const floors: Rule = (tree) => {
         findings.push({ rule, path: file.path, line, message });
       };
       if (!target.startsWith("src/")) {
-        if (!target.endsWith(".json")) add("floors", `imports ${target} from outside src/`);
+        if (!target.endsWith(".json")) add("layers", `imports ${target} from outside src/`);
         continue;
       }
-      const targetRoom = roomOf(target);
-      if (targetRoom === room) continue;
-      const isDoor = target === `src/${targetRoom}/index.ts` || SIDE_DOORS.includes(target);
-      if (targetRoom !== "" && !isDoor) {
-        add("front door", `imports ${target} past src/${targetRoom}/index.ts`);
+      const targetModule = moduleOf(target);
+      if (targetModule === module) continue;
+      const isEntryPoint =
+        target === `src/${targetModule}/index.ts` || EXTRA_ENTRY_POINTS.includes(target);
+      if (targetModule !== "" && !isEntryPoint) {
+        add("entry point", `imports ${target} past src/${targetModule}/index.ts`);
       }
-      if (room === "") continue;
+      if (module === "") continue;
       const refusal =
-        targetRoom === "" ? "src/ itself is above every room" : mayImport(room, targetRoom);
-      if (refusal !== undefined) add("floors", refusal);
+        targetModule === "" ? "src/ itself is above every module" : mayImport(module, targetModule);
+      if (refusal !== undefined) add("layers", refusal);
     }
   }
   return findings;
@@ -154,7 +155,7 @@ function packageName(specifier: string): string {
   return specifier.startsWith("@") ? parts.slice(0, 2).join("/") : (parts[0] ?? "");
 }
 
-/** Each npm package is declared, used, and known to one room alone, or to those listed. */
+/** Each npm package is declared, used, and known to one module alone, or to those listed. */
 export const dependencies: Rule = (tree) => {
   const findings: Finding[] = [];
   const owners = new Map<string, string>();
@@ -162,36 +163,36 @@ export const dependencies: Rule = (tree) => {
     for (const { specifier, line } of file.imports) {
       if (specifier.startsWith(".") || specifier.startsWith("node:")) continue;
       const name = packageName(specifier);
-      const room = roomOf(file.path);
+      const module = moduleOf(file.path);
       const add = (message: string): void => {
         findings.push({ rule: "dependency", path: file.path, line, message });
       };
       if (!tree.dependencies.includes(name)) add(`${name} is not in package.json's dependencies`);
-      const owner = owners.get(name) ?? room;
+      const owner = owners.get(name) ?? module;
       owners.set(name, owner);
-      if (SHARED_PACKAGES[name]?.includes(room) === true) continue;
-      if (owner !== room) add(`${name} belongs to ${owner}/ alone`);
+      if (SHARED_PACKAGES[name]?.includes(module) === true) continue;
+      if (owner !== module) add(`${name} belongs to ${owner}/ alone`);
     }
   }
   for (const name of tree.dependencies) {
     if (owners.has(name)) continue;
-    const message = `${name} is imported by no room`;
+    const message = `${name} is imported by no module`;
     findings.push({ rule: "dependency", path: "package.json", line: 1, message });
   }
   return findings;
 };
 
-/** Only the rooms at the edge of the machine know Node's modules. */
+/** Only the modules at the edge of the machine know Node's modules. */
 export const nodeModules: Rule = (tree) =>
   productFiles(tree).flatMap((file) =>
     file.imports
       .filter(({ specifier }) => specifier.startsWith("node:"))
-      .filter(() => ROOMS[roomOf(file.path)]?.usesNode !== true)
+      .filter(() => MODULES[moduleOf(file.path)]?.usesNode !== true)
       .map(({ specifier, line }) => ({
         rule: "node modules",
         path: file.path,
         line,
-        message: `${specifier} belongs behind a seam`,
+        message: `${specifier} belongs behind an io/ interface`,
       })),
   );
 
@@ -210,8 +211,10 @@ const WORLD = [
 /** Clock, randomness, timers, process and console are handed in, so that a test can hold them. */
 export const world: Rule = (tree) =>
   productFiles(tree)
-    .filter((file) => ROOMS[roomOf(file.path)]?.touchesWorld !== true)
-    .flatMap((file) => matches(file, "world", WORLD, (text) => `${text} belongs behind a seam`));
+    .filter((file) => MODULES[moduleOf(file.path)]?.touchesWorld !== true)
+    .flatMap((file) =>
+      matches(file, "world", WORLD, (text) => `${text} belongs behind an io/ interface`),
+    );
 
 function matches(
   file: SourceFile,
@@ -297,7 +300,7 @@ export const dead: Rule = (tree) => {
     .filter((file) => !ENTRY_POINTS.includes(file.path))
     .filter((file) => {
       const users = importers.get(file.path) ?? [];
-      const isForTests = roomOf(file.path) === "testing";
+      const isForTests = moduleOf(file.path) === "testing";
       return !users.some((user) => isForTests || !isTest(user));
     })
     .map((file) => ({
@@ -311,7 +314,7 @@ export const dead: Rule = (tree) => {
 const HAS_CODE =
   /^\s*(?:export\s+)?(?:(?:async\s+)?function|(?:abstract\s+)?class|const\s+\w+[^=\n]*=\s*(?:async\s*)?\([^)]*\)[^=;]*=>)/m;
 
-/** Files of a room that its own tests reach past the front door, or its suite through it. */
+/** Files of a module that its own tests reach past the entry point, or its suite through it. */
 function reachedByTests(tree: Tree): Set<string> {
   const reached = new Set<string>();
   const visit = (from: SourceFile, mayEnter: (target: string) => boolean): void => {
@@ -328,7 +331,7 @@ function reachedByTests(tree: Tree): Set<string> {
     if (!file.path.endsWith(".test.ts")) continue;
     const folder = file.path.slice(0, file.path.lastIndexOf("/") + 1);
     visit(file, (target) => {
-      if (folder === SUITES[roomOf(target)]) return true;
+      if (folder === SUITES[moduleOf(target)]) return true;
       return target.startsWith(folder) && !target.endsWith("/index.ts");
     });
   }
@@ -336,13 +339,13 @@ function reachedByTests(tree: Tree): Set<string> {
 }
 
 /**
- * Every file that does something is reached from a test in its folder, or from its room's suite.
+ * Every file that does something is reached from a test in its folder, or from its module's suite.
  */
 export const tested: Rule = (tree) => {
   const reached = reachedByTests(tree);
   return productFiles(tree)
     .filter((file) => !file.path.endsWith("/index.ts") && UNTESTED[file.path] === undefined)
-    .filter((file) => roomOf(file.path) !== "testing" && HAS_CODE.test(file.code))
+    .filter((file) => moduleOf(file.path) !== "testing" && HAS_CODE.test(file.code))
     .filter((file) => {
       const stem = file.path.slice(0, -".ts".length);
       const beside = [".test.ts", ".prop.test.ts", ".fuzz.test.ts"];
@@ -352,12 +355,12 @@ export const tested: Rule = (tree) => {
       rule: "test beside",
       path: file.path,
       line: 1,
-      message: "no test in its room reaches it; add one, or list it in tools/layers.ts",
+      message: "no test in its module reaches it; add one, or list it in tools/layers.ts",
     }));
 };
 
 export const RULES: readonly Rule[] = [
-  floors,
+  layers,
   cycles,
   dependencies,
   nodeModules,

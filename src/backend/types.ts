@@ -162,11 +162,11 @@ export interface Backend {
  * durable, so the only price of a longer one is a replay of that much more at a start, which the
  * operations limit, while each commit's own syncs stand in the way of the log's (decision 0008).
  */
-export interface CommitRhythm {
+export interface CommitInterval {
   readonly intervalMs: number;
   readonly operations: number;
 }
-export const COMMIT_RHYTHM: CommitRhythm = { intervalMs: 5_000, operations: 10_000 };
+export const COMMIT_INTERVAL: CommitInterval = { intervalMs: 5_000, operations: 10_000 };
 /** Large values fill memory before they fill the count. */
 export const COMMIT_BYTES = 8 * 1024 * 1024;
 
@@ -174,7 +174,7 @@ export const COMMIT_BYTES = 8 * 1024 * 1024;
 export function shouldCommit(
   backend: Backend,
   sinceLastMs: number,
-  rhythm: CommitRhythm = COMMIT_RHYTHM,
+  rhythm: CommitInterval = COMMIT_INTERVAL,
 ): boolean {
   if (backend.pendingOperations >= rhythm.operations) return true;
   if (backend.pendingBytes >= COMMIT_BYTES) return true;

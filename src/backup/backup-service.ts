@@ -27,10 +27,10 @@ import { nameImage, PART_SUFFIX } from "./names.ts";
 import { ownDirectory } from "./own-directory.ts";
 import { Pace } from "./pace.ts";
 import { expiredFiles } from "./retention.ts";
-import type { BackupMeasures, BackupParts } from "./types.ts";
+import type { BackupMetrics, BackupParts } from "./types.ts";
 
 export class BackupService {
-  readonly measures: BackupMeasures = {
+  readonly measures: BackupMetrics = {
     images: 0,
     imageFailures: 0,
     imageMismatches: 0,

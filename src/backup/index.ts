@@ -5,4 +5,4 @@ export { readMeta } from "./image-reader.ts";
 export { hasBackups } from "./locate.ts";
 export { restoreBackups, type RestoreBackupsOptions } from "./restore-backups.ts";
 export { ThreadImageReader } from "./thread-reader.ts";
-export type { BackupMeasures, BackupSettings } from "./types.ts";
+export type { BackupMetrics, BackupSettings } from "./types.ts";

@@ -17,7 +17,7 @@ import { COLLECT_BYTES, PIECE_BYTES_MAX, PIECES_MAX } from "./limits.ts";
 import { namePiece, PART_SUFFIX, type PieceName } from "./names.ts";
 import type { Pace } from "./pace.ts";
 import { encodeNote } from "./piece-note.ts";
-import type { BackupMeasures, BackupSource } from "./types.ts";
+import type { BackupMetrics, BackupSource } from "./types.ts";
 
 export interface LogArchiverOptions {
   readonly source: BackupSource;
@@ -27,7 +27,7 @@ export interface LogArchiverOptions {
   readonly pace: Pick<Pace, "spend">;
   readonly directory: string;
   readonly pieceMs: number;
-  readonly measures: BackupMeasures;
+  readonly measures: BackupMetrics;
   /** Entries are lost to the archive: an image is wanted. */
   readonly onGap: () => void;
 }

@@ -57,7 +57,7 @@ export interface BackupParts {
 }
 
 /** Since the start; times are wall clock. */
-export interface BackupMeasures {
+export interface BackupMetrics {
   images: number;
   imageFailures: number;
   /** Images that were written and did not say what the member says. */

@@ -70,7 +70,7 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
     group: "Cluster",
     name: "care log",
     summary: "Shows what members found wrong, and what they did",
-    load: async () => (await import("./commands/care-log.ts")).careLog,
+    load: async () => (await import("./commands/care-log.ts")).repairEvents,
   },
   {
     group: "Cluster",

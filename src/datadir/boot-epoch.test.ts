@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sealed } from "./sealed-file.ts";
 import { SimulatedDisk } from "../testing/index.ts";
-import { nextLife, writeLife } from "./boot-epoch.ts";
+import { nextBootEpoch, writeBootEpoch } from "./boot-epoch.ts";
 
 async function newDisk(): Promise<SimulatedDisk> {
   const disk = new SimulatedDisk();
@@ -13,10 +13,10 @@ async function newDisk(): Promise<SimulatedDisk> {
 
 test("life: each start → one more, with its own nonce; why it is quarantined stays", async () => {
   const disk = await newDisk();
-  const { life: first } = await nextLife(disk, "/m/epoch", { nonce: 7, wallMs: 0 });
+  const { life: first } = await nextBootEpoch(disk, "/m/epoch", { nonce: 7, wallMs: 0 });
   assert.deepEqual(first, { epoch: 1, nonce: 7, base: 0 });
-  await writeLife(disk, "/m/epoch", { ...first, lost: "it did" });
-  const second = await nextLife(disk, "/m/epoch", { nonce: 8, wallMs: 0 });
+  await writeBootEpoch(disk, "/m/epoch", { ...first, lost: "it did" });
+  const second = await nextBootEpoch(disk, "/m/epoch", { nonce: 8, wallMs: 0 });
   const life = { epoch: 2, nonce: 8, base: 0, lost: "it did" };
   assert.deepEqual(second, { life, isDamaged: false });
 });
@@ -26,7 +26,7 @@ test("life: a file that is damaged → a life later than all that were counted",
   for (const text of ["", "{", '{"epoch":-1,"nonce":1,"base":0}', '{"epoch":"x"}', "null"]) {
     for (const bytes of [Buffer.from(text), sealed(text)]) {
       disk.place("/m/epoch", bytes);
-      const next = await nextLife(disk, "/m/epoch", { nonce: 7, wallMs: 1_795_000_000_000 });
+      const next = await nextBootEpoch(disk, "/m/epoch", { nonce: 7, wallMs: 1_795_000_000_000 });
       const life = { epoch: 1_795_000_000, nonce: 7, base: 0 };
       assert.deepEqual(next, { life, isDamaged: true });
     }
@@ -37,8 +37,8 @@ test("life: a file that is damaged → a life later than all that were counted",
 // the next such read gave a number below the last one: the member was accused (seed 180001).
 test("life: a read that fails once → the file is known all the same", async () => {
   const disk = await newDisk();
-  await writeLife(disk, "/m/epoch", { epoch: 5, nonce: 7, base: 0 });
+  await writeBootEpoch(disk, "/m/epoch", { epoch: 5, nonce: 7, base: 0 });
   disk.failNext("read", "EIO");
-  const next = await nextLife(disk, "/m/epoch", { nonce: 8, wallMs: 1_000 });
+  const next = await nextBootEpoch(disk, "/m/epoch", { nonce: 8, wallMs: 1_000 });
   assert.deepEqual(next, { life: { epoch: 6, nonce: 8, base: 0 }, isDamaged: false });
 });

@@ -3,29 +3,29 @@
  * (sealed-file.ts), of the present one, durable before a word of it is said.
  */
 import type { Disk } from "../io/index.ts";
-import type { Life } from "../wire/index.ts";
+import type { BootEpoch } from "../wire/index.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";
 
-export interface StoredLife extends Life {
+export interface StoredBootEpoch extends BootEpoch {
   /** Why this member is quarantined. */
   readonly lost?: string;
 }
 
 /** Of a member that has never started. */
-export const NO_LIFE: Life = { epoch: 0, nonce: 0, base: 0 };
+export const NO_BOOT_EPOCH: BootEpoch = { epoch: 0, nonce: 0, base: 0 };
 
 /**
  * A life after the one that is stored; not durable yet. Of a file that is damaged nothing is known
  * but that the life is later than all that were counted: the clock then gives its number.
  */
-export async function nextLife(
+export async function nextBootEpoch(
   disk: Disk,
   path: string,
   { nonce, wallMs }: { readonly nonce: number; readonly wallMs: number },
-): Promise<{ life: StoredLife; isDamaged: boolean }> {
-  const stored = await readLife(disk, path);
+): Promise<{ life: StoredBootEpoch; isDamaged: boolean }> {
+  const stored = await readBootEpoch(disk, path);
   if (stored === undefined) {
     return { life: { epoch: Math.floor(wallMs / 1_000), nonce, base: 0 }, isDamaged: true };
   }
@@ -33,12 +33,15 @@ export async function nextLife(
 }
 
 /** Epoch 0 when there is none; undefined when the file is damaged. */
-export async function readLife(disk: Disk, path: string): Promise<StoredLife | undefined> {
+export async function readBootEpoch(
+  disk: Disk,
+  path: string,
+): Promise<StoredBootEpoch | undefined> {
   const bytes = await readWhole(disk, path);
-  return bytes === undefined ? NO_LIFE : lifeOf(unsealed(bytes));
+  return bytes === undefined ? NO_BOOT_EPOCH : lifeOf(unsealed(bytes));
 }
 
-function lifeOf(text: string | undefined): StoredLife | undefined {
+function lifeOf(text: string | undefined): StoredBootEpoch | undefined {
   if (text === undefined) return undefined;
   let parsed: Record<string, unknown> | null;
   try {
@@ -55,10 +58,10 @@ function isU32(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) < 2 ** 32 - 1;
 }
 
-export function writeLife(disk: Disk, path: string, life: StoredLife): Promise<void> {
+export function writeBootEpoch(disk: Disk, path: string, life: StoredBootEpoch): Promise<void> {
   return writeSealed(disk, path, JSON.stringify(life));
 }
 
-export function lifePaths({ root }: DataDirectory): { life: string; floors: string } {
+export function bootEpochPaths({ root }: DataDirectory): { life: string; floors: string } {
   return { life: `${root}/member/epoch`, floors: `${root}/member/floors` };
 }

@@ -32,7 +32,7 @@ export interface DataDirectory {
   readonly replaced: string;
   readonly snapshots: string;
   readonly peers: string;
-  readonly journal: string;
+  readonly eventLog: string;
 }
 
 /** An operator's problem with the data directory; the message says what to do. */
@@ -148,7 +148,7 @@ export function pathsOf(root: string, walDirectory?: string): DataDirectory {
     replaced: `${member}/store.old`,
     snapshots: `${member}/snap`,
     peers: `${member}/peers.json`,
-    journal: `${member}/care.jsonl`,
+    eventLog: `${member}/care.jsonl`,
   };
 }
 

@@ -15,8 +15,14 @@ export { type KnownPeers, readPeers, writePeers } from "./peers-file.ts";
 export { setLogAside, setStoreAside } from "./set-aside.ts";
 export { SnapshotRefused } from "./errors.ts";
 export { deriveClusterId, deriveMemberId, formatId } from "./ids.ts";
-export { readFloors, writeFloors } from "./watermarks-file.ts";
-export { lifePaths, nextLife, readLife, type StoredLife, writeLife } from "./boot-epoch.ts";
+export { readWatermarks, writeWatermarks } from "./watermarks-file.ts";
+export {
+  bootEpochPaths,
+  nextBootEpoch,
+  readBootEpoch,
+  type StoredBootEpoch,
+  writeBootEpoch,
+} from "./boot-epoch.ts";
 export { type Rejoin, REJOIN_NOTE, removeRejoin, resumeRejoin, writeRejoin } from "./rejoin.ts";
 export { type ImageOptions, openImage } from "./image.ts";
 export { importedPoint, importStore, type ImportOptions } from "./import-store.ts";

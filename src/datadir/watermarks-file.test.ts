@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedDisk } from "../testing/index.ts";
-import { readFloors, writeFloors } from "./watermarks-file.ts";
+import { readWatermarks, writeWatermarks } from "./watermarks-file.ts";
 
 const FLOOR = {
   id: 5n,
@@ -21,19 +21,19 @@ async function newDisk(): Promise<SimulatedDisk> {
 
 test("floors: written and read → the same; not there → none; both slots damaged → it is known that they are", async () => {
   const disk = await newDisk();
-  assert.deepEqual(await readFloors(disk, PATH), []);
-  await writeFloors(disk, PATH, [FLOOR]);
-  assert.deepEqual(await readFloors(disk, PATH), [FLOOR]);
-  await writeFloors(disk, PATH, [LATER, { ...FLOOR, id: 6n }]);
-  assert.deepEqual(await readFloors(disk, PATH), [LATER, { ...FLOOR, id: 6n }]);
-  await writeFloors(disk, PATH, [LATER]);
+  assert.deepEqual(await readWatermarks(disk, PATH), []);
+  await writeWatermarks(disk, PATH, [FLOOR]);
+  assert.deepEqual(await readWatermarks(disk, PATH), [FLOOR]);
+  await writeWatermarks(disk, PATH, [LATER, { ...FLOOR, id: 6n }]);
+  assert.deepEqual(await readWatermarks(disk, PATH), [LATER, { ...FLOOR, id: 6n }]);
+  await writeWatermarks(disk, PATH, [LATER]);
   const half = (await disk.readFile(PATH)).length / 2;
   for (let offset = 0; offset < 100; offset += 1) {
     disk.flip(PATH, offset, 3);
-    assert.deepEqual(await readFloors(disk, PATH), [LATER], `byte ${offset} of the first`);
+    assert.deepEqual(await readWatermarks(disk, PATH), [LATER], `byte ${offset} of the first`);
     if (offset < 70) {
       disk.flip(PATH, half + offset, 3);
-      assert.equal(await readFloors(disk, PATH), undefined, `byte ${offset} of both`);
+      assert.equal(await readWatermarks(disk, PATH), undefined, `byte ${offset} of both`);
       disk.flip(PATH, half + offset, 3);
     }
     disk.flip(PATH, offset, 3);
@@ -43,8 +43,8 @@ test("floors: written and read → the same; not there → none; both slots dama
 /** A leader with a full disk gave a member that started no answer, and that followed nobody. */
 test("floors: the disk is full → they are written all the same", async () => {
   const disk = await newDisk();
-  await writeFloors(disk, PATH, [FLOOR]);
+  await writeWatermarks(disk, PATH, [FLOOR]);
   disk.capacityBytes = disk.usedBytes();
-  await writeFloors(disk, PATH, [LATER, { ...FLOOR, id: 6n }]);
-  assert.deepEqual(await readFloors(disk, PATH), [LATER, { ...FLOOR, id: 6n }]);
+  await writeWatermarks(disk, PATH, [LATER, { ...FLOOR, id: 6n }]);
+  assert.deepEqual(await readWatermarks(disk, PATH), [LATER, { ...FLOOR, id: 6n }]);
 });

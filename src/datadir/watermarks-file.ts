@@ -5,8 +5,8 @@
  */
 import { assert, crc32c } from "../base/index.ts";
 import type { Disk } from "../io/index.ts";
-import { decodePeerNote, encodePeerNote, type Floor } from "../wire/index.ts";
-import { NO_LIFE } from "./boot-epoch.ts";
+import { decodePeerNote, encodePeerNote, type Watermark } from "../wire/index.ts";
+import { NO_BOOT_EPOCH } from "./boot-epoch.ts";
 import { readWhole, writeWhole } from "./whole-file.ts";
 
 /** Those of 255 members fit. */
@@ -14,12 +14,12 @@ const SLOT_BYTES = 32 * 1024;
 const HEAD_BYTES = 8;
 
 /** Settles when it is durable. */
-export async function writeFloors(
+export async function writeWatermarks(
   disk: Disk,
   path: string,
-  floors: readonly Floor[],
+  floors: readonly Watermark[],
 ): Promise<void> {
-  const note = encodePeerNote({ life: NO_LIFE, floors, epochs: [] });
+  const note = encodePeerNote({ life: NO_BOOT_EPOCH, floors, epochs: [] });
   assert(HEAD_BYTES + note.length <= SLOT_BYTES, "floors: all members fit into a slot");
   const head = Buffer.alloc(HEAD_BYTES);
   head.writeUInt32LE(note.length, 0);
@@ -39,7 +39,7 @@ export async function writeFloors(
 }
 
 /** Undefined when the file is damaged: what the others promised is not known any more. */
-export async function readFloors(disk: Disk, path: string): Promise<Floor[] | undefined> {
+export async function readWatermarks(disk: Disk, path: string): Promise<Watermark[] | undefined> {
   const bytes = await readWhole(disk, path);
   if (bytes === undefined) return [];
   const note = noteIn(bytes) ?? noteIn(bytes.subarray(SLOT_BYTES));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { lifePaths, pathsOf, writeFloors, writeLife } from "../datadir/index.ts";
+import { bootEpochPaths, pathsOf, writeWatermarks, writeBootEpoch } from "../datadir/index.ts";
 import { hostDisk, lockDirectory } from "../host/index.ts";
 import { AlarmAction, AlarmType, type RaftOperation } from "../wire/index.ts";
 import { CLUSTER_ID, makeMember, temporary } from "./fixture.test.ts";
@@ -150,13 +150,13 @@ test("survivor: what it knew of the others' disks, and why it was kept out → t
     quarantine: undefined,
     isRejoining: false,
   });
-  const { life, floors } = lifePaths(pathsOf(directory));
+  const { life, floors } = bootEpochPaths(pathsOf(directory));
   const none = { epoch: 1, nonce: 2, base: 0, term: 4, votedTerm: 4, ackTerm: 4 };
-  await writeFloors(hostDisk, floors, [
+  await writeWatermarks(hostDisk, floors, [
     { id: 2n, ...none, match: 50, stable: 40 },
     { id: 3n, ...none, match: 44, stable: 41 },
   ]);
-  await writeLife(hostDisk, life, { epoch: 1, nonce: 2, base: 0, lost: "its disk went back" });
+  await writeBootEpoch(hostDisk, life, { epoch: 1, nonce: 2, base: 0, lost: "its disk went back" });
   const { care, faults } = await inspect(directory);
   assert.deepEqual(faults, []);
   assert.deepEqual(care, { committed: 41, quarantine: "its disk went back", isRejoining: false });

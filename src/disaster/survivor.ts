@@ -13,9 +13,9 @@ import {
   changeMembers,
   type DataDirectory,
   findDataDirectory,
-  lifePaths,
-  readFloors,
-  readLife,
+  bootEpochPaths,
+  readWatermarks,
+  readBootEpoch,
   RECOVERY_READY,
   REJOIN_NOTE,
   requestOf,
@@ -55,7 +55,7 @@ export interface LogFacts {
 }
 
 /** What it knew of the others' disks, and they of its own. */
-export interface CareFacts {
+export interface RepairFacts {
   /** Some member is known to have acknowledged up to here, and it is committed; 0 = not known. */
   readonly committed: number;
   /** Why this member was kept out of its cluster; undefined = it was not. */
@@ -88,7 +88,7 @@ export interface Survivor extends Place {
   readonly isUnfinished: boolean;
   readonly log: LogFacts | undefined;
   readonly store: StoreFacts | undefined;
-  readonly care: CareFacts;
+  readonly care: RepairFacts;
   /** The members of its cluster as far as this one knows, by id. */
   readonly members: readonly MemberRecord[];
   /** Members whose state the cluster had found wrong, as far as this one knows, by id. */
@@ -97,7 +97,7 @@ export interface Survivor extends Place {
   readonly storeDirectory: string | undefined;
 }
 
-const NOTHING_KNOWN: CareFacts = {
+const NOTHING_KNOWN: RepairFacts = {
   committed: 0,
   quarantine: undefined,
   isRejoining: false,
@@ -295,11 +295,11 @@ class Inspection {
 
   /** Floors that are damaged tell nothing, and nothing depends on them. */
   async #readCare(): Promise<void> {
-    const { life, floors } = lifePaths(this.#paths);
-    const known = (await readFloors(hostDisk, floors)) ?? [];
+    const { life, floors } = bootEpochPaths(this.#paths);
+    const known = (await readWatermarks(hostDisk, floors)) ?? [];
     this.#care = {
       committed: Math.max(0, ...known.map(({ stable }) => stable)),
-      quarantine: (await readLife(hostDisk, life))?.lost,
+      quarantine: (await readBootEpoch(hostDisk, life))?.lost,
       isRejoining: await hostDisk.exists(`${this.#paths.root}/${REJOIN_NOTE}`),
     };
   }

@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { MemoryBackend, MemoryMedium } from "../backend/index.ts";
 import { MessageType, stampEntry } from "../wire/index.ts";
 import { Consistency, REPORT_ENTRIES, RESYNC_RETRY_MS, UNDECIDED_MS_MAX } from "./consistency.ts";
-import { Doubts } from "./unresolved-mismatches.ts";
+import { UnresolvedMismatches } from "./unresolved-mismatches.ts";
 import { StateChain } from "./state-chain.ts";
 
 function setUp(voters: readonly bigint[] = [1n, 2n, 3n], backend = new MemoryBackend()) {
   const state = {
     chain: new StateChain(0, undefined),
-    doubts: new Doubts(backend, () => void backend.commit()),
+    doubts: new UnresolvedMismatches(backend, () => void backend.commit()),
     needStores: [] as bigint[],
     isLeader: true,
     quarantined: [] as bigint[],
@@ -125,7 +125,8 @@ test("consistency: who was contradicted, and is so no more → no doubt is left 
     ({ consistency, state }) => consistency.reported(3n, state.chain.current),
     ({ state }) => state.quarantined.push(3n),
     (_, members) => void members.pop(),
-    ({ state }) => void (state.doubts = new Doubts(new MemoryBackend(), () => undefined)),
+    ({ state }) =>
+      void (state.doubts = new UnresolvedMismatches(new MemoryBackend(), () => undefined)),
   ];
   for (const end of ends) {
     const members = [1n, 2n, 3n];

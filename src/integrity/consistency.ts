@@ -11,8 +11,8 @@
 import { MessageType, readStamp, type StateDigest } from "../wire/index.ts";
 import { Comparison } from "./comparison.ts";
 import type { DivergenceRange } from "./divergence.ts";
-import { type Doubts, SOME_LEADER } from "./unresolved-mismatches.ts";
-import type { CareEvent } from "./event-log.ts";
+import { type UnresolvedMismatches, SOME_LEADER } from "./unresolved-mismatches.ts";
+import type { RepairEvent } from "./event-log.ts";
 import { formatDigest, type StateChain } from "./state-chain.ts";
 import { type Standing, type Verdict, verdictOf } from "./verdict.ts";
 
@@ -36,7 +36,7 @@ export interface ConsistencyOptions {
   readonly id: bigint;
   readonly chain: () => StateChain;
   /** Of the store that the member has now. */
-  readonly doubts: () => Doubts;
+  readonly doubts: () => UnresolvedMismatches;
   readonly isLeader: () => boolean;
   /** All of the configuration, this one among them. */
   readonly members: () => readonly ConsistencyMember[];
@@ -50,7 +50,7 @@ export interface ConsistencyOptions {
   readonly handOver: (to: readonly bigint[]) => void;
   /** The member is to get this member's store. */
   readonly resync: (id: bigint) => void;
-  readonly note: (event: CareEvent) => void;
+  readonly note: (event: RepairEvent) => void;
   /** The member's state became another one than that of the majority in this range of entries. */
   readonly diverged: (id: bigint, range: DivergenceRange) => void;
 }
@@ -277,7 +277,7 @@ export class Consistency {
     if (verdict.kind === "others") {
       for (const id of verdict.wrong) this.#accuse(id);
     } else if (verdict.kind === "self") {
-      this.#accuseSelf(verdict.right);
+      this.#markSelfDivergent(verdict.right);
     } else if (verdict.kind === "split") {
       this.#stopAll("no digest has a majority");
     } else if (verdict.kind === "undecided") {
@@ -303,7 +303,7 @@ export class Consistency {
     if (!this.#quarantined.includes(id)) this.#options.raise(id);
   }
 
-  #accuseSelf(right: readonly bigint[]): void {
+  #markSelfDivergent(right: readonly bigint[]): void {
     if (!this.isSuspect) {
       this.isSuspect = true;
       this.mismatches += 1;

@@ -8,7 +8,7 @@
 import { readWhole, writeWhole } from "../datadir/index.ts";
 import type { Clock, Disk, Logger } from "../io/index.ts";
 
-export type CareKind =
+export type RepairEventKind =
   /** Another member's state differs from the majority's. */
   | "difference"
   /** This member's does. */
@@ -32,8 +32,8 @@ export type CareKind =
   /** It was replaced too often: what is wrong is not the data. */
   | "hardware";
 
-export interface CareEvent {
-  readonly kind: CareKind;
+export interface RepairEvent {
+  readonly kind: RepairEventKind;
   /** What was found, and where. */
   readonly found: string;
   /** Why that is decided of it. */
@@ -42,51 +42,51 @@ export interface CareEvent {
   readonly done: string;
 }
 
-export interface CareRow extends CareEvent {
+export interface RepairEventRow extends RepairEvent {
   /** ISO 8601. */
   readonly at: string;
 }
 
 /** Rows that are kept. */
-export const JOURNAL_ROWS_MAX = 500;
+export const EVENT_LOG_ROWS_MAX = 500;
 /** A row is cut to this. */
 const TEXT_MAX = 2_000;
 
-export interface JournalOptions {
+export interface EventLogOptions {
   readonly disk: Disk;
   readonly path: string;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-export class Journal {
+export class EventLog {
   /** Since the start, by kind. */
-  readonly counts = new Map<CareKind, number>();
-  readonly #options: JournalOptions;
-  #rows: CareRow[];
+  readonly counts = new Map<RepairEventKind, number>();
+  readonly #options: EventLogOptions;
+  #rows: RepairEventRow[];
   /** Rows that are not in the file yet. */
-  #unwritten: CareRow[] = [];
+  #unwritten: RepairEventRow[] = [];
   #writing: Promise<void> | undefined;
   /** Of the file; undefined = it is to be written anew. */
   #file: { bytes: number; rows: number } | undefined;
 
   /** Rows that cannot be read are dropped. */
-  static async open(options: JournalOptions): Promise<Journal> {
+  static async open(options: EventLogOptions): Promise<EventLog> {
     const { disk, path } = options;
     const bytes = (await readWhole(disk, path)) ?? Buffer.alloc(0);
     const lines = bytes.toString().split("\n").slice(0, -1);
     const rows = lines.flatMap(rowOf);
     const isWhole = rows.length === lines.length && bytes.length > 0 && bytes.at(-1) === 0x0a;
-    return new Journal(
+    return new EventLog(
       options,
-      rows.slice(-JOURNAL_ROWS_MAX),
+      rows.slice(-EVENT_LOG_ROWS_MAX),
       isWhole ? { bytes: bytes.length, rows: rows.length } : undefined,
     );
   }
 
   private constructor(
-    options: JournalOptions,
-    rows: CareRow[],
+    options: EventLogOptions,
+    rows: RepairEventRow[],
     file: { bytes: number; rows: number } | undefined,
   ) {
     this.#options = options;
@@ -95,17 +95,17 @@ export class Journal {
   }
 
   /** Oldest first. */
-  get rows(): readonly CareRow[] {
+  get rows(): readonly RepairEventRow[] {
     return this.#rows;
   }
 
   /** How many of a kind there were in the last `ms`. */
-  recent(kind: CareKind, ms: number): number {
+  recent(kind: RepairEventKind, ms: number): number {
     const sinceMs = this.#options.clock.wallMs() - ms;
     return this.#rows.filter((row) => row.kind === kind && Date.parse(row.at) >= sinceMs).length;
   }
 
-  note(event: CareEvent): void {
+  note(event: RepairEvent): void {
     const { clock, logger } = this.#options;
     const { kind } = event;
     const found = event.found.slice(0, TEXT_MAX);
@@ -113,7 +113,7 @@ export class Journal {
     const isGood = kind === "healed" || kind === "replaced" || kind === "room";
     logger[isGood ? "info" : "error"](`care: ${event.done}`, { kind, found, why: event.why });
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
-    this.#rows = [...this.#rows.slice(1 - JOURNAL_ROWS_MAX), row];
+    this.#rows = [...this.#rows.slice(1 - EVENT_LOG_ROWS_MAX), row];
     this.#unwritten.push(row);
     this.#writing ??= this.#write();
   }
@@ -129,7 +129,8 @@ export class Journal {
       const rows = this.#unwritten;
       this.#unwritten = [];
       try {
-        if (this.#file === undefined || this.#file.rows > 2 * JOURNAL_ROWS_MAX) await this.#renew();
+        if (this.#file === undefined || this.#file.rows > 2 * EVENT_LOG_ROWS_MAX)
+          await this.#renew();
         else await this.#append(this.#file, rows);
       } catch (error) {
         this.#file = undefined;
@@ -140,7 +141,10 @@ export class Journal {
     this.#writing = undefined;
   }
 
-  async #append(file: { bytes: number; rows: number }, rows: readonly CareRow[]): Promise<void> {
+  async #append(
+    file: { bytes: number; rows: number },
+    rows: readonly RepairEventRow[],
+  ): Promise<void> {
     const { disk, path } = this.#options;
     const bytes = encode(rows);
     const opened = await disk.open(path, "write");
@@ -162,15 +166,17 @@ export class Journal {
   }
 }
 
-function encode(rows: readonly CareRow[]): Buffer {
+function encode(rows: readonly RepairEventRow[]): Buffer {
   return Buffer.from(rows.map((row) => `${JSON.stringify(row)}\n`).join(""));
 }
 
-function rowOf(line: string): CareRow[] {
+function rowOf(line: string): RepairEventRow[] {
   try {
-    const row = JSON.parse(line) as Partial<Record<keyof CareRow, unknown>> | null;
+    const row = JSON.parse(line) as Partial<Record<keyof RepairEventRow, unknown>> | null;
     const texts = [row?.at, row?.kind, row?.found, row?.why, row?.done];
-    return texts.every((text) => typeof text === "string") ? [row as unknown as CareRow] : [];
+    return texts.every((text) => typeof text === "string")
+      ? [row as unknown as RepairEventRow]
+      : [];
   } catch {
     return [];
   }

@@ -3,9 +3,18 @@ export { type DivergenceRange, writeDivergence } from "./divergence.ts";
 export type { EffectLog } from "./effect-log.ts";
 export { isDamage } from "./damage.ts";
 export { Consistency } from "./consistency.ts";
-export { Doubts } from "./unresolved-mismatches.ts";
+export { UnresolvedMismatches } from "./unresolved-mismatches.ts";
 export { DigestingBackend } from "./digesting-backend.ts";
-export { type CareEvent, type CareKind, type CareRow, Journal } from "./event-log.ts";
-export { Verifier } from "./scrubber.ts";
-export { Lives, type LivesView, type RollbackProtection } from "./rollback-detector.ts";
+export {
+  type RepairEvent,
+  type RepairEventKind,
+  type RepairEventRow,
+  EventLog,
+} from "./event-log.ts";
+export { Scrubber } from "./scrubber.ts";
+export {
+  RollbackDetector,
+  type RollbackDetectorView,
+  type RollbackProtection,
+} from "./rollback-detector.ts";
 export { formatDigest, type StateChain } from "./state-chain.ts";

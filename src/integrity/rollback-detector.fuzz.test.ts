@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
 import { ETCD_RAFT_OPTIONS, MemoryStorage, NONE, RawNode } from "../raft/index.ts";
-import { emptyConfState, type Floor, type Message, MessageType } from "../wire/index.ts";
-import { Lives, type RollbackProtection } from "./rollback-detector.ts";
+import { emptyConfState, type Watermark, type Message, MessageType } from "../wire/index.ts";
+import { RollbackDetector, type RollbackProtection } from "./rollback-detector.ts";
 
 const SCHEDULES = Number(process.env["LIVES_SCHEDULES"] ?? 300);
 const THREE = [1n, 2n, 3n];
@@ -16,7 +16,7 @@ const ROLLED_BACK = 3n;
 
 class Disk extends MemoryStorage {
   epoch = 0;
-  floors: Floor[] = [];
+  floors: Watermark[] = [];
   readonly #ids: readonly bigint[];
 
   constructor(ids: readonly bigint[]) {
@@ -44,7 +44,7 @@ class Host {
   readonly id: bigint;
   disk: Disk;
   node!: RawNode;
-  lives!: Lives;
+  lives!: RollbackDetector;
   readonly #world: World;
 
   constructor(id: bigint, world: World) {
@@ -66,7 +66,7 @@ class Host {
       prng: new Prng(prng.uint32()),
       readEpoch: BigInt(prng.uint32()),
     });
-    this.lives = new Lives({
+    this.lives = new RollbackDetector({
       isRemoved: () => false,
       id,
       life: { epoch: disk.epoch, nonce: 1 + prng.below(1_000_000), base: 0 },

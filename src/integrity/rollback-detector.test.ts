@@ -2,29 +2,29 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { emptyRaftMessage, type Message, MessageType } from "../wire/index.ts";
 import { MEMBERS_MAX } from "./watermarks.ts";
-import { Lives, type LivesView } from "./rollback-detector.ts";
+import { RollbackDetector, type RollbackDetectorView } from "./rollback-detector.ts";
 
 const IDS = [1n, 2n];
 
 /** Two members, whose messages arrive at once. */
 function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false) {
-  const views = new Map<bigint, LivesView>();
-  const members = new Map<bigint, Lives>();
+  const views = new Map<bigint, RollbackDetectorView>();
+  const members = new Map<bigint, RollbackDetector>();
   const deliver = (message: Message): void => {
-    const from = members.get(message.from) as Lives;
+    const from = members.get(message.from) as RollbackDetector;
     if (from.sends(message)) members.get(message.to)?.takes(message);
   };
   for (const id of IDS) {
     const view = { term: 6, votedTerm: 6, lastTerm: 6, lastIndex: 3, committed: 3, applied: 3 };
     views.set(id, { ...view, isLeader: false, isLeaderOnDisk: false });
-    const lives = new Lives({
+    const lives = new RollbackDetector({
       id,
       life: { epoch: isStrict ? 2 : 1, nonce: Number(id), base: 0 },
       floors: [],
       protection: isStrict ? "strict" : "detect",
       nowMs: 0,
       waitMs: 300,
-      view: () => views.get(id) as LivesView,
+      view: () => views.get(id) as RollbackDetectorView,
       others: () =>
         IDS.filter((other) => other !== id).map((other) => ({ id: other, isVoter: true })),
       isRemoved,
@@ -42,11 +42,19 @@ function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false
 // way to a slow disk, and was taken for one whose disk went back in time (seed 2634).
 test("lives: a leader whose own vote is not on its disk yet → nobody holds it to that term (BT-f6 BT-d4)", async () => {
   const { members, views, deliver } = pair();
-  const [one, two] = IDS.map((id) => members.get(id) as Lives) as [Lives, Lives];
+  const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [
+    RollbackDetector,
+    RollbackDetector,
+  ];
   for (const lives of [one, two]) lives.tick(0);
   await new Promise(setImmediate);
   assert.deepEqual([one.missing, two.missing], [[], []]);
-  const leads = { ...(views.get(1n) as LivesView), term: 7, votedTerm: 7, isLeader: true };
+  const leads = {
+    ...(views.get(1n) as RollbackDetectorView),
+    term: 7,
+    votedTerm: 7,
+    isLeader: true,
+  };
   const says = (type: number): void =>
     deliver({ ...emptyRaftMessage(), type, from: 1n, to: 2n, term: 7 });
   views.set(1n, leads);
@@ -61,7 +69,10 @@ test("lives: a leader whose own vote is not on its disk yet → nobody holds it 
 // life: every word of it was news, was answered with a greeting, and that with another one.
 test("lives: more members have come and gone than are remembered → they are forgotten, and whoever comes is known", async () => {
   const { members, deliver } = pair((id) => id > 2n);
-  const [one, two] = IDS.map((id) => members.get(id) as Lives) as [Lives, Lives];
+  const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [
+    RollbackDetector,
+    RollbackDetector,
+  ];
   const old = { nonce: 1, base: 0, term: 1, votedTerm: 1, ackTerm: 0, match: 0, stable: 0 };
   for (let id = 3n; one.floors.all().length < MEMBERS_MAX; id += 1n) {
     one.floors.merge({ ...old, id, epoch: 1 });
@@ -78,7 +89,10 @@ test("lives: more members have come and gone than are remembered → they are fo
 
 test("lives: a member answers, then says no more → it is known for how long it has been silent", async () => {
   const { members, deliver } = pair();
-  const [one, two] = IDS.map((id) => members.get(id) as Lives) as [Lives, Lives];
+  const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [
+    RollbackDetector,
+    RollbackDetector,
+  ];
   for (const lives of [one, two]) lives.tick(0);
   await new Promise(setImmediate);
   const answers = () =>
@@ -96,13 +110,16 @@ test("lives: a member answers, then says no more → it is known for how long it
 // Restarted members of a healthy cluster were said to wait for the others, every 10 s.
 test("lives: strict, restarted, and as far as all others → it does not wait; behind them → it does", async () => {
   const { members, views } = pair(undefined, true);
-  const [one, two] = IDS.map((id) => members.get(id) as Lives) as [Lives, Lives];
-  views.set(2n, { ...(views.get(2n) as LivesView), lastIndex: 5 });
+  const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [
+    RollbackDetector,
+    RollbackDetector,
+  ];
+  views.set(2n, { ...(views.get(2n) as RollbackDetectorView), lastIndex: 5 });
   assert.equal(one.isSuspect, true);
   for (const lives of [one, two]) lives.tick(0);
   await new Promise(setImmediate);
   assert.deepEqual([one.missing, two.missing], [[], []]);
   assert.deepEqual([one.isSuspect, two.isSuspect], [true, false]);
-  views.set(1n, { ...(views.get(1n) as LivesView), lastIndex: 5 });
+  views.set(1n, { ...(views.get(1n) as RollbackDetectorView), lastIndex: 5 });
   assert.equal(one.isSuspect, false);
 });

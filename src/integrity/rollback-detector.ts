@@ -19,19 +19,19 @@ import {
   decodePeerNote,
   emptyRaftMessage,
   encodePeerNote,
-  type Floor,
-  type Life,
+  type Watermark,
+  type BootEpoch,
   type Message,
   MessageType,
   type PeerNote,
 } from "../wire/index.ts";
-import { Floors, lossOf, MEMBERS_MAX, type Sighting } from "./watermarks.ts";
+import { Watermarks, lossOf, MEMBERS_MAX, type Sighting } from "./watermarks.ts";
 
 /** `detect`: a peer that cannot be reached is waited for a moment. `strict`: for ever. */
 export type RollbackProtection = "detect" | "strict";
 
 /** What the consensus of this member stands at. */
-export interface LivesView {
+export interface RollbackDetectorView {
   readonly term: number;
   readonly votedTerm: number;
   readonly lastTerm: number;
@@ -46,17 +46,17 @@ export interface LivesView {
   readonly isLeaderOnDisk: boolean;
 }
 
-export interface LivesOptions {
+export interface RollbackDetectorOptions {
   readonly id: bigint;
-  readonly life: Life;
+  readonly life: BootEpoch;
   /** What was stored of the others. */
-  readonly floors: readonly Floor[];
+  readonly floors: readonly Watermark[];
   readonly protection: RollbackProtection;
   /** Monotonic, as `tick` is given it. */
   readonly nowMs: number;
   /** How long `detect` waits for peers that do not answer. */
   readonly waitMs: number;
-  readonly view: () => LivesView;
+  readonly view: () => RollbackDetectorView;
   /** All members but this one. */
   readonly others: () => readonly { readonly id: bigint; readonly isVoter: boolean }[];
   /** The cluster removed it, and will not have it again. */
@@ -96,8 +96,8 @@ const TELLING: ReadonlySet<number> = new Set([
   HELLO_RESP,
 ]);
 /** Calls of `tick` between two greetings of one that does not answer, after the first ones. */
-const GREETING_TICKS = 20;
-const GREETINGS_EAGER = 20;
+const HANDSHAKE_TICKS = 20;
+const HANDSHAKES_EAGER = 20;
 
 interface Heard {
   readonly note: Buffer;
@@ -114,9 +114,9 @@ interface Position {
   readonly lastIndex: number;
 }
 
-export class Lives {
-  readonly floors: Floors;
-  readonly #options: LivesOptions;
+export class RollbackDetector {
+  readonly floors: Watermarks;
+  readonly #options: RollbackDetectorOptions;
   readonly #lifeNote: Buffer;
   #ackNote: Buffer | undefined;
   /** Peers that showed a life since this one began. */
@@ -129,10 +129,10 @@ export class Lives {
   #nowMs: number;
   #hasVoted = false;
 
-  constructor(options: LivesOptions) {
+  constructor(options: RollbackDetectorOptions) {
     this.#options = options;
     this.#nowMs = options.nowMs;
-    this.floors = new Floors(options.floors);
+    this.floors = new Watermarks(options.floors);
     this.#lifeNote = encodePeerNote({ life: options.life, floors: [], epochs: [] });
   }
 
@@ -161,7 +161,7 @@ export class Lives {
   }
 
   /** What this member itself noted of its promises, on a disk of its own. */
-  witnessed(floor: Floor): void {
+  witnessed(floor: Watermark): void {
     const { id, life, view } = this.#options;
     const loss = floor.id === id ? lossOf({ life, ...view() }, floor) : undefined;
     if (loss !== undefined) this.prove(loss);
@@ -326,7 +326,7 @@ export class Lives {
   }
 
   /** Words from before the sender knew of this life may show a loss, never that there is none. */
-  #judge(message: Message, floor: Floor): void {
+  #judge(message: Message, floor: Watermark): void {
     const { life, view } = this.#options;
     const loss = lossOf({ life, ...view() }, floor);
     if (loss !== undefined) return this.prove(loss);
@@ -367,7 +367,7 @@ export class Lives {
     this.#nowMs = nowMs;
     this.#ticks += 1;
     if (this.#why !== undefined) return;
-    const isEager = this.#ticks <= GREETINGS_EAGER || this.#ticks % GREETING_TICKS === 0;
+    const isEager = this.#ticks <= HANDSHAKES_EAGER || this.#ticks % HANDSHAKE_TICKS === 0;
     // A member that joins is heard before it knows who belongs to the cluster.
     const ids = new Set(this.#ours);
     if (isEager) for (const { id } of this.#options.others()) ids.add(id);

@@ -8,7 +8,7 @@ import {
 } from "../backend/index.ts";
 import { ManualTime, SimulatedDisk } from "../testing/index.ts";
 import { createWal } from "../wal/index.ts";
-import { Verifier } from "./scrubber.ts";
+import { Scrubber } from "./scrubber.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -29,7 +29,7 @@ async function setUp(rows: number, firstPassMs?: number) {
     backend.put("key", rowKey(number), Buffer.alloc(300, number));
   }
   const state = { backend: backend as Backend, found: [] as string[] };
-  const verifier = new Verifier({
+  const scrubber = new Scrubber({
     backend: () => state.backend,
     log,
     disk,
@@ -46,22 +46,22 @@ async function setUp(rows: number, firstPassMs?: number) {
         await new Promise((resolve) => setImmediate(resolve));
     }
   };
-  return { verifier, log, state, run, disk, time };
+  return { scrubber, log, state, run, disk, time };
 }
 
 test("verifier: reads all of the store and the log, at no more than 2 MiB/s, once an hour", async () => {
-  const { verifier, log, state, run } = await setUp(2_000);
+  const { scrubber, log, state, run } = await setUp(2_000);
   await run(5_000, 1_000);
   await run(640, 64);
-  assert.ok(verifier.bytes > 500_000 && verifier.bytes <= 10 * 140_000, `${verifier.bytes} bytes`);
+  assert.ok(scrubber.bytes > 500_000 && scrubber.bytes <= 10 * 140_000, `${scrubber.bytes} bytes`);
   await run(1_000, 64);
-  assert.equal(verifier.passes, 1);
+  assert.equal(scrubber.passes, 1);
   await run(HOUR_MS - 60_000, HOUR_MS / 20);
-  assert.equal(verifier.passes, 1);
+  assert.equal(scrubber.passes, 1);
   await run(120_000, 1_000);
-  assert.equal(verifier.passes, 2);
+  assert.equal(scrubber.passes, 2);
   assert.deepEqual(state.found, []);
-  await verifier.close();
+  await scrubber.close();
   await log.close();
 });
 
@@ -76,38 +76,38 @@ async function setUpWaiting() {
 }
 
 test("verifier: closed while a slice waits for the disk → it ends with that slice", async () => {
-  const { verifier, log, slice } = await setUpWaiting();
-  const closed = verifier.close();
+  const { scrubber, log, slice } = await setUpWaiting();
+  const closed = scrubber.close();
   slice.resolve({ bytes: 300, next: rowKey(1) });
   await closed;
-  assert.equal(verifier.passes, 0);
+  assert.equal(scrubber.passes, 0);
   await log.close();
 });
 
 test("verifier: damage of a store that was replaced meanwhile → the new one is not accused", async () => {
-  const { verifier, log, state, run, sound, slice } = await setUpWaiting();
+  const { scrubber, log, state, run, sound, slice } = await setUpWaiting();
   state.backend = sound;
   slice.reject(new CorruptRecord("key", rowKey(3), 1, 2));
   await run(70_000, 1_000);
-  assert.deepEqual([state.found, verifier.passes], [[], 1]);
-  await verifier.close();
+  assert.deepEqual([state.found, scrubber.passes], [[], 1]);
+  await scrubber.close();
   await log.close();
 });
 
 test("verifier: told when to begin → it does so then", async () => {
-  const { verifier, log, run } = await setUp(10, 300);
+  const { scrubber, log, run } = await setUp(10, 300);
   await run(200, 100);
-  assert.equal(verifier.bytes, 0);
+  assert.equal(scrubber.bytes, 0);
   await run(100, 100);
-  assert.ok(verifier.bytes > 0);
+  assert.ok(scrubber.bytes > 0);
   await run(300, 64);
-  assert.equal(verifier.passes, 1);
-  await verifier.close();
+  assert.equal(scrubber.passes, 1);
+  await scrubber.close();
   await log.close();
 });
 
 test("verifier: a record that fails its checksum → told once a pass, and looked for again (BT-f3)", async () => {
-  const { verifier, log, state, run } = await setUp(10);
+  const { scrubber, log, state, run } = await setUp(10);
   const sound = state.backend;
   const rotten: Backend = Object.create(sound, {
     scan: {
@@ -121,14 +121,14 @@ test("verifier: a record that fails its checksum → told once a pass, and looke
   assert.deepEqual(state.found, ["store: CorruptRecord"]);
   state.backend = sound;
   await run(70_000, 1_000);
-  assert.equal(verifier.passes, 1);
+  assert.equal(scrubber.passes, 1);
   assert.equal(state.found.length, 1);
-  await verifier.close();
+  await scrubber.close();
   await log.close();
 });
 
 test("verifier: a log that rots → told; a close in the middle of a pass → it ends", async () => {
-  const { verifier, log, state, run, disk } = await setUp(2_000);
+  const { scrubber, log, state, run, disk } = await setUp(2_000);
   const [segment] = log.segments;
   assert.ok(segment !== undefined);
   const file = await disk.open(segment.path, "write");
@@ -137,22 +137,22 @@ test("verifier: a log that rots → told; a close in the middle of a pass → it
   await run(7_000, 64);
   assert.deepEqual(state.found, ["log: WalCorrupt"]);
   await run(60_000, 20_000);
-  await verifier.close();
+  await scrubber.close();
   await log.close();
 });
 
 // Clients had taken all files that the process may open. The log went on in a new segment, for
 // which there was none either: that ended the member.
 test("verifier: no file can be opened → the log is looked at later, and not taken for damaged", async () => {
-  const { verifier, log, state, run, disk } = await setUp(0);
+  const { scrubber, log, state, run, disk } = await setUp(0);
   disk.failNext("open", "EMFILE");
   await run(6_000, 1_000);
-  assert.deepEqual([state.found, verifier.passes], [[], 0]);
+  assert.deepEqual([state.found, scrubber.passes], [[], 0]);
   await run(70_000, 1_000);
-  assert.deepEqual([state.found, verifier.passes], [[], 1]);
+  assert.deepEqual([state.found, scrubber.passes], [[], 1]);
   disk.failNext("open", "EIO");
   await run(HOUR_MS, 60_000);
   assert.deepEqual(state.found, ["log: Error"]);
-  await verifier.close();
+  await scrubber.close();
   await log.close();
 });

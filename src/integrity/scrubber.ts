@@ -22,7 +22,7 @@ const RETRY_MS = 60_000;
 /** What the process or its machine lacks at the moment: that says nothing of a file. */
 const SHORTAGES: ReadonlySet<unknown> = new Set(["EMFILE", "ENFILE", "ENOMEM", "EAGAIN"]);
 
-export interface VerifierOptions {
+export interface ScrubberOptions {
   /** The one of now: it may be replaced during a pass. */
   readonly backend: () => Backend;
   readonly log: GrowingLog;
@@ -35,18 +35,18 @@ export interface VerifierOptions {
   readonly onLogDamage: (error: Error) => void;
 }
 
-export class Verifier {
+export class Scrubber {
   /** Since the start. */
   bytes = 0;
   passes = 0;
-  readonly #options: VerifierOptions;
+  readonly #options: ScrubberOptions;
   #timer: Timer | undefined;
   #resting: (() => void) | undefined;
   #sliceBeganMs = 0;
   #pass: Promise<void> = Promise.resolve();
   #isClosed = false;
 
-  constructor(options: VerifierOptions) {
+  constructor(options: ScrubberOptions) {
     this.#options = options;
     this.#plan(options.firstPassMs ?? FIRST_PASS_MS);
   }

@@ -15,7 +15,7 @@ export const SOME_LEADER = 0n;
 const KEY = Buffer.from("doubts");
 const ROW_BYTES = 16;
 
-export class Doubts {
+export class UnresolvedMismatches {
   /** The first index at which each differed. */
   readonly #differedAt = new Map<bigint, number>();
   readonly #backend: Pick<Backend, "get" | "put" | "delete">;

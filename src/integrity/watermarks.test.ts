@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Floor } from "../wire/index.ts";
-import { Floors, type Holdings, lossOf, MEMBERS_MAX } from "./watermarks.ts";
+import type { Watermark } from "../wire/index.ts";
+import { Watermarks, type Holdings, lossOf, MEMBERS_MAX } from "./watermarks.ts";
 
 const LIFE = { epoch: 3, nonce: 30, base: 0 };
 const HOLDINGS: Holdings = { life: LIFE, term: 5, votedTerm: 4, lastIndex: 100 };
 const NOTHING = { term: 0, votedTerm: 0, ackTerm: 0, match: 0, stable: 0 };
-const FLOOR: Floor = { id: 1n, epoch: 2, nonce: 20, base: 0, ...NOTHING };
+const FLOOR: Watermark = { id: 1n, epoch: 2, nonce: 20, base: 0, ...NOTHING };
 
-function loss(floor: Partial<Floor>, holdings: Partial<Holdings> = {}): string | undefined {
+function loss(floor: Partial<Watermark>, holdings: Partial<Holdings> = {}): string | undefined {
   return lossOf({ ...HOLDINGS, ...holdings }, { ...FLOOR, ...floor });
 }
 
@@ -34,7 +34,7 @@ test("floors: a loss that was accepted → promises from before it do not count"
   const life = { epoch: 9, nonce: 90, base: 9 };
   assert.equal(loss({ stable: 500, term: 50 }, { life }), undefined);
   assert.match(loss({ stable: 500, base: 9, epoch: 9, nonce: 90 }, { life }) ?? "", /index 500/);
-  const floors = new Floors([{ ...FLOOR, stable: 500 }]);
+  const floors = new Watermarks([{ ...FLOOR, stable: 500 }]);
   assert.equal(floors.sighted(1n, life), "new");
   assert.deepEqual(floors.of(1n), { ...FLOOR, ...life, stable: 0 });
   assert.equal(floors.merge({ ...FLOOR, stable: 600 }), false, "others know of before");
@@ -42,7 +42,7 @@ test("floors: a loss that was accepted → promises from before it do not count"
 });
 
 test("floors: lives of a member as they are seen → known, new, stale", () => {
-  const floors = new Floors();
+  const floors = new Watermarks();
   assert.equal(floors.sighted(1n, { epoch: 2, nonce: 20, base: 0 }), "new");
   assert.equal(floors.sighted(1n, { epoch: 2, nonce: 20, base: 0 }), "known");
   assert.equal(floors.sighted(1n, { epoch: 2, nonce: 21, base: 0 }), "stale", "a copy of it");
@@ -53,7 +53,7 @@ test("floors: lives of a member as they are seen → known, new, stale", () => {
 });
 
 test("floors: promises and what others tell → the highest of each; an acknowledgement by its term", () => {
-  const floors = new Floors();
+  const floors = new Watermarks();
   floors.promised(1n, { term: 4, match: 90, stable: 80 });
   floors.promised(1n, { term: 5, match: 70 });
   floors.promised(1n, { term: 5, isVote: true });
@@ -71,7 +71,7 @@ test("floors: promises and what others tell → the highest of each; an acknowle
 });
 
 test("floors: more members than any cluster has → no more are kept", () => {
-  const floors = new Floors();
+  const floors = new Watermarks();
   for (let id = 1n; id < 1_000n; id += 1n) floors.promised(id, { term: 1 });
   assert.equal(floors.all().length, MEMBERS_MAX);
 });

@@ -6,7 +6,7 @@
  * taking the higher of each. An acknowledgement alone may be taken back by a leader of a later
  * term, and counts only in its own; what was acknowledged and is committed counts for ever.
  */
-import type { Floor, Life, MemberEpoch } from "../wire/index.ts";
+import type { Watermark, BootEpoch, MemberEpoch } from "../wire/index.ts";
 
 /** A promise that was seen; what is missing was not part of it. */
 export interface Promised {
@@ -20,7 +20,7 @@ export interface Promised {
 
 /** What a member has on its disk now. */
 export interface Holdings {
-  readonly life: Life;
+  readonly life: BootEpoch;
   readonly term: number;
   readonly votedTerm: number;
   readonly lastIndex: number;
@@ -32,26 +32,26 @@ export type Sighting = "known" | "new" | "stale";
 /** Of whom something is kept. Beyond: those that come are not members of any real cluster. */
 export const MEMBERS_MAX = 255;
 
-const NO_LIFE: Life = { epoch: 0, nonce: 0, base: 0 };
+const NO_BOOT_EPOCH: BootEpoch = { epoch: 0, nonce: 0, base: 0 };
 const NO_PROMISE = { term: 0, votedTerm: 0, ackTerm: 0, match: 0, stable: 0 };
 
-export class Floors {
-  readonly #rows = new Map<bigint, Floor>();
+export class Watermarks {
+  readonly #rows = new Map<bigint, Watermark>();
   /** Something changed since it was last set to false. */
   isDirty = false;
   /** Counts up with each change of who is known, and in which life. */
   livesVersion = 0;
 
-  constructor(rows: readonly Floor[] = []) {
+  constructor(rows: readonly Watermark[] = []) {
     for (const row of rows) this.#rows.set(row.id, row);
   }
 
   /** Of a member that nothing is known of: one that says so. */
-  of(id: bigint): Floor {
-    return this.#rows.get(id) ?? { id, ...NO_LIFE, ...NO_PROMISE };
+  of(id: bigint): Watermark {
+    return this.#rows.get(id) ?? { id, ...NO_BOOT_EPOCH, ...NO_PROMISE };
   }
 
-  all(): Floor[] {
+  all(): Watermark[] {
     return [...this.#rows.values()];
   }
 
@@ -59,7 +59,7 @@ export class Floors {
     return this.all().map(({ id, epoch }) => ({ id, epoch }));
   }
 
-  #set(row: Floor): void {
+  #set(row: Watermark): void {
     const before = this.#rows.get(row.id);
     if (before === undefined && this.#rows.size >= MEMBERS_MAX) return;
     if (before?.epoch !== row.epoch || before.nonce !== row.nonce) this.livesVersion += 1;
@@ -68,7 +68,7 @@ export class Floors {
   }
 
   /** A member speaks. Promises from before the base of its life are forgotten. */
-  sighted(id: bigint, life: Life): Sighting {
+  sighted(id: bigint, life: BootEpoch): Sighting {
     const row = this.of(id);
     if (life.epoch === row.epoch && life.nonce === row.nonce) return "known";
     // Told by others already, without its nonce.
@@ -99,10 +99,10 @@ export class Floors {
   }
 
   /** What another member knows of a third one. Whether that has a later life than was known. */
-  merge(other: Floor): boolean {
+  merge(other: Watermark): boolean {
     const row = this.of(other.id);
     const merged = merge(row, other);
-    if (sameFloor(row, merged)) return false;
+    if (sameWatermark(row, merged)) return false;
     this.#set(merged);
     return merged.epoch > row.epoch;
   }
@@ -126,7 +126,7 @@ export class Floors {
   }
 }
 
-function merge(one: Floor, other: Floor): Floor {
+function merge(one: Watermark, other: Watermark): Watermark {
   const later = other.epoch > one.epoch || (other.epoch === one.epoch && one.nonce === 0);
   const { epoch, nonce } = later ? other : one;
   const life = { epoch, nonce };
@@ -147,7 +147,7 @@ function merge(one: Floor, other: Floor): Floor {
   };
 }
 
-function sameFloor(one: Floor, other: Floor): boolean {
+function sameWatermark(one: Watermark, other: Watermark): boolean {
   return (
     one.epoch === other.epoch &&
     one.nonce === other.nonce &&
@@ -161,7 +161,7 @@ function sameFloor(one: Floor, other: Floor): boolean {
 }
 
 /** Why a member with `holdings` cannot be all that made the promises of `floor`; for operators. */
-export function lossOf(holdings: Holdings, floor: Floor): string | undefined {
+export function lossOf(holdings: Holdings, floor: Watermark): string | undefined {
   const { life, term, votedTerm, lastIndex } = holdings;
   // Promises that an operator took back.
   const isCurrent = floor.base >= life.base;

@@ -22,7 +22,7 @@ export type {
   LostMember,
   PeerHandler,
   PeerHash,
-  PeerMeasures,
+  PeerMetrics,
   PeerMember,
   PeerNetwork,
   PeerVersions,

@@ -164,7 +164,7 @@ export interface PeerHandler {
 }
 
 /** Of one other member, since the start; its row stays while the member is known. */
-export interface PeerMeasures {
+export interface PeerMetrics {
   readonly id: bigint;
   /** A stream is up, in either direction. */
   readonly isActive: boolean;

@@ -66,7 +66,7 @@ export class EntryApplier implements Applier {
     if (operation.kind === "txn") this.operations.txns += 1;
     else if (operation.kind === "leaseGrant") this.operations.leasesGranted += 1;
     else if (operation.kind === "leaseRevoke") this.operations.leasesRevoked += 1;
-    else if (operation.kind === "compaction") this.#member.local.scrubber.wake();
+    else if (operation.kind === "compaction") this.#member.local.compactionWorker.wake();
     else if (operation.kind === "downgradeInfoSet") this.#member.cluster.versions.wake();
     else if (operation.kind === "alarm" && this.#member.isOfEarlierRun(header)) {
       this.#member.care.oldAlarm();

@@ -1,5 +1,5 @@
 export type { Retention } from "./state/auto-compactor.ts";
-export type { Beginning, Founder } from "./startup/start-mode.ts";
+export type { StartMode, BootstrapMember } from "./startup/start-mode.ts";
 export { checkDowngrade, parseDowngradeTarget } from "./cluster/cluster-version.ts";
 export { openMember, type OpenMemberOptions } from "./startup/open-member.ts";
 export { checkPeerUrls } from "./cluster/peer-urls.ts";

@@ -44,9 +44,9 @@ export const LOG_WAITING_BYTES_MAX = 2 * INFLIGHT_BYTES_MAX;
 export const CHANGES_WAITING_MAX = 1_000;
 export const TRANSFERS_WAITING_MAX = 1_000;
 /** Questions to the leader that are not answered. Beyond: `too many requests`. */
-export const QUESTIONS_MAX = 50_000;
+export const FORWARDED_REQUESTS_MAX = 50_000;
 /** A question that no leader answered is asked again after this long (LE-04). */
-export const QUESTION_RETRY_MS = 50;
+export const FORWARD_RETRY_MS = 50;
 /** What was proposed before a stop gets this long to be answered. */
 export const CLOSE_WAIT_MS = 2_000;
 /** A store that a snapshot has replaced is kept open this long for the reads under way. */
@@ -79,7 +79,7 @@ export const ATTEST_WAIT_MS = 2_000;
 /** A start waits this long for voters that do not answer, before it votes (`detect`). */
 export const CONTACT_HEARTBEATS = 3;
 /** What the others promised is on the disk at most this long after it was seen. */
-export const FLOORS_SAVE_MS = 1_000;
+export const WATERMARKS_SAVE_MS = 1_000;
 /** A quarantined member asks the others to be replaced, and a learner to be promoted. */
 export const REPLACE_RETRY_MS = 500;
 /** A member that cannot be replaced says why again after this long. */

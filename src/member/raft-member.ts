@@ -11,7 +11,7 @@ import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
 import type { AppliedPoint } from "../backend/index.ts";
 import { formatId, openImage } from "../datadir/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
-import type { CareRow, Journal } from "../integrity/index.ts";
+import type { RepairEventRow, EventLog } from "../integrity/index.ts";
 import type { HashOutcome, RangeCursor, RangeQuery } from "../mvcc/index.ts";
 import { type Evidence, NONE } from "../raft/index.ts";
 import type {
@@ -50,14 +50,14 @@ import { ClusterService } from "./cluster/cluster-service.ts";
 import { answerCovered } from "./replication/covered-proposals.ts";
 import { Driver } from "./replication/driver.ts";
 import { EntryApplier } from "./entry-applier.ts";
-import { LeaderQuestions } from "./replication/leader-forwarder.ts";
+import { LeaderForwarder } from "./replication/leader-forwarder.ts";
 import { LeaseService } from "./leases/lease-service.ts";
-import { type Beginnings, LifeKeeper } from "./repair/rollback-recovery.ts";
+import { type Beginnings, RollbackRecovery } from "./repair/rollback-recovery.ts";
 import { CLOSE_WAIT_MS, OVERLAY_BYTES_MAX, TICK_INTERVAL_MS } from "./limits.ts";
 import { LocalReads } from "./state/local-reads.ts";
 import type { LocalStore } from "./state/local-store.ts";
 import { LogReleaser } from "./log/log-releaser.ts";
-import { MemberCare } from "./repair/member-repair.ts";
+import { MemberRepair } from "./repair/member-repair.ts";
 import { PeerSide } from "./peer-side.ts";
 import type { Proposal } from "./replication/proposals.ts";
 import { Proposer } from "./proposer.ts";
@@ -65,13 +65,13 @@ import type { RaftStorage } from "./log/raft-storage.ts";
 import { Replacements } from "./repair/replacements.ts";
 import type { MemberSettings } from "./settings.ts";
 import type { Snapshots } from "./snapshot/snapshots.ts";
-import { StallWatch } from "./leases/stall-detector.ts";
+import { StallDetector } from "./leases/stall-detector.ts";
 import { openSnapshot } from "./state/store-snapshot.ts";
 import { WatchPump } from "./state/watch-pump.ts";
 import type {
   ClusterMember,
   Member,
-  MemberMeasures,
+  MemberMetrics,
   MembershipChange,
   MemberStatus,
   SnapshotStream,
@@ -84,7 +84,7 @@ export interface RaftMemberParts {
   /** "3.7.1": what peers are told. */
   readonly serverVersion: string;
   readonly local: LocalStore;
-  readonly journal: Journal;
+  readonly eventLog: EventLog;
   /** Of log and store, which may be on disks of their own. */
   readonly diskPaths: readonly string[];
   /** Of the member's own files. */
@@ -127,8 +127,8 @@ export class RaftMember implements Member {
   readonly driver: Driver;
   readonly cluster: ClusterService;
   readonly snapshots: Snapshots;
-  readonly care: MemberCare;
-  readonly keeper: LifeKeeper;
+  readonly care: MemberRepair;
+  readonly keeper: RollbackRecovery;
   readonly replacements: Replacements;
   readonly network: PeerNetwork;
   readonly appliedLog: AppliedLog;
@@ -144,7 +144,7 @@ export class RaftMember implements Member {
   readonly #watch: WatchPump;
   readonly #reads = new LocalReads(this);
   readonly #applier: EntryApplier;
-  readonly #questions: LeaderQuestions;
+  readonly #questions: LeaderForwarder;
   readonly #releaser: LogReleaser;
   readonly leaseService: LeaseService;
   readonly #alarms: AlarmRaiser;
@@ -152,7 +152,7 @@ export class RaftMember implements Member {
   readonly #autoCompactor: AutoCompactor;
   readonly #timers: Timer[] = [];
   #nowMs: number;
-  readonly #stalls: StallWatch;
+  readonly #stalls: StallDetector;
   #hasFailed = false;
   #isClosing = false;
   #closing: Promise<void> | undefined;
@@ -165,7 +165,7 @@ export class RaftMember implements Member {
     const { clock, timers, settings, wal, storage } = parts;
     this.appliedLog = new AppliedLog(storage, new RangeReader(parts.disk, wal));
     this.#nowMs = clock.monotonicMs();
-    this.#stalls = new StallWatch({
+    this.#stalls = new StallDetector({
       clock,
       heartbeatMs: settings.heartbeatMs,
       isLeader: () => this.driver.isLeader,
@@ -178,7 +178,7 @@ export class RaftMember implements Member {
       onBroken: (error) => this.fail(error),
     });
     this.network = parts.openNetwork(new PeerSide(this, parts.serverVersion));
-    this.care = new MemberCare({
+    this.care = new MemberRepair({
       member: this,
       parts,
       alarms: () => this.#alarms,
@@ -207,7 +207,7 @@ export class RaftMember implements Member {
       timers,
       isStopped: () => this.#isStopped(),
     });
-    this.#questions = new LeaderQuestions({
+    this.#questions = new LeaderForwarder({
       id: this.id,
       timers,
       nowMs: () => clock.monotonicMs(),
@@ -244,8 +244,8 @@ export class RaftMember implements Member {
     });
   }
 
-  #newKeeper(): LifeKeeper {
-    return new LifeKeeper({
+  #newKeeper(): RollbackRecovery {
+    return new RollbackRecovery({
       ...this.#parts,
       driver: () => this.driver,
       cluster: () => this.cluster,
@@ -333,7 +333,7 @@ export class RaftMember implements Member {
     return new LeaseService({
       lessor: () => this.local.lessor,
       isPrimary: () => this.#isPrimary(),
-      isHeldUp: () => this.#stalls.isInDoubt,
+      isHeldUp: () => this.#stalls.isLeadershipUnconfirmed,
       readIndex: (waiter) => this.readIndex(waiter),
       propose: (operation, waiter) => this.#proposeAsLeader(operation, waiter),
       questions: this.#questions,
@@ -705,7 +705,7 @@ export class RaftMember implements Member {
     this.#parts.onFatal(error);
   }
 
-  get measures(): MemberMeasures {
+  get measures(): MemberMetrics {
     const { wal } = this.#parts;
     const { store, lessor, pacer } = this.local;
     return {
@@ -732,8 +732,8 @@ export class RaftMember implements Member {
     };
   }
 
-  get careLog(): readonly CareRow[] {
-    return this.#parts.journal.rows;
+  get repairEvents(): readonly RepairEventRow[] {
+    return this.#parts.eventLog.rows;
   }
 
   get stateDigest(): StateDigest | undefined {

@@ -1,4 +1,4 @@
-import type { CommitRhythm } from "../backend/index.ts";
+import type { CommitInterval } from "../backend/index.ts";
 import type { RollbackProtection } from "../integrity/index.ts";
 import type { Retention } from "./state/auto-compactor.ts";
 
@@ -7,7 +7,7 @@ export interface MemberSettings {
   readonly quotaBytes: number;
   readonly requestBytesMax: number;
   /** When the store takes over what was applied; 0 = its own. */
-  readonly commitRhythm: CommitRhythm;
+  readonly commitInterval: CommitInterval;
   readonly snapshotCount: number;
   /** Entries kept for members that lag, before they need a snapshot (RA-05). */
   readonly snapshotCatchUpEntries: number;

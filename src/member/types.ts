@@ -4,7 +4,7 @@
  */
 import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
 import type { Counter, Histogram } from "../base/index.ts";
-import type { CareKind, CareRow } from "../integrity/index.ts";
+import type { RepairEventKind, RepairEventRow } from "../integrity/index.ts";
 import type { EtcdError } from "../errors/index.ts";
 import type { HashOutcome, RangeCursor, RangeQuery } from "../mvcc/index.ts";
 import type { LeaseAnswer } from "../io/index.ts";
@@ -64,7 +64,7 @@ export interface SnapshotStream {
 }
 
 /** Counts and durations since the start, read when the metrics page is. */
-export interface MemberMeasures {
+export interface MemberMetrics {
   readonly fsyncSeconds: Histogram;
   readonly walWriteBytes: Counter;
   readonly commitSeconds: Histogram;
@@ -82,15 +82,15 @@ export interface MemberMeasures {
   readonly proposalsFailed: number;
   readonly keys: number;
   readonly compactRevision: number;
-  readonly care?: CareMeasures;
+  readonly care?: RepairMetrics;
   /** What only a cluster has to tell; the driver fills it. Absent = one member by itself. */
-  readonly cluster?: ClusterMeasures;
+  readonly cluster?: ClusterMetrics;
 }
 
 /** See integrity/. */
-export interface CareMeasures {
+export interface RepairMetrics {
   /** What was found and done since the start, by kind. */
-  readonly events: ReadonlyMap<CareKind, number>;
+  readonly events: ReadonlyMap<RepairEventKind, number>;
   /** Times that a state was found to differ. */
   readonly mismatches: number;
   /** Of store and log, read again in the background, and how often all of both. */
@@ -98,7 +98,7 @@ export interface CareMeasures {
   readonly verifyPasses: number;
 }
 
-export interface ClusterMeasures {
+export interface ClusterMetrics {
   /** Times that another leader, or one again, was seen. */
   readonly leaderChanges: number;
   /** Heartbeats that went out late: the loop had been held up. */
@@ -188,9 +188,9 @@ export interface Member {
   compactionFinished(): Promise<void>;
   /** A read has met damage: raises this member's CORRUPT alarm, once, through the log. */
   reportCorruption(error: Error): void;
-  readonly measures: MemberMeasures;
+  readonly measures: MemberMetrics;
   /** What care has found and done, oldest first, restarts included. */
-  readonly careLog: readonly CareRow[];
+  readonly repairEvents: readonly RepairEventRow[];
   /** What this member's state comes to (integrity/); undefined while it is not known. */
   readonly stateDigest: StateDigest | undefined;
 }

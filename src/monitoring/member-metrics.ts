@@ -1,6 +1,6 @@
 /** The member's metrics under etcd's names (surface 14). */
 import { type ErrorId, errors } from "../errors/index.ts";
-import type { Member, MemberMeasures } from "../member/index.ts";
+import type { Member, MemberMetrics } from "../member/index.ts";
 import { alarmName } from "../wire/index.ts";
 import type { CheckCounts } from "./checks.ts";
 import { counter, gauge, type MetricSource, type Sample } from "./exposition.ts";
@@ -77,7 +77,7 @@ function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricS
   ];
 }
 
-function proposalMetrics(member: Member, measures: MemberMeasures): MetricSource[] {
+function proposalMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
   return [
     gauge(
       "etcd_server_proposals_committed_total",
@@ -103,7 +103,7 @@ function proposalMetrics(member: Member, measures: MemberMeasures): MetricSource
 }
 
 /** A member by itself has seen one leader, itself, and nothing else of this. */
-function clusterMetrics({ cluster }: MemberMeasures): MetricSource[] {
+function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
   return [
     counter(
       "etcd_server_leader_changes_seen_total",
@@ -145,7 +145,7 @@ function clusterMetrics({ cluster }: MemberMeasures): MetricSource[] {
 }
 
 /** What no etcd has: integrity/ (decision 0028). */
-function careMetrics(member: Member, measures: MemberMeasures): MetricSource[] {
+function careMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
   return [
     gauge(
       "holdfast_quarantined",
@@ -189,7 +189,7 @@ function failureSample([id, value]: [string, number]): Sample {
   return { labels: { Reason: errors[id as ErrorId]?.message ?? id }, value };
 }
 
-function storeMetrics(member: Member, measures: MemberMeasures): MetricSource[] {
+function storeMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
   return [
     gauge(
       "etcd_mvcc_db_total_size_in_bytes",
@@ -220,7 +220,7 @@ function storeMetrics(member: Member, measures: MemberMeasures): MetricSource[] 
   ];
 }
 
-function diskMetrics(measures: MemberMeasures): MetricSource[] {
+function diskMetrics(measures: MemberMetrics): MetricSource[] {
   return [
     {
       name: "etcd_disk_wal_fsync_duration_seconds",
@@ -242,7 +242,7 @@ function diskMetrics(measures: MemberMeasures): MetricSource[] {
   ];
 }
 
-function watchMetrics(measures: MemberMeasures): MetricSource[] {
+function watchMetrics(measures: MemberMetrics): MetricSource[] {
   return [
     gauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams.", () => measures.watch.streams),
     gauge("etcd_debugging_mvcc_watcher_total", "Watches.", () => measures.watch.watchers),
@@ -264,7 +264,7 @@ function watchMetrics(measures: MemberMeasures): MetricSource[] {
   ];
 }
 
-function leaseMetrics(measures: MemberMeasures): MetricSource[] {
+function leaseMetrics(measures: MemberMetrics): MetricSource[] {
   return [
     counter(
       "etcd_debugging_lease_granted_total",

@@ -1,15 +1,15 @@
 /** What goes on between the members, under etcd's names (surface 14): one row a peer. */
 import type { Histogram } from "../base/index.ts";
-import type { PeerMeasures } from "../io/index.ts";
+import type { PeerMetrics } from "../io/index.ts";
 import type { Labels, MetricSource } from "./exposition.ts";
 
-type LabelsOf = (row: PeerMeasures) => Labels;
+type LabelsOf = (row: PeerMetrics) => Labels;
 
 const to: LabelsOf = ({ id }) => ({ To: id.toString(16) });
 const from: LabelsOf = ({ id }) => ({ From: id.toString(16) });
 
 /** `localId` stands in labels; `read` answers a row for each member known now. */
-export function peerMetrics(localId: bigint, read: () => readonly PeerMeasures[]): MetricSource[] {
+export function peerMetrics(localId: bigint, read: () => readonly PeerMetrics[]): MetricSource[] {
   const both: LabelsOf = ({ id }) => ({ Local: localId.toString(16), Remote: id.toString(16) });
   return [
     ...linkMetrics(read, both),
@@ -19,7 +19,7 @@ export function peerMetrics(localId: bigint, read: () => readonly PeerMeasures[]
   ];
 }
 
-function linkMetrics(read: () => readonly PeerMeasures[], both: LabelsOf): MetricSource[] {
+function linkMetrics(read: () => readonly PeerMetrics[], both: LabelsOf): MetricSource[] {
   return [
     rows("gauge", read, {
       name: "etcd_network_known_peers",
@@ -59,7 +59,7 @@ function linkMetrics(read: () => readonly PeerMeasures[], both: LabelsOf): Metri
   ];
 }
 
-function trafficMetrics(read: () => readonly PeerMeasures[]): MetricSource[] {
+function trafficMetrics(read: () => readonly PeerMetrics[]): MetricSource[] {
   return [
     rows("counter", read, {
       name: "etcd_network_peer_sent_bytes_total",
@@ -88,7 +88,7 @@ function trafficMetrics(read: () => readonly PeerMeasures[]): MetricSource[] {
   ];
 }
 
-function sentSnapshotMetrics(read: () => readonly PeerMeasures[]): MetricSource[] {
+function sentSnapshotMetrics(read: () => readonly PeerMetrics[]): MetricSource[] {
   return [
     rows("counter", read, {
       name: "etcd_network_snapshot_send_success",
@@ -117,7 +117,7 @@ function sentSnapshotMetrics(read: () => readonly PeerMeasures[]): MetricSource[
   ];
 }
 
-function receivedSnapshotMetrics(read: () => readonly PeerMeasures[]): MetricSource[] {
+function receivedSnapshotMetrics(read: () => readonly PeerMetrics[]): MetricSource[] {
   return [
     rows("counter", read, {
       name: "etcd_network_snapshot_receive_success",
@@ -154,16 +154,16 @@ interface Column {
 
 function rows(
   type: "counter" | "gauge",
-  read: () => readonly PeerMeasures[],
-  { name, help, labels, value }: Column & { value: (row: PeerMeasures) => number },
+  read: () => readonly PeerMetrics[],
+  { name, help, labels, value }: Column & { value: (row: PeerMetrics) => number },
 ): MetricSource {
   const samples = () => read().map((row) => ({ labels: labels(row), value: value(row) }));
   return { name, help, type, samples };
 }
 
 function histograms(
-  read: () => readonly PeerMeasures[],
-  { name, help, labels, histogram }: Column & { histogram: (row: PeerMeasures) => Histogram },
+  read: () => readonly PeerMetrics[],
+  { name, help, labels, histogram }: Column & { histogram: (row: PeerMetrics) => Histogram },
 ): MetricSource {
   const all = () => read().map((row) => ({ labels: labels(row), histogram: histogram(row) }));
   return { name, help, type: "histogram", histograms: all };

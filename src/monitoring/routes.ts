@@ -95,7 +95,7 @@ function careOf(member: Member): unknown {
     memberId: member.id.toString(16),
     isQuarantined: member.isQuarantined,
     digest: digest === undefined ? null : { index: digest.index, value: formatDigest(digest) },
-    log: member.careLog,
+    log: member.repairEvents,
   };
 }
 

@@ -9,7 +9,7 @@ export interface Context extends PeerOptions {
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
   readonly dialTimeoutMs: number;
-  readonly questionTimeoutMs: number;
+  readonly forwardTimeoutMs: number;
 }
 
 export function makeContext(options: PeerOptions): Context {
@@ -19,7 +19,7 @@ export function makeContext(options: PeerOptions): Context {
     readTimeoutMs: options.readTimeoutMs ?? READ_TIMEOUT_MS,
     writeTimeoutMs: options.writeTimeoutMs ?? WRITE_TIMEOUT_MS,
     dialTimeoutMs: DIAL_TIMEOUT_MS + options.electionTimeoutMs,
-    questionTimeoutMs: QUESTION_MS + 2 * options.electionTimeoutMs,
+    forwardTimeoutMs: QUESTION_MS + 2 * options.electionTimeoutMs,
   };
 }
 

@@ -7,7 +7,7 @@ import { openHttpClient, systemClock, systemTimers } from "../host/index.ts";
 import { readAll } from "./body.ts";
 import { CLUSTER_ID, startTestMember, type TestMember } from "./fixture.test.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
-import { QUESTIONS_AT_ONCE } from "./limits.ts";
+import { FORWARDED_CONCURRENCY } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 
 async function asker(t: TestContext): Promise<[TestMember, TestMember]> {
@@ -79,10 +79,10 @@ test("lease renewal: a thousand at once → a few at a time, all answered (PE-09
   const renewals = () => Array.from({ length: 1_000 }, () => a.peers.network.keepAlive(b.id, 1n));
   const all = Promise.all(renewals());
   const turn = () => new Promise((go) => setImmediate(go));
-  while (held.length < QUESTIONS_AT_ONCE) await turn();
+  while (held.length < FORWARDED_CONCURRENCY) await turn();
   // Many times what others would need to arrive.
   for (let turns = 0; turns < 500; turns += 1) await turn();
-  assert.equal(held.length, QUESTIONS_AT_ONCE);
+  assert.equal(held.length, FORWARDED_CONCURRENCY);
   b.handler.renew = () => Promise.resolve(60);
   for (const answer of held) answer(60);
   assert.ok((await all).every((ttlSeconds) => ttlSeconds === 60));

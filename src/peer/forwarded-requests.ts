@@ -13,7 +13,12 @@ import {
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import { decodeVersions } from "./fetch.ts";
-import { ANSWER_BYTES_MAX, HASH_MS, LEASE_ANSWER_BYTES_MAX, QUESTIONS_AT_ONCE } from "./limits.ts";
+import {
+  ANSWER_BYTES_MAX,
+  HASH_MS,
+  LEASE_ANSWER_BYTES_MAX,
+  FORWARDED_CONCURRENCY,
+} from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
@@ -41,7 +46,7 @@ const PROTOBUF = "application/protobuf";
 /** Ours alone. */
 export const REPLACE_TARGET = "/holdfast/members/replace";
 
-export class Questions {
+export class ForwardedRequests {
   readonly #context: Context;
   readonly #picker: UrlPicker;
   #underWay = 0;
@@ -135,7 +140,7 @@ export class Questions {
 
   /** In its turn. When the member cannot be asked, those that wait are told so with it. */
   async #ask(question: Question): Promise<Answer> {
-    if (this.#underWay >= QUESTIONS_AT_ONCE) {
+    if (this.#underWay >= FORWARDED_CONCURRENCY) {
       await new Promise<void>((begin, fail) => this.#waiting.push({ begin, fail }));
     } else {
       this.#underWay += 1;
@@ -159,8 +164,8 @@ export class Questions {
 
   /** At each URL in turn, until one answers. */
   async #askNow(question: Question): Promise<Answer> {
-    const { dialTimeoutMs, http, questionTimeoutMs } = this.#context;
-    const { body, contentType, method, target, timeoutMs = questionTimeoutMs } = question;
+    const { dialTimeoutMs, http, forwardTimeoutMs } = this.#context;
+    const { body, contentType, method, target, timeoutMs = forwardTimeoutMs } = question;
     const { answerBytesMax = ANSWER_BYTES_MAX } = question;
     const first = this.#picker.pick();
     const urls = this.#picker.all();

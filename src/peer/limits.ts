@@ -28,7 +28,7 @@ export const TRUSTED_BYTES = 1024 * 1024;
 /** The message before a snapshot's file (PE-04). Beyond: 400. */
 export const SNAPSHOT_MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 /** Body of a lease question (PE-09) and of other small ones. Beyond: 400. */
-export const QUESTION_BYTES_MAX = 64 * 1024;
+export const FORWARDED_BYTES_MAX = 64 * 1024;
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 /** An answer with the names of all keys of a lease (PE-10). Beyond: it cannot be asked for them. */
 export const LEASE_ANSWER_BYTES_MAX = 512 * 1024 * 1024;
@@ -66,6 +66,6 @@ export const QUESTION_MS = 5_000;
  * Questions to one member under way, each on a connection of its own. Beyond: they wait, for the
  * other side takes no more than 128 connections, and the consensus needs some of them.
  */
-export const QUESTIONS_AT_ONCE = 8;
+export const FORWARDED_CONCURRENCY = 8;
 /** A hash reads the whole store. */
 export const HASH_MS = 60_000;

@@ -1,12 +1,12 @@
 /** What is counted of one other member. */
 import { Counter, exponentialBounds, Histogram } from "../base/index.ts";
-import type { PeerMeasures } from "../io/index.ts";
+import type { PeerMetrics } from "../io/index.ts";
 
 /** etcd's buckets. */
 const ROUND_TRIP_BOUNDS = exponentialBounds(0.0001, 2, 16);
 const SNAPSHOT_BOUNDS = exponentialBounds(0.1, 2, 10);
 
-export class Measures implements PeerMeasures {
+export class Measures implements PeerMetrics {
   readonly id: bigint;
   isActive = false;
   streams = 0;

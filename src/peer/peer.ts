@@ -12,7 +12,7 @@ import type { StreamKind } from "./frame-encoder.ts";
 import { Measures } from "./metrics.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
-import { Questions } from "./forwarded-requests.ts";
+import { ForwardedRequests } from "./forwarded-requests.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { StreamReader } from "./stream-reader.ts";
 import { StreamWriter } from "./stream-writer.ts";
@@ -31,7 +31,7 @@ export class Peer {
   readonly id: bigint;
   readonly picker: UrlPicker;
   readonly measures: Measures;
-  readonly questions: Questions;
+  readonly questions: ForwardedRequests;
   /** Monotonic ms since when a stream is up, in either direction. */
   activeSinceMs: number | undefined;
   /** One of our own kind. */
@@ -65,7 +65,7 @@ export class Peer {
     const measures = new Measures(id);
     const { onRemoved } = events;
     this.picker = picker;
-    this.questions = new Questions(context, picker);
+    this.questions = new ForwardedRequests(context, picker);
     this.measures = measures;
     this.#pipeline = new Pipeline(context, {
       id,

@@ -5,7 +5,7 @@ import type {
   LeaseAnswer,
   LostMember,
   PeerHash,
-  PeerMeasures,
+  PeerMetrics,
   PeerMember,
   PeerNetwork,
   PeerVersions,
@@ -16,7 +16,7 @@ import type { Message } from "../wire/index.ts";
 import { type Context, makeContext } from "./context.ts";
 import { CLOSE_MS, PROBE_PERIOD_MS, REMOTES_MAX } from "./limits.ts";
 import { Peer, type PeerEvents } from "./peer.ts";
-import type { Questions } from "./forwarded-requests.ts";
+import type { ForwardedRequests } from "./forwarded-requests.ts";
 import { Router } from "./router.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import type { StreamWriter } from "./stream-writer.ts";
@@ -72,7 +72,7 @@ class Network implements PeerNetwork {
     return this.#peers.get(id);
   }
 
-  measures(): PeerMeasures[] {
+  measures(): PeerMetrics[] {
     return [...this.#peers.values()].map((peer) => peer.measures);
   }
 
@@ -187,7 +187,7 @@ class Network implements PeerNetwork {
     return this.#ask(id).hashKv(revision);
   }
 
-  #ask(id: bigint): Questions {
+  #ask(id: bigint): ForwardedRequests {
     const peer = this.#peers.get(id);
     if (peer === undefined) throw new Error(`member ${formatId(id)} is not known`);
     return peer.questions;

@@ -8,7 +8,7 @@ import {
   PIPELINE_BYTES_MAX,
   PIPELINE_QUEUE_MAX,
   PIPELINE_WORKERS,
-  QUESTION_BYTES_MAX,
+  FORWARDED_BYTES_MAX,
 } from "./limits.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
@@ -79,7 +79,7 @@ export class Pipeline {
         // is sent again would be done twice.
         isAlone: true,
       });
-      const text = await readAll(answer.body, QUESTION_BYTES_MAX, readTimeoutMs);
+      const text = await readAll(answer.body, FORWARDED_BYTES_MAX, readTimeoutMs);
       if (answer.status === 204 || answer.status === 200) {
         this.#told = "";
         sentBytes.add(body.length);

@@ -2,7 +2,7 @@
 import { formatId } from "../datadir/index.ts";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
-import { CLOCK_DIFFERENCE_SECONDS_MAX, QUESTION_BYTES_MAX } from "./limits.ts";
+import { CLOCK_DIFFERENCE_SECONDS_MAX, FORWARDED_BYTES_MAX } from "./limits.ts";
 import type { Measures } from "./metrics.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
@@ -54,7 +54,7 @@ export class Prober {
       answerTimeoutMs: readTimeoutMs,
       signal: this.#stop.signal,
     });
-    const text = (await readAll(answer.body, QUESTION_BYTES_MAX, readTimeoutMs)).toString("utf8");
+    const text = (await readAll(answer.body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
     if (answer.status !== 200)
       throw new Error(`status ${answer.status}: ${text.trim().slice(0, 200)}`);
     const roundTripMs = clock.monotonicMs() - startMs;

@@ -20,7 +20,7 @@ import {
 import { readAll } from "./body.ts";
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
 import type { StreamKind } from "./frame-encoder.ts";
-import { FRAME_BYTES_MAX, QUESTION_BYTES_MAX } from "./limits.ts";
+import { FRAME_BYTES_MAX, FORWARDED_BYTES_MAX } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 import type { Peer } from "./peer.ts";
 import { REPLACE_TARGET } from "./forwarded-requests.ts";
@@ -215,7 +215,7 @@ export class Router {
     // Members before 3.5 do not say theirs here.
     if (given !== undefined) this.#checkCluster(given);
     const { handler, readTimeoutMs } = this.#context;
-    const body = await readAll(request.body, QUESTION_BYTES_MAX, readTimeoutMs);
+    const body = await readAll(request.body, FORWARDED_BYTES_MAX, readTimeoutMs);
     const answer = await handler.hashKvForPeer(parseRevision(body.toString("utf8")));
     const ids = `"cluster_id":${handler.clusterId},"member_id":${handler.id}`;
     const text =
@@ -257,7 +257,7 @@ export class Router {
   async #question(request: HttpStreamRequest): Promise<Buffer> {
     allow(request, "POST");
     try {
-      return await readAll(request.body, QUESTION_BYTES_MAX, this.#context.readTimeoutMs);
+      return await readAll(request.body, FORWARDED_BYTES_MAX, this.#context.readTimeoutMs);
     } catch (error) {
       throw new Refused(400, `error reading body: ${reasonOf(error)}`);
     }

@@ -12,7 +12,7 @@ import { encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import {
-  QUESTION_BYTES_MAX,
+  FORWARDED_BYTES_MAX,
   SNAPSHOT_ATTEMPTS_MAX,
   SNAPSHOT_KEEP_MS,
   SNAPSHOT_RETRY_MS,
@@ -165,7 +165,7 @@ export class SnapshotSender {
     } finally {
       await this.#within(SNAPSHOT_SILENCE_MS, reading.over());
     }
-    const text = (await readAll(answer.body, QUESTION_BYTES_MAX, readTimeoutMs)).toString("utf8");
+    const text = (await readAll(answer.body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
     if (answer.status === 204 || answer.status === 200) return;
     if (isRemoval(answer.status, text)) onRemoved();
     const reason = `status ${answer.status}: ${text.trim().slice(0, 200)}`;
@@ -186,7 +186,7 @@ export class SnapshotSender {
     { from, snapshot }: Message,
     { format }: SnapshotImage,
   ): Promise<number> {
-    const { dialTimeoutMs, http, questionTimeoutMs } = this.#context;
+    const { dialTimeoutMs, http, forwardTimeoutMs } = this.#context;
     const { index = 0, term = 0 } = snapshot?.metadata ?? {};
     const what = format === "store" ? `&format=${STORE_FORMAT}` : "";
     const answer = await http.request({
@@ -195,11 +195,11 @@ export class SnapshotSender {
       target: `/raft/snapshot/offset?from=${formatId(from)}&index=${index}&term=${term}${what}`,
       headers: requestHeaders(this.#context),
       connectTimeoutMs: dialTimeoutMs,
-      answerTimeoutMs: questionTimeoutMs,
+      answerTimeoutMs: forwardTimeoutMs,
       isAlone: true,
       signal: this.#stop.signal,
     });
-    const body = await readAll(answer.body, QUESTION_BYTES_MAX, questionTimeoutMs);
+    const body = await readAll(answer.body, FORWARDED_BYTES_MAX, forwardTimeoutMs);
     const text = body.toString("latin1").trim();
     if (answer.status !== 200) throw new Error(`status ${answer.status}: ${text.slice(0, 200)}`);
     return /^\d{1,15}$/.test(text) ? Number(text) : 0;

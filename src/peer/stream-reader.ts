@@ -14,7 +14,7 @@ import { type Context, isRefused, reasonOf, requestHeaders } from "./context.ts"
 import { FrameDecoder } from "./frame-decoder.ts";
 import type { StreamKind } from "./frame-encoder.ts";
 import {
-  QUESTION_BYTES_MAX,
+  FORWARDED_BYTES_MAX,
   REDIAL_AFTER_RESET_MS,
   REDIAL_MS,
   REDIAL_REMOVED_MS,
@@ -118,7 +118,7 @@ export class StreamReader {
     const { handler, readTimeoutMs, serverVersion } = this.#context;
     const { status, headers, body } = answer;
     if (status !== 200) {
-      const text = (await readAll(body, QUESTION_BYTES_MAX, readTimeoutMs)).toString("utf8");
+      const text = (await readAll(body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
       throw new Refusal(`status ${status}: ${text.trim().slice(0, 200)}`, status === 410);
     }
     if (!speaksStreams(headers, serverVersion)) {

@@ -6,7 +6,7 @@ import type {
   HttpStreamHandler,
   Logger,
   PeerHandler,
-  PeerMeasures,
+  PeerMetrics,
   PeerNetwork,
   Timers,
 } from "../io/index.ts";
@@ -37,5 +37,5 @@ export interface Peers {
   /** For all requests on the peer URLs. */
   readonly handle: HttpStreamHandler;
   /** Of all members that are known now. */
-  measures(): PeerMeasures[];
+  measures(): PeerMetrics[];
 }

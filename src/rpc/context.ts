@@ -55,7 +55,7 @@ export function failCall(call: ServerCall, error: EtcdError): void {
  * Why nobody is told of the member's state; undefined = it is sound. When it alone is in doubt that
  * is Unavailable, at which clients ask another member; at DataLoss they give up.
  */
-export function doubtOf(member: Member): EtcdError | undefined {
+export function quarantineErrorOf(member: Member): EtcdError | undefined {
   if (!member.isQuarantined) return undefined;
   const isOfAll = ({ alarm, isScoped }: AlarmMember): boolean =>
     alarm === AlarmType.CORRUPT && isScoped !== true;
@@ -64,7 +64,7 @@ export function doubtOf(member: Member): EtcdError | undefined {
 
 /** Passes on what the member refused. */
 export function refuseCall({ member }: RpcContext, call: ServerCall, error: EtcdError): void {
-  failCall(call, error === errors.Corrupt ? (doubtOf(member) ?? error) : error);
+  failCall(call, error === errors.Corrupt ? (quarantineErrorOf(member) ?? error) : error);
 }
 
 /**
@@ -85,7 +85,7 @@ export function attempt(context: RpcContext, call: ServerCall, step: () => void)
  */
 export function attemptNext(context: RpcContext, call: ServerCall, step: () => void): void {
   attempt(context, call, () => {
-    const doubt = doubtOf(context.member);
+    const doubt = quarantineErrorOf(context.member);
     if (doubt === undefined) step();
     else failCall(call, doubt);
   });

@@ -57,7 +57,7 @@ export class FakeMember implements Member {
   isQuarantined = false;
   alarmsSet: AlarmMember[] = [];
   readonly timeTravel = undefined;
-  readonly careLog = [];
+  readonly repairEvents = [];
   readonly stateDigest = undefined;
   isLearner = false;
   currentRevision = 42;

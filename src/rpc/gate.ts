@@ -8,7 +8,7 @@ import type { ServerCall, ServerStream } from "../grpc/index.ts";
 import type { Member } from "../member/index.ts";
 import type { Timer, Timers } from "../io/index.ts";
 import { decodeRangeRequest } from "../wire/index.ts";
-import { doubtOf, failCall } from "./context.ts";
+import { quarantineErrorOf, failCall } from "./context.ts";
 
 /** A stream costs its client much more to open again than a call, so it is ended this late. */
 const ELECTIONS_WITHOUT_LEADER = 3;
@@ -47,7 +47,7 @@ export class Gate {
     if (member.isLearner && !isForLearner(call.path, request)) {
       return errors.NotSupportedForLearner;
     }
-    const doubt = doubtOf(member);
+    const doubt = quarantineErrorOf(member);
     if (doubt !== undefined && isOfState(call.path)) return doubt;
     return member.leader === 0n && wantsLeader(call) ? errors.NoLeader : undefined;
   }
@@ -56,7 +56,7 @@ export class Gate {
   stream(call: ServerStream): EtcdError | undefined {
     const { member } = this.#options;
     if (member.isLearner && call.path !== SNAPSHOT) return errors.NotSupportedForLearner;
-    const doubt = doubtOf(member);
+    const doubt = quarantineErrorOf(member);
     if (doubt !== undefined && isOfState(call.path)) return doubt;
     if (member.leader === 0n && wantsLeader(call)) return errors.NoLeader;
     if (this.#isClosed && ENDLESS.has(call.path)) return errors.Stopped;
@@ -70,7 +70,7 @@ export class Gate {
    * With an alarm for all members there is nobody else to go to, and they stay.
    */
   checkDoubt(): void {
-    const doubt = doubtOf(this.#options.member);
+    const doubt = quarantineErrorOf(this.#options.member);
     if (doubt === errors.MemberQuarantined) this.#end(doubt, (call) => isOfState(call.path));
   }
 

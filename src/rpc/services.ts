@@ -12,7 +12,7 @@ import { Gate } from "./gate.ts";
 import { clusterMethods } from "./cluster.ts";
 import {
   attempt,
-  doubtOf,
+  quarantineErrorOf,
   failCall,
   failThrown,
   type RpcContext,
@@ -37,7 +37,9 @@ export interface Rpc {
 
 export function openRpc(options: RpcOptions): Rpc {
   const context: RpcContext = { ...options, writer: new ByteWriter(64 * 1024) };
-  const health = new HealthService(() => doubtOf(options.member) !== errors.MemberQuarantined);
+  const health = new HealthService(
+    () => quarantineErrorOf(options.member) !== errors.MemberQuarantined,
+  );
   const versions = new ClientVersions();
   const gate = new Gate(options);
   const doubtCheck = options.timers.every(DOUBT_CHECK_MS, () => {

@@ -75,7 +75,7 @@ export interface OpenEndpointOptions {
 const IN_FLIGHT_MAX = 4_096;
 /** How long after a cut, or after the end of a process, the other side takes notice. */
 const NOTICE_MS = 5;
-const QUESTION_TIMEOUT_MS = 1_000;
+const FORWARD_TIMEOUT_MS = 1_000;
 
 /** One direction of a link. */
 export class SimulatedLink {
@@ -422,8 +422,8 @@ export class SimulatedNetwork {
     return new Promise((resolve) => void this.time.after(ms, resolve));
   }
 
-  get questionTimeoutMs(): number {
-    return QUESTION_TIMEOUT_MS;
+  get forwardTimeoutMs(): number {
+    return FORWARD_TIMEOUT_MS;
   }
 
   /** When messages began to flow from a host to another, as far as is known now. */

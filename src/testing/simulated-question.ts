@@ -16,7 +16,7 @@ export async function askPeer<T>(
   answered.catch(() => undefined);
   let timer: { cancel(): void } | undefined;
   const late = new Promise<never>((_, reject) => {
-    timer = network.time.after(network.questionTimeoutMs, () =>
+    timer = network.time.after(network.forwardTimeoutMs, () =>
       reject(new Error(`no answer from ${urls.join(",")} in time`)),
     );
   });
@@ -53,7 +53,7 @@ export async function reach(
   const target = network.listener(urls);
   if (target === undefined) throw new Error(`connection refused: ${urls.join(",")}`);
   if (network.isCut(from.host, target.host)) {
-    await network.sleep(network.questionTimeoutMs);
+    await network.sleep(network.forwardTimeoutMs);
     throw new Error(`no route to ${urls.join(",")}`);
   }
   return target;

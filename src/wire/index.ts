@@ -130,8 +130,8 @@ export {
 export {
   decodePeerNote,
   encodePeerNote,
-  type Floor,
-  type Life,
+  type Watermark,
+  type BootEpoch,
   type MemberEpoch,
   type PeerNote,
 } from "./peer-note.ts";

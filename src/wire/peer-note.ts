@@ -11,7 +11,7 @@
  */
 import { readUint64Le, writeUint64Le } from "../base/index.ts";
 
-export interface Life {
+export interface BootEpoch {
   /** From 1, one more at each start; 0 = none known. */
   readonly epoch: number;
   /** Tells two lives of one epoch apart: then one of them began from an old copy of the disk. */
@@ -20,7 +20,7 @@ export interface Life {
   readonly base: number;
 }
 
-export interface Floor extends Life {
+export interface Watermark extends BootEpoch {
   readonly id: bigint;
   /** Highest term that is known to be on its disk. */
   readonly term: number;
@@ -39,8 +39,8 @@ export interface MemberEpoch {
 }
 
 export interface PeerNote {
-  readonly life: Life;
-  readonly floors: readonly Floor[];
+  readonly life: BootEpoch;
+  readonly floors: readonly Watermark[];
   readonly epochs: readonly MemberEpoch[];
 }
 
@@ -48,20 +48,20 @@ export interface PeerNote {
 export const PEER_NOTE_TAG = (2002 << 3) | 2;
 
 const HEAD_BYTES = 13;
-const FLOOR_BYTES = 60;
+const WATERMARK_BYTES = 60;
 const EPOCH_BYTES = 12;
 /** More than members of any cluster. */
-const FLOORS_MAX = 255;
+const WATERMARKS_MAX = 255;
 
 /** At most 255 floors are written. */
 export function encodePeerNote({ life, floors, epochs }: PeerNote): Buffer {
-  const count = Math.min(FLOORS_MAX, floors.length);
-  const bytes = Buffer.alloc(HEAD_BYTES + count * FLOOR_BYTES + epochs.length * EPOCH_BYTES);
-  let at = writeLife(bytes, 0, life);
+  const count = Math.min(WATERMARKS_MAX, floors.length);
+  const bytes = Buffer.alloc(HEAD_BYTES + count * WATERMARK_BYTES + epochs.length * EPOCH_BYTES);
+  let at = writeBootEpoch(bytes, 0, life);
   at = bytes.writeUInt8(count, at);
   for (const floor of floors.slice(0, count)) {
     at = writeUint64Le(bytes, floor.id, at);
-    at = writeLife(bytes, at, floor);
+    at = writeBootEpoch(bytes, at, floor);
     at = bytes.writeDoubleLE(floor.term, at);
     at = bytes.writeDoubleLE(floor.votedTerm, at);
     at = bytes.writeDoubleLE(floor.ackTerm, at);
@@ -75,7 +75,7 @@ export function encodePeerNote({ life, floors, epochs }: PeerNote): Buffer {
   return bytes;
 }
 
-function writeLife(bytes: Buffer, at: number, { epoch, nonce, base }: Life): number {
+function writeBootEpoch(bytes: Buffer, at: number, { epoch, nonce, base }: BootEpoch): number {
   bytes.writeUInt32LE(epoch, at);
   bytes.writeUInt32LE(nonce, at + 4);
   return bytes.writeUInt32LE(base, at + 8);
@@ -85,22 +85,23 @@ function writeLife(bytes: Buffer, at: number, { epoch, nonce, base }: Life): num
 export function decodePeerNote(bytes: Buffer): PeerNote | undefined {
   if (bytes.length < HEAD_BYTES) return undefined;
   const count = bytes.readUInt8(HEAD_BYTES - 1);
-  const floorsEnd = HEAD_BYTES + count * FLOOR_BYTES;
-  if (floorsEnd > bytes.length || (bytes.length - floorsEnd) % EPOCH_BYTES !== 0) return undefined;
-  const floors: Floor[] = [];
-  for (let at = HEAD_BYTES; at < floorsEnd; at += FLOOR_BYTES) {
-    const floor = readFloor(bytes, at);
+  const watermarksEnd = HEAD_BYTES + count * WATERMARK_BYTES;
+  if (watermarksEnd > bytes.length || (bytes.length - watermarksEnd) % EPOCH_BYTES !== 0)
+    return undefined;
+  const floors: Watermark[] = [];
+  for (let at = HEAD_BYTES; at < watermarksEnd; at += WATERMARK_BYTES) {
+    const floor = readWatermark(bytes, at);
     if (floor === undefined) return undefined;
     floors.push(floor);
   }
   const epochs: MemberEpoch[] = [];
-  for (let at = floorsEnd; at < bytes.length; at += EPOCH_BYTES) {
+  for (let at = watermarksEnd; at < bytes.length; at += EPOCH_BYTES) {
     epochs.push({ id: readUint64Le(bytes, at), epoch: bytes.readUInt32LE(at + 8) });
   }
-  return { life: readLife(bytes, 0), floors, epochs };
+  return { life: readBootEpoch(bytes, 0), floors, epochs };
 }
 
-function readLife(bytes: Buffer, at: number): Life {
+function readBootEpoch(bytes: Buffer, at: number): BootEpoch {
   return {
     epoch: bytes.readUInt32LE(at),
     nonce: bytes.readUInt32LE(at + 4),
@@ -108,7 +109,7 @@ function readLife(bytes: Buffer, at: number): Life {
   };
 }
 
-function readFloor(bytes: Buffer, at: number): Floor | undefined {
+function readWatermark(bytes: Buffer, at: number): Watermark | undefined {
   const term = bytes.readDoubleLE(at + 20);
   const votedTerm = bytes.readDoubleLE(at + 28);
   const ackTerm = bytes.readDoubleLE(at + 36);
@@ -117,7 +118,7 @@ function readFloor(bytes: Buffer, at: number): Floor | undefined {
   if (!isCount(term) || !isCount(votedTerm) || !isCount(ackTerm)) return undefined;
   if (!isCount(match) || !isCount(stable)) return undefined;
   const id = readUint64Le(bytes, at);
-  return { id, ...readLife(bytes, at + 8), term, votedTerm, ackTerm, match, stable };
+  return { id, ...readBootEpoch(bytes, at + 8), term, votedTerm, ackTerm, match, stable };
 }
 
 function isCount(value: number): boolean {

@@ -88,7 +88,7 @@ for (const part of ["follower", "leader"] as const) {
       await cluster.untilEven();
       for (const { running } of cluster.nodes) assert.deepEqual(running.alarms(), []);
       for (const node of cluster.nodes) await divergenceOn(node, wrong);
-      const kinds = () => wrong.running.careLog.map(({ kind }) => kind);
+      const kinds = () => wrong.running.repairEvents.map(({ kind }) => kind);
       await cluster.until(() => kinds().at(-1) === "healed", "the journal to say so");
       assert.deepEqual(kinds().slice(-3), ["quarantined", "replaced", "healed"]);
       // Whoever looks into it, or trusts it more than the others', still has it.
@@ -112,12 +112,12 @@ test("care: a state that goes wrong again and again → the member stays out, an
     await cluster.until(() => wrong.running.isQuarantined, "the quarantine");
     if (round === 4) break;
     await cluster.until(() => !wrong.running.isQuarantined, "the end of the quarantine");
-    const { careLog } = wrong.running;
-    await cluster.until(() => careLog.at(-1)?.kind !== "quarantined", "the journal");
+    const { repairEvents } = wrong.running;
+    await cluster.until(() => repairEvents.at(-1)?.kind !== "quarantined", "the journal");
   }
   await cluster.run(60_000);
   assert.equal(wrong.running.isQuarantined, true);
-  assert.equal(wrong.running.careLog.at(-1)?.kind, "hardware");
+  assert.equal(wrong.running.repairEvents.at(-1)?.kind, "hardware");
   await writes(cluster, workload, { count: 10, prefix: "after", but: wrong });
   const others = cluster.nodes.filter((node) => node !== wrong);
   await cluster.untilEven(others);
@@ -140,7 +140,7 @@ test("care: a member that was far behind and was sent a store goes wrong later �
   wrong.misapply("wrongValue");
   await writes(cluster, workload, { count: 3, prefix: "mark", but: wrong });
   await cluster.until(() => wrong.running.isQuarantined, "the quarantine");
-  const kinds = () => wrong.running.careLog.map(({ kind }) => kind);
+  const kinds = () => wrong.running.repairEvents.map(({ kind }) => kind);
   await cluster.until(() => kinds().at(-1) === "healed", "it to be healed");
   assert.deepEqual(kinds().slice(-3), ["quarantined", "replaced", "healed"]);
   await writes(cluster, workload, { count: 20, prefix: "after" });
@@ -153,7 +153,7 @@ test("care: a member that was far behind and was sent a store goes wrong later �
 // Each restart before its alarm was gone cost another store, and the third one had it stay out;
 // later the same where a restart came before the next batch was committed (seed 809).
 test("care: a member starts again when it has the others' store and still its alarm → it needs no other store (BT-f1)", async () => {
-  const settings = { commitRhythm: { intervalMs: 60_000, operations: 10_000 } };
+  const settings = { commitInterval: { intervalMs: 60_000, operations: 10_000 } };
   const cluster = await Cluster.start({ seed: 904, size: 3, settings });
   const workload = new Workload(cluster);
   await cluster.untilLeader();
@@ -197,7 +197,7 @@ async function contradicted(seed: number, size: 3 | 5 = 3) {
   for (const node of behind) node.crash();
   for (let round = 1; round <= 3; round += 1) {
     await writes(cluster, workload, { count: 100, prefix: "before" });
-    await cluster.run(cluster.settings.commitRhythm.intervalMs);
+    await cluster.run(cluster.settings.commitInterval.intervalMs);
   }
   wrong.misapply("wrongValue");
   await writes(cluster, workload, { count: 1, prefix: "mark", but: wrong });
@@ -310,7 +310,10 @@ test("care: a linearizable read on the leader meets a rotten record → an answe
     });
   });
   assert.equal(await cluster.settled(read), errors.Corrupt);
-  await cluster.until(() => leader.running.careLog.at(-1)?.kind === "healed", "the member to heal");
+  await cluster.until(
+    () => leader.running.repairEvents.at(-1)?.kind === "healed",
+    "the member to heal",
+  );
   await goesOn(cluster, workload);
 });
 
@@ -327,13 +330,13 @@ test("care: the store that was replaced is still read, and damaged → the new o
   const damage = new CorruptRecord("key", Buffer.alloc(17), 1, 2);
   running.reportCorruption(damage);
   assert.ok(running.isQuarantined);
-  await cluster.until(() => running.careLog.at(-1)?.kind === "healed", "the member to heal");
+  await cluster.until(() => running.repairEvents.at(-1)?.kind === "healed", "the member to heal");
   running.reportCorruption(damage);
   assert.ok(!running.isQuarantined);
   await cluster.run(10_000);
   running.reportCorruption(damage);
   assert.ok(running.isQuarantined, "nobody reads the old one any more");
-  await cluster.until(() => running.careLog.at(-1)?.kind === "healed", "the member to heal");
+  await cluster.until(() => running.repairEvents.at(-1)?.kind === "healed", "the member to heal");
   await goesOn(cluster, workload);
 });
 

@@ -2,7 +2,7 @@
 import { type Backend, MemoryMedium } from "../../src/backend/index.ts";
 import { Prng } from "../../src/base/index.ts";
 import { systemDigests } from "../../src/host/index.ts";
-import { type Beginning, type MemberSettings, openMember } from "../../src/member/index.ts";
+import { type StartMode, type MemberSettings, openMember } from "../../src/member/index.ts";
 import type { Disk, LogFields, Logger } from "../../src/io/index.ts";
 import {
   DiskCrashed,
@@ -88,7 +88,7 @@ export class ClusterNode {
   wasRemoved = false;
   /** Its disk has faults: that its member fails is no breach. */
   mayFail = false;
-  beginning: (() => Promise<Beginning>) | undefined;
+  beginning: (() => Promise<StartMode>) | undefined;
   /** Its disk was put back to what it once was. */
   wentBack = false;
   /** An entry was applied wrongly on purpose; it stays so until the member is whole again. */

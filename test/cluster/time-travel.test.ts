@@ -193,7 +193,7 @@ for (const isInterrupted of [false, true]) {
       await cluster.untilLeader(leader);
       await cluster.settled(leader.start());
     }
-    const isBack = () => old.member?.careLog.at(-1)?.done.startsWith("it is a learner again");
+    const isBack = () => old.member?.repairEvents.at(-1)?.done.startsWith("it is a learner again");
     await cluster.until(() => isBack() === true, "the learner to be back");
     await cluster.untilEven();
     assert.notEqual(old.id, id);

@@ -8,7 +8,7 @@ import { Prng } from "../../src/base/index.ts";
 import {
   type Backend,
   COMMIT_BYTES,
-  COMMIT_RHYTHM,
+  COMMIT_INTERVAL,
   KEY_BYTES_MAX,
   shouldCommit,
   MemoryBackend,
@@ -179,7 +179,7 @@ for (const { name, open } of implementations) {
     test("shouldCommit: by count, by bytes that wait, by time, and not for nothing", async () => {
       const subject = await open();
       const { backend } = subject;
-      const { intervalMs, operations } = COMMIT_RHYTHM;
+      const { intervalMs, operations } = COMMIT_INTERVAL;
       assert.equal(shouldCommit(backend, 1e6), false);
       backend.put("key", bytes("a"), bytes("1"));
       assert.equal(shouldCommit(backend, intervalMs - 1), false);

@@ -42,7 +42,7 @@ const SILENT: Logger = {
 const SETTINGS: MemberSettings = {
   quotaBytes: 0,
   requestBytesMax: 1_572_864,
-  commitRhythm: { intervalMs: 500, operations: 10_000 },
+  commitInterval: { intervalMs: 500, operations: 10_000 },
   snapshotCount: 10_000,
   snapshotCatchUpEntries: 5_000,
   walsMax: 5,

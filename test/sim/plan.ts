@@ -53,7 +53,7 @@ export function makePlan(options: PlanOptions): Plan {
       ...planSettings(shape),
       ...(needsSnapshots(kinds) ? shortLog(shape) : {}),
       ...(care.chance(STRICT_SHARE) ? { rollbackProtection: "strict" } : {}),
-      commitRhythm: {
+      commitInterval: {
         intervalMs: store.pick([100, 500, 5_000]),
         operations: store.pick([10, 1_000, 10_000]),
       },

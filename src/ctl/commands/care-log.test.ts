@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { careLog, careRows, careText } from "./care-log.ts";
+import { repairEvents, careRows, careText } from "./care-log.ts";
 
 const row = {
   at: "2026-11-21T17:00:00.000Z",
@@ -26,5 +26,5 @@ test("care log: a page that is none → undefined; rows that lack something → 
     assert.equal(careRows(page, "m1"), undefined);
   }
   assert.equal(careRows('{"log":[null,{"kind":7}]}', "m1")?.length, 2);
-  assert.match(careLog.description ?? "", /merged by time/);
+  assert.match(repairEvents.description ?? "", /merged by time/);
 });

@@ -8,7 +8,7 @@ import { quote } from "../print/quote.ts";
 
 const PAGE_MS_MAX = 5_000;
 
-export interface CareRow {
+export interface RepairEventRow {
   readonly member: string;
   readonly at: string;
   readonly kind: string;
@@ -17,7 +17,7 @@ export interface CareRow {
   readonly done: string;
 }
 
-export const careLog: Command = {
+export const repairEvents: Command = {
   usage: "[options]",
   description:
     "Each entry says what was found, why it was decided so, and what was done. All members are asked;\n" +
@@ -51,7 +51,7 @@ export const careLog: Command = {
   },
 };
 
-async function rowsOf(asker: Asker, member: ClusterMember): Promise<CareRow[]> {
+async function rowsOf(asker: Asker, member: ClusterMember): Promise<RepairEventRow[]> {
   const name = member.name || member.id.toString(16);
   const failed = (why: string): Error => new Error(`${name} did not tell: ${why}`);
   if (member.clientUrls.length === 0) throw failed("it was never started");
@@ -66,7 +66,7 @@ async function rowsOf(asker: Asker, member: ClusterMember): Promise<CareRow[]> {
 }
 
 /** Undefined when it is no such page. */
-export function careRows(page: string, member: string): CareRow[] | undefined {
+export function careRows(page: string, member: string): RepairEventRow[] | undefined {
   let log: unknown;
   try {
     log = (JSON.parse(page) as { log?: unknown } | null)?.log;
@@ -85,7 +85,7 @@ export function careRows(page: string, member: string): CareRow[] | undefined {
 }
 
 /** Three lines an entry; nothing in it is obeyed by a terminal. */
-export function careText(rows: readonly CareRow[]): string {
+export function careText(rows: readonly RepairEventRow[]): string {
   if (rows.length === 0) return "nothing was found wrong\n";
   const plain = (text: string): string => quote(text).slice(1, -1).replaceAll('\\"', '"');
   return rows

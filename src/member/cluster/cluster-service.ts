@@ -23,12 +23,12 @@ import { ClusterChanges } from "./cluster-changes.ts";
 import { ClusterVersionMonitor } from "./cluster-version.ts";
 import type { Driver } from "../replication/driver.ts";
 import { Elections } from "./elections.ts";
-import type { LeaderQuestions } from "../replication/leader-forwarder.ts";
+import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { Leadership } from "./leadership.ts";
 import type { LocalStore } from "../state/local-store.ts";
 import type { MembershipEffect } from "./membership.ts";
 import type { MemberSettings } from "../settings.ts";
-import { Transfers } from "./leadership-transfers.ts";
+import { LeadershipTransfers } from "./leadership-transfers.ts";
 import type { MembershipChange, Waiter } from "../types.ts";
 
 export interface ClusterServiceOptions {
@@ -40,7 +40,7 @@ export interface ClusterServiceOptions {
   readonly local: () => LocalStore;
   readonly driver: Driver;
   readonly network: PeerNetwork;
-  readonly questions: LeaderQuestions;
+  readonly questions: LeaderForwarder;
   /** Of the state that is applied. */
   readonly confState: ConfState;
   readonly settings: MemberSettings;
@@ -65,7 +65,7 @@ export class ClusterService {
   readonly elections: Elections;
   readonly versions: ClusterVersionMonitor;
   readonly #options: ClusterServiceOptions;
-  readonly #transfers: Transfers;
+  readonly #transfers: LeadershipTransfers;
   #isRemoved = false;
   #isTold = false;
   #isStopped = false;
@@ -87,7 +87,7 @@ export class ClusterService {
       // Time is not passed quickly while it counts for nothing.
       isConnected: (other) => options.mayVote() && network.connectedSinceMs(other) !== undefined,
     });
-    this.#transfers = new Transfers(driver, settings.electionTimeoutMs);
+    this.#transfers = new LeadershipTransfers(driver, settings.electionTimeoutMs);
     this.changes = new ClusterChanges({
       ...options,
       machine: () => local().machine,

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import { TRANSFERS_WAITING_MAX } from "../limits.ts";
-import { Transfers } from "./leadership-transfers.ts";
+import { LeadershipTransfers } from "./leadership-transfers.ts";
 
 function setUp() {
   const asked: bigint[] = [];
   const answers: string[] = [];
-  const transfers = new Transfers({ transferLeader: (to) => void asked.push(to) }, 1_000);
+  const transfers = new LeadershipTransfers({ transferLeader: (to) => void asked.push(to) }, 1_000);
   const start = (target: bigint, nowMs = 0) =>
     transfers.start(target, nowMs, {
       done: () => void answers.push(`${target}`),

@@ -10,7 +10,7 @@ interface Transfer {
   readonly waiter: Waiter<void>;
 }
 
-export class Transfers {
+export class LeadershipTransfers {
   readonly #driver: Pick<Driver, "transferLeader">;
   readonly #timeoutMs: number;
   #waiting: Transfer[] = [];

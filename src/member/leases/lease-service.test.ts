@@ -7,9 +7,9 @@ import { openLessor } from "../../lease/index.ts";
 import type { LeaseAnswer } from "../../io/index.ts";
 import { ManualTime } from "../../testing/index.ts";
 import type { RaftOperation } from "../../wire/index.ts";
-import { LeaderQuestions } from "../replication/leader-forwarder.ts";
+import { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { LeaseService } from "./lease-service.ts";
-import { QUESTION_RETRY_MS } from "../limits.ts";
+import { FORWARD_RETRY_MS } from "../limits.ts";
 import type { Waiter } from "../types.ts";
 
 const TTL_SECONDS = 60;
@@ -33,7 +33,7 @@ function setUp() {
     isHeldUp: () => world.isHeldUp,
     readIndex: (waiter) => void rounds.push(waiter),
     propose: (operation, waiter) => void proposed.push({ operation, waiter }),
-    questions: new LeaderQuestions({
+    questions: new LeaderForwarder({
       id: 1n,
       timers: time,
       nowMs: () => time.monotonicMs(),
@@ -94,7 +94,7 @@ test("leases: unknown to the leader → 0, no error, once it knows that it leads
   depose(2n);
   world.leader = 2n;
   rounds.shift()?.refused(errors.NotPrimaryLessor);
-  time.advance(QUESTION_RETRY_MS);
+  time.advance(FORWARD_RETRY_MS);
   await heard();
   assert.deepEqual(asked, ["renew 97 of 2"]);
 });
@@ -119,7 +119,7 @@ test("leases: a leader that was held up → proves itself before it renews (LE-0
   service.keepAlive(LEASE, waiter);
   depose(2n);
   rounds[1]?.done();
-  time.advance(QUESTION_RETRY_MS);
+  time.advance(FORWARD_RETRY_MS);
   await heard();
   assert.deepEqual(asked, ["renew 7 of 2"], "the one that leads now is asked");
   assert.deepEqual(answers, [TTL_SECONDS, 30]);
@@ -186,7 +186,7 @@ test("leases: times of a leader that is deposed meanwhile → those of the next 
   service.times(LEASE, true, waiter);
   depose(2n);
   rounds[0]?.done();
-  time.advance(QUESTION_RETRY_MS);
+  time.advance(FORWARD_RETRY_MS);
   await heard();
   assert.deepEqual(asked, ["times 7 of 2, keys: true"]);
   assert.deepEqual(answers, [times]);

@@ -7,7 +7,7 @@ import { errors } from "../../errors/index.ts";
 import type { Lessor } from "../../lease/index.ts";
 import type { Clock, Entropy, LeaseAnswer, PeerNetwork, Timers } from "../../io/index.ts";
 import type { RaftOperation } from "../../wire/index.ts";
-import type { LeaderQuestions } from "../replication/leader-forwarder.ts";
+import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
 import type { Waiter } from "../types.ts";
 
@@ -21,7 +21,7 @@ export interface LeaseServiceOptions {
   readonly readIndex: (waiter: Waiter<void>) => void;
   /** As the leader: never forwarded. */
   readonly propose: (operation: RaftOperation, waiter: Waiter<ApplyResponse>) => void;
-  readonly questions: LeaderQuestions;
+  readonly questions: LeaderForwarder;
   readonly network: Pick<PeerNetwork, "keepAlive" | "leaseTimes">;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;

@@ -6,7 +6,7 @@
 import type { Clock } from "../../io/index.ts";
 import type { Waiter } from "../types.ts";
 
-export interface StallWatchOptions {
+export interface StallDetectorOptions {
   readonly clock: Clock;
   readonly heartbeatMs: number;
   readonly isLeader: () => boolean;
@@ -16,8 +16,8 @@ export interface StallWatchOptions {
 /** Heartbeats without a tick after which another may lead; etcd's measure. */
 const STALL_HEARTBEATS = 3;
 
-export class StallWatch {
-  readonly #options: StallWatchOptions;
+export class StallDetector {
+  readonly #options: StallDetectorOptions;
   #tickedAtMs: number;
   /** Counts stalls; up to which of them this member has proven since that it leads. */
   #stalls = 0;
@@ -26,7 +26,7 @@ export class StallWatch {
   /** Heartbeats of this leader that went out late: etcd_server_heartbeat_send_failures_total. */
   lateTicks = 0;
 
-  constructor(options: StallWatchOptions) {
+  constructor(options: StallDetectorOptions) {
     this.#options = options;
     this.#tickedAtMs = options.clock.monotonicMs();
   }
@@ -47,7 +47,7 @@ export class StallWatch {
   }
 
   /** Another member may lead by now. */
-  get isInDoubt(): boolean {
+  get isLeadershipUnconfirmed(): boolean {
     const { clock, heartbeatMs } = this.#options;
     const isHeldUp = clock.monotonicMs() - this.#tickedAtMs > STALL_HEARTBEATS * heartbeatMs;
     return isHeldUp || this.#provenStalls < this.#stalls;

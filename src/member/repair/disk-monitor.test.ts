@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { CareEvent, Journal } from "../../integrity/index.ts";
+import type { RepairEvent, EventLog } from "../../integrity/index.ts";
 import type { Disk } from "../../io/index.ts";
 import { ManualTime } from "../../testing/index.ts";
 import type { AlarmRaiser } from "../state/alarm-raiser.ts";
-import { DiskCare } from "./disk-monitor.ts";
+import { DiskMonitor } from "./disk-monitor.ts";
 import type { Driver } from "../replication/driver.ts";
 
 const GIB = 1024 ** 3;
@@ -27,7 +27,7 @@ function setUp(before: { kind: string }[] = []) {
     isSpared: false,
     done: [] as string[],
   };
-  const care = new DiskCare({
+  const care = new DiskMonitor({
     disk: { space: () => Promise.resolve({ ...space }) } as unknown as Disk,
     paths: ["/data"],
     timers: time,
@@ -48,10 +48,10 @@ function setUp(before: { kind: string }[] = []) {
     stepAside: () => Promise.resolve(void state.done.push("step aside")),
     isAlone: () => state.isAlone,
     electionTimeoutMs: 1_000,
-    journal: {
+    eventLog: {
       rows: before,
-      note: ({ kind }: CareEvent) => void state.done.push(kind),
-    } as unknown as Journal,
+      note: ({ kind }: RepairEvent) => void state.done.push(kind),
+    } as unknown as EventLog,
   });
   const look = async (): Promise<string[]> => {
     time.advance(1_000);

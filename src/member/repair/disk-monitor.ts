@@ -2,7 +2,7 @@
  * What becomes of a member whose disk is nearly full, or slower than the others': integrity/ and
  * the consensus notice, the alarms and the leadership are what is done about it.
  */
-import { DiskSpace, type Journal } from "../../integrity/index.ts";
+import { DiskSpace, type EventLog } from "../../integrity/index.ts";
 import { NONE } from "../../raft/index.ts";
 import type { Disk, Timers } from "../../io/index.ts";
 import type { AlarmRaiser } from "../state/alarm-raiser.ts";
@@ -15,7 +15,7 @@ const HAND_OVER_REST_MS = 60_000;
 /** An alarm whose raising was given up may still come: it is looked for so long, under a leader. */
 const LATE_ALARM_MS = 10_000;
 
-export interface DiskCareOptions {
+export interface DiskMonitorOptions {
   readonly disk: Disk;
   readonly paths: readonly string[];
   readonly timers: Timers;
@@ -29,11 +29,11 @@ export interface DiskCareOptions {
   /** There is nobody to hand over to. */
   readonly isAlone: () => boolean;
   readonly electionTimeoutMs: number;
-  readonly journal: Journal;
+  readonly eventLog: EventLog;
 }
 
-export class DiskCare {
-  readonly #options: DiskCareOptions;
+export class DiskMonitor {
+  readonly #options: DiskMonitorOptions;
   readonly #space: DiskSpace;
   #isLow: boolean;
   /** As the last look at the disk found it. */
@@ -47,10 +47,10 @@ export class DiskCare {
   /** What was durable here when it was looked at last, and since when it is that. */
   #durable = { index: 0, sinceMs: 0 };
 
-  constructor(options: DiskCareOptions) {
+  constructor(options: DiskMonitorOptions) {
     this.#options = options;
-    const { disk, paths, timers, journal } = options;
-    const last = journal.rows.findLast(({ kind }) => kind === "space" || kind === "room");
+    const { disk, paths, timers, eventLog } = options;
+    const last = eventLog.rows.findLast(({ kind }) => kind === "space" || kind === "room");
     this.#isLow = last?.kind === "space";
     this.#space = new DiskSpace({
       disk,
@@ -82,13 +82,13 @@ export class DiskCare {
   }
 
   #watchLeader(nowMs: number): void {
-    const { electionTimeoutMs, journal, isAlone } = this.#options;
+    const { electionTimeoutMs, eventLog, isAlone } = this.#options;
     const sinceMs = Math.min(this.#behindSinceMs(nowMs), this.#holdsUpSinceMs(nowMs));
     const heldMs = nowMs - sinceMs;
     if (heldMs < SLOW_ELECTION_TIMEOUTS * electionTimeoutMs || isAlone()) return;
     if (!this.#isHandOverDue) return;
     const { committed, ownMatch } = this.#options.driver();
-    journal.note({
+    eventLog.note({
       kind: "slow disk",
       found: `a write of this leader takes ${heldMs} ms and goes on`,
       why:
@@ -129,13 +129,13 @@ export class DiskCare {
   }
 
   #low(path: string, freeBytes: number, reserveBytes: number): void {
-    const { alarms, journal, driver, isSpared, hasQuota } = this.#options;
+    const { alarms, eventLog, driver, isSpared, hasQuota } = this.#options;
     const isOfOne = isSpared() && hasQuota();
     this.#hasRoom = false;
     this.#isClearing = false;
     if (!this.#isLow) {
       this.#isLow = true;
-      journal.note({
+      eventLog.note({
         kind: "space",
         found: `${freeBytes} bytes are free on the disk of ${path}`,
         why: `${reserveBytes} are kept for deletes, compactions and leases`,
@@ -161,13 +161,13 @@ export class DiskCare {
   }
 
   #back(): void {
-    const { hasQuota, journal, alarms } = this.#options;
+    const { hasQuota, eventLog, alarms } = this.#options;
     this.#hasRoom = true;
     if (!this.#isLow && !alarms().hasNoSpace) return;
     this.#isLow = false;
     const isOurs = hasQuota();
     this.#startClearing(isOurs);
-    journal.note({
+    eventLog.note({
       kind: "room",
       found: "there is room on the disk again",
       why: "it is half as much again as what is kept",

@@ -7,40 +7,40 @@
  *
  * and the list of members that is kept beside the store.
  */
-import { isDamage, Verifier } from "../../integrity/index.ts";
+import { isDamage, Scrubber } from "../../integrity/index.ts";
 import { AlarmType } from "../../wire/index.ts";
 import type { AlarmRaiser } from "../state/alarm-raiser.ts";
-import { DiskCare } from "./disk-monitor.ts";
+import { DiskMonitor } from "./disk-monitor.ts";
 import type { LogReleaser } from "../log/log-releaser.ts";
 import type { RaftMember, RaftMemberParts } from "../raft-member.ts";
 import { quorumOf } from "../cluster/reconfig-checks.ts";
-import { StateCare } from "./state-repair.ts";
-import type { CareMeasures, ClusterMember } from "../types.ts";
+import { StateRepair } from "./state-repair.ts";
+import type { RepairMetrics, ClusterMember } from "../types.ts";
 
 /** The list of members could not be kept: it is tried again after this. */
 const KEEP_RETRY_MS = 10_000;
 
-export interface MemberCareOptions {
+export interface MemberRepairOptions {
   readonly member: RaftMember;
   readonly parts: RaftMemberParts;
   readonly alarms: () => AlarmRaiser;
   readonly releaser: () => LogReleaser;
 }
 
-export class MemberCare {
-  readonly state: StateCare;
-  readonly #options: MemberCareOptions;
-  readonly #verifier: Verifier;
-  readonly #disk: DiskCare;
+export class MemberRepair {
+  readonly state: StateRepair;
+  readonly #options: MemberRepairOptions;
+  readonly #scrubber: Scrubber;
+  readonly #disk: DiskMonitor;
   #keptMembers: readonly ClusterMember[] | undefined;
   #isKeepingMembers = false;
   #keepAtMs = Number.NEGATIVE_INFINITY;
 
   /** Made before the rest of the member, which it asks for nothing until time passes. */
-  constructor(options: MemberCareOptions) {
+  constructor(options: MemberRepairOptions) {
     this.#options = options;
     const { member, parts, alarms } = options;
-    this.state = new StateCare({
+    this.state = new StateRepair({
       ...parts,
       local: () => member.local,
       driver: () => member.driver,
@@ -51,7 +51,7 @@ export class MemberCare {
       damage: parts.storeLoss,
       appliedLog: () => member.appliedLog,
     });
-    this.#verifier = new Verifier({
+    this.#scrubber = new Scrubber({
       ...parts,
       backend: () => member.local.backend,
       log: parts.wal,
@@ -59,7 +59,7 @@ export class MemberCare {
       onStoreDamage: (error) => this.report(error),
       onLogDamage: (error) => void this.#forsakeLog(error),
     });
-    this.#disk = new DiskCare({
+    this.#disk = new DiskMonitor({
       ...parts,
       paths: parts.diskPaths,
       driver: () => member.driver,
@@ -116,7 +116,7 @@ export class MemberCare {
   /** An entry of the new segment must be applied before the old ones go: one without effect. */
   async #forsakeLog(error: Error): Promise<void> {
     const { member, parts, releaser } = this.#options;
-    parts.journal.note({
+    parts.eventLog.note({
       kind: "damage",
       found: error.message,
       why: "what stands in the log is not what was written",
@@ -161,18 +161,18 @@ export class MemberCare {
     });
   }
 
-  get measures(): CareMeasures {
+  get measures(): RepairMetrics {
     return {
-      events: this.#options.parts.journal.counts,
+      events: this.#options.parts.eventLog.counts,
       mismatches: this.state.consistency.mismatches,
-      verifiedBytes: this.#verifier.bytes,
-      verifyPasses: this.#verifier.passes,
+      verifiedBytes: this.#scrubber.bytes,
+      verifyPasses: this.#scrubber.passes,
     };
   }
 
   async close(): Promise<void> {
     this.#disk.close();
-    await this.#verifier.close();
-    await this.#options.parts.journal.close();
+    await this.#scrubber.close();
+    await this.#options.parts.eventLog.close();
   }
 }

@@ -10,7 +10,7 @@ import {
   type Message,
   MessageType,
 } from "../../wire/index.ts";
-import { LifeKeeper, type LifeKeeperOptions } from "./rollback-recovery.ts";
+import { RollbackRecovery, type RollbackRecoveryOptions } from "./rollback-recovery.ts";
 import { REPLACE_RETRY_MS } from "../limits.ts";
 
 const SUCCESSOR = { id: 4n, name: "", peerUrls: ["http://c"], clientUrls: [], isLearner: true };
@@ -29,7 +29,7 @@ async function setUp({
   const log = { term: () => 1, lastTerm: () => 1, lastIndex: () => 5, committed: 5 };
   const nothing = (): void => undefined;
   const node = { raft: { term: 1, vote: 1n, log }, forgetPromises: nothing };
-  const keeper = new LifeKeeper({
+  const keeper = new RollbackRecovery({
     id: 3n,
     clusterId: 9n,
     beginnings: { paths, stored: { epoch: 2, nonce: 7, base: 0 }, floors: [], rejoin: undefined },
@@ -38,7 +38,7 @@ async function setUp({
     disk,
     clock,
     logger: { warn: nothing, error: (text: string) => void errorsLogged.push(text) },
-    journal: { note: nothing },
+    eventLog: { note: nothing },
     driver: () => ({ node, applied: 5, ownMatch: 5 }),
     cluster: () => ({ changes: { confState: { ...emptyConfState(), voters } } }),
     local: () => ({ machine: { members: () => [], isRemovedMember: () => false } }),
@@ -51,7 +51,7 @@ async function setUp({
       },
     }),
     onReplaced: () => void told.push("replaced"),
-  } as unknown as LifeKeeperOptions);
+  } as unknown as RollbackRecoveryOptions);
   const tick = async (): Promise<string[]> => {
     clock.advance(REPLACE_RETRY_MS);
     keeper.tick(clock.monotonicMs());

@@ -6,15 +6,19 @@
  *          -> replaced: its owner closes it and opens it again, as a learner with an empty store
  *          -> learner, until it has caught up -> voter, unless it was none
  */
-import { type Journal, Lives, type LivesView } from "../../integrity/index.ts";
+import {
+  type EventLog,
+  RollbackDetector,
+  type RollbackDetectorView,
+} from "../../integrity/index.ts";
 import {
   formatId,
-  lifePaths,
+  bootEpochPaths,
   type Rejoin,
   removeRejoin,
-  type StoredLife,
-  writeFloors,
-  writeLife,
+  type StoredBootEpoch,
+  writeWatermarks,
+  writeBootEpoch,
   writeRejoin,
   type DataDirectory,
 } from "../../datadir/index.ts";
@@ -24,7 +28,7 @@ import type { Clock, Disk, Logger, PeerMember, PeerNetwork } from "../../io/inde
 import {
   AlarmAction,
   AlarmType,
-  type Floor,
+  type Watermark,
   type Message,
   type RaftOperation,
 } from "../../wire/index.ts";
@@ -34,7 +38,7 @@ import type { Driver } from "../replication/driver.ts";
 import {
   BLOCKED_REPEAT_MS,
   CONTACT_HEARTBEATS,
-  FLOORS_SAVE_MS,
+  WATERMARKS_SAVE_MS,
   REPLACE_RETRY_MS,
 } from "../limits.ts";
 import type { LocalStore } from "../state/local-store.ts";
@@ -45,14 +49,14 @@ import type { MembershipChange, Waiter } from "../types.ts";
 /** What a start found, and decided. */
 export interface Beginnings {
   readonly paths: DataDirectory;
-  readonly stored: StoredLife;
-  readonly floors: readonly Floor[];
+  readonly stored: StoredBootEpoch;
+  readonly floors: readonly Watermark[];
   readonly rejoin: Rejoin | undefined;
   /** A file on another volume, and what was in it. */
-  readonly witness: { readonly path: string; readonly floors: readonly Floor[] } | undefined;
+  readonly witness: { readonly path: string; readonly floors: readonly Watermark[] } | undefined;
 }
 
-export interface LifeKeeperOptions {
+export interface RollbackRecoveryOptions {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly beginnings: Beginnings;
@@ -62,7 +66,7 @@ export interface LifeKeeperOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly journal: Journal;
+  readonly eventLog: EventLog;
   readonly driver: () => Driver;
   readonly cluster: () => ClusterService;
   readonly local: () => LocalStore;
@@ -73,9 +77,9 @@ export interface LifeKeeperOptions {
   readonly onRemoved: () => void;
 }
 
-export class LifeKeeper {
-  readonly lives: Lives;
-  readonly #options: LifeKeeperOptions;
+export class RollbackRecovery {
+  readonly lives: RollbackDetector;
+  readonly #options: RollbackRecoveryOptions;
   readonly #paths: { readonly life: string; readonly floors: string };
   #nowMs: number;
   #savedAtMs: number;
@@ -90,21 +94,21 @@ export class LifeKeeper {
   #isReplaced = false;
   #rejoin: Rejoin | undefined;
   /** What the witness knows. */
-  #witnessed: Floor | undefined;
+  #witnessed: Watermark | undefined;
   #isWitnessing = false;
   #witnessedAtMs: number;
   #isClosed = false;
 
-  constructor(options: LifeKeeperOptions) {
+  constructor(options: RollbackRecoveryOptions) {
     this.#options = options;
     const { beginnings, settings, clock, id, driver } = options;
-    this.#paths = lifePaths(beginnings.paths);
+    this.#paths = bootEpochPaths(beginnings.paths);
     this.#rejoin = beginnings.rejoin;
     this.#nowMs = clock.monotonicMs();
     this.#savedAtMs = this.#nowMs;
     this.#toldAtMs = this.#nowMs;
     this.#witnessedAtMs = Number.NEGATIVE_INFINITY;
-    this.lives = new Lives({
+    this.lives = new RollbackDetector({
       id,
       life: beginnings.stored,
       floors: beginnings.floors,
@@ -132,7 +136,7 @@ export class LifeKeeper {
     return this.lives.quarantine;
   }
 
-  #view(): LivesView {
+  #view(): RollbackDetectorView {
     const { node, isLeader, applied, ownMatch } = this.#options.driver();
     const { term, vote, log } = node.raft;
     return {
@@ -177,7 +181,7 @@ export class LifeKeeper {
     floors.isDirty = false;
     this.#savedAtMs = this.#nowMs;
     try {
-      await writeFloors(this.#options.disk, this.#paths.floors, floors.all());
+      await writeWatermarks(this.#options.disk, this.#paths.floors, floors.all());
       return true;
     } catch (error) {
       floors.isDirty = true;
@@ -202,7 +206,7 @@ export class LifeKeeper {
     this.#isWitnessing = true;
     this.#witnessedAtMs = this.#nowMs;
     this.#witnessed = { ...floor, stable: applied };
-    writeFloors(disk, path, [this.#witnessed])
+    writeWatermarks(disk, path, [this.#witnessed])
       .catch((error: Error) => {
         this.#witnessed = undefined;
         logger.warn("cannot write the witness", { path, error: error.message });
@@ -232,7 +236,7 @@ export class LifeKeeper {
       { reason: why },
     );
     if (beginnings.stored.lost === undefined) {
-      this.#options.journal.note({
+      this.#options.eventLog.note({
         kind: "time travel",
         found: why,
         why: "no disk that kept all that was written to it shows this",
@@ -245,7 +249,7 @@ export class LifeKeeper {
   /** Nothing is asked of the others before that is durable. */
   async #mark(why: string): Promise<void> {
     const { disk, beginnings } = this.#options;
-    await writeLife(disk, this.#paths.life, { ...beginnings.stored, lost: why });
+    await writeBootEpoch(disk, this.#paths.life, { ...beginnings.stored, lost: why });
     this.#isMarked = true;
   }
 
@@ -256,10 +260,11 @@ export class LifeKeeper {
     this.lives.tick(nowMs);
     const { floors } = this.lives;
     const { witness } = this.#options.beginnings;
-    const isDue = nowMs - this.#witnessedAtMs >= FLOORS_SAVE_MS && this.quarantine === undefined;
+    const isDue =
+      nowMs - this.#witnessedAtMs >= WATERMARKS_SAVE_MS && this.quarantine === undefined;
     if (witness !== undefined && isDue && !this.#isClosed) this.#witness(witness.path);
     if (this.lives.isSuspect) this.#tellWaiting();
-    if (floors.isDirty && nowMs - this.#savedAtMs >= FLOORS_SAVE_MS) void this.#save();
+    if (floors.isDirty && nowMs - this.#savedAtMs >= WATERMARKS_SAVE_MS) void this.#save();
     if (nowMs - this.#askedAtMs < REPLACE_RETRY_MS || this.#isAsking || this.#isClosed) return;
     this.#askedAtMs = nowMs;
     const why = this.quarantine;
@@ -385,7 +390,7 @@ export class LifeKeeper {
     }
     await removeRejoin(disk, beginnings.paths.root);
     this.#rejoin = undefined;
-    this.#options.journal.note({
+    this.#options.eventLog.note({
       kind: "time travel",
       found: `member ${formatId(rejoin.oldId)} had lost what it had promised`,
       why: "it has the state of the others, and caught up with their log",

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "../../backend/index.ts";
-import { Doubts, type Journal } from "../../integrity/index.ts";
+import { UnresolvedMismatches, type EventLog } from "../../integrity/index.ts";
 import type { Disk, Logger, Timers } from "../../io/index.ts";
 import type { AlarmRaiser } from "../state/alarm-raiser.ts";
 import type { AppliedLog } from "../log/applied-log.ts";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { LocalStore } from "../state/local-store.ts";
-import { StateCare } from "./state-repair.ts";
+import { StateRepair } from "./state-repair.ts";
 
 const ID = 2n;
 
@@ -18,8 +18,8 @@ function setUp() {
   const local = {
     alarmSet: state,
     backend: { applied: { index: 7, term: 1 } },
-    doubts: new Doubts(new MemoryBackend(), () => undefined),
-    isCure: false,
+    doubts: new UnresolvedMismatches(new MemoryBackend(), () => undefined),
+    isReplacementStore: false,
     chain: { isKnown: false, adopt: () => false },
   };
   const driver = {
@@ -41,11 +41,11 @@ function setUp() {
     healed: () => void state.done.push("healed"),
     repeat: () => void state.done.push("repeat"),
   };
-  const journal = {
+  const eventLog = {
     note: ({ kind }: { kind: string }) => void state.done.push(`note ${kind}`),
     recent: () => 0,
   };
-  const care = new StateCare({
+  const care = new StateRepair({
     id: ID,
     local: () => local as unknown as LocalStore,
     driver: () => driver as unknown as Driver,
@@ -59,7 +59,7 @@ function setUp() {
     resync: () => undefined,
     damage: undefined,
     timers: {} as Timers,
-    journal: journal as unknown as Journal,
+    eventLog: eventLog as unknown as EventLog,
     disk: {} as Disk,
     directory: "/data",
     appliedLog: () => ({}) as AppliedLog,
@@ -99,22 +99,22 @@ test("state care: the alarm that led to a store is met when the store is there �
 
 test("state care: it starts with a store that took the place of a wrong one → its alarm is taken back, once the alarm is gone the store is as any other (BT-f1)", () => {
   const { care, state, local } = setUp();
-  local.isCure = true;
+  local.isReplacementStore = true;
   state.scoped.push(ID);
   assert.equal(care.isApplyHeld, false);
   care.tick(0);
   assert.deepEqual(state.done, ["note quarantined", "healed"]);
   state.scoped.length = 0;
   care.tick(50);
-  assert.equal(local.isCure, false);
+  assert.equal(local.isReplacementStore, false);
 });
 
 test("state care: a record of such a store is damaged → it wants another one, also after a restart (BT-f3)", () => {
   const { care, local } = setUp();
-  local.isCure = true;
+  local.isReplacementStore = true;
   care.damaged(new Error("a record is gone"));
   assert.equal(care.wantsStore, true);
-  assert.equal(local.isCure, false);
+  assert.equal(local.isReplacementStore, false);
 });
 
 // Two members had lost their stores, each without knowing of the other. They handed the leadership

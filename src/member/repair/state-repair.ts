@@ -11,7 +11,7 @@
 import {
   Consistency,
   type DivergenceRange,
-  type Journal,
+  type EventLog,
   type StateChain,
   writeDivergence,
 } from "../../integrity/index.ts";
@@ -33,7 +33,7 @@ const DAY_MS = 24 * 3_600_000;
 const DIVERGENCE_ENTRIES_MAX = 1_000;
 const DIVERGENCE_BYTES_MAX = 4 * 1024 * 1024;
 
-export interface StateCareOptions {
+export interface StateRepairOptions {
   readonly id: bigint;
   readonly local: () => LocalStore;
   readonly driver: () => Driver;
@@ -46,7 +46,7 @@ export interface StateCareOptions {
   /** What is wrong with this member's store from the start. */
   readonly damage: Error | undefined;
   readonly timers: Timers;
-  readonly journal: Journal;
+  readonly eventLog: EventLog;
   readonly disk: Disk;
   /** For files about states that differ. */
   readonly directory: string;
@@ -54,17 +54,17 @@ export interface StateCareOptions {
   readonly logger: Logger;
 }
 
-export class StateCare {
+export class StateRepair {
   readonly consistency: Consistency;
-  readonly #options: StateCareOptions;
+  readonly #options: StateRepairOptions;
   #damage: Error | undefined;
   #wasQuarantined = false;
   #repeatAtMs: number | undefined;
 
-  constructor(options: StateCareOptions) {
+  constructor(options: StateRepairOptions) {
     this.#options = options;
     this.#damage = options.damage;
-    const { id, local, driver, cluster, alarms, resync, journal } = options;
+    const { id, local, driver, cluster, alarms, resync, eventLog } = options;
     this.consistency = new Consistency({
       id,
       chain: (): StateChain => local().chain,
@@ -76,7 +76,7 @@ export class StateCare {
       raise: (member) => alarms().corrupt(member),
       handOver: (to) => this.#handOver(to),
       resync,
-      note: (event) => journal.note(event),
+      note: (event) => eventLog.note(event),
       diverged: (member, range) => void this.#writeDivergence(member, range),
     });
   }
@@ -93,7 +93,7 @@ export class StateCare {
 
   /** Its store was replaced again and again: the machine is at fault, and a person is wanted. */
   get #isHardware(): boolean {
-    return this.#options.journal.recent("replaced", DAY_MS) >= REPLACED_MAX;
+    return this.#options.eventLog.recent("replaced", DAY_MS) >= REPLACED_MAX;
   }
 
   /** Nothing is applied to a state that is going to be replaced. */
@@ -105,8 +105,8 @@ export class StateCare {
   damaged(error: Error): void {
     if (this.#damage !== undefined) return;
     this.#damage = error;
-    this.#options.local().isCure = false;
-    this.#options.journal.note({
+    this.#options.local().isReplacementStore = false;
+    this.#options.eventLog.note({
       kind: "damage",
       found: error.message,
       why: "what stands in the store is not what was written",
@@ -116,14 +116,14 @@ export class StateCare {
 
   /** It has another store since it was quarantined. */
   get #isHealed(): boolean {
-    return this.#options.local().isCure;
+    return this.#options.local().isReplacementStore;
   }
 
   get #isInTrouble(): boolean {
-    return this.#damage !== undefined || this.#isAccused;
+    return this.#damage !== undefined || this.#isDivergent;
   }
 
-  get #isAccused(): boolean {
+  get #isDivergent(): boolean {
     const { scoped } = this.#options.local().alarmSet;
     return scoped.length > 0 && scoped.includes(this.#options.id);
   }
@@ -134,7 +134,7 @@ export class StateCare {
     if (isInTrouble !== this.#wasQuarantined) this.#changed(isInTrouble, nowMs);
     if (!isInTrouble) {
       // A store that came long ago, as to any follower that is far behind, heals nothing of now.
-      this.#options.local().isCure = false;
+      this.#options.local().isReplacementStore = false;
       return;
     }
     const { driver, alarms, id, cluster } = this.#options;
@@ -147,17 +147,17 @@ export class StateCare {
   }
 
   #changed(isInTrouble: boolean, nowMs: number): void {
-    const { journal, driver } = this.#options;
+    const { eventLog, driver } = this.#options;
     const found = `applied up to index ${driver().applied}`;
     this.#wasQuarantined = isInTrouble;
     // Damage is known here alone so far.
-    const delayMs = this.#isAccused ? QUARANTINE_REPEAT_MS : 0;
+    const delayMs = this.#isDivergent ? QUARANTINE_REPEAT_MS : 0;
     this.#repeatAtMs = isInTrouble ? nowMs + delayMs : undefined;
     if (isInTrouble) {
-      const why = this.#isAccused
+      const why = this.#isDivergent
         ? "a majority of the members has another state"
         : "its store is damaged or lost";
-      journal.note({
+      eventLog.note({
         kind: "quarantined",
         found,
         why,
@@ -166,7 +166,7 @@ export class StateCare {
       if (this.#isHardware) this.#tellHardware();
       return;
     }
-    journal.note({
+    eventLog.note({
       kind: "healed",
       found,
       why: "it has another member's store, and no alarm",
@@ -177,7 +177,7 @@ export class StateCare {
   }
 
   #tellHardware(): void {
-    this.#options.journal.note({
+    this.#options.eventLog.note({
       kind: "hardware",
       found: `its store was replaced ${REPLACED_MAX} times within a day`,
       why: "data that rots again at once is a matter of memory, disk or controller",
@@ -265,7 +265,7 @@ export class StateCare {
   storeReplaced(): void {
     const staysOut = this.#isInTrouble && this.#isHardware;
     if (this.#isInTrouble) {
-      this.#options.journal.note({
+      this.#options.eventLog.note({
         kind: "replaced",
         found: `its store is of index ${this.#options.local().backend.applied.index}`,
         why: "this member's own was damaged, lost, or not the majority's",
@@ -278,7 +278,7 @@ export class StateCare {
     // That its log goes on again is all that a new store is for on a machine that is at fault.
     if (!staysOut) {
       this.#damage = undefined;
-      this.#options.local().isCure = true;
+      this.#options.local().isReplacementStore = true;
     }
     this.#options.driver().storeCaughtUp();
   }

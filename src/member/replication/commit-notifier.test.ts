@@ -10,7 +10,7 @@ import {
   type Message,
   MessageType,
 } from "../../wire/index.ts";
-import { CommitNews } from "./commit-notifier.ts";
+import { CommitNotifier } from "./commit-notifier.ts";
 
 const EMPTY = Buffer.alloc(0);
 
@@ -30,7 +30,7 @@ function setUp() {
   });
   let wakes = 0;
   const time = new ManualTime();
-  const news = new CommitNews({
+  const news = new CommitNotifier({
     node,
     timers: time,
     wake: () => {

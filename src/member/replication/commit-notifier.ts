@@ -7,15 +7,15 @@ import type { Timers } from "../../io/index.ts";
 import type { Message } from "../../wire/index.ts";
 import { SHARE_COMMIT_MS } from "../limits.ts";
 
-export interface CommitNewsOptions {
+export interface CommitNotifierOptions {
   readonly node: RawNode;
   readonly timers: Timers;
   /** The node has something to send. */
   readonly wake: () => void;
 }
 
-export class CommitNews {
-  readonly #options: CommitNewsOptions;
+export class CommitNotifier {
+  readonly #options: CommitNotifierOptions;
   /** Entries in this range of the log are waited for by followers' clients; 0 = none. */
   #firstAwaited = 0;
   #lastAwaited = 0;
@@ -23,7 +23,7 @@ export class CommitNews {
   /** Nobody is told yet that this index is committed, or any after it. */
   #heldFrom = Number.POSITIVE_INFINITY;
 
-  constructor(options: CommitNewsOptions) {
+  constructor(options: CommitNotifierOptions) {
     this.#options = options;
   }
 

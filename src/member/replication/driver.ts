@@ -32,7 +32,7 @@ import {
 } from "../../wire/index.ts";
 import { errors } from "../../errors/index.ts";
 import { type Applier, ApplyQueue } from "./apply-queue.ts";
-import { CommitNews } from "./commit-notifier.ts";
+import { CommitNotifier } from "./commit-notifier.ts";
 import {
   APPLYING_BYTES_MAX,
   INFLIGHT_BYTES_MAX,
@@ -43,10 +43,10 @@ import {
 import { Proposals } from "./proposals.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
 import { ReadRounds } from "./read-rounds.ts";
-import { SpareFollowers } from "./lazy-followers.ts";
+import { LazyFollowers } from "./lazy-followers.ts";
 import { type DurableLog, StorageQueue } from "./storage-queue.ts";
-import { Turns } from "./ready-scheduler.ts";
-import { WaitingChanges } from "./pending-conf-changes.ts";
+import { ReadyScheduler } from "./ready-scheduler.ts";
+import { PendingConfChanges } from "./pending-conf-changes.ts";
 
 export interface DriverEvents {
   /** The leader, or this member's part, is another one. */
@@ -111,15 +111,15 @@ export class Driver {
   readonly #options: DriverOptions;
   readonly #storageQueue: StorageQueue;
   readonly #applyQueue: ApplyQueue;
-  readonly #news: CommitNews;
-  readonly #spares: SpareFollowers;
-  readonly #changes: WaitingChanges;
-  readonly #turns: Turns;
+  readonly #news: CommitNotifier;
+  readonly #spares: LazyFollowers;
+  readonly #changes: PendingConfChanges;
+  readonly #turns: ReadyScheduler;
   #isChangeWaiting = false;
   /** The disk knows of a snapshot beyond all that is to be applied: so all of it is committed. */
   #isSnapshotRecorded = false;
   #isStopped = false;
-  /** Since when this leader's own disk or store keeps it from what waits; see `DiskCare`. */
+  /** Since when this leader's own disk or store keeps it from what waits; see `DiskMonitor`. */
   heldSinceMs: number | undefined;
   #idleWaiters: (() => void)[] = [];
 
@@ -143,11 +143,15 @@ export class Driver {
       asyncStorageWrites: true,
       gatherCommits: true,
     });
-    this.#turns = new Turns({ timers, work: () => this.#work(), ended: () => this.#checkIdle() });
+    this.#turns = new ReadyScheduler({
+      timers,
+      work: () => this.#work(),
+      ended: () => this.#checkIdle(),
+    });
     const sending = { node: this.node, timers, wake: () => this.wake() };
-    this.#news = new CommitNews(sending);
-    this.#spares = new SpareFollowers({ ...sending, isNewsAwaited: () => this.#news.isAwaited });
-    this.#changes = new WaitingChanges(this.node);
+    this.#news = new CommitNotifier(sending);
+    this.#spares = new LazyFollowers({ ...sending, isNewsAwaited: () => this.#news.isAwaited });
+    this.#changes = new PendingConfChanges(this.node);
     this.proposals = new Proposals(Number(id & 0xffffn));
     this.reads = new ReadRounds({
       id,

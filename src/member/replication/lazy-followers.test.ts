@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SmallCluster } from "../../raft/small-cluster.test.ts";
 import { ManualTime } from "../../testing/index.ts";
 import { emptyRaftMessage, MessageType } from "../../wire/index.ts";
-import { SpareFollowers } from "./lazy-followers.ts";
+import { LazyFollowers } from "./lazy-followers.ts";
 
 /** Member 1 leads; `write` has what each follower was sent at once, as "member:entries". */
 function setUp(ids: readonly bigint[], learners: bigint[] = []) {
@@ -15,7 +15,7 @@ function setUp(ids: readonly bigint[], learners: bigint[] = []) {
   cluster.settle();
   const time = new ManualTime();
   const state = { isNewsAwaited: false };
-  const spares = new SpareFollowers({
+  const spares = new LazyFollowers({
     node,
     timers: time,
     isNewsAwaited: () => state.isNewsAwaited,

@@ -6,10 +6,10 @@
  */
 import type { Progress } from "../../raft/index.ts";
 import type { Message } from "../../wire/index.ts";
-import type { CommitNewsOptions } from "./commit-notifier.ts";
+import type { CommitNotifierOptions } from "./commit-notifier.ts";
 import { SHARE_COMMIT_MS, UNREAD_WAITS_MAX } from "../limits.ts";
 
-export interface SpareFollowersOptions extends CommitNewsOptions {
+export interface LazyFollowersOptions extends CommitNotifierOptions {
   /** Followers are to hear of a commit at once: nobody is spare. */
   readonly isNewsAwaited: () => boolean;
 }
@@ -19,15 +19,15 @@ interface Follower {
   readonly match: number;
 }
 
-export class SpareFollowers {
-  readonly #options: SpareFollowersOptions;
+export class LazyFollowers {
+  readonly #options: LazyFollowersOptions;
   readonly #asking = new Set<bigint>();
   readonly #unread = new WeakSet<Progress>();
   #isWaiting = false;
   /** Entries were proposed since the present wait began. */
   #hasProposed = false;
 
-  constructor(options: SpareFollowersOptions) {
+  constructor(options: LazyFollowersOptions) {
     this.#options = options;
   }
 

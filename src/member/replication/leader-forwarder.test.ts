@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import { ManualTime } from "../../testing/index.ts";
-import { type LeaderQuestion, LeaderQuestions } from "./leader-forwarder.ts";
-import { QUESTION_RETRY_MS, QUESTIONS_MAX } from "../limits.ts";
+import { type LeaderRequest, LeaderForwarder } from "./leader-forwarder.ts";
+import { FORWARD_RETRY_MS, FORWARDED_REQUESTS_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";
 
 const TIMEOUT_MS = 7_000;
@@ -22,7 +22,7 @@ function setUp() {
     },
     there: (): Promise<string> => Promise.resolve("there"),
   };
-  const questions = new LeaderQuestions({
+  const questions = new LeaderForwarder({
     id: 1n,
     timers: time,
     nowMs: () => time.monotonicMs(),
@@ -30,7 +30,7 @@ function setUp() {
     leader: () => world.leader,
     isStopped: () => world.isStopped,
   });
-  const question: LeaderQuestion<string> = {
+  const question: LeaderRequest<string> = {
     here: (waiter) => (world.leader === 1n ? world.here(waiter) : false),
     there: (leader) => {
       asked.push(leader);
@@ -45,8 +45,8 @@ function setUp() {
   /** Promises that are settled have been heard. */
   const heard = () => new Promise<void>((resolve) => setImmediate(resolve));
   const advance = async (byMs: number) => {
-    for (let passedMs = 0; passedMs < byMs; passedMs += QUESTION_RETRY_MS) {
-      time.advance(QUESTION_RETRY_MS);
+    for (let passedMs = 0; passedMs < byMs; passedMs += FORWARD_RETRY_MS) {
+      time.advance(FORWARD_RETRY_MS);
       await heard();
     }
   };
@@ -76,7 +76,7 @@ test("questions: no leader, or one that is not ready → asked again until there
   await advance(1_000);
   assert.deepEqual(answers, []);
   world.here = answerHere;
-  await advance(QUESTION_RETRY_MS);
+  await advance(FORWARD_RETRY_MS);
   assert.deepEqual(answers, ["here"]);
 });
 
@@ -87,10 +87,10 @@ test("questions: the leader cannot be asked, or is no leader → the next one is
   ask();
   await heard();
   world.there = () => Promise.reject(errors.NotPrimaryLessor);
-  await advance(QUESTION_RETRY_MS);
+  await advance(FORWARD_RETRY_MS);
   world.leader = 3n;
   world.there = () => Promise.resolve("there");
-  await advance(QUESTION_RETRY_MS);
+  await advance(FORWARD_RETRY_MS);
   assert.deepEqual(asked, [2n, 2n, 3n]);
   assert.deepEqual(answers, ["there"]);
 });
@@ -117,7 +117,7 @@ test("questions: this leader is deposed before it answers → the new leader is 
   world.leader = 2n;
   waiter?.refused(errors.NotPrimaryLessor);
   assert.deepEqual(answers, []);
-  await advance(QUESTION_RETRY_MS);
+  await advance(FORWARD_RETRY_MS);
   assert.deepEqual(answers, ["there"]);
 });
 
@@ -125,7 +125,7 @@ test("questions: no answer in time → a timeout, once (FR-08)", async () => {
   const { answers, world, ask, advance } = setUp();
   world.leader = 0n;
   ask();
-  await advance(TIMEOUT_MS - QUESTION_RETRY_MS);
+  await advance(TIMEOUT_MS - FORWARD_RETRY_MS);
   assert.deepEqual(answers, []);
   await advance(TIMEOUT_MS);
   assert.deepEqual(answers, ["Timeout"]);
@@ -140,7 +140,7 @@ test("questions: the member is stopped → answered, whatever was asked before o
   world.there = () => there.promise;
   ask();
   world.isStopped = true;
-  await advance(QUESTION_RETRY_MS);
+  await advance(FORWARD_RETRY_MS);
   assert.deepEqual(answers, ["Stopped"]);
   there.reject(new Error("the network is closed"));
   await heard();
@@ -151,12 +151,12 @@ test("questions: the member is stopped → answered, whatever was asked before o
 test("questions: too many without an answer → too many requests, and later ones go on (FR-10)", async () => {
   const { answers, world, ask, advance } = setUp();
   world.leader = 0n;
-  for (let count = 0; count < QUESTIONS_MAX; count += 1) ask();
+  for (let count = 0; count < FORWARDED_REQUESTS_MAX; count += 1) ask();
   ask();
   assert.deepEqual(answers, ["TooManyRequests"]);
   world.leader = 1n;
-  await advance(QUESTION_RETRY_MS);
-  assert.equal(answers.length, QUESTIONS_MAX + 1);
+  await advance(FORWARD_RETRY_MS);
+  assert.equal(answers.length, FORWARDED_REQUESTS_MAX + 1);
   ask();
   assert.equal(answers.at(-1), "here");
 });

@@ -5,10 +5,10 @@
 import { EtcdError, errors } from "../../errors/index.ts";
 import { NONE } from "../../raft/index.ts";
 import type { Timers } from "../../io/index.ts";
-import { QUESTION_RETRY_MS, QUESTIONS_MAX } from "../limits.ts";
+import { FORWARD_RETRY_MS, FORWARDED_REQUESTS_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";
 
-export interface LeaderQuestionsOptions {
+export interface LeaderForwarderOptions {
   readonly id: bigint;
   readonly timers: Timers;
   readonly nowMs: () => number;
@@ -18,23 +18,23 @@ export interface LeaderQuestionsOptions {
   readonly isStopped: () => boolean;
 }
 
-export interface LeaderQuestion<T> {
+export interface LeaderRequest<T> {
   /** Answers as the leader; false: this member is not it, or not yet. */
   here(waiter: Waiter<T>): boolean;
   there(leader: bigint): Promise<T>;
 }
 
-export class LeaderQuestions {
-  readonly #options: LeaderQuestionsOptions;
+export class LeaderForwarder {
+  readonly #options: LeaderForwarderOptions;
   #open = 0;
 
-  constructor(options: LeaderQuestionsOptions) {
+  constructor(options: LeaderForwarderOptions) {
     this.#options = options;
   }
 
   /** A refusal that says no more than that another one leads is not an answer. */
-  ask<T>(question: LeaderQuestion<T>, waiter: Waiter<T>): void {
-    if (this.#open >= QUESTIONS_MAX) return waiter.refused(errors.TooManyRequests);
+  ask<T>(question: LeaderRequest<T>, waiter: Waiter<T>): void {
+    if (this.#open >= FORWARDED_REQUESTS_MAX) return waiter.refused(errors.TooManyRequests);
     this.#open += 1;
     const deadlineMs = this.#options.nowMs() + this.#options.timeoutMs;
     const answer: Waiter<T> = {
@@ -45,7 +45,7 @@ export class LeaderQuestions {
       refused: (error) => {
         const final = isAboutLeadership(error) ? this.#end(deadlineMs) : error;
         if (final === undefined) {
-          this.#options.timers.after(QUESTION_RETRY_MS, () => this.#attempt(question, answer));
+          this.#options.timers.after(FORWARD_RETRY_MS, () => this.#attempt(question, answer));
           return;
         }
         this.#open -= 1;
@@ -55,7 +55,7 @@ export class LeaderQuestions {
     this.#attempt(question, answer);
   }
 
-  #attempt<T>(question: LeaderQuestion<T>, answer: Waiter<T>): void {
+  #attempt<T>(question: LeaderRequest<T>, answer: Waiter<T>): void {
     if (this.#options.isStopped()) return answer.refused(errors.Stopped);
     if (question.here(answer)) return;
     const leader = this.#options.leader();
@@ -68,7 +68,7 @@ export class LeaderQuestions {
   /** Why it is not asked again. */
   #end(deadlineMs: number): EtcdError | undefined {
     if (this.#options.isStopped()) return errors.Stopped;
-    return this.#options.nowMs() + QUESTION_RETRY_MS > deadlineMs ? errors.Timeout : undefined;
+    return this.#options.nowMs() + FORWARD_RETRY_MS > deadlineMs ? errors.Timeout : undefined;
   }
 }
 

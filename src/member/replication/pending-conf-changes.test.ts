@@ -12,7 +12,7 @@ import {
   EntryType,
   marshal,
 } from "../../wire/index.ts";
-import { WaitingChanges } from "./pending-conf-changes.ts";
+import { PendingConfChanges } from "./pending-conf-changes.ts";
 
 const EMPTY = Buffer.alloc(0);
 
@@ -35,7 +35,7 @@ function setUp(uncommittedBytesMax = Number.MAX_SAFE_INTEGER) {
     readEpoch: 1n,
     uncommittedBytesMax,
   });
-  const changes = new WaitingChanges(node);
+  const changes = new PendingConfChanges(node);
   /** Does the node's work, all of it; answers what was applied: the member of a change, or "". */
   const work = (): string[] => {
     const applied: string[] = [];

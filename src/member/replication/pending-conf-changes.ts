@@ -12,7 +12,7 @@ interface Forwarded {
   readonly atMs: number;
 }
 
-export class WaitingChanges {
+export class PendingConfChanges {
   readonly #node: RawNode;
   /** Of this member's clients, who say how long they wait. */
   #own: ConfChange[] = [];

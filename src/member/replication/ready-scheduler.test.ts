@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "../../testing/index.ts";
 import { TURN_ROUNDS_MAX } from "../limits.ts";
-import { Turns } from "./ready-scheduler.ts";
+import { ReadyScheduler } from "./ready-scheduler.ts";
 
-function setUp(during: (turns: Turns) => void = () => undefined) {
+function setUp(during: (turns: ReadyScheduler) => void = () => undefined) {
   const planned: (() => void)[] = [];
   const timers = Object.assign(new ManualTime(), { soon: (run: () => void) => planned.push(run) });
   const seen = { works: 0, ends: 0 };
@@ -12,7 +12,7 @@ function setUp(during: (turns: Turns) => void = () => undefined) {
     seen.works += 1;
     during(turns);
   };
-  const turns: Turns = new Turns({ timers, work, ended: () => (seen.ends += 1) });
+  const turns: ReadyScheduler = new ReadyScheduler({ timers, work, ended: () => (seen.ends += 1) });
   return { turns, seen, planned };
 }
 

@@ -16,7 +16,7 @@ export interface TurnsOptions {
   readonly ended: () => void;
 }
 
-export class Turns {
+export class ReadyScheduler {
   readonly #options: TurnsOptions;
   #isPlanned = false;
   #isHurried = false;

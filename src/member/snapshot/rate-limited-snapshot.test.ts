@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SnapshotImage } from "../../io/index.ts";
 import { ManualTime } from "../../testing/index.ts";
-import { pacedImage, snapshotRate } from "./rate-limited-snapshot.ts";
+import { rateLimitedSnapshot, snapshotRate } from "./rate-limited-snapshot.ts";
 
 const turns = () => new Promise((resolve) => setImmediate(resolve));
 
@@ -19,7 +19,7 @@ test("paced image: as many bytes a second as it may, from any offset; what it st
       isClosed = true;
     },
   };
-  const image = pacedImage(whole, { clock: time, timers: time, bytesPerSecond: 10_000 });
+  const image = rateLimitedSnapshot(whole, { clock: time, timers: time, bytesPerSecond: 10_000 });
   assert.deepEqual([image.format, image.sizeBytes], ["store", 3_000]);
   const chunks: number[] = [];
   const all = (async () => {

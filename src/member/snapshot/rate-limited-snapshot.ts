@@ -22,7 +22,10 @@ export function snapshotRate(sizeBytes: number): number {
 }
 
 /** Takes over `image`. */
-export function pacedImage(image: SnapshotImage, options: PacedImageOptions): SnapshotImage {
+export function rateLimitedSnapshot(
+  image: SnapshotImage,
+  options: PacedImageOptions,
+): SnapshotImage {
   return {
     ...(image.format === undefined ? {} : { format: image.format }),
     isCold: image.isCold === true,

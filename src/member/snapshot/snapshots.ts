@@ -36,7 +36,7 @@ import {
 } from "../../wire/index.ts";
 import { OLD_STORE_KEPT_MS, RESYNC_BYTES_PER_SECOND } from "../limits.ts";
 import type { LocalStore } from "../state/local-store.ts";
-import { pacedImage, snapshotRate } from "./rate-limited-snapshot.ts";
+import { rateLimitedSnapshot, snapshotRate } from "./rate-limited-snapshot.ts";
 import type { RaftMember } from "../raft-member.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
 
@@ -149,7 +149,7 @@ export class Snapshots {
       const named = digest === undefined ? message : { ...message, digest };
       const isResync = context.equals(RESYNC);
       const bytesPerSecond = isResync ? RESYNC_BYTES_PER_SECOND : snapshotRate(image.sizeBytes);
-      const paced = pacedImage(image, { clock, timers, bytesPerSecond });
+      const paced = rateLimitedSnapshot(image, { clock, timers, bytesPerSecond });
       member.network.sendSnapshot({ ...named, snapshot }, paced);
     } catch (error) {
       logger.error("cannot make a snapshot of the store", {

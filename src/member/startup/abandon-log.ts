@@ -6,17 +6,17 @@
  * The order, each step durable before the next: the life says that it is lost; store and log are
  * set aside; an empty log is begun. From the first step on each start ends up here again.
  */
-import type { Journal } from "../../integrity/index.ts";
+import type { EventLog } from "../../integrity/index.ts";
 import {
   type DataDirectory,
   DataDirectoryError,
-  lifePaths,
-  readLife,
+  bootEpochPaths,
+  readBootEpoch,
   readPeers,
   setLogAside,
   setStoreAside,
-  type StoredLife,
-  writeLife,
+  type StoredBootEpoch,
+  writeBootEpoch,
 } from "../../datadir/index.ts";
 import type { Clock, Disk } from "../../io/index.ts";
 import { createWal, WalCorrupt, walExists, type WalOptions } from "../../wal/index.ts";
@@ -34,21 +34,21 @@ export interface AbandonLogOptions {
   readonly clock: Clock;
   readonly paths: DataDirectory;
   readonly walOptions: WalOptions;
-  readonly journal: Journal;
+  readonly eventLog: EventLog;
 }
 
 /** Rejects with `cause`, and has changed nothing, where nobody else could take this member back. */
 export async function abandonLog(options: AbandonLogOptions, cause: Error): Promise<void> {
-  const { disk, clock, paths, walOptions, journal } = options;
+  const { disk, clock, paths, walOptions, eventLog } = options;
   const known = await readPeers(disk, paths);
   const voters = known?.members.filter(({ isLearner }) => !isLearner) ?? [];
   const others = voters.filter(({ id }) => id !== known?.id);
   if (known === undefined || others.length < quorumOf(voters.length)) throw cause;
-  const at = lifePaths(paths);
+  const at = bootEpochPaths(paths);
   const life = await lifeOf(disk, at.life, clock);
   const lost = life.lost ?? cause.message;
-  await writeLife(disk, at.life, { ...life, lost });
-  journal.note({
+  await writeBootEpoch(disk, at.life, { ...life, lost });
+  eventLog.note({
     kind: "damage",
     found: lost,
     why: "without its log this member does not know what it promised",
@@ -61,9 +61,9 @@ export async function abandonLog(options: AbandonLogOptions, cause: Error): Prom
 }
 
 /** Where that cannot be read either: later than any life that others can know of. */
-async function lifeOf(disk: Disk, path: string, clock: Clock): Promise<StoredLife> {
+async function lifeOf(disk: Disk, path: string, clock: Clock): Promise<StoredBootEpoch> {
   const epoch = Math.floor(clock.wallMs() / 1_000);
-  return (await readLife(disk, path)) ?? { epoch, nonce: 0, base: 0 };
+  return (await readBootEpoch(disk, path)) ?? { epoch, nonce: 0, base: 0 };
 }
 
 /** A member that was lost has no log that it might found a cluster with. */
@@ -75,5 +75,5 @@ export async function checkLost(disk: Disk, paths: DataDirectory): Promise<void>
 
 /** Why this member takes part in nothing, as an earlier start found. */
 export async function knownLoss(disk: Disk, paths: DataDirectory): Promise<string | undefined> {
-  return (await readLife(disk, lifePaths(paths).life))?.lost;
+  return (await readBootEpoch(disk, bootEpochPaths(paths).life))?.lost;
 }

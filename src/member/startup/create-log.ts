@@ -13,14 +13,14 @@ import {
   type WalOptions,
 } from "../../wal/index.ts";
 import { encodeConfChange, type Entry, EntryType, marshal } from "../../wire/index.ts";
-import type { Beginning, Founder } from "./start-mode.ts";
+import type { StartMode, BootstrapMember } from "./start-mode.ts";
 import { planFounder } from "../cluster/membership.ts";
 
 export interface BeginLogOptions {
   readonly walDirectory: string;
   readonly name: string;
   readonly clusterToken: string;
-  readonly beginning: Beginning;
+  readonly beginning: StartMode;
   readonly disk: Disk;
   readonly walOptions: WalOptions;
   readonly digests: Digests;
@@ -45,7 +45,7 @@ export async function beginLog(options: BeginLogOptions): Promise<void> {
 
 /** Every founder writes the same: one change for each, by id, committed by decree (RA-06). */
 function found(
-  founders: readonly Founder[],
+  founders: readonly BootstrapMember[],
   { name, clusterToken, digests }: BeginLogOptions,
 ): { metadata: WalMetadata; founding: NonNullable<CreateWalOptions["founding"]> } {
   const records = founders.map((founder) => ({

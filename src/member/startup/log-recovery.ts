@@ -50,7 +50,7 @@ export interface RaftLogFound {
 /** Changes nothing on the disk. Throws DataDirectoryError, WalCorrupt, and what the disk does. */
 export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogFound> {
   const { disk, walDirectory, applied, catchUpEntries, logger } = options;
-  await checkBeginning(disk, walDirectory, applied.index);
+  await checkStartMode(disk, walDirectory, applied.index);
   const termsFrom = Math.max(0, applied.index - catchUpEntries);
   const reader = await readWal(disk, walDirectory, applied, termsFrom);
   const entries: Entry[] = [];
@@ -94,7 +94,7 @@ export class StoreBehindLog extends DataDirectoryError {}
  * that belongs here, though the log is where the gap would show (DB-02). Rejects with
  * StoreBehindLog.
  */
-export async function checkBeginning(
+export async function checkStartMode(
   disk: Disk,
   walDirectory: string,
   storeIndex: number,

@@ -49,7 +49,7 @@ test("open member: it fails when the store is open → nothing goes on with that
     digests: systemDigests,
     logger: { info: nothing, warn: nothing, error: nothing },
     openBackend: () => Promise.resolve(backend),
-    settings: { commitRhythm: { intervalMs: 0, operations: 0 }, quotaBytes: 0 },
+    settings: { commitInterval: { intervalMs: 0, operations: 0 }, quotaBytes: 0 },
   } as unknown as OpenMemberOptions);
   await assert.rejects(opened, LogLost);
   const left = periodic.size;

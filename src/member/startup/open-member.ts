@@ -3,23 +3,23 @@
  * to where its store stands; what its log holds beyond that comes by the consensus's ordinary way.
  */
 import type { Backend } from "../../backend/index.ts";
-import { Journal } from "../../integrity/index.ts";
+import { EventLog } from "../../integrity/index.ts";
 import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
 import {
   type DataDirectory,
   finishInstall,
   formatId,
-  lifePaths,
-  nextLife,
+  bootEpochPaths,
+  nextBootEpoch,
   openDataDirectory,
   parentOf,
   readPeers,
-  readFloors,
+  readWatermarks,
   type Rejoin,
   resumeRejoin,
   SnapshotInbox,
-  type StoredLife,
-  writeLife,
+  type StoredBootEpoch,
+  writeBootEpoch,
   writePeers,
 } from "../../datadir/index.ts";
 import type {
@@ -35,7 +35,7 @@ import type {
 } from "../../io/index.ts";
 import { RangeReader, type Wal, type WalOptions, walExists } from "../../wal/index.ts";
 import { type ConfState, emptyConfState } from "../../wire/index.ts";
-import type { Beginning } from "./start-mode.ts";
+import type { StartMode } from "./start-mode.ts";
 import { abandonLog, checkLost, isLogLost, LogLost, knownLoss } from "./abandon-log.ts";
 import { beginLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
@@ -55,7 +55,7 @@ export interface OpenMemberOptions {
   readonly name: string;
   readonly clientUrls: readonly string[];
   /** Asked when there is no log yet, and only then. */
-  readonly beginning: () => Promise<Beginning>;
+  readonly beginning: () => Promise<StartMode>;
   readonly clusterToken: string;
   /** The log is made to say that this member is alone, with all that was committed. */
   readonly forceNewCluster: boolean;
@@ -88,8 +88,8 @@ export async function openMember(options: OpenMemberOptions): Promise<RaftMember
   const { disk } = options;
   const rejoin = await resumeRejoin(disk, options.dataDirectory, options.walDirectory);
   const paths = await openDataDirectory(disk, options.dataDirectory, options.walDirectory);
-  const journal = await Journal.open({ ...options, path: paths.journal });
-  const place = { paths, rejoin, journal };
+  const eventLog = await EventLog.open({ ...options, path: paths.eventLog });
+  const place = { paths, rejoin, eventLog };
   try {
     return await open(options, place);
   } catch (error) {
@@ -107,12 +107,12 @@ export async function openMember(options: OpenMemberOptions): Promise<RaftMember
 interface OpeningPlace {
   readonly paths: DataDirectory;
   readonly rejoin: Rejoin | undefined;
-  readonly journal: Journal;
+  readonly eventLog: EventLog;
 }
 
 async function open(
   options: OpenMemberOptions,
-  { paths, rejoin, journal }: OpeningPlace,
+  { paths, rejoin, eventLog }: OpeningPlace,
 ): Promise<RaftMember> {
   const { disk } = options;
   await checkLost(disk, paths);
@@ -123,14 +123,14 @@ async function open(
   const opened = await openStore({
     ...options,
     paths,
-    journal,
+    eventLog,
     openStore: (backend) => openLocalStore(options, paths, link, backend),
   });
   let member: RaftMember;
   try {
-    const beginnings = await beginLife(options, { paths, rejoin });
+    const beginnings = await beginBootEpoch(options, { paths, rejoin });
     const knownPeers = await begin(options, opened, beginnings);
-    const place = { ...opened, paths, link, knownPeers, inbox, journal, beginnings };
+    const place = { ...opened, paths, link, knownPeers, inbox, eventLog, beginnings };
     member = await recover(options, place);
   } catch (error) {
     await opened.local.close(true);
@@ -160,7 +160,7 @@ async function begin(
         "directory",
     );
   }
-  const beginning: Beginning =
+  const beginning: StartMode =
     rejoin === undefined ? await options.beginning() : { kind: "join", ...rejoin };
   if (beginning.kind === "join") {
     // Before the log: whoever finds one and no store finds the others too, also on an old copy.
@@ -184,27 +184,27 @@ function walOptions({ clock, settings }: OpenMemberOptions): WalOptions {
 interface MemberPlace extends OpenedStore {
   readonly paths: DataDirectory;
   readonly link: Link;
-  readonly journal: Journal;
+  readonly eventLog: EventLog;
   readonly knownPeers: readonly PeerMember[];
   readonly inbox: SnapshotInbox;
   readonly beginnings: Beginnings;
 }
 
 /** Durable before a word of it is said. */
-async function beginLife(
+async function beginBootEpoch(
   options: OpenMemberOptions,
   { paths, rejoin }: Pick<Beginnings, "paths" | "rejoin">,
 ): Promise<Beginnings> {
   const { disk, clock, entropy, logger, acceptsRollback, forceNewCluster } = options;
-  const at = lifePaths(paths);
+  const at = bootEpochPaths(paths);
   const nonce = Math.max(1, entropy.bytes(4).readUInt32LE(0));
   const wallMs = clock.wallMs();
-  const { life: next, isDamaged } = await nextLife(disk, at.life, { nonce, wallMs });
+  const { life: next, isDamaged } = await nextBootEpoch(disk, at.life, { nonce, wallMs });
   if (isDamaged) logger.warn("the number of this start is lost", { path: at.life });
   const isForced = acceptsRollback || forceNewCluster;
   const stored = isForced ? renewed(next, wallMs) : next;
-  await writeLife(disk, at.life, stored);
-  const floors = await readFloors(disk, at.floors);
+  await writeBootEpoch(disk, at.life, stored);
+  const floors = await readWatermarks(disk, at.floors);
   if (floors === undefined) {
     logger.warn("what the others promised cannot be read; it is learnt anew", { path: at.floors });
   }
@@ -223,13 +223,13 @@ async function openWitness({
   await disk.makeDirectory(witnessDirectory, 0o700);
   await disk.syncDirectory(parentOf(witnessDirectory));
   const path = `${witnessDirectory}/${name}.witness`;
-  const floors = await readFloors(disk, path);
+  const floors = await readWatermarks(disk, path);
   if (floors === undefined) logger.warn("the witness cannot be read; it begins anew", { path });
   return { path, floors: floors ?? [] };
 }
 
 /** Later than any life that others can know of, which forget what was promised before. */
-function renewed({ epoch, nonce }: StoredLife, wallMs: number): StoredLife {
+function renewed({ epoch, nonce }: StoredBootEpoch, wallMs: number): StoredBootEpoch {
   const later = Math.max(epoch, Math.floor(wallMs / 1_000));
   return { epoch: later, nonce, base: later };
 }
@@ -240,7 +240,7 @@ interface Link {
 }
 
 async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<RaftMember> {
-  const { paths, local, loss, link, knownPeers, journal, beginnings } = place;
+  const { paths, local, loss, link, knownPeers, eventLog, beginnings } = place;
   const { disk, logger, settings } = options;
   const base = loss?.base ?? local.backend.applied;
   const found = await readRaftLog({
@@ -272,7 +272,7 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
     id: found.metadata.nodeId,
     clusterId: found.metadata.clusterId,
     local,
-    journal,
+    eventLog,
     directory: parentOf(paths.store),
     diskPaths: [paths.wal, paths.store],
     storeLoss: loss?.base === undefined ? undefined : loss.cause,

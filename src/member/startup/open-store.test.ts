@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DamagedTable, MemoryBackend } from "../../backend/index.ts";
-import { Journal } from "../../integrity/index.ts";
+import { EventLog } from "../../integrity/index.ts";
 import { openDataDirectory, writePeers } from "../../datadir/index.ts";
 import type { Logger } from "../../io/index.ts";
 import { ManualTime, SimulatedDisk } from "../../testing/index.ts";
@@ -28,30 +28,30 @@ async function setUp(write: (wal: Wal) => Promise<void>) {
   await wal.close();
   const nothing = (): void => undefined;
   const logger = { info: nothing, warn: nothing, error: nothing } as unknown as Logger;
-  const journal = await Journal.open({ disk, path: paths.journal, clock, logger });
+  const eventLog = await EventLog.open({ disk, path: paths.eventLog, clock, logger });
   let opened = 0;
   const open = (forceNewCluster = false) =>
     openStore({
       forceNewCluster,
       disk,
       paths,
-      journal,
+      eventLog,
       openBackend: () => {
         opened += 1;
         return opened === 1 ? Promise.reject(DAMAGE) : Promise.resolve(new MemoryBackend());
       },
       openStore: (backend) => Promise.resolve({ backend } as unknown as LocalStore),
     });
-  return { open, journal, disk, paths };
+  return { open, eventLog, disk, paths };
 }
 
 test("open store: it is damaged, and the log has every entry → begun anew from the log", async () => {
-  const { open, journal, disk } = await setUp(async () => {});
+  const { open, eventLog, disk } = await setUp(async () => {});
   const { loss } = await open();
   assert.equal(loss?.cause, DAMAGE);
   assert.equal(loss?.base, undefined);
-  await journal.close();
-  assert.equal(journal.rows[0]?.kind, "damage");
+  await eventLog.close();
+  assert.equal(eventLog.rows[0]?.kind, "damage");
   assert.ok((await disk.list("/data/member")).includes("store.damaged-1"));
 });
 

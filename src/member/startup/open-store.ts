@@ -3,7 +3,7 @@
  * had elsewhere: from the log, if that goes back to the beginning, or from the other members.
  */
 import type { Backend } from "../../backend/index.ts";
-import { isDamage, type Journal } from "../../integrity/index.ts";
+import { isDamage, type EventLog } from "../../integrity/index.ts";
 import {
   type DataDirectory,
   DataDirectoryError,
@@ -20,14 +20,14 @@ import {
   type WalSnapshot,
 } from "../../wal/index.ts";
 import type { LocalStore } from "../state/local-store.ts";
-import { checkBeginning, StoreBehindLog } from "./log-recovery.ts";
+import { checkStartMode, StoreBehindLog } from "./log-recovery.ts";
 
 export interface OpenStoreOptions {
   readonly disk: Disk;
   readonly paths: DataDirectory;
   readonly openBackend: (directory: string) => Promise<Backend>;
   readonly openStore: (backend: Backend) => Promise<LocalStore>;
-  readonly journal: Journal;
+  readonly eventLog: EventLog;
   /** It goes on alone, whoever belonged to its cluster. */
   readonly forceNewCluster?: boolean;
   /** It goes on with what it has, whatever it had promised. */
@@ -48,7 +48,7 @@ export interface Loss {
 
 /** Rejects with what is wrong where nobody else has the state, and changes nothing then. */
 export async function openStore(options: OpenStoreOptions): Promise<OpenedStore> {
-  const { disk, paths, openBackend, journal } = options;
+  const { disk, paths, openBackend, eventLog } = options;
   try {
     const local = await open(options);
     const loss = await lostBefore(options, local);
@@ -61,7 +61,7 @@ export async function openStore(options: OpenStoreOptions): Promise<OpenedStore>
     // Alone it has nobody to ask: an operator has to say what is to be done.
     if (!isWhole && !(await hasOthers(options, base))) throw cause;
     const place = await setStoreAside(disk, paths);
-    journal.note({
+    eventLog.note({
       kind: "damage",
       found: cause.message,
       why: "the store cannot be opened, or is not the one that the log counts on",
@@ -79,7 +79,7 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
   try {
     const { disk, paths } = options;
     const hasLog = await walExists(disk, paths.wal);
-    if (hasLog) await checkBeginning(disk, paths.wal, backend.applied.index);
+    if (hasLog) await checkStartMode(disk, paths.wal, backend.applied.index);
     const isForced = options.forceNewCluster === true || options.acceptsRollback === true;
     if (hasLog && isForced && backend.applied.index === 0) await checkWhole(options);
     return await options.openStore(backend);

@@ -8,7 +8,7 @@ import type { Logger, Timers } from "../../io/index.ts";
 import type { RaftOperation } from "../../wire/index.ts";
 import type { RaftMember } from "../raft-member.ts";
 
-export interface IntroductionOptions {
+export interface PublishOptions {
   readonly name: string;
   readonly clientUrls: readonly string[];
   readonly timers: Timers;
@@ -18,10 +18,7 @@ export interface IntroductionOptions {
 const RETRY_MS = 100;
 
 /** Never rejects; false: the member ended before. */
-export async function introduce(
-  options: IntroductionOptions,
-  member: RaftMember,
-): Promise<boolean> {
+export async function introduce(options: PublishOptions, member: RaftMember): Promise<boolean> {
   const { name, clientUrls, logger, timers } = options;
   const attributes = { name, clientUrls: [...clientUrls] };
   for (let isFirst = true; ; isFirst = false) {

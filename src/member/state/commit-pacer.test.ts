@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { COMMIT_RHYTHM, MemoryBackend } from "../../backend/index.ts";
+import { COMMIT_INTERVAL, MemoryBackend } from "../../backend/index.ts";
 import { ManualTime } from "../../testing/manual-time.ts";
 import { CommitPacer } from "./commit-pacer.ts";
 
@@ -50,7 +50,7 @@ test("commit pacer: many operations → at once, without waiting for the interva
 test("commit pacer: fewer operations set → a commit at that many; no interval set → the store's own", async () => {
   const { time, backend, pacer, durable, write } = setUp({ intervalMs: 0, operations: 3 });
   write(1);
-  time.advance(COMMIT_RHYTHM.intervalMs - 1);
+  time.advance(COMMIT_INTERVAL.intervalMs - 1);
   assert.equal(backend.durable.index, 0);
   time.advance(1);
   await pacer.flush();

@@ -5,8 +5,8 @@
 import {
   type AppliedPoint,
   type Backend,
-  COMMIT_RHYTHM,
-  type CommitRhythm,
+  COMMIT_INTERVAL,
+  type CommitInterval,
   shouldCommit,
 } from "../../backend/index.ts";
 import type { Clock, Timer, Timers } from "../../io/index.ts";
@@ -15,7 +15,7 @@ import { Histogram, exponentialBounds } from "../../base/index.ts";
 export interface CommitPacerOptions {
   readonly backend: Backend;
   /** 0 = the store's own. */
-  readonly rhythm: CommitRhythm;
+  readonly rhythm: CommitInterval;
   readonly timers: Timers;
   readonly clock: Clock;
   /** Effects up to `point` are on the medium. */
@@ -26,7 +26,7 @@ export interface CommitPacerOptions {
 
 export class CommitPacer {
   readonly #backend: Backend;
-  readonly #rhythm: CommitRhythm;
+  readonly #rhythm: CommitInterval;
   readonly #clock: Clock;
   readonly #onDurable: (point: AppliedPoint) => void;
   readonly #onFatal: (error: Error) => void;
@@ -39,8 +39,8 @@ export class CommitPacer {
   constructor(options: CommitPacerOptions) {
     this.#backend = options.backend;
     this.#rhythm = {
-      intervalMs: options.rhythm.intervalMs || COMMIT_RHYTHM.intervalMs,
-      operations: options.rhythm.operations || COMMIT_RHYTHM.operations,
+      intervalMs: options.rhythm.intervalMs || COMMIT_INTERVAL.intervalMs,
+      operations: options.rhythm.operations || COMMIT_INTERVAL.operations,
     };
     this.#clock = options.clock;
     this.#onDurable = options.onDurable;

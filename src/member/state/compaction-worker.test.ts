@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Store } from "../../mvcc/index.ts";
 import { ManualTime } from "../../testing/manual-time.ts";
-import { Scrubber } from "./compaction-worker.ts";
+import { CompactionWorker } from "./compaction-worker.ts";
 
 /** A store with `steps` steps of scrubbing before it, and what the scrubber did with it. */
 function setUp(steps: number) {
@@ -18,7 +18,7 @@ function setUp(steps: number) {
       return seen.left > 0;
     },
   };
-  const scrubber = new Scrubber({
+  const compactionWorker = new CompactionWorker({
     store: store as unknown as Store,
     timers: time,
     stepRecords: 1000,
@@ -26,7 +26,7 @@ function setUp(steps: number) {
     onFatal: (error) => seen.fatal.push(error),
     onFinished: () => (seen.finished += 1),
   });
-  return { time, seen, scrubber, store };
+  return { time, seen, compactionWorker, store };
 }
 
 test("scrubber: small steps with rests between them (CP-04)", () => {
@@ -44,9 +44,9 @@ test("scrubber: small steps with rests between them (CP-04)", () => {
 });
 
 test("scrubber: a physical compaction waits for the end of the scrub (CP-02)", async () => {
-  const { time, seen, scrubber } = setUp(2);
+  const { time, seen, compactionWorker } = setUp(2);
   let isFinished = false;
-  const finished = scrubber.finished().then(() => {
+  const finished = compactionWorker.finished().then(() => {
     isFinished = true;
   });
   time.advance(10);
@@ -70,10 +70,10 @@ test("scrubber: a step that fails → the owner is told, and no step follows", (
 });
 
 test("scrubber: closed in the middle → those who wait are let go", async () => {
-  const { time, seen, scrubber } = setUp(5);
-  const finished = scrubber.finished();
+  const { time, seen, compactionWorker } = setUp(5);
+  const finished = compactionWorker.finished();
   time.advance(10);
-  scrubber.close();
+  compactionWorker.close();
   await finished;
   time.advance(100);
   assert.equal(seen.asked.length, 1);

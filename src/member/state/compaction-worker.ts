@@ -5,7 +5,7 @@
 import type { Store } from "../../mvcc/index.ts";
 import type { Timer, Timers } from "../../io/index.ts";
 
-export interface ScrubberOptions {
+export interface CompactionWorkerOptions {
   readonly store: Store;
   readonly timers: Timers;
   readonly stepRecords: number;
@@ -16,13 +16,13 @@ export interface ScrubberOptions {
   readonly onFinished: () => void;
 }
 
-export class Scrubber {
-  readonly #options: ScrubberOptions;
+export class CompactionWorker {
+  readonly #options: CompactionWorkerOptions;
   #timer: Timer | undefined;
   #waiters: (() => void)[] = [];
   #isClosed = false;
 
-  constructor(options: ScrubberOptions) {
+  constructor(options: CompactionWorkerOptions) {
     this.#options = options;
     this.wake();
   }

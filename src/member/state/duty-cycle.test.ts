@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "../../testing/index.ts";
-import { halfTime } from "./duty-cycle.ts";
+import { dutyCycle } from "./duty-cycle.ts";
 
 test("half time: the thread is left alone for as long as it was taken", async () => {
   const time = new ManualTime();
-  const rest = halfTime(time, time);
+  const rest = dutyCycle(time, time);
   const restsFrom = time.monotonicMs() + 5;
   time.advance(5);
   const rested = rest();

@@ -5,7 +5,7 @@ import type { Clock, Timers } from "../../io/index.ts";
 const WORK_MS_MIN = 1;
 
 /** To be awaited after each slice. */
-export function halfTime(clock: Clock, timers: Timers): () => Promise<void> {
+export function dutyCycle(clock: Clock, timers: Timers): () => Promise<void> {
   let beganMs = clock.monotonicMs();
   return async () => {
     const tookMs = clock.monotonicMs() - beganMs;

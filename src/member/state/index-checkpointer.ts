@@ -4,7 +4,7 @@
  */
 import type { CheckpointingStore } from "../../mvcc/index.ts";
 import type { Clock, Logger, Timer, Timers } from "../../io/index.ts";
-import { halfTime } from "./duty-cycle.ts";
+import { dutyCycle } from "./duty-cycle.ts";
 import { CHECKPOINT_CHECK_MS } from "../limits.ts";
 
 export interface IndexCheckpointerOptions {
@@ -73,7 +73,7 @@ export class IndexCheckpointer {
   async #write(occasion: Occasion): Promise<void> {
     const { store, clock, timers } = this.#options;
     try {
-      await store.checkpoint(occasion === "stop" ? undefined : halfTime(clock, timers));
+      await store.checkpoint(occasion === "stop" ? undefined : dutyCycle(clock, timers));
     } catch (error) {
       this.#options.logger.warn("the key index could not be written to its file", {
         error: error instanceof Error ? error.message : String(error),

@@ -32,7 +32,7 @@ test("local store: hashes are asked for without end → a compaction ends all th
     directory: "/store",
     settings: {
       quotaBytes: 0,
-      commitRhythm: { intervalMs: 5_000, operations: 10_000 },
+      commitInterval: { intervalMs: 5_000, operations: 10_000 },
       compactStepRecords: 1_000,
       compactRestMs: 10,
       keysOnlyWithLease: false,
@@ -57,7 +57,7 @@ test("local store: hashes are asked for without end → a compaction ends all th
   };
   const clients = Promise.all([client(), client()]);
   assert.equal(local.store.compact(9), "ok");
-  local.scrubber.wake();
+  local.compactionWorker.wake();
   for (let turn = 0; turn < 100; turn += 1) {
     time.advance(10);
     await setImmediate();

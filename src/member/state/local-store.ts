@@ -5,10 +5,10 @@
  */
 import { type AlarmSet, openAlarms } from "../../alarm/index.ts";
 import { createMachine, executeRange, executeReadTxn, type Machine } from "../../apply/index.ts";
-import type { AppliedPoint, Backend, CommitRhythm } from "../../backend/index.ts";
+import type { AppliedPoint, Backend, CommitInterval } from "../../backend/index.ts";
 import {
   DigestingBackend,
-  Doubts,
+  UnresolvedMismatches,
   type EffectLog,
   type StateChain,
 } from "../../integrity/index.ts";
@@ -26,19 +26,19 @@ import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "../..
 import { CommitPacer } from "./commit-pacer.ts";
 import { IndexCheckpointer } from "./index-checkpointer.ts";
 import { Quota } from "./quota.ts";
-import { Scrubber } from "./compaction-worker.ts";
+import { CompactionWorker } from "./compaction-worker.ts";
 import { hashStore } from "./store-snapshot.ts";
 
 const AUTH_ENABLED_KEY = Buffer.from("authEnabled");
 
 /** Of table `local`: no member's store brings the row to another. */
-const CURE_KEY = Buffer.from("cure");
+const REPLACEMENT_KEY = Buffer.from("cure");
 
 export interface LocalStoreOptions {
   readonly directory: string;
   readonly settings: {
     readonly quotaBytes: number;
-    readonly commitRhythm: CommitRhythm;
+    readonly commitInterval: CommitInterval;
     readonly compactStepRecords: number;
     readonly compactRestMs: number;
     readonly keysOnlyWithLease: boolean;
@@ -58,7 +58,7 @@ export class LocalStore {
   /** The newest of those effects. */
   readonly effects: EffectLog;
   /** Who contradicts this state. */
-  readonly doubts: Doubts;
+  readonly doubts: UnresolvedMismatches;
   readonly backend: Backend;
   readonly store: CheckpointingStore;
   readonly lessor: Lessor;
@@ -66,11 +66,11 @@ export class LocalStore {
   readonly machine: Machine;
   readonly quota: Quota;
   readonly pacer: CommitPacer;
-  readonly scrubber: Scrubber;
+  readonly compactionWorker: CompactionWorker;
   readonly checkpointer: IndexCheckpointer;
   readonly #options: LocalStoreOptions;
   #defragmenting: Promise<void> | undefined;
-  #isCure: boolean;
+  #isReplacementStore: boolean;
   /** The compaction under way has let a client's hash go first. */
   #hasLetHash = false;
 
@@ -103,10 +103,10 @@ export class LocalStore {
     const { timers, clock, logger, settings, onFatal } = options;
     this.#options = options;
     this.backend = backend;
-    this.#isCure = backend.get("local", CURE_KEY) !== undefined;
+    this.#isReplacementStore = backend.get("local", REPLACEMENT_KEY) !== undefined;
     this.chain = backend.chain;
     this.effects = backend.effects;
-    this.doubts = new Doubts(backend, () => void this.pacer.flush());
+    this.doubts = new UnresolvedMismatches(backend, () => void this.pacer.flush());
     this.store = store;
     this.lessor = lessor;
     this.alarmSet = openAlarms(backend);
@@ -121,13 +121,13 @@ export class LocalStore {
     const { onDurable } = options;
     this.pacer = new CommitPacer({
       backend,
-      rhythm: settings.commitRhythm,
+      rhythm: settings.commitInterval,
       timers,
       clock,
       onDurable,
       onFatal,
     });
-    this.scrubber = new Scrubber({
+    this.compactionWorker = new CompactionWorker({
       store,
       timers,
       stepRecords: settings.compactStepRecords,
@@ -147,19 +147,19 @@ export class LocalStore {
    * It took the place of one that was damaged or wrong, and the alarm of that is not known to be
    * gone. A restart between the two would have it replaced again, though nothing is wrong with it.
    */
-  get isCure(): boolean {
-    return this.#isCure;
+  get isReplacementStore(): boolean {
+    return this.#isReplacementStore;
   }
 
-  set isCure(isCure: boolean) {
-    if (isCure === this.#isCure) return;
-    this.#isCure = isCure;
-    if (isCure) {
-      this.backend.put("local", CURE_KEY, Buffer.from("1"));
+  set isReplacementStore(isReplacementStore: boolean) {
+    if (isReplacementStore === this.#isReplacementStore) return;
+    this.#isReplacementStore = isReplacementStore;
+    if (isReplacementStore) {
+      this.backend.put("local", REPLACEMENT_KEY, Buffer.from("1"));
       // A restart may come before the next batch is due.
       void this.pacer.flush();
     } else {
-      this.backend.delete("local", CURE_KEY);
+      this.backend.delete("local", REPLACEMENT_KEY);
     }
   }
 
@@ -190,7 +190,7 @@ export class LocalStore {
   async hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError> {
     if (rest === undefined && this.store.isCompacting) {
       // A compaction waits for hashes: for one that comes later, and then they wait for it.
-      if (this.#hasLetHash) await this.scrubber.finished();
+      if (this.#hasLetHash) await this.compactionWorker.finished();
       else this.#hasLetHash = true;
     }
     const outcome = await this.store.hashKv(revision, rest);
@@ -219,7 +219,7 @@ export class LocalStore {
 
   /** Settles when nothing is left to scrub, and that is on disk (CP-02). */
   async compactionFinished(): Promise<void> {
-    await this.scrubber.finished();
+    await this.compactionWorker.finished();
     await this.pacer.flush();
   }
 
@@ -227,7 +227,7 @@ export class LocalStore {
   async close(hasFailed: boolean): Promise<void> {
     if (hasFailed) await this.retire();
     else {
-      this.scrubber.close();
+      this.compactionWorker.close();
       await this.checkpointer.close();
       await this.pacer.close();
     }
@@ -240,7 +240,7 @@ export class LocalStore {
    */
   abandon(): void {
     this.backend.abandon();
-    this.scrubber.close();
+    this.compactionWorker.close();
     void this.checkpointer.stop();
   }
 
@@ -249,7 +249,7 @@ export class LocalStore {
    * way go on until `drop`.
    */
   async retire(): Promise<void> {
-    this.scrubber.close();
+    this.compactionWorker.close();
     await this.checkpointer.stop();
     // How it ends, who asked for it is told.
     await this.#defragmenting?.catch(() => undefined);

@@ -1,6 +1,6 @@
 /** What a member is told at its start, checked and typed: flags, environment or file made this. */
 import type { BackupSettings } from "../../backup/index.ts";
-import type { Founder, Retention } from "../../member/index.ts";
+import type { BootstrapMember, Retention } from "../../member/index.ts";
 import type { LogLevel } from "../../io/index.ts";
 import type { TlsOptions } from "../../host/index.ts";
 
@@ -29,7 +29,7 @@ export interface ServerConfig {
   readonly listenPeerUrls: readonly string[];
   readonly advertisePeerUrls: readonly string[];
   /** Of a member that has no log yet: who the others are, by name. */
-  readonly initialCluster: readonly Founder[];
+  readonly initialCluster: readonly BootstrapMember[];
   readonly initialClusterState: "new" | "existing";
   readonly clusterToken: string;
   readonly strictReconfigCheck: boolean;

@@ -2,13 +2,13 @@
  * The value of `--initial-cluster`: `name=url,name=url`, a name repeated for each of its URLs. What
  * is wrong is told in etcd's words where it has them.
  */
-import type { Founder } from "../../member/index.ts";
+import type { BootstrapMember } from "../../member/index.ts";
 import { ConfigError } from "./config-error.ts";
 
 const SCHEMES = new Set(["http:", "https:", "unix:", "unixs:"]);
 
 /** In order of names, the URLs of each sorted. Throws ConfigError. */
-export function readInitialCluster(text: string): Founder[] {
+export function readInitialCluster(text: string): BootstrapMember[] {
   const urlsByName = new Map<string, string[]>();
   for (const part of text.split(",").map((piece) => piece.trim())) {
     if (part === "") continue;
@@ -24,7 +24,7 @@ export function readInitialCluster(text: string): Founder[] {
 }
 
 /** As it is shown in messages: `a=http://..,b=http://..`. */
-export function showInitialCluster(founders: readonly Founder[]): string {
+export function showInitialCluster(founders: readonly BootstrapMember[]): string {
   return founders
     .flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`))
     .sort()

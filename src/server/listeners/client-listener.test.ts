@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Connection, HttpRequest } from "../../io/index.ts";
 import { connectionPair } from "../../testing/index.ts";
-import { FrontDoor } from "./client-listener.ts";
+import { ClientListener } from "./client-listener.ts";
 
 const REQUEST: HttpRequest = {
   method: "GET",
@@ -14,7 +14,7 @@ const REQUEST: HttpRequest = {
 };
 
 test("front door: what a client sends before the member serves is kept, in order", () => {
-  const door = new FrontDoor();
+  const door = new ClientListener();
   const [client, server] = connectionPair();
   door.onConnection(server);
   client.write(Buffer.from("hello"));
@@ -39,7 +39,7 @@ test("front door: what a client sends before the member serves is kept, in order
 });
 
 test("front door: a connection that went away before is not served", () => {
-  const door = new FrontDoor();
+  const door = new ClientListener();
   const [client, server] = connectionPair();
   door.onConnection(server);
   client.destroy();
@@ -51,7 +51,7 @@ test("front door: a connection that went away before is not served", () => {
 });
 
 test("front door: health is answered once there is a member, other pages once it serves", async () => {
-  const door = new FrontDoor();
+  const door = new ClientListener();
   const answered: string[] = [];
   const ask = async (path: string): Promise<void> => {
     answered.push((await door.http({ ...REQUEST, path })).body.toString());

@@ -22,7 +22,7 @@ interface Held {
   bytes: number;
 }
 
-export class FrontDoor {
+export class ClientListener {
   #held: Held[] = [];
   #serve: ((connection: Connection) => void) | undefined;
   readonly #handler = Promise.withResolvers<HttpHandler>();

@@ -9,15 +9,15 @@ import {
 } from "../../host/index.ts";
 import type { Listener, Logger } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";
-import { FrontDoor } from "./client-listener.ts";
+import { ClientListener } from "./client-listener.ts";
 import { loadTls } from "./tls-files.ts";
 
 /** What was written last gets this long to leave before connections are cut. */
 const LAST_BYTES_MS = 500;
 
 export interface ClientPorts {
-  readonly door: FrontDoor;
-  readonly metricsDoor: FrontDoor;
+  readonly door: ClientListener;
+  readonly metricsDoor: ClientListener;
   readonly gate: ConnectionGate;
   /** With real ports. */
   readonly clientUrls: readonly string[];
@@ -31,8 +31,8 @@ export interface ClientPorts {
 export async function bindClientPorts(config: ServerConfig, logger: Logger): Promise<ClientPorts> {
   const gate = new ConnectionGate(connectionsMaxOf(descriptorLimit()), logger);
   const tls = (await loadTls(config, "client", logger))?.listening;
-  const door = new FrontDoor();
-  const metricsDoor = new FrontDoor();
+  const door = new ClientListener();
+  const metricsDoor = new ClientListener();
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls, reusePort } = config;
   const listeners: Listener[] = [];
   const bind = async (

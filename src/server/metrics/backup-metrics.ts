@@ -1,8 +1,8 @@
 /** Metrics of scheduled backups, and none without them. */
-import type { BackupMeasures } from "../../backup/index.ts";
+import type { BackupMetrics } from "../../backup/index.ts";
 import { counter, gauge, type MetricSource } from "../../monitoring/index.ts";
 
-export function backupMetrics(measures: BackupMeasures | undefined): MetricSource[] {
+export function backupMetrics(measures: BackupMetrics | undefined): MetricSource[] {
   if (measures === undefined) return [];
   const one = (name: string, help: string, read: () => number): MetricSource =>
     counter(`holdfast_backup_${name}_total`, help, read);

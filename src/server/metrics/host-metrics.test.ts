@@ -6,7 +6,7 @@ import { MethodStats, ServerStats } from "../../grpc/index.ts";
 import type { Member } from "../../member/index.ts";
 import { Counter, Histogram } from "../../base/index.ts";
 import { ManualTime } from "../../testing/index.ts";
-import type { BackupMeasures } from "../../backup/index.ts";
+import type { BackupMetrics } from "../../backup/index.ts";
 import { backupMetrics } from "./backup-metrics.ts";
 import {
   connectionMetrics,
@@ -90,7 +90,7 @@ function peerAtRest() {
   };
 }
 
-function backupsAtRest(): BackupMeasures {
+function backupsAtRest(): BackupMetrics {
   return {
     images: 3,
     imageFailures: 0,

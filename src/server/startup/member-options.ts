@@ -88,7 +88,7 @@ function settingsOf(config: ServerConfig): MemberSettings {
   return {
     quotaBytes: config.quotaBytes,
     requestBytesMax: config.requestBytesMax,
-    commitRhythm: {
+    commitInterval: {
       intervalMs: config.commitIntervalMs,
       operations: config.commitOperations,
     },

@@ -25,7 +25,7 @@ import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts"
 import type { ServerConfig } from "../config/config.ts";
 import { makeDataDirectory } from "./data-path.ts";
 import { checkInitialCluster, isFounded } from "../config/bootstrap-checks.ts";
-import type { FrontDoor } from "../listeners/client-listener.ts";
+import type { ClientListener } from "../listeners/client-listener.ts";
 import {
   connectionMetrics,
   debugVariables,
@@ -237,7 +237,7 @@ function serveGrpc(
   config: ServerConfig,
   logger: Logger,
   rpc: Rpc,
-  http: FrontDoor["http"] | undefined,
+  http: ClientListener["http"] | undefined,
 ): GrpcServer {
   return new GrpcServer({
     methods: rpc.methods,

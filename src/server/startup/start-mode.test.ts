@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deriveMemberId } from "../../datadir/index.ts";
 import { systemDigests as digests } from "../../host/index.ts";
-import type { Beginning } from "../../member/index.ts";
+import type { StartMode } from "../../member/index.ts";
 import type { HttpClient } from "../../io/index.ts";
-import { beginCluster, type BeginningParts } from "./start-mode.ts";
+import { beginCluster, type StartModeParts } from "./start-mode.ts";
 import { readInitialCluster } from "../config/initial-cluster.ts";
 
 const A = "http://10.0.0.1:2380";
@@ -65,8 +65,8 @@ function network(remotes: Readonly<Record<string, Remote>>): HttpClient {
 function begin(
   cluster: string,
   remotes: Readonly<Record<string, Remote>>,
-  more: Partial<BeginningParts["config"]> = {},
-): Promise<Beginning> {
+  more: Partial<StartModeParts["config"]> = {},
+): Promise<StartMode> {
   const silent = { debug() {}, info() {}, warn() {}, error() {}, isEnabled: () => false };
   const logger = { ...silent, child: () => logger };
   return beginCluster({

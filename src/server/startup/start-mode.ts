@@ -3,7 +3,7 @@
  * members of one that exists (PV-04, PV-05). Refusals are in etcd's words.
  */
 import { deriveMemberId, formatId } from "../../datadir/index.ts";
-import type { Beginning } from "../../member/index.ts";
+import type { StartMode } from "../../member/index.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "../../peer/index.ts";
 import type { Digests, HttpClient, Logger, PeerMember } from "../../io/index.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -18,7 +18,7 @@ const MINOR_VERSION_MIN = 0;
 /** Members of etcd before it end on entries that Holdfast writes. */
 const ETCD_MINOR_MIN = 5;
 
-export interface BeginningParts {
+export interface StartModeParts {
   readonly config: Pick<
     ServerConfig,
     | "name"
@@ -38,13 +38,13 @@ export interface BeginningParts {
 }
 
 /** Rejects with ConfigError. */
-export async function beginCluster(parts: BeginningParts): Promise<Beginning> {
+export async function beginCluster(parts: StartModeParts): Promise<StartMode> {
   const { config, resolve } = parts;
   await checkInitialCluster(config, resolve);
   return config.initialClusterState === "new" ? found(parts) : join(parts);
 }
 
-async function found(parts: BeginningParts): Promise<Beginning> {
+async function found(parts: StartModeParts): Promise<StartMode> {
   const { config, digests } = parts;
   const mine = config.initialCluster.find(({ name }) => name === config.name);
   const id = deriveMemberId(mine?.peerUrls ?? [], config.clusterToken, digests);
@@ -67,14 +67,14 @@ async function found(parts: BeginningParts): Promise<Beginning> {
   return { kind: "found", founders: config.initialCluster };
 }
 
-function otherUrls(config: BeginningParts["config"]): string[] {
+function otherUrls(config: StartModeParts["config"]): string[] {
   return config.initialCluster
     .filter(({ name }) => name !== config.name)
     .flatMap(({ peerUrls }) => peerUrls)
     .sort();
 }
 
-async function join(parts: BeginningParts): Promise<Beginning> {
+async function join(parts: StartModeParts): Promise<StartMode> {
   const { config, http, logger } = parts;
   const urls = otherUrls(config);
   const what =
@@ -108,7 +108,7 @@ async function join(parts: BeginningParts): Promise<Beginning> {
 
 /** Every member there is one of initial-cluster here, by its peer URLs. Answers our own id. */
 async function match(
-  { config, resolve }: BeginningParts,
+  { config, resolve }: StartModeParts,
   members: readonly PeerMember[],
   clusterId: bigint,
 ): Promise<bigint> {
@@ -153,7 +153,7 @@ function shownCluster(clusterId: bigint, members: readonly PeerMember[]): string
 
 /** The cluster must be of a version that this one can be a member of (PV-03, PV-04). */
 async function checkVersions(
-  parts: BeginningParts,
+  parts: StartModeParts,
   members: readonly PeerMember[],
   id: bigint,
 ): Promise<void> {

@@ -6,7 +6,7 @@
  * the others. Both are written once a second, so that the copy must lack more than the last moment;
  * and where only the others know, none of them may be gone or cut off, nor have been just before.
  */
-import { readFloors } from "../../../src/datadir/index.ts";
+import { readWatermarks } from "../../../src/datadir/index.ts";
 import type { ClusterNode, NodeImage } from "../../cluster/node.ts";
 import { anyNode, type FaultRun } from "./run.ts";
 
@@ -56,6 +56,6 @@ async function replaceDisk(
 /** What the witness says that it had applied. */
 async function witnessed({ disk, host, witnessDirectory }: ClusterNode): Promise<number> {
   const path = `${witnessDirectory}/${host}.witness`;
-  const floors = (await disk.exists(path)) ? await readFloors(disk, path) : undefined;
+  const floors = (await disk.exists(path)) ? await readWatermarks(disk, path) : undefined;
   return floors?.[0]?.stable ?? 0;
 }
