@@ -50,7 +50,7 @@ function parse() {
 /** The three checks, each by its own program; all run, so that one run shows everything. */
 function check() {
   const checks = [
-    ["types", bin("tsc"), ["-p", "tsconfig.json"]],
+    ["types", bin("tsc"), ["-p", "tsconfig.check.json"]],
     ["lint", bin("oxlint"), ["--type-aware", "--quiet"]],
     ["format", bin("biome"), ["format", "."]],
   ];
