@@ -20,6 +20,7 @@ import type { LinkOptions, Opened } from "./link.ts";
 import { Lock, type LockOptions } from "./lock.ts";
 import { Maintenance, MemberClient } from "./maintenance.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
+import { METHODS } from "./methods.ts";
 import { Session, type SessionOptions } from "./session.ts";
 import type { Bytes, CallOptions, Duplex } from "./types.ts";
 import { Subscription, type Watch, type WatchOptions } from "./watch.ts";
@@ -119,6 +120,16 @@ export class Client {
     const { members } = await this.cluster.memberList(options);
     const urls = members.filter((member) => !member.isLearner).flatMap((m) => m.clientUrls);
     if (urls.length > 0) this.setEndpoints(urls);
+  }
+
+  /**
+   * Sixteen hex digits that identify the cluster's history; they change when it is wiped or
+   * restored. Undefined for etcd, for Holdfast 0.1.0, and in the first moments of a new cluster.
+   */
+  async incarnation(options: CallOptions = {}): Promise<string | undefined> {
+    const request = { linearizable: true };
+    const response = await this.#core.unaryWithIncarnation(METHODS.memberList, request, options);
+    return response.incarnation;
   }
 
   /** Calls to one member. The endpoint need not be among the client's. */

@@ -54,6 +54,20 @@ export class Core {
     });
   }
 
+  /** As `unary`, with the incarnation of the cluster that responded. */
+  async unaryWithIncarnation<Q, R>(
+    method: UnaryMethod<Q, R>,
+    request: Q,
+    options: CallOptions,
+  ): Promise<R & { readonly incarnation: string | undefined }> {
+    let incarnation: string | undefined;
+    const onIncarnation = (value: string): void => {
+      incarnation = value;
+    };
+    const response = await this.unary(method, request, { ...options, onIncarnation });
+    return { ...response, incarnation };
+  }
+
   /** Opens a stream once an endpoint is connected. */
   stream<Q, R>(method: StreamMethod<Q, R>, options: CallOptions = {}): Promise<DuplexCall<Q, R>> {
     return new Promise((resolve, reject) => {

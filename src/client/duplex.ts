@@ -1,6 +1,6 @@
 /** Streaming calls as users see them: a queue of what came, and the server is held back by it. */
 import { Code } from "../errors/index.ts";
-import type { ClientCall, GrpcClient } from "../grpc/index.ts";
+import { type ClientCall, type GrpcClient, INCARNATION_FIELD } from "../grpc/index.ts";
 import type { Timer } from "../io/index.ts";
 import type { Waiter } from "./balancer.ts";
 import type { Core } from "./core.ts";
@@ -95,7 +95,7 @@ export class StreamOpener<Q, R> implements Waiter {
   #open(client: GrpcClient, endpoint: string): void {
     this.#settle();
     const { signal, timeoutMs } = this.#options;
-    const metadata = this.#core.metadata(this.#options);
+    const metadata = [...this.#core.metadata(this.#options), INCARNATION_FIELD, "?"];
     const call = client.stream(
       this.#method.path,
       timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY
@@ -142,6 +142,11 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
 
   handleEvent(): void {
     this.cancel();
+  }
+
+  /** Known from the first message on. Empty: the cluster has none yet. Undefined: etcd. */
+  get incarnation(): string | undefined {
+    return this.#call.headers?.get(INCARNATION_FIELD);
   }
 
   send(request: Q): Promise<void> {

@@ -6,6 +6,7 @@ export {
 } from "./client.ts";
 export type { Cluster, MemberListOptions } from "./cluster.ts";
 export { ClientError, isRefusal } from "./error.ts";
+export { ClusterResetError, type ClusterResetReason } from "./history.ts";
 export type { Kv } from "./kv.ts";
 export type { GrantOptions, Lease, TimeToLiveOptions } from "./lease.ts";
 export type { Maintenance, MemberClient } from "./maintenance.ts";

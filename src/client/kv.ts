@@ -48,7 +48,9 @@ export class Kv {
 
   get(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
     const request = rangeRequestOf(key, options, this.#namespace);
-    return this.#core.unary(this.#methods.range, request, options);
+    const { range } = this.#methods;
+    if (options.withIncarnation !== true) return this.#core.unary(range, request, options);
+    return this.#core.unaryWithIncarnation(range, request, options);
   }
 
   /**

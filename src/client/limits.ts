@@ -53,3 +53,6 @@ export const WATCH_FRAGMENTS_BYTES_MAX = 8 * 1024 * 1024;
 export const LEASE_TICK_MS = 250;
 /** Time to live of a session's lease when nobody said (etcd's). */
 export const SESSION_TTL_SECONDS_DEFAULT = 60;
+/** A watch stream on a cluster that has no incarnation yet asks for it this often, at this pace. */
+export const INCARNATION_POLLS_MAX = 60;
+export const INCARNATION_POLL_MS = 250;

@@ -85,7 +85,10 @@ export interface DeleteRequest extends KeySpan {
   readonly prevKv?: boolean | undefined;
 }
 
-export interface GetOptions extends GetRequest, CallOptions {}
+export interface GetOptions extends GetRequest, CallOptions {
+  /** Adds `incarnation` to the response of `kv.get`. */
+  readonly withIncarnation?: boolean | undefined;
+}
 export interface PutOptions extends PutRequest, CallOptions {}
 export interface DeleteOptions extends DeleteRequest, CallOptions {}
 export interface CompactOptions extends CallOptions {
@@ -100,6 +103,8 @@ export interface RangeResponse {
   readonly more: boolean;
   /** All that match, whatever `limit` is. */
   readonly count: number;
+  /** With `withIncarnation`: the history that was read. See `Client.incarnation`. */
+  readonly incarnation?: string | undefined;
 }
 
 export interface PutResponse {

@@ -5,7 +5,7 @@
  * doubt (DATA_LOSS) speaks for itself alone: reads go on to the others, once round.
  */
 import { Code, errors } from "../errors/index.ts";
-import type { ClientCall } from "../grpc/index.ts";
+import { type ClientCall, INCARNATION_FIELD } from "../grpc/index.ts";
 import type { Timer } from "../io/index.ts";
 import type { Waiter } from "./balancer.ts";
 import type { Core } from "./core.ts";
@@ -32,6 +32,8 @@ const UNFIT: ReadonlySet<Code> = new Set([
 export interface UnaryOptions extends CallOptions {
   /** Told the monotonic time of each attempt as it begins; an answer is to the last. */
   readonly onSent?: ((nowMs: number) => void) | undefined;
+  /** Asks for the cluster's incarnation; called before the call resolves, if the server has one. */
+  readonly onIncarnation?: ((incarnation: string) => void) | undefined;
 }
 
 export class UnaryCall<Q, R> implements Waiter {
@@ -139,7 +141,9 @@ export class UnaryCall<Q, R> implements Waiter {
     this.#options.onSent?.(nowMs);
     this.#attempts += 1;
     this.#lastLink = link;
-    const metadata = this.#core.metadata(this.#options);
+    const { onIncarnation } = this.#options;
+    const fields = this.#core.metadata(this.#options);
+    const metadata = onIncarnation === undefined ? fields : [...fields, INCARNATION_FIELD, "?"];
     const options =
       restMs === Number.POSITIVE_INFINITY ? { metadata } : { metadata, timeoutMs: restMs };
     let isEnded = false;
@@ -152,8 +156,10 @@ export class UnaryCall<Q, R> implements Waiter {
         const isGivenUp = this.#isDone || code === Code.DEADLINE_EXCEEDED;
         link.callEnded(clock.monotonicMs(), !isGivenUp);
         if (this.#isDone) return;
-        if (code === Code.OK) this.#succeed(response as Buffer);
-        else this.#refused(code, message, ended.isUnprocessed, link);
+        if (code !== Code.OK) return this.#refused(code, message, ended.isUnprocessed, link);
+        const incarnation = onIncarnation && ended.headers?.get(INCARNATION_FIELD);
+        if (incarnation) onIncarnation?.(incarnation);
+        this.#succeed(response as Buffer);
       },
       options,
     );

@@ -179,7 +179,7 @@ test("watch: a reader that does not read leaves the stream and comes back, no ga
   await world.untilTrue(() => stream.creates.length === 3);
   const { watchId, startRevision } = stream.creates[2] ?? { watchId: 0, startRevision: 0 };
   assert.equal(startRevision, 257);
-  stream.created(watchId);
+  stream.created(watchId, 300);
   stream.events(watchId, [257]);
   const { value } = await world.end(slow.next());
   assert.equal(value?.events[0]?.kv.modRevision, 257);
@@ -251,7 +251,7 @@ test("watch: cancelled without a reason it is begun again", async () => {
   stream.send({ watchId: 1, canceled: true });
   await world.untilTrue(() => stream.creates.length === 2);
   assert.equal(stream.creates[1]?.startRevision, 21);
-  stream.created(2);
+  stream.created(2, 20);
   stream.events(2, [21]);
   await world.untilTrue(() => batches.length === 1);
   world.client.close();

@@ -1,14 +1,16 @@
 /**
  * Many watches on one stream. When the stream is lost, each goes on from its own next revision on
- * another, at another endpoint if there is one.
+ * another, at another endpoint if there is one, unless the cluster was wiped or restored meanwhile.
  */
 import { Code } from "../errors/index.ts";
+import type { Timer } from "../io/index.ts";
 import type { WatchId, WatchResponse } from "../wire/index.ts";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing, isRefusal } from "./error.ts";
 import { Rest } from "./rest.ts";
-import { STREAMS } from "./methods.ts";
+import { INCARNATION_POLL_MS, INCARNATION_POLLS_MAX } from "./limits.ts";
+import { METHODS, STREAMS } from "./methods.ts";
 import type { WatchRequest } from "../wire/index.ts";
 import { CompactedError, type Subscription, type WatchHost } from "./watch.ts";
 
@@ -26,6 +28,8 @@ const LASTING: ReadonlySet<number> = new Set([
   Code.UNIMPLEMENTED,
 ]);
 
+type WatchStream = DuplexCall<WatchRequest, WatchResponse>;
+
 interface Creation {
   readonly watchId: number;
   readonly subscription: Subscription;
@@ -39,7 +43,10 @@ export class WatchHub implements WatchHost {
   readonly #rest: Rest;
   /** Creates that were sent and not answered: the answers come in their order. */
   #creating: Creation[] = [];
-  #stream: DuplexCall<WatchRequest, WatchResponse> | undefined = undefined;
+  #stream: WatchStream | undefined = undefined;
+  /** Of the cluster behind the current stream. */
+  #incarnation: string | undefined = undefined;
+  #incarnationPoll: Timer | undefined = undefined;
   #abort = new AbortController();
   #isRunning = false;
   #lastId = 0;
@@ -119,6 +126,7 @@ export class WatchHub implements WatchHost {
     while (this.#subscriptions.size > 0) {
       const error = await this.#once(this.#abort.signal);
       this.#stream = undefined;
+      this.#incarnationPoll?.cancel();
       this.#byId.clear();
       this.#creating = [];
       for (const subscription of this.#subscriptions) subscription.watchId = 0;
@@ -140,6 +148,9 @@ export class WatchHub implements WatchHost {
       for (const subscription of this.#subscriptions) {
         if (!subscription.isParked) this.#create(subscription);
       }
+      await stream.first();
+      this.#incarnation = stream.incarnation || undefined;
+      if (stream.incarnation === "") this.#pollIncarnation(stream, INCARNATION_POLLS_MAX);
       for await (const response of stream) {
         this.#rest.reset();
         this.#receive(response);
@@ -148,6 +159,47 @@ export class WatchHub implements WatchHost {
       return this.#core.streamFailed(error, endpoint);
     }
     return new ClientError(Code.UNAVAILABLE, "the server ended the stream");
+  }
+
+  /** A new cluster serves watches a moment before it has agreed on its incarnation. */
+  #pollIncarnation(stream: WatchStream, pollsLeft: number): void {
+    const retry = (): void => {
+      if (this.#stream !== stream || pollsLeft === 0) return;
+      this.#incarnationPoll = this.#core.timers.after(INCARNATION_POLL_MS, () => {
+        this.#pollIncarnation(stream, pollsLeft - 1);
+      });
+    };
+    const options = { endpoint: stream.endpoint, signal: this.#abort.signal };
+    this.#core
+      .unaryWithIncarnation(METHODS.memberList, { linearizable: false }, options)
+      .then(({ header, incarnation }) => {
+        if (incarnation === undefined || this.#stream !== stream) return retry();
+        this.#incarnation = incarnation;
+        for (const subscription of this.#subscriptions) {
+          const reset = subscription.history.checkIdentity(header, incarnation);
+          if (reset !== undefined) subscription.fail(reset);
+        }
+      }, retry);
+  }
+
+  /**
+   * The member is behind what this watch has seen: either it lags, or the cluster was reset. The
+   * watch pauses until a linearizable read on that member tells which.
+   */
+  async #verifyRevision(subscription: Subscription, stream: WatchStream): Promise<void> {
+    this.#cancel(subscription);
+    const options = { endpoint: stream.endpoint, signal: this.#abort.signal };
+    try {
+      const { header } = await this.#core.unary(METHODS.range, subscription.probe, options);
+      const reset = subscription.history.checkRevision(header);
+      if (this.#stream !== stream || subscription.isOver) return;
+      if (reset === undefined) this.#create(subscription);
+      else subscription.fail(reset);
+    } catch (error) {
+      if (error instanceof ClientError && LASTING.has(error.code)) subscription.fail(error);
+      // The member cannot tell; the next stream may go to one that can.
+      else stream.cancel();
+    }
   }
 
   async #renewToken(error: ClientError): Promise<boolean> {
@@ -197,7 +249,12 @@ export class WatchHub implements WatchHost {
     subscription.watchId = response.watchId;
     this.#byId.set(response.watchId, subscription);
     this.#logins = 0;
-    subscription.accepted(response.header);
+    const { header } = response;
+    const { history } = subscription;
+    const reset = history.checkIdentity(header, this.#incarnation);
+    if (reset !== undefined) subscription.fail(reset);
+    else if (header.revision >= history.revision) subscription.accepted(header);
+    else void this.#verifyRevision(subscription, this.#stream as WatchStream);
   }
 
   #canceled(subscription: Subscription, response: WatchResponse): void {

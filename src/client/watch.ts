@@ -1,9 +1,10 @@
 /** One watch as its reader sees it: what came and was not read yet, and where to go on. */
 import type { Key } from "../base/index.ts";
 import { Code, errors } from "../errors/index.ts";
-import type { WatchCreateRequest, WatchId, WatchResponse } from "../wire/index.ts";
+import type { RangeRequest, WatchCreateRequest, WatchId, WatchResponse } from "../wire/index.ts";
 import { ClientError } from "./error.ts";
-import { keyValueOf, spanOf } from "./kv-messages.ts";
+import { SeenHistory } from "./history.ts";
+import { keyValueOf, rangeRequestOf, spanOf } from "./kv-messages.ts";
 import {
   WATCH_FRAGMENTS_BYTES_MAX,
   WATCH_QUEUE_BATCHES_MAX,
@@ -14,6 +15,8 @@ import type { Bytes, KeySpan, KeyValue, ResponseHeader } from "./types.ts";
 export interface WatchOptions extends KeySpan {
   /** The first revision wanted; 0 or missing: what comes after the watch was created. */
   readonly startRevision?: number | undefined;
+  /** The incarnation in which `startRevision` was read. In another: ClusterResetError. */
+  readonly incarnation?: string | undefined;
   /** With each event the pair as it was before, where the store still has it. */
   readonly prevKv?: boolean | undefined;
   /** Batches without events too, each saying up to which revision all is known. */
@@ -60,14 +63,16 @@ export class CompactedError extends ClientError {
 
 /**
  * Events without gap and without repetition, over any number of connections. Ends with an
- * exception: CompactedError, the server's refusal, "context canceled" by its signal; or plainly
- * by `cancel` or by leaving the loop.
+ * exception (CompactedError, ClusterResetError, the server's refusal, "context canceled" by its
+ * signal), or normally by `cancel` or by leaving the loop.
  */
 export interface Watch extends AsyncIterableIterator<WatchBatch> {
   /** Resolves when the server has first taken it on: later changes are in it. */
   readonly created: Promise<ResponseHeader>;
   /** Every event below this revision has been handed out or is queued; 0 = not known yet. */
   readonly nextRevision: number;
+  /** The history that the revisions belong to. See `Client.incarnation`. */
+  readonly incarnation: string | undefined;
   cancel(): void;
 }
 
@@ -97,6 +102,7 @@ export class Subscription implements Watch {
   /** Its id on the present stream; 0 = none. */
   watchId: WatchId = 0;
   isParked = false;
+  readonly history: SeenHistory;
   readonly #host: WatchHost;
   readonly #create: Omit<WatchCreateRequest, "startRevision" | "watchId">;
   readonly #wantsProgress: boolean;
@@ -116,6 +122,7 @@ export class Subscription implements Watch {
 
   constructor(host: WatchHost, key: Bytes, options: WatchOptions, namespace: Key) {
     this.#host = host;
+    this.history = new SeenHistory(options.incarnation);
     this.#create = {
       ...spanOf(key, options, namespace),
       // Moves the revision to go on from also while nothing happens to the keys.
@@ -142,6 +149,15 @@ export class Subscription implements Watch {
     return this.#end !== undefined;
   }
 
+  get incarnation(): string | undefined {
+    return this.history.incarnation;
+  }
+
+  /** A cheap linearizable read that whoever may watch these keys is permitted to make. */
+  get probe(): RangeRequest {
+    return { ...rangeRequestOf("", { countOnly: true }, ""), key: this.#create.key };
+  }
+
   /** What to send to begin or go on. */
   request(watchId: number): WatchCreateRequest {
     this.#forgetFragments();
@@ -155,11 +171,13 @@ export class Subscription implements Watch {
   /* From the stream */
 
   accepted(header: ResponseHeader): void {
+    this.history.advance(header.revision);
     if (this.nextRevision === 0) this.#goOnAfter(header.revision);
     this.#isCreated(header);
   }
 
   #goOnAfter(revision: number): void {
+    this.history.advance(revision);
     this.nextRevision = revision + 1;
     this.#eventsFrom = revision + 1;
   }
@@ -200,6 +218,7 @@ export class Subscription implements Watch {
 
   /** All events up to the header's revision have been sent. */
   progress(header: ResponseHeader): void {
+    this.history.advance(header.revision);
     this.nextRevision = Math.max(this.nextRevision, header.revision + 1);
     this.tellProgress(header);
   }

@@ -1,7 +1,7 @@
 export { FlushQueue } from "./flush-queue.ts";
 export { KEEPALIVE_DEFAULT, type KeepaliveOptions } from "./keepalive.ts";
 export { GRPC_LIMITS_DEFAULT, type GrpcLimits } from "./limits.ts";
-export { decodeBinary, encodeBinary } from "./metadata.ts";
+export { decodeBinary, encodeBinary, INCARNATION_FIELD } from "./metadata.ts";
 export { MethodStats, ServerStats } from "./method-stats.ts";
 export { GrpcServer, type GrpcServerOptions } from "./server.ts";
 export type * from "./types.ts";

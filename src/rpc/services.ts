@@ -5,7 +5,12 @@
  */
 import { ByteWriter } from "../base/index.ts";
 import { errors } from "../errors/index.ts";
-import type { Method, MethodTable, ServerStream } from "../grpc/index.ts";
+import {
+  INCARNATION_FIELD,
+  type Method,
+  type MethodTable,
+  type ServerStream,
+} from "../grpc/index.ts";
 import { authMethods } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { Gate } from "./gate.ts";
@@ -76,6 +81,11 @@ interface Guards {
   readonly gate: Gate;
 }
 
+function addIncarnation({ member }: RpcContext, call: ServerStream): void {
+  if (call.metadata(INCARNATION_FIELD) === undefined) return;
+  call.addHeader(INCARNATION_FIELD, member.incarnation ?? "");
+}
+
 function guarded(context: RpcContext, { versions, gate }: Guards, method: Method): Method {
   if (method.kind !== "stream") {
     const { kind, handle } = method;
@@ -88,6 +98,7 @@ function guarded(context: RpcContext, { versions, gate }: Guards, method: Method
             versions.note(call, !isUnary) ??
             (isUnary ? gate.unary(call, request) : gate.stream(call));
           if (refusal !== undefined) return failCall(call, refusal);
+          addIncarnation(context, call);
           handle(call, request);
         } catch (error) {
           failThrown(context, call, error);
@@ -101,6 +112,7 @@ function guarded(context: RpcContext, { versions, gate }: Guards, method: Method
     handle: (call: ServerStream) => {
       const refusal = versions.note(call, true) ?? gate.stream(call);
       if (refusal !== undefined) return failCall(call, refusal);
+      addIncarnation(context, call);
       handle(call);
       const onMessage = call.onMessage;
       if (onMessage === undefined) return;

@@ -1,0 +1,61 @@
+/**
+ * Detects that a cluster no longer has the history that a client has seen, because it was wiped or
+ * restored from a backup.
+ */
+import { Code } from "../errors/index.ts";
+import { ClientError } from "./error.ts";
+import type { ResponseHeader } from "./types.ts";
+
+/** What gave the reset away. etcd has no incarnations, so only the last two apply to it. */
+export type ClusterResetReason = "incarnation" | "cluster-id" | "revision";
+
+/**
+ * The cluster was wiped or restored: revisions, leases and keys seen earlier mean nothing now. Read
+ * the keys again, and watch from the revision of that read.
+ */
+export class ClusterResetError extends ClientError {
+  readonly reason: ClusterResetReason;
+
+  constructor(reason: ClusterResetReason, evidence: string) {
+    super(Code.FAILED_PRECONDITION, `the cluster was wiped or restored: ${evidence}`);
+    this.reason = reason;
+  }
+}
+
+/** The identity of a cluster's history, and the highest revision seen of it. */
+export class SeenHistory {
+  incarnation: string | undefined;
+  revision = 0;
+  #clusterId: bigint | undefined = undefined;
+
+  constructor(incarnation?: string) {
+    this.incarnation = incarnation;
+  }
+
+  advance(revision: number): void {
+    if (revision > this.revision) this.revision = revision;
+  }
+
+  /** Remembers the identity in a response, or returns how it differs from the one remembered. */
+  checkIdentity(
+    { clusterId }: ResponseHeader,
+    incarnation: string | undefined,
+  ): ClusterResetError | undefined {
+    this.incarnation ??= incarnation;
+    this.#clusterId ??= clusterId;
+    if (incarnation !== undefined && incarnation !== this.incarnation) {
+      const evidence = `its incarnation changed from ${this.incarnation} to ${incarnation}`;
+      return new ClusterResetError("incarnation", evidence);
+    }
+    if (clusterId === this.#clusterId) return undefined;
+    const ids = `from ${this.#clusterId.toString(16)} to ${clusterId.toString(16)}`;
+    return new ClusterResetError("cluster-id", `its ID changed ${ids}`);
+  }
+
+  /** Only for a linearizable read: any other response may come from a member that lags. */
+  checkRevision({ revision }: ResponseHeader): ClusterResetError | undefined {
+    if (revision >= this.revision) return undefined;
+    const evidence = `its revision went back from ${this.revision} to ${revision}`;
+    return new ClusterResetError("revision", evidence);
+  }
+}
