@@ -93,6 +93,12 @@ const narrowed = positionals.length > 0;
 const passed = narrowed || (check() && built);
 if (values["check-only"]) process.exit(passed ? 0 : 1);
 
+// A narrowed run uses the etcd releases that are in the cache; a full one builds those it needs.
+if (!narrowed) {
+  const series = values.long ? ["3.5", "3.6", "3.7"] : ["3.7"];
+  spawnSync(nodePath(), ["test/etcd/build.ts", "--if-possible", ...series], { stdio: "inherit" });
+}
+
 const { files, names } = select(positionals);
 const timeoutMs = (values.long ? FILE_MINUTES_MAX.long : FILE_MINUTES_MAX.short) * 60_000;
 const limits = [`--test-concurrency=${CONCURRENCY}`, `--test-timeout=${timeoutMs}`];

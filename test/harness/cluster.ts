@@ -8,15 +8,16 @@ import { spawn } from "node:child_process";
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { METHODS, TestClient } from "./client.ts";
+import type { EtcdSeries } from "./etcd-binaries.ts";
 import type * as m from "./messages.ts";
 import { LoopbackNetwork, type Network, type Place } from "./network.ts";
 import {
   cleanEnv,
   type Exit,
-  holdfastCommand,
   type Kind,
   poll,
   Server,
+  serverCommand,
   temporaryDirectory,
 } from "./process.ts";
 
@@ -26,6 +27,8 @@ const PROBE_MS = 1_000;
 
 export interface ClusterOptions {
   readonly members: number;
+  /** Which release of etcd to start. Ignored for Holdfast. */
+  readonly series?: EtcdSeries;
   readonly network?: Network;
   readonly token?: string;
   /** Equal on both kinds; defaults as etcd's, 100 and 1000. */
@@ -49,6 +52,7 @@ export class ClusterMember {
   readonly #flags: readonly string[];
   readonly #env: Readonly<Record<string, string>>;
   readonly #root: string | undefined;
+  readonly #series: EtcdSeries | undefined;
   #server: Server | undefined;
   #client: TestClient | undefined;
 
@@ -63,6 +67,7 @@ export class ClusterMember {
       flags: readonly string[];
       env: Readonly<Record<string, string>>;
       root?: string | undefined;
+      series?: EtcdSeries | undefined;
     },
   ) {
     this.kind = kind;
@@ -71,6 +76,7 @@ export class ClusterMember {
     this.dataDirectory = options.directory;
     this.#env = options.env;
     this.#root = options.root;
+    this.#series = options.series;
     const { clientUrl, peerUrl } = this;
     this.#flags = [
       ["--name", name],
@@ -119,7 +125,7 @@ export class ClusterMember {
   launch(): Server {
     if (this.isRunning) throw new Error(`${this.name} is running`);
     const { place } = this;
-    const own = this.kind === "etcd" ? { program: "etcd", args: [] } : holdfastCommand(this.#root);
+    const own = serverCommand(this.kind, { series: this.#series, root: this.#root });
     const words = [...place.prefix, own.program, ...own.args, ...this.#flags];
     const [program = "", ...args] = words;
     const child = spawn(program, args, {
@@ -254,6 +260,7 @@ export class Cluster {
       state,
       env: options.env ?? {},
       root: options.root,
+      series: options.series,
       flags: [
         ...["--initial-cluster-token", options.token ?? "holdfast-test"],
         ...["--heartbeat-interval", String(options.heartbeatMs ?? 100)],

@@ -8,6 +8,7 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { etcdBinaries, type EtcdSeries } from "./etcd-binaries.ts";
 import { freePort } from "./ports.ts";
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
@@ -25,6 +26,8 @@ export type Kind = "etcd" | "holdfast";
 export const UNDER_TEST: Kind = process.env.UNDER_TEST === "etcd" ? "etcd" : "holdfast";
 
 export interface StartOptions {
+  /** Which release of etcd to start. Ignored for Holdfast. */
+  readonly series?: EtcdSeries | undefined;
   /** Kept when the server stops if given; else a new one that is removed with `dispose`. */
   readonly dataDirectory?: string;
   /** More flags, after ours. */
@@ -264,6 +267,15 @@ export function holdfastCommand(root?: string): { program: string; args: string[
   return { program: process.execPath, args: [main] };
 }
 
+/** The program that starts a server of either kind. */
+export function serverCommand(
+  kind: Kind,
+  options: { series?: EtcdSeries | undefined; root?: string | undefined } = {},
+): { program: string; args: string[] } {
+  if (kind === "holdfast") return holdfastCommand(options.root);
+  return { program: etcdBinaries(options.series ?? "3.4").etcd, args: [] };
+}
+
 function flagsFor(kind: Kind, directory: string, ports: Ports): string[] {
   const client = `http://127.0.0.1:${ports.client}`;
   const peer = `http://127.0.0.1:${ports.peer}`;
@@ -289,7 +301,7 @@ export async function start(kind: Kind, options: StartOptions = {}): Promise<Ser
   const isOurs = options.dataDirectory === undefined;
   const path = options.dataDirectory ?? temporaryDirectory(kind);
   const ports = options.ports ?? { client: await freePort(), peer: await freePort() };
-  const command = kind === "etcd" ? { program: "etcd", args: [] } : holdfastCommand();
+  const command = serverCommand(kind, options);
   const args = [...command.args, ...flagsFor(kind, path, ports), ...(options.flags ?? [])];
   const child = spawn(command.program, args, {
     env: cleanEnv(options.env),
@@ -357,10 +369,11 @@ export function run(
 export function etcdctl(
   server: { readonly address: string },
   args: readonly string[],
-  options: { input?: string; deadlineMs?: number } = {},
+  options: { input?: string; deadlineMs?: number; series?: EtcdSeries } = {},
 ): Promise<CommandResult> {
+  const program = etcdBinaries(options.series ?? "3.4").etcdctl;
   const all = ["--endpoints", server.address, ...args];
-  return run("etcdctl", all, { ...options, env: { ETCDCTL_API: "3" } });
+  return run(program, all, { ...options, env: { ETCDCTL_API: "3" } });
 }
 
 /** A command that goes on until it is told to stop: a watch, a lock. */
