@@ -1,12 +1,10 @@
 /** What `check perf` and `check datascale` share: load models, connections, keys, tidying up. */
 import { randomBytes } from "node:crypto";
 import type { Client } from "../client/index.ts";
-import { switchFlag, textFlag } from "./command.ts";
+import { CliError, Exit, type Flags, switchFlag, textFlag } from "../cli/index.ts";
 import type { Context } from "./context.ts";
-import { CtlError, Exit } from "./exit.ts";
-import type { Flags } from "./flags.ts";
-import { openClient } from "./open-client.ts";
-import { quote } from "./print/quote.ts";
+import { openClient } from "../cli/connection/open-client.ts";
+import { quote } from "../base/index.ts";
 
 export const LOAD_FLAGS = [
   textFlag("load", "s", "how much: s (small), m, l, xl", ["s", "m", "l", "xl"]),
@@ -28,7 +26,7 @@ const ALIASES: Readonly<Record<string, "s" | "m" | "l" | "xl">> = {
 export function loadOf<T>(flags: Flags, models: Readonly<Record<"s" | "m" | "l" | "xl", T>>): T {
   const text = flags.text("load");
   const name = ALIASES[text];
-  if (name === undefined) throw new CtlError(`unknown load option ${text}`, Exit.BAD_FEATURE);
+  if (name === undefined) throw new CliError(`unknown load option ${text}`, Exit.BAD_FEATURE);
   return models[name];
 }
 
@@ -69,7 +67,7 @@ export class LoadClients {
     const prefix = this.#prefix;
     const { kvs } = await this.#first.kv.get(prefix, { prefix: true, limit: 1 });
     if (kvs.length === 0) return;
-    throw new CtlError(
+    throw new CliError(
       `prefix ${quote(prefix)} has keys. Delete with 'etcdctl del --prefix ${prefix}' first`,
       Exit.INVALID_INPUT,
     );

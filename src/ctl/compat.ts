@@ -3,8 +3,7 @@
  * ETCDCTL_API=2; `--compat=3.2`, or ETCDCTL_COMPAT, means the etcdctl of that version: its columns,
  * its lines, and up to 3.3 the second API unless ETCDCTL_API=3 asks for the third.
  */
-import { CtlError, CtlExit, Exit } from "./exit.ts";
-import type { CtlIo } from "./io.ts";
+import { CliError, CliExit, type CliIo, Exit } from "../cli/index.ts";
 
 /** The etcdctl that this is unless told otherwise. */
 export const NEWEST_MINOR = 7;
@@ -20,8 +19,8 @@ export interface Compat {
   readonly words: readonly string[];
 }
 
-/** Throws CtlError for a version or an API that is none. */
-export function readCompat(given: readonly string[], io: CtlIo): Compat {
+/** Throws CliError for a version or an API that is none. */
+export function readCompat(given: readonly string[], io: CliIo): Compat {
   const dash = given.indexOf("--");
   const before = dash === -1 ? given : given.slice(0, dash);
   const words: string[] = [];
@@ -46,13 +45,13 @@ function minorOf(text: string): number {
   if (text === "") return NEWEST_MINOR;
   const minor = Number(/^3\.(\d)$/.exec(text)?.[1] ?? -1);
   if (minor >= 0 && minor <= NEWEST_MINOR) return minor;
-  throw new CtlError(`--compat ${text} is none of 3.0 to 3.${NEWEST_MINOR}`, Exit.BAD_ARGS);
+  throw new CliError(`--compat ${text} is none of 3.0 to 3.${NEWEST_MINOR}`, Exit.BAD_ARGS);
 }
 
-function apiOf(minor: number, io: CtlIo): string {
+function apiOf(minor: number, io: CliIo): string {
   const api = io.env["ETCDCTL_API"] ?? "";
   if (api === "") return minor <= LAST_MINOR_OF_V2 ? "2" : "3";
   if (api === "2" || api === "3") return api;
   io.stderr(`unsupported API version ${api}\n`);
-  throw new CtlExit(Exit.ERROR);
+  throw new CliExit(Exit.ERROR);
 }

@@ -1,11 +1,8 @@
 /** What a running command works with: settings, the client, and where to write. */
 import type { Client } from "../client/index.ts";
-import type { Entry } from "./command.ts";
 import { NEWEST_MINOR } from "./compat.ts";
-import { CtlError, Exit } from "./exit.ts";
-import type { Flags } from "./flags.ts";
-import { FORMATS, GLOBAL_FLAGS, readEnvironment } from "./globals.ts";
-import type { CtlIo } from "./io.ts";
+import { CliError, type CliIo, Exit, type Flags, type Program } from "../cli/index.ts";
+import { envNameOf, FORMATS, GLOBAL_FLAGS, readEnvironment } from "./globals.ts";
 
 export type Format = (typeof FORMATS)[number] | "pretty";
 
@@ -21,16 +18,16 @@ export interface Printable {
 
 /** A command as it was called. */
 export interface Call {
-  readonly io: CtlIo;
+  readonly io: CliIo;
   readonly flags: Flags;
   readonly words: readonly string[];
   readonly minor?: number;
   readonly dashAt?: number | undefined;
-  readonly commands?: readonly Entry[];
+  readonly program: Program<never>;
 }
 
 export class Context {
-  readonly io: CtlIo;
+  readonly io: CliIo;
   readonly flags: Flags;
   /** The words after the program's name, as typed. */
   readonly words: readonly string[];
@@ -38,8 +35,7 @@ export class Context {
   readonly minor: number;
   /** How many arguments stood before `--`; undefined without one. */
   readonly dashAt: number | undefined;
-  /** The table that the command stands in. */
-  readonly commands: readonly Entry[];
+  readonly program: Program<never>;
   #isSettled = false;
   #client: Promise<Client> | undefined;
   #format: Format | undefined;
@@ -50,7 +46,7 @@ export class Context {
     this.words = call.words;
     this.minor = call.minor ?? NEWEST_MINOR;
     this.dashAt = call.dashAt;
-    this.commands = call.commands ?? [];
+    this.program = call.program;
   }
 
   /** Reads the environment into the flags, once; commands that ask no server do without. */
@@ -72,7 +68,7 @@ export class Context {
     this.settle();
     const wanted = this.flags.text("write-out");
     const format = [...FORMATS, "pretty" as const].find((one) => one === wanted);
-    if (format === undefined) throw new CtlError("unsupported output format", Exit.BAD_FEATURE);
+    if (format === undefined) throw new CliError("unsupported output format", Exit.BAD_FEATURE);
     this.#format = format;
     return format;
   }
@@ -94,7 +90,7 @@ export class Context {
     const { format } = this;
     const make = answer[format];
     if (make === undefined) {
-      throw new CtlError(`${format} not supported as output format`, Exit.BAD_FEATURE);
+      throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
     }
     this.io.stdout(make.call(answer));
   }
@@ -116,13 +112,13 @@ export class Context {
     this.settle();
     // Refused before anything is sent, as etcdctl does.
     void this.format;
-    const { openClient } = await import("./open-client.ts");
+    const { openClient } = await import("../cli/connection/open-client.ts");
     return await openClient(this.flags, this.io);
   }
 
   #showSettings(): void {
     for (const spec of GLOBAL_FLAGS) {
-      const name = `ETCDCTL_${spec.name.toUpperCase().replaceAll("-", "_")}`;
+      const name = envNameOf(spec.name);
       this.io.stderr(`${name}=${this.flags.shown(spec)}\n`);
     }
   }

@@ -1,8 +1,6 @@
 /** The endpoints that a command asks one by one. */
-import { switchFlag } from "./command.ts";
+import { CliError, type Flags, switchFlag } from "../cli/index.ts";
 import type { Context } from "./context.ts";
-import { CtlError } from "./exit.ts";
-import type { Flags } from "./flags.ts";
 
 export const CLUSTER_FLAG = switchFlag(
   "cluster",
@@ -22,6 +20,6 @@ export async function endpointsOf(context: Context, flags: Flags): Promise<reado
     return members.flatMap((member) => member.clientUrls);
   } catch (error) {
     const why = (error as Error).message;
-    throw new CtlError(`failed to fetch endpoints from etcd cluster member list: ${why}`);
+    throw new CliError(`failed to fetch endpoints from etcd cluster member list: ${why}`);
   }
 }

@@ -2,9 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Client, KeepAliveOptions } from "../client/index.ts";
 import { Context } from "./context.ts";
-import { Flags, parseFlags } from "./flags.ts";
+import { type CliIo, Flags, parseFlags } from "../cli/index.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
-import type { CtlIo } from "./io.ts";
 import { leaseKeepAlive } from "./commands/lease.ts";
 
 test("lease keep-alive: a format that it does not have → exit code 4 (CT-10)", async () => {
@@ -30,7 +29,7 @@ test("lease keep-alive: a format that it does not have → exit code 4 (CT-10)",
   const flags = new Flags([...leaseKeepAlive.flags, ...GLOBAL_FLAGS]);
   const words = ["1f", "-w", "table"];
   const { args } = parseFlags(words, flags);
-  const io = { env: {}, onInterrupt: () => () => undefined } as Partial<CtlIo> as CtlIo;
+  const io = { env: {}, onInterrupt: () => () => undefined } as Partial<CliIo> as CliIo;
   const running = leaseKeepAlive.run(new Here({ io, flags, words }), args, flags);
   await assert.rejects(running, { message: "table not supported as output format", exitCode: 4 });
   assert.equal(isStopped, true);

@@ -1,12 +1,12 @@
 /** Peer URLs as they are typed, checked as etcd's client checks them before it sends them. */
-import { CtlError } from "./exit.ts";
+import { CliError } from "../cli/index.ts";
 
-/** Throws CtlError in etcd's words. */
+/** Throws CliError in etcd's words. */
 export function peerUrlList(text: string): string[] {
   const urls = text.split(",");
   for (const url of urls) {
     const why = problemOf(url.trim());
-    if (why !== undefined) throw new CtlError(`${why}: ${url.trim()}`);
+    if (why !== undefined) throw new CliError(`${why}: ${url.trim()}`);
   }
   return urls;
 }

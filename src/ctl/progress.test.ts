@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { CtlIo } from "./io.ts";
+import type { CliIo } from "../cli/index.ts";
 import { Progress } from "./progress.ts";
 
-function screen(isTerminal: boolean): { io: CtlIo; text: () => string } {
+function screen(isTerminal: boolean): { io: CliIo; text: () => string } {
   let text = "";
   const io = {
     stdout: (data: string | Uint8Array) => void (text += data.toString()),
     isTerminal,
     columns: 60,
-  } as CtlIo;
+  } as CliIo;
   return { io, text: () => text };
 }
 

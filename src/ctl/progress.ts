@@ -3,7 +3,7 @@
  * the end; elsewhere nothing is written, so that scripts read results alone.
  */
 import { humanBytes } from "../base/index.ts";
-import type { CtlIo } from "./io.ts";
+import type { CliIo } from "../cli/index.ts";
 
 /** How often it is drawn at most. */
 const DRAW_MS = 100;
@@ -20,12 +20,12 @@ export interface ProgressOptions {
 }
 
 export class Progress {
-  readonly #io: CtlIo;
+  readonly #io: CliIo;
   readonly #options: ProgressOptions;
   readonly #beganMs: number;
   #drawnMs = Number.NEGATIVE_INFINITY;
 
-  constructor(io: CtlIo, options: ProgressOptions) {
+  constructor(io: CliIo, options: ProgressOptions) {
     this.#io = io;
     this.#options = options;
     this.#beganMs = options.now();

@@ -2,8 +2,12 @@
  * Every command, with what is needed to list it; the rest is loaded when it is called. A command is
  * added by a file in commands/ that exports a Command, and a row here.
  */
-import type { Command, Entry, Group } from "./command.ts";
+import { completionCommands, type Program } from "../cli/index.ts";
+import { type Command, type Entry, type Group, GROUPS } from "./command.ts";
+import type { Context } from "./context.ts";
+import { GLOBAL_FLAGS } from "./globals.ts";
 import { CLUSTER_COMMANDS, CLUSTER_COMMANDS_V2 } from "./registry-cluster.ts";
+import { V2_FLAGS } from "./v2/flags.ts";
 
 function row(
   group: Group,
@@ -213,12 +217,7 @@ export const COMMANDS: readonly Entry[] = [
     "Prints the version of etcdctl",
     async () => (await import("./commands/version.ts")).version,
   ),
-  ...(["bash", "zsh", "fish", "powershell"] as const).map((shell) =>
-    row("Utility", `completion ${shell}`, `Prints the completion for ${shell}`, async () => {
-      const { COMPLETIONS } = await import("./commands/completion.ts");
-      return COMPLETIONS[shell];
-    }),
-  ),
+  ...completionCommands("etcdctl").map((entry): Entry => ({ ...entry, group: "Utility" })),
   row(
     "Utility",
     "options",
@@ -232,3 +231,14 @@ export const COMMANDS: readonly Entry[] = [
  * flags of the third API, and flags of their own.
  */
 export const COMMANDS_V2: readonly Entry[] = CLUSTER_COMMANDS_V2;
+
+export const CTL: Program<Context> = {
+  name: "etcdctl",
+  verb: "ctl",
+  summary: "command line client for Holdfast and etcd clusters",
+  commands: COMMANDS,
+  groups: GROUPS,
+  globalFlags: GLOBAL_FLAGS,
+  leadingFlags: V2_FLAGS,
+  acceptsPrefixes: true,
+};

@@ -3,8 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { CtlIo } from "./io.ts";
-import { Flags, parseFlags } from "./flags.ts";
+import { type CliIo, Flags, parseFlags } from "../cli/index.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
 import { COMMANDS, COMMANDS_V2 } from "./registry.ts";
 import { runCtl } from "./run.ts";
@@ -18,7 +17,7 @@ interface Result {
 async function run(words: readonly string[], env: Record<string, string> = {}): Promise<Result> {
   const out: string[] = [];
   const err: string[] = [];
-  const io: CtlIo = {
+  const io: CliIo = {
     stdout: (data) => void out.push(Buffer.from(data).toString("utf8")),
     stderr: (text) => void err.push(text),
     env,
@@ -91,7 +90,7 @@ test("CT names: no command → said, exit code 1", async () => {
 test("CT ETCDCTL_API=2: a command that only the third API has → said clearly", async () => {
   const { code, stderr } = await run(["get", "a"], { ETCDCTL_API: "2" });
   assert.equal(code, 1);
-  assert.match(stderr, /second API \(ETCDCTL_API=2 or --compat\) does not exist here/);
+  assert.match(stderr, /not available with the v2 API \(ETCDCTL_API=2 or --compat\)/);
   assert.equal((await run(["get"], { ETCDCTL_API: "4" })).stderr, "unsupported API version 4\n");
 });
 

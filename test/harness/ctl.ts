@@ -1,5 +1,6 @@
 /** `holdfast ctl` inside this process: no start to wait for, and its output in hand. */
-import { type CtlIo, runCtl, startChild } from "../../src/ctl/index.ts";
+import { type CliIo, startChild } from "../../src/cli/index.ts";
+import { runCtl } from "../../src/ctl/index.ts";
 
 export interface CtlOptions {
   /** What stdin holds. */
@@ -60,7 +61,7 @@ export class CtlRun {
     for (const handle of this.#handlers) handle(signal);
   }
 
-  #io(options: CtlOptions): CtlIo {
+  #io(options: CtlOptions): CliIo {
     const input = Buffer.from(options.input ?? "");
     return {
       stdout: (data) => this.#take(this.#out, data),

@@ -1,8 +1,7 @@
 /** `browse`: the terminal's side of paging through keys. */
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { CtlIo } from "../io.ts";
+import { CliError, type CliIo, Exit } from "../../cli/index.ts";
 import { SEPARATOR_FLAG } from "../commands/tree.ts";
 import { keyReaderOf } from "../keys/level.ts";
 import { plain } from "../pretty/paint.ts";
@@ -31,8 +30,8 @@ export const browse: Command = {
   run: async (context, args, flags) => {
     const { io, timeoutMs } = context;
     const separator = Buffer.from(flags.text("separator"));
-    if (args.length > 1) throw new CtlError("browse takes one prefix", Exit.BAD_ARGS);
-    if (separator.length === 0) throw new CtlError("--separator is empty", Exit.BAD_ARGS);
+    if (args.length > 1) throw new CliError("browse takes one prefix", Exit.BAD_ARGS);
+    if (separator.length === 0) throw new CliError("--separator is empty", Exit.BAD_ARGS);
     if (!io.isTerminal) throw notTerminal();
     const client = await context.client();
     const browser = new Browser({
@@ -51,8 +50,8 @@ export const browse: Command = {
   },
 };
 
-function notTerminal(): CtlError {
-  return new CtlError("browse needs a terminal; `etcdctl tree` prints keys elsewhere");
+function notTerminal(): CliError {
+  return new CliError("browse needs a terminal; `etcdctl tree` prints keys elsewhere");
 }
 
 /** Until the end is wanted. The terminal is put back however it ends. */
@@ -94,11 +93,11 @@ async function converse({ io }: Context, browser: Browser): Promise<void> {
 }
 
 /** A terminal that does not know its size says 0. */
-function heightOf({ rows }: CtlIo): number {
+function heightOf({ rows }: CliIo): number {
   return rows || 24;
 }
 
-function drawn(io: CtlIo, { title, lines, chosen, foot }: Screen): string {
+function drawn(io: CliIo, { title, lines, chosen, foot }: Screen): string {
   const cut = (text: string): string =>
     text.replace(/[\t\r]/g, "  ").slice(0, (io.columns || 80) - 1);
   const body = lines.map((line, at) => (at === chosen ? `\x1b[7m${cut(line)}\x1b[0m` : cut(line)));

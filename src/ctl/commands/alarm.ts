@@ -1,6 +1,6 @@
 /** `alarm list` and `alarm disarm` (CT-13). */
 import type { Command } from "../command.ts";
-import { CtlError, Exit } from "../exit.ts";
+import { CliError, Exit } from "../../cli/index.ts";
 import { printAlarms } from "../print/maintenance.ts";
 
 export const alarmList: Command = {
@@ -38,6 +38,6 @@ export const alarmDisarm: Command = {
   },
 };
 
-function tooMany(what: string): CtlError {
-  return new CtlError(`alarm ${what} command accepts no arguments`, Exit.BAD_ARGS);
+function tooMany(what: string): CliError {
+  return new CliError(`alarm ${what} command accepts no arguments`, Exit.BAD_ARGS);
 }

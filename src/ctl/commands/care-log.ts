@@ -1,10 +1,10 @@
 /** `care log`: what members have found wrong and done about it, from their own journals. */
 import type { ClusterMember } from "../../client/index.ts";
-import { type Command, textFlag } from "../command.ts";
-import { CtlError, CtlExit, Exit } from "../exit.ts";
+import { CliError, CliExit, Exit, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import { type Asker, listByFirst } from "../health/look.ts";
 import { askerOf } from "../health/asker.ts";
-import { quote } from "../print/quote.ts";
+import { quote } from "../../base/index.ts";
 
 const PAGE_MS_MAX = 5_000;
 
@@ -28,10 +28,10 @@ export const repairEvents: Command = {
   ],
   flags: [textFlag("member", "", "name or id of the only one that is asked")],
   run: async (context, args, flags) => {
-    if (args.length > 0) throw new CtlError("care log takes no arguments", Exit.BAD_ARGS);
+    if (args.length > 0) throw new CliError("care log takes no arguments", Exit.BAD_ARGS);
     const { format } = context;
     if (format !== "simple" && format !== "json") {
-      throw new CtlError(`${format} not supported as output format`, Exit.BAD_FEATURE);
+      throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
     }
     const client = await context.client();
     const { members } = await listByFirst(client, PAGE_MS_MAX);
@@ -39,7 +39,7 @@ export const repairEvents: Command = {
     const asked = members.filter(
       ({ name, id }) => wanted === "" || name === wanted || id.toString(16) === wanted,
     );
-    if (asked.length === 0) throw new CtlError(`there is no member ${quote(wanted)}`);
+    if (asked.length === 0) throw new CliError(`there is no member ${quote(wanted)}`);
     const asker = askerOf(context, client, PAGE_MS_MAX);
     const results = await Promise.allSettled(asked.map((member) => rowsOf(asker, member)));
     const rows = results.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
@@ -47,7 +47,7 @@ export const repairEvents: Command = {
     context.out(format === "json" ? `${JSON.stringify(rows)}\n` : careText(rows));
     const failed = results.filter((one) => one.status === "rejected");
     for (const { reason } of failed) context.err(`${(reason as Error).message}\n`);
-    if (failed.length > 0) throw new CtlExit(Exit.ERROR);
+    if (failed.length > 0) throw new CliExit(Exit.ERROR);
   },
 };
 

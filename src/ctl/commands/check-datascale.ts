@@ -1,12 +1,12 @@
 /** `check datascale` (CT-26): how much memory does a number of keys take? */
 import { errorLines, LOAD_FLAGS, LoadClients, loadOf, untilInterrupted } from "../check-load.ts";
-import { type Command, textFlag } from "../command.ts";
+import { CliError, CliExit, Exit, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, CtlExit, Exit } from "../exit.ts";
 import { MetricsPage } from "../health/metrics-page.ts";
 import { httpGet } from "../http-get.ts";
 import { runLoad } from "../load.ts";
-import { tlsOf } from "../open-client.ts";
+import { tlsOf } from "../../cli/connection/open-client.ts";
 import { Progress } from "../progress.ts";
 
 const MODELS = {
@@ -60,10 +60,10 @@ export const checkDatascale: Command = {
       bar.end();
       const after = await memoryBytes(context, clients, "after");
       await clients.cleanUp(context, flags);
-      if (interrupt.signal.aborted) throw new CtlExit(Exit.INTERRUPTED);
+      if (interrupt.signal.aborted) throw new CliExit(Exit.INTERRUPTED);
       if (result.errors.size > 0) {
         context.out(errorLines(result.errors));
-        throw new CtlExit(Exit.ERROR);
+        throw new CliExit(Exit.ERROR);
       }
       const megabytes = ((after - before) / 1024 ** 2).toFixed(2);
       context.out(`PASS: Approximate system memory used : ${megabytes} MB.\n`);
@@ -86,7 +86,7 @@ async function memoryBytes(
   const page = await httpGet(`${endpoints[0]}/metrics`, options).catch(() => undefined);
   const bytes = new MetricsPage(page?.body ?? "").value("process_resident_memory_bytes") ?? 0;
   if (bytes > 0) return bytes;
-  throw new CtlError(
+  throw new CliError(
     `FAIL: Could not read process_resident_memory_bytes ${when} the put operations.`,
     Exit.ERROR,
   );

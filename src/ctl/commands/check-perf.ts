@@ -1,7 +1,7 @@
 /** `check perf` (CT-25): does the cluster keep up with a load, and with how steady a hand? */
 import { errorLines, LOAD_FLAGS, LoadClients, loadOf, untilInterrupted } from "../check-load.ts";
-import { type Command, textFlag } from "../command.ts";
-import { CtlExit, Exit } from "../exit.ts";
+import { CliExit, Exit, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import { type LoadResult, runLoad } from "../load.ts";
 import { Progress } from "../progress.ts";
 
@@ -56,10 +56,10 @@ export const checkPerf: Command = {
       });
       bar.end();
       await clients.cleanUp(context, flags);
-      if (interrupt.signal.aborted) throw new CtlExit(Exit.INTERRUPTED);
+      if (interrupt.signal.aborted) throw new CliExit(Exit.INTERRUPTED);
       const { text, hasPassed } = judge(result, model.perSecond);
       context.out(text);
-      if (!hasPassed) throw new CtlExit(Exit.ERROR);
+      if (!hasPassed) throw new CliExit(Exit.ERROR);
     } finally {
       interrupt.end();
       bar.end();

@@ -1,7 +1,6 @@
 /** `compaction` (CT-11). */
-import { type Command, switchFlag } from "../command.ts";
-import { CtlError, Exit } from "../exit.ts";
-import { parseInt64 } from "../go-values.ts";
+import { CliError, Exit, parseInt64, switchFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 
 export const compaction: Command = {
   usage: "[options] <revision>",
@@ -14,7 +13,7 @@ export const compaction: Command = {
   run: async (context, args, flags) => {
     const [text] = args;
     if (text === undefined || args.length > 1) {
-      throw new CtlError("compaction command needs 1 argument", Exit.BAD_ARGS);
+      throw new CliError("compaction command needs 1 argument", Exit.BAD_ARGS);
     }
     const revision = parseInt64(text, 10);
     const physical = flags.on("physical");

@@ -2,8 +2,7 @@
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "../endpoint-list.ts";
-import { CtlExit, Exit } from "../exit.ts";
-import { formatDuration } from "../go-values.ts";
+import { CliExit, Exit, formatDuration } from "../../cli/index.ts";
 import { Progress } from "../progress.ts";
 
 const DRAW_MS = 200;
@@ -23,7 +22,7 @@ export const defrag: Command = {
     for (const endpoint of await endpointsOf(context, flags)) {
       hasFailed = !(await defragment(context, endpoint)) || hasFailed;
     }
-    if (hasFailed) throw new CtlExit(Exit.ERROR);
+    if (hasFailed) throw new CliExit(Exit.ERROR);
   },
 };
 

@@ -1,11 +1,10 @@
 /** `del` (CT-03). */
 import type { DeleteRequest } from "../../client/index.ts";
-import { type Command, switchFlag } from "../command.ts";
+import { CliError, CliExit, Exit, type Flags, switchFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, CtlExit, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
 import { printDelete } from "../print/kv.ts";
-import { quote } from "../print/quote.ts";
+import { quote } from "../../base/index.ts";
 import { checkSpanFlags, spanOf } from "./spans.ts";
 
 /** As `del` on the command line and as an operation of `txn`. */
@@ -36,14 +35,14 @@ export const del: Command = {
   },
 };
 
-/** What is asked; throws CtlError in etcdctl's words. */
+/** What is asked; throws CliError in etcdctl's words. */
 export function delRequest(
   args: readonly string[],
   flags: Flags,
 ): { readonly key: string; readonly request: DeleteRequest } {
   const [key] = args;
   if (key === undefined || args.length > 2) {
-    throw new CtlError(
+    throw new CliError(
       "del command needs one argument as key and an optional argument as range_end",
       Exit.BAD_ARGS,
     );
@@ -66,5 +65,5 @@ async function regret({ io }: Context, args: readonly string[]): Promise<void> {
       resolve(true);
     });
   });
-  if (isRegretted) throw new CtlExit(Exit.INTERRUPTED);
+  if (isRegretted) throw new CliExit(Exit.INTERRUPTED);
 }

@@ -1,7 +1,7 @@
 /** `downgrade validate`, `enable` and `cancel` (CT-29). */
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
+import { CliError, Exit } from "../../cli/index.ts";
 import { printDowngrade } from "../print/maintenance.ts";
 
 type Action = "validate" | "enable" | "cancel";
@@ -21,8 +21,8 @@ function targetVersion(args: readonly string[]): string {
   return version;
 }
 
-function badArgs(message: string): CtlError {
-  return new CtlError(message, Exit.BAD_ARGS);
+function badArgs(message: string): CliError {
+  return new CliError(message, Exit.BAD_ARGS);
 }
 
 export const downgradeValidate: Command = {

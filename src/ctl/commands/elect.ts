@@ -1,7 +1,7 @@
 /** `elect` (CT-27). */
-import { type Command, switchFlag } from "../command.ts";
+import { CliError, Exit, switchFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
 import { printRange } from "../print/kv.ts";
 import { end, firstOf } from "./lock.ts";
 
@@ -59,13 +59,13 @@ async function campaign(
     const leadership = await election.campaign(session, proposal, { signal: interrupt });
     context.print(printRange(await client.kv.get(leadership.key, { timeoutMs }), context));
     await firstOf(interrupt, leadership.lost);
-    if (leadership.lost.aborted) throw new CtlError("elect: session expired");
+    if (leadership.lost.aborted) throw new CliError("elect: session expired");
     await leadership.resign();
   } finally {
     await end(session, context);
   }
 }
 
-function badArgs(message: string): CtlError {
-  return new CtlError(message, Exit.BAD_ARGS);
+function badArgs(message: string): CliError {
+  return new CliError(message, Exit.BAD_ARGS);
 }

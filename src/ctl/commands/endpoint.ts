@@ -1,10 +1,9 @@
 /** `endpoint health`, `status` and `hashkv` (CT-14 to CT-16): every endpoint at once. */
 import { type AlarmKind, type Client, isRefusal } from "../../client/index.ts";
-import { type Command, countFlag } from "../command.ts";
+import { CliError, CliExit, countFlag, Exit, formatDuration } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "../endpoint-list.ts";
-import { CtlError, CtlExit, Exit } from "../exit.ts";
-import { formatDuration } from "../go-values.ts";
 import {
   type At,
   type EndpointHealth,
@@ -28,7 +27,7 @@ export const endpointHealth: Command = {
     const found = await Promise.all(endpoints.map((endpoint) => probe(context, client, endpoint)));
     if (context.format === "simple") tellHealth(context, found);
     else context.print(printHealth(found, context));
-    if (found.some(({ isHealthy }) => !isHealthy)) throw new CtlError("unhealthy cluster");
+    if (found.some(({ isHealthy }) => !isHealthy)) throw new CliError("unhealthy cluster");
   },
 };
 
@@ -92,7 +91,7 @@ export const endpointStatus: Command = {
       ask: (client, endpoint, options) => client.at(endpoint).status(options),
     });
     context.print(printStatus(found, context));
-    if (failure !== undefined) throw new CtlExit(Exit.ERROR);
+    if (failure !== undefined) throw new CliExit(Exit.ERROR);
   },
 };
 
@@ -113,7 +112,7 @@ export const endpointHashKv: Command = {
       ask: (client, endpoint, options) => client.at(endpoint).hashKv(revision, options),
     });
     context.print(printHashKv(found, context));
-    if (failure !== undefined) throw new CtlError(failure.message);
+    if (failure !== undefined) throw new CliError(failure.message);
   },
 };
 

@@ -1,8 +1,7 @@
 /** `get` (CT-01). */
 import type { GetRequest } from "../../client/index.ts";
-import { type Command, countFlag, switchFlag, textFlag } from "../command.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
+import { CliError, countFlag, Exit, type Flags, switchFlag, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import { printRange } from "../print/kv.ts";
 import { checkSpanFlags, spanOf } from "./spans.ts";
 
@@ -52,11 +51,11 @@ export const get: Command = {
       ? client.kv.getStream(key, options).catch(explainStream)
       : client.kv.get(key, options));
     if (flags.on("count-only") && context.format !== "fields") {
-      throw new CtlError("--count-only is only for `--write-out=fields`", Exit.BAD_ARGS);
+      throw new CliError("--count-only is only for `--write-out=fields`", Exit.BAD_ARGS);
     }
     const isValueOnly = flags.on("print-value-only");
     if (isValueOnly && context.format !== "simple") {
-      throw new CtlError("print-value-only is only for `--write-out=simple`", Exit.BAD_ARGS);
+      throw new CliError("print-value-only is only for `--write-out=simple`", Exit.BAD_ARGS);
     }
     const style = { isHex: context.isHex, minor: context.minor, isValueOnly };
     const printable = printRange(answer, style);
@@ -73,7 +72,7 @@ const UNIMPLEMENTED = 12;
 function explainStream(error: Error & { code?: number }): never {
   const isMissing = error.code === UNIMPLEMENTED && !error.message.includes("custom sort");
   if (!isMissing || error.message.includes("revision filters")) throw error;
-  throw new CtlError(
+  throw new CliError(
     `the server has no RangeStream, which etcd 3.7 brought (${error.message}); leave --stream out`,
     Exit.ERROR,
     error,
@@ -94,21 +93,21 @@ const ORDERS: Readonly<Record<string, GetRequest["sortOrder"]>> = {
   DESCEND: "descend",
 };
 
-/** What is asked; throws CtlError in etcdctl's words. */
+/** What is asked; throws CliError in etcdctl's words. */
 export function getRequest(
   args: readonly string[],
   flags: Flags,
 ): { readonly key: string; readonly request: GetRequest } {
   const [key] = args;
   if (key === undefined) {
-    throw new CtlError(
+    throw new CliError(
       "get command needs one argument as key and an optional argument as range_end",
       Exit.BAD_ARGS,
     );
   }
   checkSpanFlags(flags);
   if (flags.on("keys-only") && flags.on("count-only")) {
-    throw new CtlError(
+    throw new CliError(
       "`--keys-only` and `--count-only` cannot be set at the same time, choose one",
       Exit.BAD_ARGS,
     );
@@ -158,6 +157,6 @@ export function isSerializable(text: string): boolean {
   return text === "s";
 }
 
-function badFeature(message: string): CtlError {
-  return new CtlError(message, Exit.BAD_FEATURE);
+function badFeature(message: string): CliError {
+  return new CliError(message, Exit.BAD_FEATURE);
 }

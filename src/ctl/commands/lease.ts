@@ -1,9 +1,8 @@
 /** `lease grant`, `revoke`, `timetolive`, `list` and `keep-alive` (CT-06 to CT-10). */
 import type { LeaseKeepAliveResponse } from "../../client/index.ts";
-import { type Command, switchFlag } from "../command.ts";
+import { CliError, CliExit, Exit, exitCodeOfSignal, hex16, parseInt64, switchFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, CtlExit, Exit, exitCodeOfSignal } from "../exit.ts";
-import { hex16, parseInt64 } from "../go-values.ts";
 import {
   printGrant,
   printKeepAlive,
@@ -108,7 +107,7 @@ async function keepAlive(context: Context, id: bigint): Promise<void> {
   keeper.lost.addEventListener("abort", () => ended.resolve(undefined));
   context.io.onInterrupt(ended.resolve);
   const interruption = await ended.promise.finally(() => keeper.stop());
-  if (interruption !== undefined) throw new CtlExit(exitCodeOfSignal(interruption));
+  if (interruption !== undefined) throw new CliExit(exitCodeOfSignal(interruption));
   if (context.format === "simple") context.out(`lease ${hex16(id)} expired or revoked.\n`);
 }
 
@@ -133,7 +132,7 @@ async function saying<T>(what: string, answer: Promise<T>): Promise<T> {
   try {
     return await answer;
   } catch (error) {
-    throw new CtlError(`${what} (${(error as Error).message})`, Exit.ERROR, error);
+    throw new CliError(`${what} (${(error as Error).message})`, Exit.ERROR, error);
   }
 }
 
@@ -142,10 +141,10 @@ async function reaching<T>(answer: Promise<T>): Promise<T> {
   try {
     return await answer;
   } catch (error) {
-    throw new CtlError((error as Error).message, Exit.BAD_CONNECTION, error);
+    throw new CliError((error as Error).message, Exit.BAD_CONNECTION, error);
   }
 }
 
-function badArgs(message: string): CtlError {
-  return new CtlError(message, Exit.BAD_ARGS);
+function badArgs(message: string): CliError {
+  return new CliError(message, Exit.BAD_ARGS);
 }

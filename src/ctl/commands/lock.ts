@@ -2,8 +2,7 @@
 import type { Lock, Session } from "../../client/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { Child } from "../io.ts";
+import { type Child, CliError, Exit } from "../../cli/index.ts";
 import { printRange } from "../print/kv.ts";
 
 /** Time that a command has to end by itself when its lock is gone. */
@@ -33,7 +32,7 @@ export const lock: Command = {
   run: async (context, args, flags) => {
     const [name, ...command] = args;
     if (name === undefined) {
-      throw new CtlError(
+      throw new CliError(
         "lock takes a lock name argument and an optional command to execute",
         Exit.BAD_ARGS,
       );
@@ -66,9 +65,9 @@ async function runHolding(context: Context, held: Lock, command: readonly string
   const { exitCode, error } = await child.ended;
   dismiss();
   stopTelling();
-  if (held.lost.aborted) throw new CtlError("session expired");
+  if (held.lost.aborted) throw new CliError("session expired");
   await held.unlock();
-  if (error !== undefined) throw new CtlError(error, exitCode);
+  if (error !== undefined) throw new CliError(error, exitCode);
 }
 
 /** Ends the child when `lost` is aborted; the returned function calls it off. */
@@ -89,10 +88,10 @@ function endWith(lost: AbortSignal, child: Child): () => void {
 async function hold(context: Context, held: Lock, interrupt: AbortSignal): Promise<void> {
   const client = await context.client();
   const answer = await client.kv.get(held.key, { timeoutMs: context.timeoutMs });
-  if (answer.kvs.length === 0) throw new CtlError("lock lost on init");
+  if (answer.kvs.length === 0) throw new CliError("lock lost on init");
   context.print(printRange(answer, context));
   await firstOf(interrupt, held.lost);
-  if (held.lost.aborted) throw new CtlError("session expired");
+  if (held.lost.aborted) throw new CliError("session expired");
   await held.unlock();
 }
 

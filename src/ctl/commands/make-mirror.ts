@@ -8,11 +8,10 @@ import {
   type WatchEvent,
 } from "../../client/index.ts";
 import { prefixEnd } from "../auth/print.ts";
-import { type Command, countFlag, type FlagSpec, switchFlag, textFlag } from "../command.ts";
+import { CliError, countFlag, Exit, type Flags, type FlagSpec, switchFlag, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
-import { readPem } from "../open-client.ts";
+import { readPem } from "../../cli/connection/open-client.ts";
 
 const PAGE_PAIRS = 1_000;
 const REPORT_MS = 30_000;
@@ -72,7 +71,7 @@ export const makeMirror: Command = {
       await mirror.follow(revision, stop.signal);
     } catch (error) {
       if (!stop.signal.aborted) throw error;
-      throw new CtlError("interrupted", Exit.INTERRUPTED);
+      throw new CliError("interrupted", Exit.INTERRUPTED);
     } finally {
       clearInterval(report);
       unhook();
@@ -81,8 +80,8 @@ export const makeMirror: Command = {
   },
 };
 
-function badArgs(message: string): CtlError {
-  return new CtlError(message, Exit.BAD_ARGS);
+function badArgs(message: string): CliError {
+  return new CliError(message, Exit.BAD_ARGS);
 }
 
 /** Of a key as it is in the source, its name in the destination. */

@@ -1,9 +1,7 @@
 /** `member replace`: the seven steps from a lost member to a new one that votes (BT-d7). */
-import { type Command, switchFlag, textFlag } from "../command.ts";
+import { CliError, Exit, type Flags, parseUint64, switchFlag, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
-import { parseUint64 } from "../go-values.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";
 import { Notes, notesPath, STATE_FLAG } from "../operate/notes.ts";
 import { memberChangesOf, Replacement } from "../operate/replace.ts";
@@ -77,12 +75,12 @@ async function optionsOf(context: Context, args: readonly string[], flags: Flags
 function idOf(args: readonly string[]): bigint {
   const [text] = args;
   if (text === undefined || args.length > 1) {
-    throw new CtlError("member ID is not provided", Exit.BAD_ARGS);
+    throw new CliError("member ID is not provided", Exit.BAD_ARGS);
   }
   try {
     return parseUint64(text, 16);
   } catch (error) {
     const why = (error as Error).message;
-    throw new CtlError(`bad member ID arg (${why}), expecting ID in Hex`, Exit.BAD_ARGS);
+    throw new CliError(`bad member ID arg (${why}), expecting ID in Hex`, Exit.BAD_ARGS);
   }
 }

@@ -1,13 +1,11 @@
 /** `member list`, `add`, `remove`, `update` and `promote` (CT-17 to CT-19). */
 import type { ClusterMember, MemberListResponse } from "../../client/index.ts";
-import { type Command, switchFlag, textFlag } from "../command.ts";
+import { CliError, Exit, type Flags, parseUint64, switchFlag, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
-import { parseUint64 } from "../go-values.ts";
 import { peerUrlList } from "../peer-url-list.ts";
 import { printMemberChange, printMembers } from "../print/members.ts";
-import { quote } from "../print/quote.ts";
+import { quote } from "../../base/index.ts";
 import { isSerializable } from "./get.ts";
 
 export const memberList: Command = {
@@ -161,6 +159,6 @@ function tooMany(args: readonly string[]): string {
   return `too many arguments${urls.map((url) => `, did you mean --peer-urls=${url}`).join("")}`;
 }
 
-function badArgs(message: string): CtlError {
-  return new CtlError(message, Exit.BAD_ARGS);
+function badArgs(message: string): CliError {
+  return new CliError(message, Exit.BAD_ARGS);
 }

@@ -1,8 +1,7 @@
 /** `move-leader` (CT-21). */
 import type { Client, StatusResponse } from "../../client/index.ts";
 import type { Command } from "../command.ts";
-import { CtlError, Exit } from "../exit.ts";
-import { parseUint64 } from "../go-values.ts";
+import { CliError, Exit, parseUint64 } from "../../cli/index.ts";
 import { printMoveLeader } from "../print/maintenance.ts";
 
 export const moveLeader: Command = {
@@ -20,14 +19,14 @@ export const moveLeader: Command = {
   run: async (context, args) => {
     const [text] = args;
     if (text === undefined || args.length > 1) {
-      throw new CtlError("move-leader command needs 1 argument", Exit.BAD_ARGS);
+      throw new CliError("move-leader command needs 1 argument", Exit.BAD_ARGS);
     }
     const target = idOf(text);
     const client = await context.client();
     const leader = await findLeader(client, context.timeoutMs);
     if (leader === undefined) {
       const shown = context.flags.list("endpoints").join(" ");
-      throw new CtlError(`no leader endpoint given at [${shown}]`, Exit.BAD_ARGS);
+      throw new CliError(`no leader endpoint given at [${shown}]`, Exit.BAD_ARGS);
     }
     const { timeoutMs } = context;
     const answer = await client.at(leader.endpoint).moveLeader(target, { timeoutMs });
@@ -39,7 +38,7 @@ function idOf(text: string): bigint {
   try {
     return parseUint64(text, 16);
   } catch (error) {
-    throw new CtlError((error as Error).message, Exit.BAD_ARGS);
+    throw new CliError((error as Error).message, Exit.BAD_ARGS);
   }
 }
 

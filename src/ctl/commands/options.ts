@@ -1,10 +1,13 @@
 /** `options`: the flags that every command takes. */
+import { flagList } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
-import { globalHelp } from "../help.ts";
+import { GLOBAL_FLAGS } from "../globals.ts";
+
+const HEADING = "Every command takes these options. ETCDCTL_<NAME> sets one in the environment.";
 
 export const options: Command = {
   usage: "",
   examples: [{ line: "etcdctl options", says: "endpoints, TLS, time limits, formats" }],
   flags: [],
-  run: async (context) => context.out(globalHelp()),
+  run: async (context) => context.out(`${HEADING}\n\n${flagList(GLOBAL_FLAGS)}`),
 };

@@ -1,9 +1,7 @@
 /** `put` (CT-02). */
 import type { PutRequest } from "../../client/index.ts";
-import { type Command, switchFlag, textFlag } from "../command.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
-import { parseInt64 } from "../go-values.ts";
+import { CliError, Exit, type Flags, parseInt64, switchFlag, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import { printPut } from "../print/kv.ts";
 
 /** As `put` on the command line and as an operation of `txn`. */
@@ -39,7 +37,7 @@ export const put: Command = {
 
 const WHAT_IT_NEEDS = "put command needs 1 argument and input from stdin or 2 arguments";
 
-/** What is asked, the value aside; throws CtlError in etcdctl's words. */
+/** What is asked, the value aside; throws CliError in etcdctl's words. */
 export function putRequest(args: readonly string[], flags: Flags): PutRequest {
   if (args.length === 0) throw badArgs(WHAT_IT_NEEDS);
   const ignoreValue = flags.on("ignore-value");
@@ -72,6 +70,6 @@ function leaseOf(text: string): bigint {
   }
 }
 
-function badArgs(message: string): CtlError {
-  return new CtlError(message, Exit.BAD_ARGS);
+function badArgs(message: string): CliError {
+  return new CliError(message, Exit.BAD_ARGS);
 }

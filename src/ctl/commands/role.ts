@@ -1,9 +1,8 @@
 /** `role add`, `delete`, `get`, `list`, `grant-permission` and `revoke-permission` (CT-24). */
 import { AUTH, type KeyRange } from "../auth/methods.ts";
 import { prefixEnd, printDone, printRole, printRoles } from "../auth/print.ts";
-import { type Command, switchFlag } from "../command.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
+import { CliError, Exit, type Flags, switchFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import { exactly } from "./user.ts";
 
 export const roleAdd: Command = {
@@ -140,6 +139,6 @@ function keyRange(args: readonly string[], flags: Flags): Omit<KeyRange, "role">
   return { key: bytes, rangeEnd: isFromKey ? all : Buffer.alloc(0) };
 }
 
-function badArgs(message: string): CtlError {
-  return new CtlError(message, Exit.BAD_ARGS);
+function badArgs(message: string): CliError {
+  return new CliError(message, Exit.BAD_ARGS);
 }

@@ -1,8 +1,7 @@
 /** `rolling-restart`: restarts and upgrades, one member at a time, with the service going on. */
-import { type Command, switchFlag, textFlag } from "../command.ts";
+import { CliError, Exit, type Flags, switchFlag, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";
 import { Notes, notesPath, STATE_FLAG } from "../operate/notes.ts";
 import { isRollingNotes } from "../operate/rolling-plan.ts";
@@ -45,10 +44,10 @@ export const rollingRestart: Command = {
     STATE_FLAG,
   ],
   run: async (context, args, flags) => {
-    if (args.length > 0) throw new CtlError("rolling-restart takes no arguments", Exit.BAD_ARGS);
+    if (args.length > 0) throw new CliError("rolling-restart takes no arguments", Exit.BAD_ARGS);
     if (flags.text("exec") === "") {
       const example = "--exec 'ssh %h systemctl restart etcd'";
-      throw new CtlError(`--exec is missing: what restarts a member, as ${example}`, Exit.BAD_ARGS);
+      throw new CliError(`--exec is missing: what restarts a member, as ${example}`, Exit.BAD_ARGS);
     }
     const restart = new RollingRestart(await optionsOf(context, flags));
     if (flags.on("dry-run")) context.out(await restart.plan());

@@ -6,7 +6,7 @@ import type { MemberClient, SnapshotChunk } from "../../client/index.ts";
 import { humanBytes } from "../../base/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
+import { CliError, Exit } from "../../cli/index.ts";
 import { Progress } from "../progress.ts";
 
 const DIGEST_BYTES = 32;
@@ -31,7 +31,7 @@ export const snapshotSave: Command = {
   run: async (context, args) => {
     const [path] = args;
     if (path === undefined || args.length > 1) {
-      throw new CtlError("snapshot save expects one argument <filename>", Exit.BAD_ARGS);
+      throw new CliError("snapshot save expects one argument <filename>", Exit.BAD_ARGS);
     }
     const client = await context.client();
     const [endpoint, ...others] = client.endpoints;
@@ -58,7 +58,7 @@ async function save(context: Context, member: MemberClient, path: string): Promi
   } catch (error) {
     await file.close().catch(() => undefined);
     await rm(part, { force: true });
-    throw error instanceof CtlError ? error : failed((error as Error).message);
+    throw error instanceof CliError ? error : failed((error as Error).message);
   }
 }
 
@@ -123,7 +123,7 @@ export class TrailingDigest {
     this.#tail = all.subarray(cut);
   }
 
-  /** Throws CtlError when the file is no whole snapshot. */
+  /** Throws CliError when the file is no whole snapshot. */
   verify(): void {
     if (this.bytes % SECTOR_BYTES !== DIGEST_BYTES) {
       throw failed(`sha256 checksum not found [bytes: ${this.bytes}]`);
@@ -148,6 +148,6 @@ async function syncDirectory(path: string): Promise<void> {
 }
 
 /** etcdctl ends with this code when a snapshot could not be saved. */
-function failed(message: string): CtlError {
-  return new CtlError(message, Exit.INTERRUPTED);
+function failed(message: string): CliError {
+  return new CliError(message, Exit.INTERRUPTED);
 }

@@ -1,7 +1,7 @@
 /** `tree`: the keys as a tree, with how many there are and how large. */
 import type { Client } from "../../client/index.ts";
-import { type Command, countFlag, switchFlag, textFlag } from "../command.ts";
-import { CtlError, Exit } from "../exit.ts";
+import { CliError, countFlag, Exit, switchFlag, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import { keyReaderOf } from "../keys/level.ts";
 import { writeTree } from "../keys/tree.ts";
 
@@ -28,11 +28,11 @@ export const tree: Command = {
   run: async (context, args, flags) => {
     const depth = flags.count("depth");
     const separator = Buffer.from(flags.text("separator"));
-    if (args.length > 1) throw new CtlError("tree takes one prefix", Exit.BAD_ARGS);
-    if (depth < 1) throw new CtlError("--depth is 1 at least", Exit.BAD_ARGS);
-    if (separator.length === 0) throw new CtlError("--separator is empty", Exit.BAD_ARGS);
+    if (args.length > 1) throw new CliError("tree takes one prefix", Exit.BAD_ARGS);
+    if (depth < 1) throw new CliError("--depth is 1 at least", Exit.BAD_ARGS);
+    if (separator.length === 0) throw new CliError("--separator is empty", Exit.BAD_ARGS);
     if (context.format !== "simple") {
-      throw new CtlError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
+      throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
     }
     const client = await context.client();
     const { timeoutMs } = context;

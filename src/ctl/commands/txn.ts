@@ -1,8 +1,8 @@
 /** `txn` (CT-04). */
 import type { TxnParts } from "../../client/index.ts";
-import { type Command, switchFlag } from "../command.ts";
+import { CliError, Exit, switchFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
 import { printTxn } from "../print/kv.ts";
 import { parseCompare } from "../txn/compare.ts";
 import { parseOperation } from "../txn/operation.ts";
@@ -26,7 +26,7 @@ export const txn: Command = {
   ],
   flags: [switchFlag("interactive", "say which part is to be typed", "i")],
   run: async (context, args, flags) => {
-    if (args.length > 0) throw new CtlError("txn command does not accept argument", Exit.BAD_ARGS);
+    if (args.length > 0) throw new CliError("txn command does not accept argument", Exit.BAD_ARGS);
     const client = await context.client();
     const parts = await readParts(context, flags.on("interactive"));
     const answer = await client.kv.commit(parts, { timeoutMs: context.timeoutMs });
@@ -44,7 +44,7 @@ async function readParts(context: Context, isInteractive: boolean): Promise<TxnP
       const { value } = await lines.next();
       // A last line without its end counts for nothing, as in etcdctl.
       if (!(value as string | undefined)?.endsWith("\n")) {
-        throw new CtlError("EOF", Exit.INVALID_INPUT);
+        throw new CliError("EOF", Exit.INVALID_INPUT);
       }
       const line = (value as string).trim();
       if (line === "") return found;

@@ -1,9 +1,9 @@
 /** `user add`, `delete`, `get`, `list`, `passwd`, `grant-role` and `revoke-role` (CT-23). */
 import { AUTH } from "../auth/methods.ts";
 import { printDone, printRole, printUser, printUsers } from "../auth/print.ts";
-import { type Command, type FlagSpec, switchFlag, textFlag } from "../command.ts";
+import { CliError, Exit, type FlagSpec, switchFlag, textFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
 
 const INTERACTIVE: FlagSpec = {
   name: "interactive",
@@ -29,7 +29,7 @@ export const userAdd: Command = {
     const said = flags.text("new-user-password");
     const colon = noPassword || said !== "" ? -1 : given.indexOf(":");
     const name = colon === -1 ? given : given.slice(0, colon);
-    if (colon === 0) throw new CtlError("empty user name is not allowed", Exit.BAD_ARGS);
+    if (colon === 0) throw new CliError("empty user name is not allowed", Exit.BAD_ARGS);
     let password = colon === -1 ? said : given.slice(colon + 1);
     if (!noPassword && colon === -1 && said === "") {
       password = await askPassword(context, name, flags.on("interactive"));
@@ -130,9 +130,9 @@ export const userRevokeRole: Command = {
   },
 };
 
-/** The arguments, when there are so many. Throws CtlError. */
+/** The arguments, when there are so many. Throws CliError. */
 export function exactly(args: readonly string[], count: number, need: string): [string, string] {
-  if (args.length !== count) throw new CtlError(need, Exit.BAD_ARGS);
+  if (args.length !== count) throw new CliError(need, Exit.BAD_ARGS);
   return [args[0] ?? "", args[1] ?? ""];
 }
 
@@ -140,8 +140,8 @@ export function exactly(args: readonly string[], count: number, need: string): [
 async function askPassword({ io }: Context, name: string, isAsked: boolean): Promise<string> {
   if (!isAsked) return /\S*/.exec((await io.readStdin()).toString("utf8").trimStart())?.[0] ?? "";
   const first = await io.readPassword(`Password of ${name}: `);
-  if (first === "") throw new CtlError("empty password", Exit.BAD_ARGS);
+  if (first === "") throw new CliError("empty password", Exit.BAD_ARGS);
   const second = await io.readPassword(`Type password of ${name} again for confirmation: `);
-  if (first !== second) throw new CtlError("given passwords are different", Exit.BAD_ARGS);
+  if (first !== second) throw new CliError("given passwords are different", Exit.BAD_ARGS);
   return first;
 }

@@ -1,8 +1,7 @@
 /** `watch -i`: watches and requests for progress, one a line. */
 import type { Watch } from "../../client/index.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
-import { FlagError, Flags, parseFlags } from "../flags.ts";
+import { CliError, Exit, FlagError, Flags, parseFlags } from "../../cli/index.ts";
 import { argify, byteString, shown } from "../txn/words.ts";
 import { begin, show, WATCH_FLAGS, watchPlan } from "./watching.ts";
 
@@ -20,7 +19,7 @@ export async function watchInteractively(
     const flags = new Flags(WATCH_FLAGS);
     const { args, dashAt } = readFlags(words, flags);
     const plan = watchPlan(args, dashAt, preset);
-    if (plan.keys.length === 0) throw new CtlError("bad number of arguments", Exit.BAD_ARGS);
+    if (plan.keys.length === 0) throw new CliError("bad number of arguments", Exit.BAD_ARGS);
     try {
       const watching = begin(client, plan, flags, true);
       const state = { isAsked: false, watching };
@@ -56,14 +55,14 @@ export async function watchInteractively(
     } else start(words.slice(1), line);
   }
   for (const { watching } of asked) watching.cancel();
-  throw new CtlError("error reading watch request line: EOF", Exit.INVALID_INPUT);
+  throw new CliError("error reading watch request line: EOF", Exit.INVALID_INPUT);
 }
 
 function readFlags(words: readonly string[], flags: Flags): ReturnType<typeof parseFlags> {
   try {
     return parseFlags(words, flags);
   } catch (error) {
-    if (error instanceof FlagError) throw new CtlError(error.message, Exit.BAD_ARGS);
+    if (error instanceof FlagError) throw new CliError(error.message, Exit.BAD_ARGS);
     throw error;
   }
 }

@@ -1,7 +1,7 @@
 /** `watch` (CT-05). */
 import type { Command } from "../command.ts";
-import { CtlError, CtlExit, Exit, exitCodeOfSignal } from "../exit.ts";
-import { quote } from "../print/quote.ts";
+import { CliError, CliExit, Exit, exitCodeOfSignal } from "../../cli/index.ts";
+import { quote } from "../../base/index.ts";
 import { begin, show, WATCH_FLAGS, watchPlan } from "./watching.ts";
 
 export const watch: Command = {
@@ -22,7 +22,7 @@ export const watch: Command = {
     const key = context.io.env["ETCDCTL_WATCH_KEY"] ?? "";
     const rangeEnd = context.io.env["ETCDCTL_WATCH_RANGE_END"] ?? "";
     if (key === "" && rangeEnd !== "") {
-      throw new CtlError(
+      throw new CliError(
         `ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quote(rangeEnd)}`,
         Exit.BAD_ARGS,
       );
@@ -41,7 +41,7 @@ export const watch: Command = {
       began.cancel();
     });
     await show(context, began, plan.command, () => flags.on("progress-notify"));
-    if (interruption !== undefined) throw new CtlExit(exitCodeOfSignal(interruption));
-    throw new CtlError("watch is canceled by the server", Exit.INTERRUPTED);
+    if (interruption !== undefined) throw new CliExit(exitCodeOfSignal(interruption));
+    throw new CliError("watch is canceled by the server", Exit.INTERRUPTED);
   },
 };

@@ -1,11 +1,9 @@
 /** What `watch` and `watch -i` have in common: plans, and showing what comes. */
 import type { Client, Watch, WatchBatch } from "../../client/index.ts";
-import { countFlag, switchFlag } from "../command.ts";
+import { CliError, CliExit, countFlag, Exit, type Flags, switchFlag } from "../../cli/index.ts";
 import type { Context } from "../context.ts";
-import { CtlError, CtlExit, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
 import { eventName, printWatch } from "../print/watch.ts";
-import { quote } from "../print/quote.ts";
+import { quote } from "../../base/index.ts";
 
 export const WATCH_FLAGS = [
   switchFlag("interactive", "read watch and progress commands from stdin", "i"),
@@ -23,7 +21,7 @@ export interface WatchPlan {
   readonly command: readonly string[];
 }
 
-/** `preset` are the keys of the environment. Throws CtlError in etcdctl's words. */
+/** `preset` are the keys of the environment. Throws CliError in etcdctl's words. */
 export function watchPlan(
   args: readonly string[],
   dashAt: number | undefined,
@@ -40,7 +38,7 @@ export function watchPlan(
   return { keys: [...preset, ...own], command };
 }
 
-/** Begins to watch. Throws CtlError. */
+/** Begins to watch. Throws CliError. */
 export function begin(client: Client, { keys }: WatchPlan, flags: Flags, wantsProgress = false) {
   const [key, rangeEnd] = keys;
   if (key === undefined) throw badArgs(BAD_COUNT);
@@ -73,7 +71,7 @@ export async function show(
       if (command.length > 0) await runForEach(context, batch, command);
     }
   } catch (error) {
-    if (error instanceof CtlError) throw error;
+    if (error instanceof CliError) throw error;
     const { message, compactRevision = 0 } = error as Error & { compactRevision?: number };
     context.err(`watch was canceled (${message})\n`);
     const none = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
@@ -98,10 +96,10 @@ async function runForEach(
     if (error === undefined) continue;
     const words = command.map((word) => quote(word)).join(" ");
     context.err(`command [${words}] error (${error})\n`);
-    throw new CtlExit(Exit.ERROR);
+    throw new CliExit(Exit.ERROR);
   }
 }
 
-function badArgs(message: string): CtlError {
-  return new CtlError(message, Exit.BAD_ARGS);
+function badArgs(message: string): CliError {
+  return new CliError(message, Exit.BAD_ARGS);
 }

@@ -2,7 +2,7 @@
 import type { Client } from "../../client/index.ts";
 import type { Context } from "../context.ts";
 import { httpGet } from "../http-get.ts";
-import { tlsOf } from "../open-client.ts";
+import { tlsOf } from "../../cli/connection/open-client.ts";
 import { type Asker, listByFirst } from "./look.ts";
 
 /** `timeoutMs` is for each member. */

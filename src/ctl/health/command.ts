@@ -2,10 +2,9 @@
  * `holdfast health`: the lines and exit codes that etcd-health.sh prints, and below them in one
  * glance who leads, who is behind, and what is wrong with what to do about it (EQ-d2, BT-d6).
  */
-import { type Command, type FlagSpec, switchFlag } from "../command.ts";
+import { CliError, CliExit, Exit, type Flags, type FlagSpec, switchFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, CtlExit, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
 import { isPausedFor } from "../pause.ts";
 import { type Assessment, assess } from "./assess.ts";
 import { askerOf } from "./asker.ts";
@@ -44,14 +43,14 @@ export const health: Command = {
     if (format === "json") context.out(healthJson(found));
     else tell(context, flags, look, found);
     if (flags.on("watch")) return await watch(context, flags, asker, { look, found });
-    if (!found.isHealthy) throw new CtlExit(EXIT_NOT_HEALTHY);
+    if (!found.isHealthy) throw new CliExit(EXIT_NOT_HEALTHY);
   },
 };
 
 function formatOf(context: Context): "simple" | "json" {
   const { format } = context;
   if (format === "simple" || format === "json") return format;
-  throw new CtlError(`${format} not supported as output format`, Exit.BAD_FEATURE);
+  throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
 }
 
 async function lookOrEnd(
@@ -69,7 +68,7 @@ async function lookOrEnd(
       context.out(`${JSON.stringify({ verdict: "unknown", isHealthy: false, errors })}\n`);
     } else context.out("cluster may be unhealthy: failed to list members\n");
     for (const message of errors) context.err(`Error: ${message}\n`);
-    throw new CtlExit(EXIT_LIST_FAILED);
+    throw new CliExit(EXIT_LIST_FAILED);
   }
 }
 

@@ -5,7 +5,7 @@
  */
 import type { Client, RangeResponse } from "../../client/index.ts";
 import { readableText } from "../pretty/bytes.ts";
-import { quote } from "../print/quote.ts";
+import { quote } from "../../base/index.ts";
 
 /** Keys of one page. */
 export const PAGE_KEYS = 256;

@@ -1,7 +1,6 @@
 /** A command for a member's host, as `--exec` has it: `ssh %h systemctl restart etcd`. */
 import type { ClusterMember } from "../../client/index.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { CtlIo } from "../io.ts";
+import { CliError, type CliIo, Exit } from "../../cli/index.ts";
 
 /** What the letters after `%` stand for. */
 export const PLACEHOLDERS =
@@ -10,7 +9,7 @@ export const PLACEHOLDERS =
 /** What a shell takes as it is. Members name themselves: nothing of it may become a command. */
 const PLAIN = /^[A-Za-z0-9@+=:,._/[\]-]*$/;
 
-/** Throws CtlError for a letter that stands for nothing, and for a value a shell would read. */
+/** Throws CliError for a letter that stands for nothing, and for a value a shell would read. */
 export function hostCommand(
   template: string,
   member: ClusterMember,
@@ -28,11 +27,11 @@ export function hostCommand(
   return template.replace(/%(.?)/gs, (_, letter: string) => {
     const value = Object.hasOwn(values, letter) ? values[letter] : undefined;
     if (value === undefined) {
-      throw new CtlError(`--exec: %${letter} stands for nothing; ${PLACEHOLDERS}`, Exit.BAD_ARGS);
+      throw new CliError(`--exec: %${letter} stands for nothing; ${PLACEHOLDERS}`, Exit.BAD_ARGS);
     }
     if (letter !== "%" && !PLAIN.test(value)) {
       const shown = JSON.stringify(value);
-      throw new CtlError(
+      throw new CliError(
         `--exec: %${letter} would be ${shown}, which a shell does not take as it is`,
       );
     }
@@ -45,8 +44,8 @@ export function hostOf(url: string): string {
   return /^[a-z]+:\/\/(?:\[([^\]]*)\]|([^:/]*))/.exec(url)?.slice(1).find(Boolean) ?? "";
 }
 
-/** Runs it by the shell with our output. Throws CtlError when it fails or does not end in time. */
-export async function runOnHost(io: CtlIo, command: string, timeoutMs: number): Promise<void> {
+/** Runs it by the shell with our output. Throws CliError when it fails or does not end in time. */
+export async function runOnHost(io: CliIo, command: string, timeoutMs: number): Promise<void> {
   const child = io.start(["/bin/sh", "-c", command], {});
   let isLate = false;
   const limit = setTimeout(() => {
@@ -55,6 +54,6 @@ export async function runOnHost(io: CtlIo, command: string, timeoutMs: number): 
   }, timeoutMs);
   const { error } = await child.ended;
   clearTimeout(limit);
-  if (isLate) throw new CtlError(`${command}: has not ended after ${timeoutMs / 1000} s`);
-  if (error !== undefined) throw new CtlError(`${command}: ${error}`);
+  if (isLate) throw new CliError(`${command}: has not ended after ${timeoutMs / 1000} s`);
+  if (error !== undefined) throw new CliError(`${command}: ${error}`);
 }

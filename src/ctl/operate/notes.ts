@@ -6,10 +6,7 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import type { FlagSpec } from "../command.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
-import type { CtlIo } from "../io.ts";
+import { CliError, type CliIo, Exit, type Flags, type FlagSpec } from "../../cli/index.ts";
 
 export const STATE_FLAG: FlagSpec = {
   name: "state-file",
@@ -28,7 +25,7 @@ export class Notes<T> {
     this.#isOurs = isOurs;
   }
 
-  /** Undefined when there are none. Throws CtlError when they cannot be read. */
+  /** Undefined when there are none. Throws CliError when they cannot be read. */
   read(): T | undefined {
     let value: unknown;
     try {
@@ -41,7 +38,7 @@ export class Notes<T> {
     throw this.#failed("holds something else", new Error("delete it to begin anew"));
   }
 
-  /** In place as a whole or not at all. Throws CtlError when it cannot be written. */
+  /** In place as a whole or not at all. Throws CliError when it cannot be written. */
   write(value: T): void {
     try {
       mkdirSync(dirname(this.path), { recursive: true });
@@ -57,13 +54,13 @@ export class Notes<T> {
     rmSync(this.path, { force: true });
   }
 
-  #failed(what: string, { message }: Error): CtlError {
-    return new CtlError(`${this.path} ${what}: ${message}; --state-file names another`, Exit.IO);
+  #failed(what: string, { message }: Error): CliError {
+    return new CliError(`${this.path} ${what}: ${message}; --state-file names another`, Exit.IO);
   }
 }
 
 /** `name` is the file's, where --state-file does not say. */
-export function notesPath(io: CtlIo, flags: Flags, name: string): string {
+export function notesPath(io: CliIo, flags: Flags, name: string): string {
   const given = flags.text(STATE_FLAG.name);
   if (given !== "") return given;
   const home = io.env["XDG_STATE_HOME"] || join(io.env["HOME"] || homedir(), ".local", "state");

@@ -7,7 +7,7 @@ import type { Client, ClusterMember, MemberAlarm } from "../../client/index.ts";
 import { memberReplace } from "../commands/member-replace.ts";
 import { rollingRestart } from "../commands/rolling-restart.ts";
 import { type Asker, listByMajority } from "../health/look.ts";
-import type { CtlIo } from "../io.ts";
+import type { CliIo } from "../../cli/index.ts";
 import { hostCommand, hostOf } from "./host-command.ts";
 import { Notes } from "./notes.ts";
 import { Replacement } from "./replace.ts";
@@ -89,7 +89,7 @@ class World {
     if (this.steps < 0) throw new Error("killed");
   }
 
-  get io(): CtlIo {
+  get io(): CliIo {
     return {
       stdout: (data) => void (this.text += data.toString()),
       isTerminal: false,
@@ -100,7 +100,7 @@ class World {
         this.step(`exec ${name}`, () => this.exec(member ?? (fresh as FakeMember)));
         return { ended: Promise.resolve({ exitCode: 0, error: undefined }), kill: () => undefined };
       },
-    } as Partial<CtlIo> as CtlIo;
+    } as Partial<CliIo> as CliIo;
   }
 
   get asker(): Asker {

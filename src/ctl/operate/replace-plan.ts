@@ -1,6 +1,6 @@
 /** How far the replacing of a member has come, told by what the cluster says. Pure. */
 import type { ClusterMember } from "../../client/index.ts";
-import { CtlError } from "../exit.ts";
+import { CliError } from "../../cli/index.ts";
 import { type ClusterView, isServing, type MemberView, quorumOf, votersOf } from "./view.ts";
 
 /** What the cluster no longer tells once the old member is removed. */
@@ -40,7 +40,7 @@ export interface ReplaceWish {
   readonly isCaughtUp: boolean;
 }
 
-/** Throws CtlError when somebody else holds the peer URLs. */
+/** Throws CliError when somebody else holds the peer URLs. */
 export function nextStep(view: ClusterView, wish: ReplaceWish): ReplaceStep {
   const old = view.members.find(({ member }) => member.id === wish.oldId);
   const fresh = view.members.find(
@@ -49,7 +49,7 @@ export function nextStep(view: ClusterView, wish: ReplaceWish): ReplaceStep {
   if (old !== undefined) {
     if (fresh === undefined) return { is: "remove", old };
     const urls = fresh.member.peerUrls.join(",");
-    throw new CtlError(`${urls} belong to member ${fresh.id}; choose other --peer-urls`);
+    throw new CliError(`${urls} belong to member ${fresh.id}; choose other --peer-urls`);
   }
   if (fresh === undefined) return { is: "add" };
   if (fresh.member.name === "") return { is: "start", fresh };

@@ -4,7 +4,7 @@
  */
 import { type Client, isRefusal } from "../../client/index.ts";
 import { Code } from "../../errors/index.ts";
-import { CtlError, Exit } from "../exit.ts";
+import { CliError, Exit } from "../../cli/index.ts";
 import { hostCommand, hostOf, runOnHost } from "./host-command.ts";
 import type { Notes } from "./notes.ts";
 import {
@@ -94,7 +94,7 @@ export class Replacement {
       .join("");
   }
 
-  /** Throws CtlError at the first failure; the same call goes on. */
+  /** Throws CliError at the first failure; the same call goes on. */
   async run(): Promise<void> {
     const { asker, io, notes } = this.#options;
     const wanted = this.#settle(await viewOf(asker));
@@ -124,7 +124,7 @@ export class Replacement {
     const noted = notes.read();
     const urls = peerUrls.length > 0 ? peerUrls : (noted?.peerUrls ?? old?.peerUrls ?? []);
     if (urls.length === 0) {
-      throw new CtlError(
+      throw new CliError(
         `there is no member ${oldId.toString(16)}, and no note of its removal in ${notes.path}; ` +
           "is the id right (`etcdctl member list`)? If it was removed, give --name and --peer-urls",
         Exit.BAD_ARGS,
@@ -132,7 +132,7 @@ export class Replacement {
     }
     const known = members.find(({ member }) => member.peerUrls.some((url) => urls.includes(url)));
     const called = name || noted?.name || old?.name || known?.member.name || "";
-    if (called === "") throw new CtlError("the new member needs a name: --name", Exit.BAD_ARGS);
+    if (called === "") throw new CliError("the new member needs a name: --name", Exit.BAD_ARGS);
     const isLearner = !isVoter && (noted?.isLearner ?? old?.isLearner ?? false);
     this.#wanted = { name: called, peerUrls: urls, isLearner };
     return this.#wanted;
@@ -196,7 +196,7 @@ export class Replacement {
         await change();
         return { is: "done", value: undefined };
       } catch (error) {
-        if (!isWorthWaiting(error)) throw new CtlError((error as Error).message, Exit.ERROR, error);
+        if (!isWorthWaiting(error)) throw new CliError((error as Error).message, Exit.ERROR, error);
         return { is: "waiting", why: `the cluster refuses to ${is}: ${(error as Error).message}` };
       }
     });
@@ -234,7 +234,7 @@ export class Replacement {
       try {
         if (await changes.promote(member.id)) return { is: "done", value: now };
       } catch (error) {
-        if (!isWorthWaiting(error)) throw new CtlError((error as Error).message, Exit.ERROR, error);
+        if (!isWorthWaiting(error)) throw new CliError((error as Error).message, Exit.ERROR, error);
       }
       return { is: "waiting", why: `${name} is not in sync with the leader yet` };
     });
@@ -250,7 +250,7 @@ export class Replacement {
     await waitFor(io, { what: `waiting for ${name}`, timeoutMs, hint }, async () => {
       const view = await viewOf(asker);
       const now = view.members.find(({ member }) => member.id === id);
-      if (now === undefined) throw new CtlError(`${name} is no member any more; begin anew`);
+      if (now === undefined) throw new CliError(`${name} is no member any more; begin anew`);
       return await look(view, now);
     });
   }

@@ -6,7 +6,7 @@
  * own clock, so clocks need not agree. When the notes are lost, members are restarted once more;
  * none is ever left out.
  */
-import { CtlError } from "../exit.ts";
+import { CliError } from "../../cli/index.ts";
 import { type ClusterView, isServing, lagOf, type MemberView, quorumOf, votersOf } from "./view.ts";
 
 export interface RollingNotes {
@@ -62,11 +62,11 @@ export function inOrder({ leader }: ClusterView, members: readonly MemberView[])
   return [...members].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 }
 
-/** Throws CtlError, which says what to do, when a member other than `turn` is not well. */
+/** Throws CliError, which says what to do, when a member other than `turn` is not well. */
 export function checkOthers(view: ClusterView, turn: MemberView | undefined): void {
   const trouble = troubleOfOthers(view, turn);
   if (trouble === undefined) return;
-  throw new CtlError(
+  throw new CliError(
     `nothing is restarted while the cluster is not healthy: ${trouble}. ` +
       "Mend that first (`holdfast health` says more), then the same command goes on",
   );
@@ -82,11 +82,11 @@ export function troubleOfOthers(
   return troubles.length === 0 ? undefined : troubles.join("; ");
 }
 
-/** Throws CtlError when the voters without `turn` are no majority. */
+/** Throws CliError when the voters without `turn` are no majority. */
 export function checkMajority(view: ClusterView, turn: MemberView): void {
   const voters = votersOf(view).length;
   if (turn.member.isLearner || voters - 1 >= quorumOf(voters)) return;
-  throw new CtlError(
+  throw new CliError(
     `with ${voters} ${voters === 1 ? "voter" : "voters"} no majority is left while one restarts, ` +
       "and the service stops; restart by hand, or add members first",
   );

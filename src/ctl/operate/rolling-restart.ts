@@ -1,5 +1,5 @@
 /** Restarts the members one after the other while the others serve. */
-import { CtlError } from "../exit.ts";
+import { CliError } from "../../cli/index.ts";
 import { hostCommand, runOnHost } from "./host-command.ts";
 import type { Notes } from "./notes.ts";
 import {
@@ -49,7 +49,7 @@ export class RollingRestart {
     return `${[...passed, ...lines, ...(turns.length > 1 ? [rule] : [])].join("\n")}\n`;
   }
 
-  /** Throws CtlError at the first failure; the same call goes on. */
+  /** Throws CliError at the first failure; the same call goes on. */
   async run(): Promise<void> {
     const { asker, io } = this.#options;
     let notes = this.#notes(await viewOf(asker));
@@ -80,7 +80,7 @@ export class RollingRestart {
     tell(io, `${all} restarted; every member has applied what the leader had committed`);
   }
 
-  /** Looked at until the others are well; throws CtlError when they are not for long. */
+  /** Looked at until the others are well; throws CliError when they are not for long. */
   async #next(notes: RollingNotes) {
     const { io, asker, timeoutMs } = this.#options;
     const hint = "the same command goes on";
@@ -105,7 +105,7 @@ export class RollingRestart {
       tell(io, `${file.path} is of ${written}, too old to go on from: this is a new restart`);
     } else if (found !== undefined) {
       if (found.cluster === cluster && found.exec === exec) return found;
-      throw new CtlError(
+      throw new CliError(
         `${file.path} tells of another rolling restart that has not ended: --exec '${found.exec}' ` +
           `in cluster ${found.cluster}; end that, or delete the file to forget it`,
       );
@@ -115,7 +115,7 @@ export class RollingRestart {
     const starts = view.members.map(({ id, name, startSeconds, member }) => {
       if (startSeconds !== undefined) return [id, startSeconds] as const;
       const url = `${member.clientUrls[0] ?? ""}/metrics`;
-      throw new CtlError(
+      throw new CliError(
         `${name}: ${url} does not tell when the process started, so nobody could tell whether it was ` +
           "restarted. Does the member serve HTTP elsewhere (--listen-client-http-urls)? Then restart " +
           "one member after the other by hand, each when `holdfast health` finds no trouble",
@@ -183,7 +183,7 @@ export class RollingRestart {
   ): Promise<Found<MemberView>> {
     const view = await viewOf(this.#options.asker);
     const now = view.members.find(({ id }) => id === turn.id);
-    if (now === undefined) throw new CtlError(`${turn.name} is no member any more`);
+    if (now === undefined) throw new CliError(`${turn.name} is no member any more`);
     const isDone = await this.#isDone(notes, now);
     if (now.status !== undefined && !isDone && !isRestarted(notes, now)) {
       const began = new Date((notes.startSeconds[turn.id] ?? 0) * 1000).toISOString();
@@ -191,7 +191,7 @@ export class RollingRestart {
     }
     const found = await arrival.look(this.#options, view, now);
     if (found.is === "waiting" || isDone) return found;
-    throw new CtlError(
+    throw new CliError(
       `${turn.name} came back with version ${now.status?.version}, ` +
         `expected ${this.#options.expectVersion}: is the new program installed on its host? ` +
         "No other member was touched, and the same command restarts it again",
@@ -210,6 +210,6 @@ function roleOf({ member }: MemberView): string {
 
 function clusterOf({ members }: ClusterView): string {
   const status = members.find((one) => one.status !== undefined)?.status;
-  if (status === undefined) throw new CtlError("no member answers: see `holdfast health`");
+  if (status === undefined) throw new CliError("no member answers: see `holdfast health`");
   return status.header.clusterId.toString(16);
 }

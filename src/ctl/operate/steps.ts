@@ -1,16 +1,15 @@
 /** What replacing and restarting members have in common. */
 import { type Client, isRefusal } from "../../client/index.ts";
 import type { Context } from "../context.ts";
-import { CtlError } from "../exit.ts";
+import { CliError, type CliIo } from "../../cli/index.ts";
 import { askerOf } from "../health/asker.ts";
 import { type Asker, listByMajority } from "../health/look.ts";
-import type { CtlIo } from "../io.ts";
 import { type ClusterView, isServing, lagOf, type MemberView, viewOf, votersOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
 /** What such a command does to the cluster, and how it learns of it. */
 export interface Operation {
-  readonly io: CtlIo;
+  readonly io: CliIo;
   readonly asker: Asker;
   readonly hands: Hands;
   /** Of each wait and of each command on a host. */
@@ -77,13 +76,13 @@ export async function reachAll(client: Client, timeoutMs: number): Promise<bigin
 }
 
 /** A line of what has been done. */
-export function tell(io: CtlIo, line: string): void {
+export function tell(io: CliIo, line: string): void {
   io.stdout(`${line}\n`);
 }
 
 /**
  * Hands the leadership to the voter that has applied most, one that is preferred first, and waits
- * until all voters that answer follow it. Throws CtlError when nobody can take it.
+ * until all voters that answer follow it. Throws CliError when nobody can take it.
  */
 export async function moveLeadership(
   operation: Operation,
@@ -96,7 +95,7 @@ export async function moveLeadership(
     (a, b) => Number(isPreferred(b)) - Number(isPreferred(a)) || lagOf(view, a) - lagOf(view, b),
   )[0];
   if (leader === undefined || target === undefined) {
-    throw new CtlError("no other voter answers, so nobody can take the leadership over");
+    throw new CliError("no other voter answers, so nobody can take the leadership over");
   }
   const { io, asker, hands, timeoutMs } = operation;
   let tries = 0;

@@ -1,6 +1,5 @@
 /** Looking at the cluster until it is as wanted, for so long and no longer. */
-import { CtlError } from "../exit.ts";
-import type { CtlIo } from "../io.ts";
+import { CliError, type CliIo } from "../../cli/index.ts";
 import { isPausedFor } from "../pause.ts";
 import { Progress } from "../progress.ts";
 
@@ -28,11 +27,11 @@ export interface WaitOptions {
 }
 
 /**
- * A look that fails is taken for one that found nothing. Throws CtlError when time is up, and
- * whatever CtlError a look throws.
+ * A look that fails is taken for one that found nothing. Throws CliError when time is up, and
+ * whatever CliError a look throws.
  */
 export async function waitFor<T>(
-  io: CtlIo,
+  io: CliIo,
   options: WaitOptions,
   look: () => Promise<Found<T>>,
 ): Promise<T> {
@@ -46,7 +45,7 @@ export async function waitFor<T>(
       progress.show(found.done ?? 0, found.total ?? 0);
       if (now() >= endMs) {
         const seconds = options.timeoutMs / 1000;
-        throw new CtlError(`${found.why}, after ${seconds} s; ${options.hint}`);
+        throw new CliError(`${found.why}, after ${seconds} s; ${options.hint}`);
       }
       await isPausedFor(PAUSE_MS, NEVER);
     }
@@ -56,6 +55,6 @@ export async function waitFor<T>(
 }
 
 function asWaiting(error: Error): { is: "waiting"; why: string } {
-  if (error instanceof CtlError) throw error;
+  if (error instanceof CliError) throw error;
   return { is: "waiting", why: error.message };
 }

@@ -1,6 +1,6 @@
 /** `get -w pretty`: pairs for people. */
 import type { KeyValue, RangeResponse } from "../../client/index.ts";
-import { quote } from "../print/quote.ts";
+import { quote } from "../../base/index.ts";
 import { hexDump, readableText } from "./bytes.ts";
 import { prettyJson } from "./json.ts";
 import { colours, type Paint, plain } from "./paint.ts";

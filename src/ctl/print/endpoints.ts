@@ -1,12 +1,11 @@
 /** What was learned of each endpoint, in every format. */
 import type { HashKvResponse, StatusResponse } from "../../client/index.ts";
-import { humanBytes } from "../../base/index.ts";
+import { humanBytes, quote } from "../../base/index.ts";
 import type { Printable } from "../context.ts";
 import { headerFields, headerJson } from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";
 import type { MemberStyle } from "./members.ts";
-import { quote } from "./quote.ts";
-import { table } from "./table.ts";
+import { table } from "../../cli/index.ts";
 
 /** An endpoint as it was given, and its answer. */
 export interface At<T> {

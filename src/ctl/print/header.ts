@@ -1,9 +1,9 @@
 /** The header of an answer, and the pairs in it, as JSON and as fields. */
 import type { KeyValue, ResponseHeader } from "../../client/index.ts";
 import { NEWEST_MINOR } from "../compat.ts";
-import { hex16 } from "../go-values.ts";
+import { hex16 } from "../../cli/index.ts";
 import { type GoJson, omitEmpty } from "./json.ts";
-import { quote } from "./quote.ts";
+import { quote } from "../../base/index.ts";
 
 /** The struct's own fields; etcd's lease answers have them beside their own. */
 export function headerJson(header: ResponseHeader): Record<string, GoJson> {

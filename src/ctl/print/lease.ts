@@ -1,5 +1,5 @@
 /** Answers of the Lease service in every format. */
-import { ByteWriter } from "../../base/index.ts";
+import { ByteWriter, quote } from "../../base/index.ts";
 import type {
   HeaderResponse,
   LeaseGrantResponse,
@@ -10,10 +10,9 @@ import type {
 } from "../../client/index.ts";
 import { encodeHeader, encodeLeaseRevokeResponse } from "../../wire/index.ts";
 import type { Printable } from "../context.ts";
-import { hex16 } from "../go-values.ts";
+import { hex16 } from "../../cli/index.ts";
 import { areFieldsHex, headerFields, headerJson } from "./header.ts";
 import { type GoJson, goJson } from "./json.ts";
-import { quote } from "./quote.ts";
 
 interface Style {
   readonly isHex: boolean;

@@ -8,8 +8,8 @@ import {
 import type { Printable } from "../context.ts";
 import { headerFields, headerJson, hexHeaderJson } from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";
-import { quote } from "./quote.ts";
-import { table } from "./table.ts";
+import { quote } from "../../base/index.ts";
+import { table } from "../../cli/index.ts";
 
 export interface MemberStyle {
   /** Y of the etcdctl 3.Y whose columns are wanted. */

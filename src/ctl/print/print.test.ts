@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { goJson, goText, omitEmpty } from "./json.ts";
-import { table } from "./table.ts";
+import { table } from "../../cli/index.ts";
 
 test("json: 64 bits beyond what a double holds → all digits", () => {
   assert.equal(

@@ -1,8 +1,7 @@
 /** `top`: what the cluster does now, again and again. */
-import { type Command, switchFlag } from "../command.ts";
+import { CliError, Exit, type Flags, switchFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlError, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
 import { askerOf } from "../health/asker.ts";
 import { type Asker, type Look, lookAt } from "../health/look.ts";
 import { isPausedFor } from "../pause.ts";
@@ -26,12 +25,12 @@ export const top: Command = {
     { name: "interval", kind: "duration", initial: "1s", help: "from one page to the next" },
   ],
   run: async (context, args, flags) => {
-    if (args.length > 0) throw new CtlError("top takes no arguments", Exit.BAD_ARGS);
+    if (args.length > 0) throw new CliError("top takes no arguments", Exit.BAD_ARGS);
     if (flags.durationMs("interval") < 100) {
-      throw new CtlError("--interval is 100ms at least", Exit.BAD_ARGS);
+      throw new CliError("--interval is 100ms at least", Exit.BAD_ARGS);
     }
     if (context.format !== "simple") {
-      throw new CtlError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
+      throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
     }
     const asker = askerOf(context, await context.client(), LOOK_MS_MAX);
     await show(context, flags, asker);

@@ -1,11 +1,10 @@
 /** Conditions of `txn`: `mod("key") > "0"`. */
 import { compare, type Compare, type Relation } from "../../client/index.ts";
-import { CtlError, Exit } from "../exit.ts";
-import { parseInt64 } from "../go-values.ts";
-import { quote } from "../print/quote.ts";
+import { CliError, Exit, parseInt64 } from "../../cli/index.ts";
+import { quote } from "../../base/index.ts";
 import { shown, unquote } from "./words.ts";
 
-/** `line` is a byte string without space around it. Throws CtlError in etcdctl's words. */
+/** `line` is a byte string without space around it. Throws CliError in etcdctl's words. */
 export function parseCompare(line: string): Compare {
   const open = line.indexOf("(");
   if (open === -1) throw invalid(`malformed comparison: ${shown(line)}`);
@@ -113,6 +112,6 @@ function quoted(bytes: string): string {
   return quote(Buffer.from(bytes, "latin1"));
 }
 
-function invalid(message: string): CtlError {
-  return new CtlError(message, Exit.INVALID_INPUT);
+function invalid(message: string): CliError {
+  return new CliError(message, Exit.INVALID_INPUT);
 }

@@ -3,13 +3,11 @@ import { op, type KeySpan, type Op } from "../../client/index.ts";
 import { DEL_FLAGS, delRequest } from "../commands/del.ts";
 import { GET_FLAGS, getRequest } from "../commands/get.ts";
 import { PUT_FLAGS, putRequest, valueOfTxnPut } from "../commands/put.ts";
-import { CtlError, Exit } from "../exit.ts";
-import { FlagError, Flags, parseFlags } from "../flags.ts";
-import type { FlagSpec } from "../command.ts";
+import { CliError, Exit, FlagError, Flags, type FlagSpec, parseFlags } from "../../cli/index.ts";
 import { argify, shown } from "./words.ts";
 
 /**
- * `line` is a byte string. Throws CtlError in etcdctl's words; `explain` is told why flags could
+ * `line` is a byte string. Throws CliError in etcdctl's words; `explain` is told why flags could
  * not be read.
  */
 export function parseOperation(line: string, explain: (why: string) => void): Op {
@@ -65,6 +63,6 @@ function spanBytes({ rangeEnd }: KeySpan): KeySpan {
   return typeof rangeEnd === "string" ? { rangeEnd: bytes(rangeEnd) } : {};
 }
 
-function invalid(message: string): CtlError {
-  return new CtlError(message, Exit.INVALID_INPUT);
+function invalid(message: string): CliError {
+  return new CliError(message, Exit.INVALID_INPUT);
 }

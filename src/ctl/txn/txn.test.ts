@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CtlError } from "../exit.ts";
+import { CliError } from "../../cli/index.ts";
 import { parseCompare } from "./compare.ts";
 import { parseOperation } from "./operation.ts";
 import { argify, byteString, unquote } from "./words.ts";
@@ -9,7 +9,7 @@ function refusal(act: () => unknown): { message: string; exitCode: number } {
   try {
     act();
   } catch (error) {
-    assert.ok(error instanceof CtlError);
+    assert.ok(error instanceof CliError);
     return { message: error.message, exitCode: error.exitCode };
   }
   throw new Error("accepted");

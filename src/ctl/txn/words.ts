@@ -3,7 +3,7 @@
  * escapes such as `\xff` can make what is no text.
  */
 import { latin1FromBytes, latin1FromText } from "../../base/index.ts";
-import { CtlError, Exit } from "../exit.ts";
+import { CliError, Exit } from "../../cli/index.ts";
 
 /** Space as Go's expressions have it, which is that of ASCII. */
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*/g;
@@ -24,7 +24,7 @@ export function argify(line: string): string[] {
     if (word.startsWith("'")) return word.slice(1, -1);
     if (!word.startsWith('"')) return word;
     const text = unquote(word);
-    if (text === undefined) throw new CtlError("invalid syntax", Exit.INVALID_INPUT);
+    if (text === undefined) throw new CliError("invalid syntax", Exit.INVALID_INPUT);
     return text;
   });
 }

@@ -1,9 +1,9 @@
 /** `cluster-health` of the second API (EQ-d2). */
 import { untilInterrupted } from "../check-load.ts";
-import { type Command, switchFlag } from "../command.ts";
+import { CliExit, Exit, switchFlag } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
 import { firstOf } from "../commands/lock.ts";
 import type { Context } from "../context.ts";
-import { CtlExit, Exit } from "../exit.ts";
 import { httpGet } from "../http-get.ts";
 import { isPausedFor } from "../pause.ts";
 import { checkMember, clusterVerdict } from "./health.ts";
@@ -57,7 +57,7 @@ async function check(context: Context, session: V2Session, isForever: boolean): 
     return isHealthy;
   };
   if (isForever) await reportForever(context, report);
-  else if (!(await report())) throw new CtlExit(EXIT_NOT_HEALTHY);
+  else if (!(await report())) throw new CliExit(EXIT_NOT_HEALTHY);
 }
 
 /** Ctrl-C is heard from before the first report, so that it ends this in order at any moment. */

@@ -1,5 +1,5 @@
 /** Flags that the second API's commands have beside those of the third. */
-import { type FlagSpec, switchFlag, textFlag } from "../command.ts";
+import { type FlagSpec, switchFlag, textFlag } from "../../cli/index.ts";
 
 export const V2_FLAGS: readonly FlagSpec[] = [
   textFlag("ca-file", "", "CA certificates that servers are verified with"),

@@ -2,10 +2,9 @@
 import { type ClusterMember, isRefusal } from "../../client/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CtlExit, Exit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
+import { CliExit, Exit, type Flags } from "../../cli/index.ts";
 import { peerUrlList } from "../peer-url-list.ts";
-import { quote } from "../print/quote.ts";
+import { quote } from "../../base/index.ts";
 import { V2_FLAGS } from "./flags.ts";
 import { AllFailed, listMembers, openV2, tellAllFailed, type V2Session } from "./session.ts";
 
@@ -68,7 +67,7 @@ async function leaderOf(context: Context, session: V2Session): Promise<bigint> {
     }
   }
   context.err(`Failed to get leader:  ${new AllFailed(reasons).message}\n`);
-  throw new CtlExit(Exit.ERROR);
+  throw new CliExit(Exit.ERROR);
 }
 
 export const memberAddV2: Command = {
@@ -161,9 +160,9 @@ export const memberUpdateV2: Command = {
 };
 
 /** Told without `Error:`, as these commands do. */
-function refusal(context: Context, text: string): CtlExit {
+function refusal(context: Context, text: string): CliExit {
   context.err(`${text}\n`);
-  return new CtlExit(Exit.ERROR);
+  return new CliExit(Exit.ERROR);
 }
 
 function checkUrls(context: Context, urls: string): void {

@@ -8,10 +8,9 @@ import {
   type TlsOptions,
 } from "../../client/index.ts";
 import type { Context } from "../context.ts";
-import { CtlExit } from "../exit.ts";
-import type { Flags } from "../flags.ts";
+import { CliExit, type Flags } from "../../cli/index.ts";
 import { goDialText } from "../http-get.ts";
-import { readPem } from "../open-client.ts";
+import { readPem } from "../../cli/connection/open-client.ts";
 
 const ENDPOINTS_DEFAULT = "http://127.0.0.1:2379,http://127.0.0.1:4001";
 /** The connection could not be made, or no endpoint answered. */
@@ -126,12 +125,12 @@ function reasonOf(endpoint: string, error: ClientError): string {
 }
 
 /** Ends the command as etcdctl does when no endpoint answered. */
-export function tellAllFailed(context: Context, error: unknown, exitCode?: number): CtlExit {
+export function tellAllFailed(context: Context, error: unknown, exitCode?: number): CliExit {
   const failure = error as Error;
   context.err(`Error:  ${failure.message}\n`);
   if (failure instanceof AllFailed) {
     const detail = failure.reasons.map((reason, at) => `error #${at}: ${reason}\n`).join("");
     context.err(`${detail}\n`);
   }
-  return new CtlExit(exitCode ?? EXIT_CLUSTER_UNAVAILABLE);
+  return new CliExit(exitCode ?? EXIT_CLUSTER_UNAVAILABLE);
 }

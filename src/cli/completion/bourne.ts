@@ -1,10 +1,10 @@
 /**
  * Completion for bash and zsh: the same tables as shell functions, and around them what each shell
- * has its own way of. Both serve the names etcdctl and holdfast (its verb ctl).
+ * has its own way of. Both serve the program's own name and its verb of holdfast.
  */
 import {
   type CompletionTable,
-  FILE_FLAGS,
+  pathFlags,
   knownValues,
   partsOf,
   spellings,
@@ -12,15 +12,15 @@ import {
 } from "./table.ts";
 
 export function bashCompletion(table: CompletionTable): string {
-  return `# bash completion for etcdctl; load it with: source <(etcdctl completion bash)
+  return `# bash completion for ${table.name}; load it with: source <(${table.name} completion bash)
 ${functions(table)}
-_etcdctl() {
+_${table.name}() {
   local cur=\${COMP_WORDS[COMP_CWORD]} place= flag= word i first=1
   COMPREPLY=()
   case \${COMP_WORDS[0]##*/} in
     holdfast)
-      if [ "$COMP_CWORD" = 1 ]; then COMPREPLY=($(compgen -W ctl -- "$cur")); return; fi
-      [ "\${COMP_WORDS[1]}" = ctl ] || return
+      if [ "$COMP_CWORD" = 1 ]; then COMPREPLY=($(compgen -W ${table.verb} -- "$cur")); return; fi
+      [ "\${COMP_WORDS[1]}" = ${table.verb} ] || return
       first=2 ;;
   esac
   for ((i = first; i < COMP_CWORD; i++)); do
@@ -31,33 +31,33 @@ _etcdctl() {
     fi
     case $word in
       --) return ;;
-      -*) if _etcdctl_takes "$word"; then flag=$word; fi ;;
-      *) place=$(_etcdctl_step "$place" "$word") ;;
+      -*) if _${table.name}_takes "$word"; then flag=$word; fi ;;
+      *) place=$(_${table.name}_step "$place" "$word") ;;
     esac
   done
   [ "$cur" != = ] || cur=
   if [ -n "$flag" ]; then
-    if _etcdctl_is_file "$flag"; then COMPREPLY=($(compgen -f -- "$cur")); return; fi
-    COMPREPLY=($(compgen -W "$(_etcdctl_values "$place" "$flag")" -- "$cur"))
+    if _${table.name}_is_file "$flag"; then COMPREPLY=($(compgen -f -- "$cur")); return; fi
+    COMPREPLY=($(compgen -W "$(_${table.name}_values "$place" "$flag")" -- "$cur"))
   elif [[ $cur == -* ]]; then
-    COMPREPLY=($(compgen -W "$(_etcdctl_flags "$place")" -- "$cur"))
+    COMPREPLY=($(compgen -W "$(_${table.name}_flags "$place")" -- "$cur"))
   else
-    COMPREPLY=($(compgen -W "$(_etcdctl_parts "$place")" -- "$cur"))
+    COMPREPLY=($(compgen -W "$(_${table.name}_parts "$place")" -- "$cur"))
   fi
 }
-complete -o bashdefault -F _etcdctl etcdctl holdfast
+complete -o bashdefault -F _${table.name} ${table.name} holdfast
 `;
 }
 
 export function zshCompletion(table: CompletionTable): string {
-  return `#compdef etcdctl holdfast
-# zsh completion for etcdctl; load it with: source <(etcdctl completion zsh)
+  return `#compdef ${table.name} holdfast
+# zsh completion for ${table.name}; load it with: source <(${table.name} completion zsh)
 ${functions(table)}
-_etcdctl() {
+_${table.name}() {
   local cur=\${words[CURRENT]} place= flag= word i first=2
   if [[ \${words[1]:t} == holdfast ]]; then
-    if (( CURRENT == 2 )); then compadd ctl; return; fi
-    [[ \${words[2]} == ctl ]] || return 1
+    if (( CURRENT == 2 )); then compadd ${table.verb}; return; fi
+    [[ \${words[2]} == ${table.verb} ]] || return 1
     first=3
   fi
   for (( i = first; i < CURRENT; i++ )); do
@@ -66,8 +66,8 @@ _etcdctl() {
     case $word in
       --) _files; return ;;
       -*=*) ;;
-      -*) if _etcdctl_takes "$word"; then flag=$word; fi ;;
-      *) place=$(_etcdctl_step "$place" "$word") ;;
+      -*) if _${table.name}_takes "$word"; then flag=$word; fi ;;
+      *) place=$(_${table.name}_step "$place" "$word") ;;
     esac
   done
   if [[ -z $flag && $cur == --*=* ]]; then
@@ -75,15 +75,15 @@ _etcdctl() {
     compset -P '*='
   fi
   if [[ -n $flag ]]; then
-    if _etcdctl_is_file "$flag"; then _files; return; fi
-    compadd -- $(_etcdctl_values "$place" "$flag")
+    if _${table.name}_is_file "$flag"; then _files; return; fi
+    compadd -- $(_${table.name}_values "$place" "$flag")
   elif [[ $cur == -* ]]; then
-    compadd -- $(_etcdctl_flags "$place")
+    compadd -- $(_${table.name}_flags "$place")
   else
-    compadd -- $(_etcdctl_parts "$place")
+    compadd -- $(_${table.name}_parts "$place")
   fi
 }
-compdef _etcdctl etcdctl holdfast
+compdef _${table.name} ${table.name} holdfast
 `;
 }
 
@@ -97,36 +97,36 @@ function functions(table: CompletionTable): string {
     row(name === "" ? `*" ${flag}"` : `"${name} ${flag}"`, known),
   );
   return `
-_etcdctl_parts() {
+_${table.name}_parts() {
   case $1 in
 ${parts.join("\n")}
   esac
 }
-_etcdctl_flags() {
+_${table.name}_flags() {
   case $1 in
 ${flags.join("\n")}
   esac
   echo "${spellings(table.globals).join(" ")}"
 }
-_etcdctl_values() {
+_${table.name}_values() {
   case "$1 $2" in
 ${values.join("\n")}
   esac
 }
-_etcdctl_takes() {
+_${table.name}_takes() {
   case $1 in
     ${valueFlags(table).join(" | ")}) return 0 ;;
   esac
   return 1
 }
-_etcdctl_is_file() {
+_${table.name}_is_file() {
   case $1 in
-    ${FILE_FLAGS.join(" | ")}) return 0 ;;
+    ${pathFlags(table).join(" | ") || "''"}) return 0 ;;
   esac
   return 1
 }
-_etcdctl_step() {
-  case " $(_etcdctl_parts "$1" | tr '\\n' ' ') " in
+_${table.name}_step() {
+  case " $(_${table.name}_parts "$1" | tr '\\n' ' ') " in
     *" $2 "*) if [ -n "$1" ]; then echo "$1 $2"; else echo "$2"; fi ;;
     *) echo "$1" ;;
   esac

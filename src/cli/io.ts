@@ -1,10 +1,16 @@
-/**
- * What a command needs of the process, so that tests run commands inside their own. Reading stdin
- * and listening to signals begin only when a command asks.
- */
-export interface CtlIo {
-  stdout(data: string | Uint8Array): void;
+/** The least that a program needs from its process. */
+export interface CliOutput {
+  stdout(text: string): void;
   stderr(text: string): void;
+  readonly env?: Readonly<Record<string, string | undefined>>;
+}
+
+/**
+ * A command's access to its process, injected so that tests can run commands in-process. Reading
+ * stdin and handling signals start only when a command asks.
+ */
+export interface CliIo extends CliOutput {
+  stdout(data: string | Uint8Array): void;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Whether stdout is a terminal, and its size now. */
   readonly isTerminal: boolean;

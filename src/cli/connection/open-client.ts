@@ -1,18 +1,18 @@
-/** The client that the global flags describe. */
+/** Opens the client that the connection flags describe. */
 import { readFileSync } from "node:fs";
-import { type Client, connect, type TlsOptions } from "../client/index.ts";
-import { CtlError, Exit } from "./exit.ts";
-import type { Flags } from "./flags.ts";
-import type { CtlIo } from "./io.ts";
+import { type Client, connect, type ConnectOptions, type TlsOptions } from "../../client/index.ts";
+import { CliError, Exit } from "../exit.ts";
+import type { Flags } from "../flags.ts";
+import type { CliIo } from "../io.ts";
 
 /**
- * As grpc-go raises whatever etcdctl hands it. Servers take a probe each 5 s at most, and cut off
- * who sends more (FR-05): the 2 s of the flag would end whatever is silent for 8 s.
+ * grpc-go raises shorter keepalive times to this. Servers disconnect a client that pings more often
+ * than every 5 s, so the flag's default of 2 s would end any stream that is idle for 8 s.
  */
 const KEEPALIVE_MS_MIN = 10_000;
 
-/** Nothing is sent yet. Throws CtlError for settings that cannot be. */
-export async function openClient(flags: Flags, io: CtlIo): Promise<Client> {
+/** Sends nothing yet. `overrides` take precedence over the flags. Throws CliError. */
+export async function openClient(flags: Flags, io: CliIo, overrides: Partial<ConnectOptions> = {}): Promise<Client> {
   const endpoints = await endpointsOf(flags, io);
   const tls = tlsOf(flags, endpoints);
   const user = await userOf(flags, io);
@@ -29,6 +29,7 @@ export async function openClient(flags: Flags, io: CtlIo): Promise<Client> {
     sendBytesMax: orDefault(flags.count("max-request-bytes")),
     receiveBytesMax: orDefault(flags.count("max-recv-bytes")),
     userAgent: "etcdctl",
+    ...overrides,
   });
 }
 
@@ -40,12 +41,12 @@ export function keepaliveOf(flags: Flags): { timeMs: number; timeoutMs: number }
 }
 
 /** What `--endpoints` and `--discovery-srv` come to; at least one. */
-export async function endpointsOf(flags: Flags, io: CtlIo): Promise<readonly string[]> {
+export async function endpointsOf(flags: Flags, io: CliIo): Promise<readonly string[]> {
   const domain = flags.text("discovery-srv");
   const given = flags.list("endpoints");
   if (domain === "") {
     if (given.length === 0) {
-      throw new CtlError("etcdclient: no available endpoints", Exit.BAD_CONNECTION);
+      throw new CliError("etcdclient: no available endpoints", Exit.BAD_CONNECTION);
     }
     return given;
   }
@@ -65,12 +66,12 @@ export function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | 
   const [cert, key, ca] = ["cert", "key", "cacert"].map((name) => {
     const path = flags.text(name);
     if (path === "" && flags.isGiven(name)) {
-      throw new CtlError(`empty string is passed to --${name} option`, Exit.BAD_ARGS);
+      throw new CliError(`empty string is passed to --${name} option`, Exit.BAD_ARGS);
     }
     return path;
   }) as [string, string, string];
   if ((cert === "") !== (key === "")) {
-    throw new CtlError(
+    throw new CliError(
       `KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`,
       Exit.BAD_ARGS,
     );
@@ -96,11 +97,11 @@ export function readPem(path: string): Buffer {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const why = code === "ENOENT" ? "no such file or directory" : (error as Error).message;
-    throw new CtlError(`open ${path}: ${why}`, Exit.BAD_ARGS);
+    throw new CliError(`open ${path}: ${why}`, Exit.BAD_ARGS);
   }
 }
 
-async function userOf(flags: Flags, io: CtlIo) {
+async function userOf(flags: Flags, io: CliIo) {
   const given = flags.text("user");
   const password = flags.text("password");
   if (given === "") return undefined;

@@ -1,13 +1,18 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { COMMANDS } from "../registry.ts";
-import { bashCompletion, zshCompletion } from "./bourne.ts";
-import { fishCompletion } from "./fish.ts";
-import { powershellCompletion } from "./powershell.ts";
-import { completionTable } from "./table.ts";
+import { processIo } from "../cli/index.ts";
+import { CTL } from "./registry.ts";
+import { runCtl } from "./run.ts";
 
-const table = await completionTable(COMMANDS);
+async function script(shell: string): Promise<string> {
+  let text = "";
+  const io = { ...processIo(), env: {}, stdout: (data: unknown) => void (text += String(data)) };
+  assert.equal(await runCtl(["completion", shell], io), 0);
+  return text;
+}
+
+const bashScript = await script("bash");
 
 /** What bash offers for the last word of each line. */
 function offered(lines: readonly (readonly string[])[]): string[] {
@@ -18,7 +23,7 @@ COMP_CWORD=${words.length - 1}
 _etcdctl
 echo "\${COMPREPLY[*]}"`,
   );
-  const bash = spawnSync("bash", ["--norc"], { input: bashCompletion(table) + asks.join("\n") });
+  const bash = spawnSync("bash", ["--norc"], { input: bashScript + asks.join("\n") });
   assert.equal(bash.stderr.toString(), "");
   return bash.stdout.toString().split("\n").slice(0, -1);
 }
@@ -50,9 +55,10 @@ test("CT-30 completion bash: commands, their parts, flags and values → offered
   ]);
 });
 
-test("CT-30 completion zsh, fish, powershell: every command and flag → named", () => {
-  const texts = [zshCompletion(table), fishCompletion(table), powershellCompletion(table)];
-  for (const { entry, flags } of table.commands) {
+test("CT-30 completion zsh, fish, powershell: every command and flag → named", async () => {
+  const texts = await Promise.all(["zsh", "fish", "powershell"].map(script));
+  for (const entry of CTL.commands) {
+    const { flags } = await entry.load();
     for (const text of texts) {
       for (const word of [...entry.name.split(" "), ...flags.map(({ name }) => name)]) {
         assert.ok(text.includes(word), `${entry.name}: ${word}`);

@@ -9,9 +9,9 @@ export function powershellCompletion(table: CompletionTable): string {
   const values = knownValues(table).map(([name, flag, known]) =>
     entry(`${name} ${flag}`.trim(), known),
   );
-  return `# PowerShell completion for etcdctl; load it with:
-# etcdctl completion powershell | Out-String | Invoke-Expression
-Register-ArgumentCompleter -Native -CommandName etcdctl -ScriptBlock {
+  return `# PowerShell completion for ${table.name}; load it with:
+# ${table.name} completion powershell | Out-String | Invoke-Expression
+Register-ArgumentCompleter -Native -CommandName ${table.name} -ScriptBlock {
   param($wordToComplete, $commandAst, $cursorPosition)
   $parts = @{
 ${parts.join("\n")}

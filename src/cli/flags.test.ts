@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type FlagSpec, switchFlag, textFlag } from "./command.ts";
-import { FlagError, Flags, parseFlags } from "./flags.ts";
+import { type FlagSpec, switchFlag, textFlag } from "./flag-spec.ts";
+import { FlagError, Flags } from "./flags.ts";
+import { parseFlags } from "./parse-posix.ts";
 
 const SPECS: readonly FlagSpec[] = [
   switchFlag("prefix", ""),

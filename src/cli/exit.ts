@@ -21,20 +21,20 @@ export function exitCodeOfSignal(signal: "SIGINT" | "SIGTERM"): number {
 }
 
 /** Ends the command with `Error: <message>` on stderr and a code. `cause`: the client's error. */
-export class CtlError extends Error {
+export class CliError extends Error {
   readonly exitCode: number;
 
   constructor(message: string, exitCode: number = Exit.ERROR, cause?: unknown) {
     super(message, { cause });
-    this.name = "CtlError";
+    this.name = "CliError";
     this.exitCode = exitCode;
   }
 }
 
 /** Ends the command with a code, everything having been said. */
-export class CtlExit extends CtlError {
+export class CliExit extends CliError {
   constructor(exitCode: number) {
     super("", exitCode);
-    this.name = "CtlExit";
+    this.name = "CliExit";
   }
 }

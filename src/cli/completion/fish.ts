@@ -1,6 +1,6 @@
 /** Completion for fish, with the summaries beside the words. */
-import type { FlagSpec } from "../command.ts";
-import { type CompletionTable, FILE_FLAGS, partsOf, valueFlags } from "./table.ts";
+import type { FlagSpec } from "../flag-spec.ts";
+import { type CompletionTable, partsOf, valueFlags } from "./table.ts";
 
 export function fishCompletion(table: CompletionTable): string {
   const summaries = new Map(table.commands.map(({ entry }) => [entry.name, entry.summary]));
@@ -8,15 +8,15 @@ export function fishCompletion(table: CompletionTable): string {
     [...words].map((word) => {
       const name = path === "" ? word : `${path} ${word}`;
       const says = summaries.get(name) ?? `${word} commands`;
-      return `complete -c etcdctl -f -n '__etcdctl_at "${path}"' -a ${word} -d ${quoted(says)}`;
+      return `complete -c ${table.name} -f -n '__${table.name}_at "${path}"' -a ${word} -d ${quoted(says)}`;
     }),
   );
   const own = table.commands.flatMap(({ entry, flags }) =>
-    flags.map((flag) => flagLine(flag, ` -n '__etcdctl_at "${entry.name}"'`)),
+    flags.map((flag) => flagLine(table, flag, ` -n '__${table.name}_at "${entry.name}"'`)),
   );
-  const globals = table.globals.map((flag) => flagLine(flag, ""));
-  return `# fish completion for etcdctl; load it with: etcdctl completion fish | source
-function __etcdctl_at
+  const globals = table.globals.map((flag) => flagLine(table, flag, ""));
+  return `# fish completion for ${table.name}; load it with: ${table.name} completion fish | source
+function __${table.name}_at
     set -l path
     set -l skips no
     for word in (commandline -opc)[2..-1]
@@ -42,12 +42,12 @@ ${[...parts, ...own, ...globals].join("\n")}
 `;
 }
 
-function flagLine(flag: FlagSpec, when: string): string {
+function flagLine(table: CompletionTable, flag: FlagSpec, when: string): string {
   const short = flag.short === undefined ? "" : ` -s ${flag.short}`;
-  const isFile = FILE_FLAGS.includes(`--${flag.name}`);
+  const isFile = flag.isPath === true;
   const values = flag.values === undefined ? "" : ` -f -a '${flag.values.join(" ")}'`;
   const value = flag.kind === "bool" ? "" : ` -r${isFile ? " -F" : values}`;
-  return `complete -c etcdctl${when} -l ${flag.name}${short}${value} -d ${quoted(flag.help)}`;
+  return `complete -c ${table.name}${when} -l ${flag.name}${short}${value} -d ${quoted(flag.help)}`;
 }
 
 function quoted(text: string): string {

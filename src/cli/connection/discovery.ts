@@ -1,6 +1,6 @@
 /** Endpoints by the SRV records of a domain, as etcd's clients look for them. */
 import { resolveSrv } from "node:dns/promises";
-import { CtlError } from "./exit.ts";
+import { CliError } from "../exit.ts";
 
 /** `service` distinguishes clusters of one domain; "" = the only one. Those with TLS come first. */
 export async function discover(domain: string, service: string): Promise<string[]> {
@@ -14,7 +14,7 @@ export async function discover(domain: string, service: string): Promise<string[
   const reasons = found.flatMap((one) =>
     one.status === "rejected" ? [(one.reason as Error).message] : [],
   );
-  throw new CtlError(`dns lookup errors: ${reasons.join(" and ") || "no records"}`);
+  throw new CliError(`dns lookup errors: ${reasons.join(" and ") || "no records"}`);
 }
 
 async function urls(scheme: string, name: string): Promise<string[]> {

@@ -1,6 +1,16 @@
-/** Tables as etcdctl draws them: a frame, names in capitals in the middle, cells on the right. */
+/** Tabular output: etcdctl's framed tables, and plain aligned columns. */
 
-/** `header` in etcdctl's own case; it is shown in capitals, `_` as a space. Ends with a newline. */
+/** Left-aligned columns, two spaces apart. Every line ends with a newline. */
+export function columns(rows: readonly (readonly string[])[]): string {
+  const width = (column: number): number =>
+    rows.reduce((most, row) => Math.max(most, lengthOf(row[column] ?? "")), 0);
+  const widths = (rows[0] ?? []).map((_, column) => width(column));
+  const pad = (cell: string, column: number): string =>
+    cell + " ".repeat(Math.max(0, (widths[column] ?? 0) - lengthOf(cell)));
+  return rows.map((row) => `${row.map(pad).join("  ").trimEnd()}\n`).join("");
+}
+
+/** A framed table. The header is shown in capitals, `_` as a space. Ends with a newline. */
 export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const names = header.map((name) => name.replaceAll("_", " ").toUpperCase());
   const widths = names.map((name, column) =>

@@ -1,13 +1,13 @@
 /** The process's own streams, environment and signals. */
 import { readSync, writeSync } from "node:fs";
 import { constants } from "node:os";
-import type { Child, ChildEnd, CtlIo } from "./io.ts";
+import type { Child, ChildEnd, CliIo } from "./io.ts";
 
 const STDOUT = 1;
 const STDERR = 2;
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
 
-export function processIo(): CtlIo {
+export function processIo(): CliIo {
   return {
     stdout: (data) => write(STDOUT, data),
     stderr: (text) => write(STDERR, text),

@@ -1,31 +1,28 @@
 /** The command table as shells need it. */
-import type { Entry, FlagSpec } from "../command.ts";
-import { GLOBAL_FLAGS } from "../globals.ts";
+import { type FlagSpec, HELP_FLAG } from "../flag-spec.ts";
+import type { Entry, Program } from "../program.ts";
 
-export interface Completed {
-  readonly entry: Entry;
+interface Completed {
+  readonly entry: Entry<never>;
   readonly flags: readonly FlagSpec[];
 }
 
 /** Every command with its own flags, and the global ones beside. */
 export interface CompletionTable {
+  /** The program's name, and the verb of `holdfast` that runs it too. */
+  readonly name: string;
+  readonly verb: string;
   readonly commands: readonly Completed[];
   readonly globals: readonly FlagSpec[];
 }
 
-export const HELP_FLAG: FlagSpec = {
-  name: "help",
-  short: "h",
-  kind: "bool",
-  initial: "false",
-  help: "show help",
-};
-
-export async function completionTable(entries: readonly Entry[]): Promise<CompletionTable> {
+export async function completionTable(program: Program<never>): Promise<CompletionTable> {
+  const entries = program.commands.filter(({ isHidden }) => isHidden !== true);
   const commands = await Promise.all(
     entries.map(async (entry) => ({ entry, flags: (await entry.load()).flags })),
   );
-  return { commands, globals: [...GLOBAL_FLAGS, HELP_FLAG] };
+  const { name, verb = name, globalFlags = [] } = program;
+  return { name, verb, commands, globals: [...globalFlags, HELP_FLAG] };
 }
 
 /** What may follow each beginning of a command's name: "" -> get, lease; "lease" -> grant. */
@@ -56,8 +53,11 @@ export function valueFlags({ commands, globals }: CompletionTable): string[] {
   return [...new Set(spellings(all.filter(({ kind }) => kind !== "bool")))].toSorted();
 }
 
-/** Flags whose value is the name of a file. */
-export const FILE_FLAGS: readonly string[] = ["--cacert", "--cert", "--key"];
+/** Flags whose value is a path, of all commands. */
+export function pathFlags({ commands, globals }: CompletionTable): string[] {
+  const all = [...globals, ...commands.flatMap(({ flags }) => flags)];
+  return [...new Set(spellings(all.filter(({ isPath }) => isPath === true)))];
+}
 
 /** `[command's name, flag as typed, values]` for the flags that have known values; "" = any. */
 export function knownValues({ commands, globals }: CompletionTable): [string, string, string[]][] {

@@ -1,0 +1,52 @@
+/** Declarations of flags, and shorthands for the common kinds. */
+
+/** `list` splits its value at commas; `repeated` keeps each occurrence whole. */
+export type FlagKind = "bool" | "string" | "int" | "duration" | "list" | "repeated";
+
+export interface FlagSpec {
+  readonly name: string;
+  /** One letter, without its dash. */
+  readonly short?: string;
+  readonly kind: FlagKind;
+  /** The default as it would be typed: "false", "0", "5s"; "" for none. */
+  readonly initial: string;
+  readonly help: string;
+  /** Values offered by shell completion. The command itself validates the value. */
+  readonly values?: readonly string[];
+  /** The value is a path: help says so, and shells complete file names. */
+  readonly isPath?: boolean;
+  /** The command does not run without it. */
+  readonly isRequired?: boolean;
+}
+
+/** A boolean flag that is off by default. */
+export function switchFlag(name: string, help: string, short?: string): FlagSpec {
+  const flag = { name, kind: "bool", initial: "false", help } as const;
+  return short === undefined ? flag : { ...flag, short };
+}
+
+export function textFlag(
+  name: string,
+  initial: string,
+  help: string,
+  values?: readonly string[],
+): FlagSpec {
+  const flag = { name, kind: "string", initial, help } as const;
+  return values === undefined ? flag : { ...flag, values };
+}
+
+export function pathFlag(name: string, initial: string, help: string): FlagSpec {
+  return { name, kind: "string", initial, help, isPath: true };
+}
+
+export function countFlag(name: string, initial: number, help: string): FlagSpec {
+  return { name, kind: "int", initial: String(initial), help };
+}
+
+/** `initial` is a Go duration such as "5s". */
+export function durationFlag(name: string, initial: string, help: string): FlagSpec {
+  return { name, kind: "duration", initial, help };
+}
+
+/** Every command takes it; the parsers handle it themselves. */
+export const HELP_FLAG: FlagSpec = switchFlag("help", "show this help", "h");

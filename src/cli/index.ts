@@ -1,0 +1,27 @@
+/**
+ * The command-line kit that every verb uses. It does not load the client: that is the job of the
+ * second entry point, connection/open-client.ts.
+ */
+export { completionCommands } from "./completion/commands.ts";
+export { CONNECTION_FLAGS } from "./connection/flags.ts";
+export { applyEnvironment, variableOf } from "./environment.ts";
+export { CliError, CliExit, Exit, exitCodeOfSignal } from "./exit.ts";
+export { argumentsOf } from "./find-command.ts";
+export { countFlag, durationFlag, pathFlag, switchFlag, textFlag } from "./flag-spec.ts";
+export type { FlagSpec } from "./flag-spec.ts";
+export { FlagError, Flags } from "./flags.ts";
+export {
+  formatDuration,
+  hex16,
+  parseBool,
+  parseDuration,
+  parseInt64,
+  parseUint64,
+} from "./go-values.ts";
+export { flagList, groupHelp } from "./help.ts";
+export type { Child, ChildEnd, CliIo, CliOutput } from "./io.ts";
+export { parseFlags } from "./parse-posix.ts";
+export { processIo, startChild } from "./process-io.ts";
+export type { Command, Entry, Invocation, Program } from "./program.ts";
+export { resolveCommand, runCommand, runProgram, UnknownCommandError } from "./run.ts";
+export { columns, table } from "./table.ts";

@@ -1,1 +1,0 @@
-export { quote, runeLength } from "../../base/index.ts";
