@@ -55,6 +55,13 @@ export const MODULES: Readonly<Record<string, Module>> = {
   monitoring: { layer: 7, never: DURABLE_AND_BELOW },
   peer: { layer: 7, never: ["backend"] },
   client: { layer: 7, only: ["base", "errors", "wire", "io", "raft", "http2", "grpc", "host"] },
+  cli: {
+    layer: 7,
+    friends: ["client"],
+    only: ["base", "client"],
+    usesNode: true,
+    touchesWorld: true,
+  },
   // A finished backup is read back by a thread of its own.
   backup: { layer: 7, never: ["raft", "http2", "grpc", "peer", "rpc"], usesNode: true },
   server: {
@@ -63,18 +70,18 @@ export const MODULES: Readonly<Record<string, Module>> = {
     usesNode: true,
     touchesWorld: true,
   },
-  dev: { layer: 8, only: ["base", "wire"], usesNode: true, touchesWorld: true },
+  dev: { layer: 8, only: ["base", "wire", "cli"], usesNode: true, touchesWorld: true },
   ctl: {
     layer: 8,
-    only: ["base", "errors", "wire", "client", "host"],
+    only: ["base", "errors", "wire", "cli", "client", "host"],
     usesNode: true,
     touchesWorld: true,
   },
   disaster: { layer: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
   utl: { layer: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
-  guard: { layer: 8, only: ["base", "errors", "client", "host"], usesNode: true },
-  subnet: { layer: 8, only: ["base", "errors", "client", "host"], usesNode: true },
-  agent: { layer: 8, only: ["base", "errors", "client", "host"], usesNode: true },
+  guard: { layer: 8, only: ["base", "errors", "cli", "client", "host"], usesNode: true },
+  subnet: { layer: 8, only: ["base", "errors", "cli", "client", "host"], usesNode: true },
+  agent: { layer: 8, only: ["base", "errors", "cli", "client", "host"], usesNode: true },
 };
 
 /** Above host, only these may import it: everyone else gets its I/O interfaces handed in. */
@@ -97,7 +104,10 @@ export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {
 /**
  * entry point beside a module's index.ts, for programs that need a small part of a large module.
  */
-export const EXTRA_ENTRY_POINTS: readonly string[] = ["src/host/outbound.ts"];
+export const EXTRA_ENTRY_POINTS: readonly string[] = [
+  "src/host/outbound.ts",
+  "src/cli/connection/open-client.ts",
+];
 
 /** Files of `src/` that nobody needs to import, since something outside starts there. */
 export const ENTRY_POINTS: readonly string[] = [

@@ -2,7 +2,17 @@
  * The flags that every command takes, and the environment behind them: `ETCDCTL_<FLAG>` for each,
  * not both at once, and what is unknown there is told.
  */
-import { CliExit, CONNECTION_FLAGS, variableOf, type CliIo, Exit, type Flags, type FlagSpec, switchFlag, textFlag } from "../cli/index.ts";
+import {
+  CliExit,
+  CONNECTION_FLAGS,
+  variableOf,
+  type CliIo,
+  Exit,
+  type Flags,
+  type FlagSpec,
+  switchFlag,
+  textFlag,
+} from "../cli/index.ts";
 import { goJson } from "./print/json.ts";
 
 export const FORMATS = ["fields", "json", "protobuf", "simple", "table"] as const;
@@ -12,7 +22,10 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   switchFlag("debug", "print the effective settings and connection events"),
   switchFlag("hex", "print keys, values and IDs in hexadecimal"),
   {
-    ...textFlag("write-out", "simple", "output format: fields, json, protobuf, simple or table", [...FORMATS, "pretty"]),
+    ...textFlag("write-out", "simple", "output format: fields, json, protobuf, simple or table", [
+      ...FORMATS,
+      "pretty",
+    ]),
     short: "w",
   },
 ].toSorted((a, b) => (a.name < b.name ? -1 : 1));

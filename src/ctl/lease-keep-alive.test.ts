@@ -5,6 +5,7 @@ import { Context } from "./context.ts";
 import { type CliIo, Flags, parseFlags } from "../cli/index.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
 import { leaseKeepAlive } from "./commands/lease.ts";
+import { CTL } from "./registry.ts";
 
 test("lease keep-alive: a format that it does not have → exit code 4 (CT-10)", async () => {
   // It printed nothing, renewed the lease 40 times a second, and ran until it was killed.
@@ -30,7 +31,7 @@ test("lease keep-alive: a format that it does not have → exit code 4 (CT-10)",
   const words = ["1f", "-w", "table"];
   const { args } = parseFlags(words, flags);
   const io = { env: {}, onInterrupt: () => () => undefined } as Partial<CliIo> as CliIo;
-  const running = leaseKeepAlive.run(new Here({ io, flags, words }), args, flags);
+  const running = leaseKeepAlive.run(new Here({ program: CTL, io, flags, words }), args, flags);
   await assert.rejects(running, { message: "table not supported as output format", exitCode: 4 });
   assert.equal(isStopped, true);
 });

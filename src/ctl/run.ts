@@ -1,5 +1,14 @@
 /** `holdfast ctl`, also called etcdctl: finds the command, reads its flags, runs it. */
-import { argumentsOf, CliError, CliExit, type CliIo, Exit, groupHelp, resolveCommand, UnknownCommandError } from "../cli/index.ts";
+import {
+  argumentsOf,
+  CliError,
+  CliExit,
+  type CliIo,
+  Exit,
+  groupHelp,
+  resolveCommand,
+  UnknownCommandError,
+} from "../cli/index.ts";
 import { errors } from "../errors/index.ts";
 import { readCompat } from "./compat.ts";
 import { Context } from "./context.ts";

@@ -13,11 +13,10 @@ enableCompileCache(join(import.meta.dirname, "..", "..", ".cache", "code"));
 
 type Program = (parts: readonly string[]) => Promise<number>;
 
+const stdio = async () => (await import("../cli/index.ts")).processIo();
+
 const PROGRAMS: Readonly<Record<Verb, Program>> = {
-  ctl: async (parts) => {
-    const { processIo, runCtl } = await import("../ctl/index.ts");
-    return runCtl(parts, processIo());
-  },
+  ctl: async (parts) => (await import("../ctl/index.ts")).runCtl(parts, await stdio()),
   dev: async (parts) => (await import("../dev/index.ts")).runDev(parts),
   disaster: async (parts) => {
     const { runDisaster } = await import("../disaster/index.ts");
@@ -27,10 +26,7 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
       isTerminal: process.stderr.isTTY,
     });
   },
-  health: async (parts) => {
-    const { processIo, runCtl } = await import("../ctl/index.ts");
-    return runCtl(["health", ...parts], processIo());
-  },
+  health: (parts) => PROGRAMS.ctl(["health", ...parts]),
   utl: async (parts) => {
     const { runUtl } = await import("../utl/index.ts");
     return runUtl(parts, {

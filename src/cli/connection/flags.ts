@@ -23,7 +23,10 @@ export const CONNECTION_FLAGS: readonly FlagSpec[] = [
     initial: "127.0.0.1:2379",
     help: "comma-separated servers, as host:port or URLs",
   },
-  { ...switchFlag("insecure-discovery", "accept discovered endpoints without TLS"), initial: "true" },
+  {
+    ...switchFlag("insecure-discovery", "accept discovered endpoints without TLS"),
+    initial: "true",
+  },
   switchFlag("insecure-skip-tls-verify", "do not verify server certificates (for testing only)"),
   {
     ...switchFlag("insecure-transport", "use no TLS unless an endpoint or certificate requires it"),

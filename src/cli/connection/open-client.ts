@@ -1,6 +1,6 @@
 /** Opens the client that the connection flags describe. */
 import { readFileSync } from "node:fs";
-import { type Client, connect, type ConnectOptions, type TlsOptions } from "../../client/index.ts";
+import { type Client, type ClientOptions, connect, type TlsOptions } from "../../client/index.ts";
 import { CliError, Exit } from "../exit.ts";
 import type { Flags } from "../flags.ts";
 import type { CliIo } from "../io.ts";
@@ -12,7 +12,11 @@ import type { CliIo } from "../io.ts";
 const KEEPALIVE_MS_MIN = 10_000;
 
 /** Sends nothing yet. `overrides` take precedence over the flags. Throws CliError. */
-export async function openClient(flags: Flags, io: CliIo, overrides: Partial<ConnectOptions> = {}): Promise<Client> {
+export async function openClient(
+  flags: Flags,
+  io: CliIo,
+  overrides: Partial<ClientOptions> = {},
+): Promise<Client> {
   const endpoints = await endpointsOf(flags, io);
   const tls = tlsOf(flags, endpoints);
   const user = await userOf(flags, io);

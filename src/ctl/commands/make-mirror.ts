@@ -8,7 +8,15 @@ import {
   type WatchEvent,
 } from "../../client/index.ts";
 import { prefixEnd } from "../auth/print.ts";
-import { CliError, countFlag, Exit, type Flags, type FlagSpec, switchFlag, textFlag } from "../../cli/index.ts";
+import {
+  CliError,
+  countFlag,
+  Exit,
+  type Flags,
+  type FlagSpec,
+  switchFlag,
+  textFlag,
+} from "../../cli/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { readPem } from "../../cli/connection/open-client.ts";
