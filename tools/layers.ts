@@ -52,6 +52,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   member: { layer: 6, friends: ["integrity"], never: ["http2", "grpc"] },
   integrity: { layer: 6, never: ["http2", "grpc"] },
   rpc: { layer: 7, never: DURABLE_AND_BELOW },
+  gateway: { layer: 7, only: ["base", "errors", "io", "grpc"] },
   monitoring: { layer: 7, never: DURABLE_AND_BELOW },
   peer: { layer: 7, never: ["backend"] },
   client: { layer: 7, only: ["base", "errors", "wire", "io", "raft", "http2", "grpc", "host"] },

@@ -1,8 +1,13 @@
-/**
- * A plain HTTP request over HTTP/2 (FR-11): /health, /version, /metrics, the JSON gateway. Not hot.
- */
-import type { HeaderBlock, Http2Connection, Stream } from "../http2/index.ts";
-import type { HttpHandler, HttpRequest, HttpResponse, Logger, PeerInfo } from "../io/index.ts";
+/** A plain HTTP request over HTTP/2: /health, /version, /metrics, the JSON gateway, the v2 API. */
+import { ErrorCode, type HeaderBlock, type Http2Connection, type Stream } from "../http2/index.ts";
+import type {
+  HttpChannel,
+  HttpHandler,
+  HttpRequest,
+  HttpResponse,
+  Logger,
+  PeerInfo,
+} from "../io/index.ts";
 import type { Exchange } from "./exchange.ts";
 import { KEPT_MESSAGE_BYTES } from "./limits.ts";
 import { type BufferBudget, compact } from "./message-reader.ts";
@@ -26,6 +31,9 @@ export class HttpExchange implements Exchange {
   /** Taken from the connection's budget for `#parts`. */
   #keptBytes = 0;
   #isAnswered = false;
+  #isReset = false;
+  #onGone: (() => void) | undefined;
+  #channel: HttpChannel | undefined;
 
   constructor(options: HttpExchangeOptions, stream: Stream<Exchange>, block: HeaderBlock) {
     this.#options = options;
@@ -74,11 +82,17 @@ export class HttpExchange implements Exchange {
     }
     const request: HttpRequest = {
       method: this.#block.method ?? "GET",
+      target: this.#block.path ?? "",
       path: target.pathname,
       query: target.searchParams,
       headers: this.#headers(),
       body,
       peer: this.#options.peer,
+      isWebSocket: false,
+      onGone: (run) => {
+        if (this.#isReset) run();
+        else this.#onGone = run;
+      },
     };
     void this.#answer(request);
   }
@@ -106,7 +120,14 @@ export class HttpExchange implements Exchange {
   }
 
   #send(response: HttpResponse): void {
-    if (this.#isAnswered || this.#stream.isClosed) return;
+    if (!this.#isAnswered && !this.#stream.isClosed) this.#write(response);
+    if (response.stream === undefined) return;
+    this.#channel = this.#openChannel();
+    response.stream(this.#channel);
+    if (this.#isReset) this.#channel.onClose?.();
+  }
+
+  #write(response: HttpResponse): void {
     this.#isAnswered = true;
     const { http2 } = this.#options;
     const { body } = response;
@@ -115,18 +136,43 @@ export class HttpExchange implements Exchange {
     for (const [name, value] of Object.entries(response.headers)) {
       list.push(name.toLowerCase(), value);
     }
+    if (response.stream !== undefined) return http2.sendHeaders(this.#stream, list, false);
     list.push("content-length", String(bytes.length));
     const hasBody = bytes.length > 0 && this.#block.method !== "HEAD";
     http2.sendHeaders(this.#stream, list, !hasBody);
     if (hasBody) http2.sendData(this.#stream, bytes, true);
   }
 
-  streamReset(): void {
-    this.#isAnswered = true;
-    this.#dropBody();
+  #openChannel(): HttpChannel {
+    const { http2 } = this.#options;
+    const stream = this.#stream;
+    const isOver = (): boolean => stream.isClosed || stream.localEnded;
+    return {
+      onDrain: undefined,
+      onClose: undefined,
+      onMessage: undefined,
+      write: (text) => isOver() || http2.sendData(stream, Buffer.from(text), false),
+      // The request was read whole.
+      pause: () => {},
+      resume: () => {},
+      end: () => {
+        if (!isOver()) http2.sendData(stream, Buffer.alloc(0), true);
+      },
+      abort: () => http2.resetStream(stream, ErrorCode.INTERNAL_ERROR),
+    };
   }
 
-  streamDrain(): void {}
+  streamReset(): void {
+    this.#isAnswered = true;
+    this.#isReset = true;
+    this.#dropBody();
+    this.#onGone?.();
+    this.#channel?.onClose?.();
+  }
+
+  streamDrain(): void {
+    this.#channel?.onDrain?.();
+  }
 
   expire(): void {}
 }

@@ -1,95 +1,228 @@
 /** HTTP/1.1 by node:http, for connections that the listener accepted and sniffed. */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX } from "../base/index.ts";
-import type { HttpHandler, HttpRequest, HttpResponse, Logger } from "../io/index.ts";
+import type {
+  HttpChannel,
+  HttpHandler,
+  HttpRequest,
+  HttpResponse,
+  Logger,
+  PeerInfo,
+} from "../io/index.ts";
 import { AcceptedServer } from "./accepted-server.ts";
 import { joinHeaders } from "./http-body.ts";
 import { peerOf } from "./socket-connection.ts";
+import type { Upgrade } from "./websocket.ts";
 
-/**
- * Largest body. The JSON form of the largest request (base64, names) is about 4/3 of it. Beyond:
- * 413, and the connection is closed without reading on.
- */
-const BODY_BYTES_MAX = 2 * (REQUEST_BYTES_MAX + GRPC_OVERHEAD_BYTES);
+/** The JSON form of the largest request (base64, names) is about 4/3 of it. */
+const BODY_BYTES_DEFAULT = 2 * (REQUEST_BYTES_MAX + GRPC_OVERHEAD_BYTES);
+const EMPTY = Buffer.alloc(0);
+
+export interface Http1Options {
+  readonly headersTimeoutMs: number;
+  /** Also for a WebSocket message. Beyond: 413, and the connection is closed without reading on. */
+  readonly bodyBytesMax?: number | undefined;
+  readonly logger: Logger;
+}
 
 export class Http1Server {
   /** Takes connections, and is closed, by the listener. */
   readonly server: AcceptedServer;
   readonly #handler: HttpHandler;
   readonly #logger: Logger;
+  readonly #bodyBytesMax: number;
+  /** Reading a client certificate costs more than a request, so it is done once a connection. */
+  readonly #peers = new WeakMap<Socket, PeerInfo>();
 
-  constructor(handler: HttpHandler, options: { headersTimeoutMs: number; logger: Logger }) {
+  constructor(handler: HttpHandler, options: Http1Options) {
     this.#handler = handler;
     this.#logger = options.logger;
-    const requestTimeoutMs = options.headersTimeoutMs;
+    this.#bodyBytesMax = options.bodyBytesMax ?? BODY_BYTES_DEFAULT;
     const { headersTimeoutMs } = options;
     this.server = new AcceptedServer(
-      { headersTimeoutMs, requestTimeoutMs, allowsHalfOpen: true },
-      (request, response) => void this.#onRequest(request, response),
+      {
+        headersTimeoutMs,
+        requestTimeoutMs: headersTimeoutMs,
+        allowsHalfOpen: true,
+        onWebSocket: (request, socket, head) => void this.#onWebSocket({ request, socket, head }),
+      },
+      (request, response) => this.#onRequest(request, response),
     );
   }
 
-  async #onRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    try {
-      const target = targetOf(request.url ?? "/");
-      if (target === undefined) return send(response, plain(400, "400 bad request target\n"));
-      const body = await readBody(request);
+  #onRequest(message: IncomingMessage, response: ServerResponse): void {
+    readBody(message, this.#bodyBytesMax, (body) => {
       if (body === undefined) {
         response.setHeader("connection", "close");
         return send(response, plain(413, "413 request body too large\n"));
       }
-      const answer = await this.#handler(neutral(request, target, body));
-      send(response, answer);
+      void this.#serve(message, body, response);
+    });
+  }
+
+  async #serve(message: IncomingMessage, body: Buffer, response: ServerResponse): Promise<void> {
+    try {
+      const request = this.#requestOf(message, body, response);
+      send(response, request === undefined ? BAD_TARGET : await this.#handler(request));
     } catch (error) {
-      if (response.destroyed || response.headersSent) return void response.destroy();
-      this.#logger.error("HTTP request failed", { url: request.url, error });
-      send(response, plain(500, "500 internal error\n"));
+      this.#logFailure(message, error);
+      if (response.destroyed || response.headersSent) response.destroy();
+      else send(response, plain(500, "500 internal error\n"));
     }
+  }
+
+  async #onWebSocket(upgrade: Upgrade): Promise<void> {
+    const { request: message, socket } = upgrade;
+    socket.on("error", () => socket.destroy());
+    try {
+      const request = this.#requestOf(message, EMPTY, undefined);
+      const answer = request === undefined ? BAD_TARGET : await this.#handler(request);
+      if (answer.status === 101 && answer.stream !== undefined) {
+        const { acceptWebSocket } = await import("./websocket.ts");
+        return acceptWebSocket(upgrade, this.#bodyBytesMax, answer.stream);
+      }
+      // node:http has let go of the connection, so the refusal is written by hand.
+      const { status, body } = answer.status >= 400 ? answer : NO_WEBSOCKET;
+      const head = `connection: close\r\ncontent-length: ${Buffer.byteLength(body)}`;
+      socket.write(`HTTP/1.1 ${status} \r\n${head}\r\n\r\n`);
+      socket.end(body, () => socket.destroy());
+    } catch (error) {
+      this.#logFailure(message, error);
+      socket.destroy();
+    }
+  }
+
+  /** Undefined if the request target is malformed. `response` is undefined for a WebSocket. */
+  #requestOf(
+    message: IncomingMessage,
+    body: Buffer,
+    response: ServerResponse | undefined,
+  ): HttpRequest | undefined {
+    const { socket, url: target = "/" } = message;
+    const url = URL.parse(target, "http://localhost");
+    if (url === null) return undefined;
+    let peer = this.#peers.get(socket);
+    if (peer === undefined) this.#peers.set(socket, (peer = peerOf(socket)));
+    return {
+      method: message.method ?? "GET",
+      target,
+      path: url.pathname,
+      query: url.searchParams,
+      headers: joinHeaders(message.headers),
+      body,
+      peer,
+      isWebSocket: response === undefined,
+      onGone: (run) => {
+        if (response !== undefined) whenGone(socket, response, run);
+      },
+    };
+  }
+
+  /** Without the query, which may hold a value. */
+  #logFailure(message: IncomingMessage, error: unknown): void {
+    this.#logger.error("HTTP request failed", { url: message.url?.split("?")[0], error });
   }
 }
 
-function targetOf(target: string): URL | undefined {
-  return URL.parse(target, "http://localhost") ?? undefined;
-}
-
-function neutral(request: IncomingMessage, target: URL, body: Buffer): HttpRequest {
-  return {
-    method: request.method ?? "GET",
-    path: target.pathname,
-    query: target.searchParams,
-    headers: joinHeaders(request.headers),
-    body,
-    peer: peerOf(request.socket),
-  };
-}
-
-/** undefined when it is larger than BODY_BYTES_MAX. Rejects when the client goes away. */
-function readBody(request: IncomingMessage): Promise<Buffer | undefined> {
-  return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = [];
-    let length = 0;
-    request.on("data", (chunk: Buffer) => {
-      length += chunk.length;
-      if (length <= BODY_BYTES_MAX) return void chunks.push(chunk);
-      chunks.length = 0;
-      request.removeAllListeners("data");
-      request.pause();
-      resolve(undefined);
-    });
-    request.on("end", () => resolve(Buffer.concat(chunks, length)));
-    request.on("error", reject);
-    request.on("close", () => reject(new Error("the client went away")));
+/** Calls `done` with undefined for a body that is too large, and never if the client leaves. */
+function readBody(
+  message: IncomingMessage,
+  bytesMax: number,
+  done: (body: Buffer | undefined) => void,
+): void {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  message.on("data", (chunk: Buffer) => {
+    length += chunk.length;
+    if (length <= bytesMax) return void chunks.push(chunk);
+    chunks.length = 0;
+    message.removeAllListeners("data").removeAllListeners("end").pause();
+    done(undefined);
   });
+  message.on("end", () => done(chunks.length === 1 ? chunks[0] : Buffer.concat(chunks, length)));
+}
+
+/** Requests of each connection that wait to hear that their client is gone. */
+const waiting = new WeakMap<Socket, Set<() => void>>();
+
+/**
+ * A closed connection looks the same as a half-closed one until something is written to it, so the
+ * end of the client's side counts as gone.
+ */
+function whenGone(socket: Socket, response: ServerResponse, run: () => void): void {
+  if (socket.destroyed || socket.readableEnded) {
+    socket.destroy();
+    return run();
+  }
+  const runs = waiting.get(socket) ?? watchConnection(socket);
+  const once = (): void => run();
+  runs.add(once);
+  response.once("finish", () => runs.delete(once));
+}
+
+function watchConnection(socket: Socket): Set<() => void> {
+  const runs = new Set<() => void>();
+  waiting.set(socket, runs);
+  socket.once("end", () => {
+    if (runs.size > 0) socket.destroy();
+  });
+  socket.once("close", () => {
+    for (const run of runs) run();
+  });
+  return runs;
+}
+
+class ChunkedChannel implements HttpChannel {
+  onDrain: (() => void) | undefined;
+  onClose: (() => void) | undefined;
+  onMessage: undefined;
+  readonly #response: ServerResponse;
+
+  constructor(response: ServerResponse) {
+    this.#response = response;
+    response.on("drain", () => this.onDrain?.());
+  }
+
+  write(text: string): boolean {
+    return this.#response.writableEnded || this.#response.write(text);
+  }
+
+  /** The request was read whole. */
+  pause(): void {}
+
+  resume(): void {}
+
+  end(): void {
+    this.#response.end();
+  }
+
+  abort(): void {
+    this.#response.destroy();
+  }
 }
 
 function plain(status: number, body: string): HttpResponse {
   return { status, headers: { "content-type": "text/plain; charset=utf-8" }, body };
 }
 
+const BAD_TARGET = plain(400, "400 bad request target\n");
+const NO_WEBSOCKET = plain(400, "400 this path is not served over WebSocket\n");
+
 function send(response: ServerResponse, answer: HttpResponse): void {
-  response.writeHead(answer.status, {
-    ...answer.headers,
-    "content-length": Buffer.byteLength(answer.body),
-  });
-  response.end(answer.body);
+  if (answer.stream === undefined) {
+    const length =
+      answer.status === 204 ? {} : { "content-length": Buffer.byteLength(answer.body) };
+    response.writeHead(answer.status, Object.assign(length, answer.headers));
+    response.end(answer.body);
+    return;
+  }
+  response.writeHead(answer.status, answer.headers).flushHeaders();
+  const channel = new ChunkedChannel(response);
+  answer.stream(channel);
+  const { socket } = response.req;
+  const closed = (): void => channel.onClose?.();
+  if (socket.destroyed) return closed();
+  // Not the response's own "close", which a pipelined response never emits while it is queued.
+  if (!response.writableEnded) whenGone(socket, response, closed);
 }

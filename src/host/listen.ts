@@ -36,6 +36,8 @@ export interface ListenOptions {
   readonly onConnection?: (connection: Connection) => void;
   /** Answers HTTP/1.1; without it such connections are closed. */
   readonly http?: HttpHandler;
+  /** Largest request body that `http` is given. */
+  readonly httpBodyBytesMax?: number;
   /** Answers HTTP/1.1 with bodies as streams, instead of `http`: for peer URLs. */
   readonly streams?: HttpStreamHandler;
   readonly gate: ConnectionGate;
@@ -105,10 +107,11 @@ class Front {
 
   constructor(options: ListenOptions) {
     this.#options = options;
-    const { http, streams, logger, tls } = options;
+    const { http, streams, logger, tls, httpBodyBytesMax: bodyBytesMax } = options;
     const headersTimeoutMs = options.headersTimeoutMs ?? HEADERS_TIMEOUT_MS;
     if (streams) this.#http1 = new HttpStreamServer(streams, { headersTimeoutMs, logger }).server;
-    else if (http) this.#http1 = new Http1Server(http, { headersTimeoutMs, logger }).server;
+    else if (http)
+      this.#http1 = new Http1Server(http, { headersTimeoutMs, bodyBytesMax, logger }).server;
     if (tls) this.#tls = this.#tlsServer(tls);
   }
 

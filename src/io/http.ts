@@ -3,7 +3,9 @@ import type { PeerInfo } from "./net.ts";
 /** One plain HTTP request, whole: the same for HTTP/1.1 and HTTP/2. */
 export interface HttpRequest {
   readonly method: string;
-  /** Decoded from the target, without the query: "/health". */
+  /** Path and query exactly as they were sent. */
+  readonly target: string;
+  /** Without the query and normalized, but still percent-encoded: "/health". */
   readonly path: string;
   readonly query: URLSearchParams;
   /** By lower-case name; repeated ones joined with ", ". */
@@ -11,6 +13,30 @@ export interface HttpRequest {
   /** Belongs to the receiver. */
   readonly body: Buffer;
   readonly peer: PeerInfo;
+  /** The client asks for a WebSocket. Status 101 with a `stream` accepts it. */
+  readonly isWebSocket: boolean;
+  /**
+   * For requests that wait without a time limit: calls `run` if the client leaves before the
+   * response is complete, at once if it has. A client that half-closes then counts as gone.
+   */
+  onGone(run: () => void): void;
+}
+
+/** The body of a streamed response, or a WebSocket. Writing after its end does nothing. */
+export interface HttpChannel {
+  /** Room again, after a `write` that returned false. */
+  onDrain: (() => void) | undefined;
+  /** The connection is gone. May also follow `end` or `abort`. */
+  onClose: (() => void) | undefined;
+  /** WebSocket only. Messages that were read already still arrive after `pause`. */
+  onMessage: ((message: Buffer) => void) | undefined;
+  /** One chunk, or one WebSocket message or a part of it. False: wait for `onDrain`. */
+  write(text: string, endsMessage?: boolean): boolean;
+  pause(): void;
+  resume(): void;
+  end(): void;
+  /** Ends it so that the client can tell that it is incomplete. */
+  abort(): void;
 }
 
 export interface HttpResponse {
@@ -18,6 +44,11 @@ export interface HttpResponse {
   /** Without content-length, which the transport sets. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer | string;
+  /**
+   * Instead of `body`: called once the head is sent. If the client has left by then, it is still
+   * called and `onClose` follows; only a failed WebSocket handshake never calls it.
+   */
+  readonly stream?: (channel: HttpChannel) => void;
 }
 
 /** A rejection is answered with 500. */

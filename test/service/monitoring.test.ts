@@ -23,6 +23,9 @@ async function setUp(minorVersion = 7) {
       const url = new URL(target, "http://localhost");
       const request = {
         method,
+        target,
+        isWebSocket: false,
+        onGone: () => undefined,
         path: url.pathname,
         query: url.searchParams,
         headers: {},

@@ -6,6 +6,9 @@ import { ClientListener } from "./client-listener.ts";
 
 const REQUEST: HttpRequest = {
   method: "GET",
+  target: "/health",
+  isWebSocket: false,
+  onGone: () => undefined,
   path: "/health",
   query: new URLSearchParams(),
   headers: {},

@@ -1,0 +1,208 @@
+/**
+ * A call to a method's handler from inside the process, with the metadata and peer of a client.
+ * The handler cannot tell it from a call over HTTP/2, so the same checks apply to both.
+ */
+import { Code } from "../errors/index.ts";
+import type { PeerInfo } from "../io/index.ts";
+import { decodeBinary } from "./metadata.ts";
+import type { MethodStats } from "./method-stats.ts";
+import type { Method, ServerStream } from "./types.ts";
+
+/** On whose behalf a local call is made. */
+export interface Caller {
+  readonly peer: PeerInfo;
+  /** Lower-case names. */
+  readonly metadata: readonly { readonly name: string; readonly value: string }[];
+  /** Told to the handler; whoever makes the call enforces it. */
+  readonly deadlineMs: number;
+}
+
+/** Receives what the handler sends. Its methods run inside the handler's own calls. */
+export interface LocalReceiver {
+  /** A message starts. At least one piece follows, and their lengths sum to `lengthBytes`. */
+  onMessageStart(lengthBytes: number): void;
+  /** `piece` is borrowed. False asks the handler to wait until `drained` is called. */
+  onPiece(piece: Buffer): boolean;
+  /** Once, last. An error may come in the middle of a message. */
+  onStatus(code: Code, message: string): void;
+}
+
+const EMPTY = Buffer.alloc(0);
+
+export class LocalCall implements ServerStream {
+  readonly path: string;
+  readonly peer: PeerInfo;
+  readonly deadlineMs: number;
+  readonly queuedBytes = 0;
+  isOver = false;
+  /** The handler takes no request messages now; `onResume` follows. */
+  isPaused = false;
+  onResume: (() => void) | undefined = undefined;
+  onMessage: ((message: Buffer) => void) | undefined = undefined;
+  onHalfClose: (() => void) | undefined = undefined;
+  onDrain: (() => void) | undefined = undefined;
+
+  readonly #method: Method;
+  readonly #metadata: Caller["metadata"];
+  readonly #receiver: LocalReceiver;
+  readonly #stats: MethodStats | undefined;
+  #releases: (() => void)[] = [];
+  #pieceBytesLeft = 0;
+  #isFull = false;
+
+  constructor(
+    target: { readonly path: string; readonly method: Method; readonly stats?: MethodStats },
+    caller: Caller,
+    receiver: LocalReceiver,
+  ) {
+    this.path = target.path;
+    this.peer = caller.peer;
+    this.deadlineMs = caller.deadlineMs;
+    this.#method = target.method;
+    this.#stats = target.stats;
+    this.#metadata = caller.metadata;
+    this.#receiver = receiver;
+  }
+
+  // ---- the caller's side ----
+
+  /** Opens the call. A bidirectional handler runs now, any other with the first request. */
+  start(): void {
+    if (this.#stats !== undefined) this.#stats.started += 1;
+    if (this.#method.kind === "stream") this.#method.handle(this);
+  }
+
+  /** One request message, given away. Not while `isPaused`. */
+  request(message: Buffer): void {
+    if (this.isOver) return;
+    if (this.#stats !== undefined) this.#stats.messagesReceived += 1;
+    if (this.#method.kind === "stream") this.onMessage?.(message);
+    else this.#method.handle(this, message);
+  }
+
+  halfClose(): void {
+    if (!this.isOver) this.onHalfClose?.();
+  }
+
+  /** The receiver has room again. */
+  drained(): void {
+    if (!this.#isFull || this.isOver) return;
+    this.#isFull = false;
+    this.onDrain?.();
+  }
+
+  cancel(): void {
+    this.fail(Code.CANCELLED, "context canceled");
+  }
+
+  // ---- the handler's side ----
+
+  metadata(name: string): string | undefined {
+    for (const field of this.#metadata) if (field.name === name) return field.value;
+    return undefined;
+  }
+
+  metadataBinary(name: string): Buffer | undefined {
+    const text = this.metadata(name);
+    return text === undefined ? undefined : decodeBinary(text);
+  }
+
+  metadataAll(): Caller["metadata"] {
+    return this.#metadata;
+  }
+
+  /** Response metadata is dropped: etcd's services send none. */
+  addHeader(): void {}
+
+  addTrailer(): void {}
+
+  canSend(): boolean {
+    return !this.isOver;
+  }
+
+  hasRoom(): boolean {
+    return this.isOver || !this.#isFull;
+  }
+
+  respond(message: Uint8Array): void {
+    this.send(message);
+    this.end();
+  }
+
+  send(message: Uint8Array): boolean {
+    this.beginMessage(message.length);
+    return message.length === 0 ? this.hasRoom() : this.sendPiece(message);
+  }
+
+  beginMessage(lengthBytes: number): boolean {
+    if (this.isOver) return true;
+    if (this.#stats !== undefined) this.#stats.messagesSent += 1;
+    this.#pieceBytesLeft = lengthBytes;
+    this.#receiver.onMessageStart(lengthBytes);
+    if (lengthBytes === 0) this.#deliver(EMPTY);
+    return this.hasRoom();
+  }
+
+  sendPiece(piece: Uint8Array): boolean {
+    if (!this.isOver && piece.length > 0) {
+      this.#deliver(Buffer.from(piece.buffer, piece.byteOffset, piece.length));
+    }
+    return this.hasRoom();
+  }
+
+  #deliver(piece: Buffer): void {
+    this.#pieceBytesLeft -= piece.length;
+    if (!this.#receiver.onPiece(piece)) this.#isFull = true;
+    if (this.#pieceBytesLeft === 0 && this.#method.kind === "unary") this.end();
+  }
+
+  end(): void {
+    this.fail(Code.OK, "");
+  }
+
+  fail(code: Code, message: string): void {
+    if (this.isOver) return;
+    this.isOver = true;
+    const handled = this.#stats?.handled;
+    if (handled !== undefined) handled[code] = (handled[code] as number) + 1;
+    const releases = this.#releases;
+    this.#releases = [];
+    for (const release of releases) release();
+    this.#receiver.onStatus(code, message);
+  }
+
+  atEnd(release: () => void): void {
+    if (this.isOver) release();
+    else this.#releases.push(release);
+  }
+
+  pauseMessages(): void {
+    this.isPaused = true;
+  }
+
+  resumeMessages(): void {
+    if (!this.isPaused) return;
+    this.isPaused = false;
+    this.onResume?.();
+  }
+}
+
+/** A receiver that hands over whole messages. `onMessage` owns its buffer; false = no room. */
+export function wholeMessages(
+  onMessage: (message: Buffer) => boolean,
+  onStatus: LocalReceiver["onStatus"],
+): LocalReceiver {
+  let message = EMPTY;
+  let filled = 0;
+  return {
+    onMessageStart: (lengthBytes) => {
+      message = Buffer.allocUnsafe(lengthBytes);
+      filled = 0;
+    },
+    onPiece: (piece) => {
+      filled += piece.copy(message, filled);
+      return filled < message.length || onMessage(message);
+    },
+    onStatus,
+  };
+}
