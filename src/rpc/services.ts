@@ -15,6 +15,7 @@ import { authMethods } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { Gate } from "./gate.ts";
 import { clusterMethods } from "./cluster.ts";
+import { concurrencyMethods } from "./concurrency.ts";
 import {
   attempt,
   quarantineErrorOf,
@@ -59,6 +60,7 @@ export function openRpc(options: RpcOptions): Rpc {
     clusterMethods(context),
     maintenanceMethods(context),
     authMethods(context),
+    concurrencyMethods(context, methods),
     health.methods(),
   ];
   for (const table of tables) {

@@ -3,6 +3,7 @@ import { ResponseHeaderSchema } from "./header-schema.ts";
 import { message } from "./schema.ts";
 
 export * from "./auth-schemas.ts";
+export * from "./concurrency-schemas.ts";
 
 /** grpc.health.v1.HealthCheckResponse.ServingStatus. */
 export const ServingStatus = {

@@ -15,6 +15,9 @@ import { file_etcdserverpb_lease } from "./gen/etcdserverpb/lease_pb.ts";
 import { file_etcdserverpb_maintenance } from "./gen/etcdserverpb/maintenance_pb.ts";
 import { file_grpc_health_v1_health } from "./gen/grpc/health/v1/health_pb.ts";
 import { file_leasepb_lease } from "./gen/leasepb/lease_pb.ts";
+import { file_mvccpb_kv } from "./gen/mvccpb/kv_pb.ts";
+import { file_v3electionpb_v3election } from "./gen/v3electionpb/v3election_pb.ts";
+import { file_v3lockpb_v3lock } from "./gen/v3lockpb/v3lock_pb.ts";
 import type { Row } from "./row.ts";
 
 type Values = Record<string, unknown>;
@@ -28,6 +31,9 @@ const GENERATED: Registry = createRegistry(
   file_etcdserverpb_maintenance,
   file_grpc_health_v1_health,
   file_leasepb_lease,
+  file_mvccpb_kv,
+  file_v3electionpb_v3election,
+  file_v3lockpb_v3lock,
 );
 
 /** Each table, and those within. */

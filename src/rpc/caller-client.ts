@@ -1,0 +1,132 @@
+/**
+ * KV, Lease and Watch calls made on behalf of a client's call, for the services that are built from
+ * those. They go through the method table with the client's metadata and peer, so they are
+ * validated and authorized exactly as if the client had made them.
+ */
+import { assert, type Key } from "../base/index.ts";
+import { Code, EtcdError } from "../errors/index.ts";
+import {
+  LocalCall,
+  type LocalReceiver,
+  type MethodTable,
+  type ServerStream,
+  wholeMessages,
+} from "../grpc/index.ts";
+import {
+  decodeDeleteRangeResponse,
+  decodeLeaseGrantResponse,
+  decodeRangeResponse,
+  decodeTxnResponse,
+  decodeWatchResponse,
+  emptyDeleteRangeRequest,
+  encodeDeleteRangeRequest,
+  encodeLeaseGrantRequest,
+  encodeRangeRequest,
+  encodeTxnRequest,
+  encodeWatchRequest,
+  marshal,
+  type RangeRequest,
+  type RangeResponse,
+  type TxnRequest,
+  type TxnResponse,
+  type WatchEvent,
+} from "../wire/index.ts";
+
+export interface WatchedRange {
+  readonly key: Key;
+  readonly rangeEnd: Key;
+  readonly startRevision: number;
+}
+
+/** Every method rejects with the EtcdError that the client would have got. */
+export class CallerClient {
+  readonly #methods: MethodTable;
+  readonly #call: ServerStream;
+  #watch: LocalCall | undefined;
+
+  constructor(methods: MethodTable, call: ServerStream) {
+    this.#methods = methods;
+    this.#call = call;
+    // Unary calls run on: whoever created a key must learn of it in order to delete it.
+    call.atEnd(() => this.#watch?.cancel());
+    call.onDrain = () => this.#watch?.drained();
+  }
+
+  async range(request: RangeRequest): Promise<RangeResponse> {
+    return decodeRangeResponse(await this.#unary("KV/Range", marshal(encodeRangeRequest, request)));
+  }
+
+  async txn(request: TxnRequest): Promise<TxnResponse> {
+    return decodeTxnResponse(await this.#unary("KV/Txn", marshal(encodeTxnRequest, request)));
+  }
+
+  /** Resolves to the store's revision afterwards. */
+  async delete(key: Key): Promise<number> {
+    const request = marshal(encodeDeleteRangeRequest, { ...emptyDeleteRangeRequest(), key });
+    return decodeDeleteRangeResponse(await this.#unary("KV/DeleteRange", request)).revision;
+  }
+
+  async grantLease(ttlSeconds: number): Promise<bigint> {
+    const request = marshal(encodeLeaseGrantRequest, { ttlSeconds, id: 0n });
+    return decodeLeaseGrantResponse(await this.#unary("Lease/LeaseGrant", request)).id;
+  }
+
+  /**
+   * Watches until `isDone` returns true for an event, or until the start revision turns out to be
+   * compacted; the caller then reads the current state again. Events wait while the client's call
+   * has no room. One watch at a time.
+   */
+  async watchUntil(
+    range: WatchedRange,
+    isDone: (event: WatchEvent, revision: number) => boolean,
+  ): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    let isOver = false;
+    const onMessage = (bytes: Buffer): boolean => {
+      if (isOver) return false;
+      const { header, events, canceled, compactRevision, cancelReason } =
+        decodeWatchResponse(bytes);
+      isOver = compactRevision > 0 || events.some((event) => isDone(event, header.revision));
+      if (isOver) resolve();
+      else if (canceled) reject(new EtcdError("WatchCanceled", Code.UNKNOWN, cancelReason));
+      return this.#call.hasRoom();
+    };
+    const onStatus = (code: Code, text: string): void => reject(statusError(code, text));
+    const watch = this.#open("Watch/Watch", wholeMessages(onMessage, onStatus));
+    this.#watch = watch;
+    if (this.#call.isOver) watch.cancel();
+    const options = { progressNotify: false, prevKv: false, fragment: false };
+    const create = { ...range, ...options, filters: [], watchId: 0 };
+    watch.request(marshal(encodeWatchRequest, { kind: "create", create }));
+    // Not from `onMessage`, which runs while the watch hub walks its watchers.
+    await promise.finally(() => watch.cancel());
+  }
+
+  #unary(name: string, request: Buffer): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
+      const onMessage = (response: Buffer): boolean => {
+        resolve(response);
+        return true;
+      };
+      const onStatus = (code: Code, text: string): void => {
+        if (code !== Code.OK) reject(statusError(code, text));
+      };
+      this.#open(name, wholeMessages(onMessage, onStatus)).request(request);
+    });
+  }
+
+  #open(name: string, receiver: LocalReceiver): LocalCall {
+    const path = `/etcdserverpb.${name}`;
+    const method = this.#methods.get(path);
+    assert(method !== undefined, `${path} is not in the method table`);
+    const { peer, deadlineMs } = this.#call;
+    const caller = { peer, deadlineMs, metadata: this.#call.metadataAll() };
+    const call = new LocalCall({ path, method }, caller, receiver);
+    call.start();
+    return call;
+  }
+}
+
+function statusError(code: Code, message: string): EtcdError {
+  return new EtcdError("LocalCallFailed", code, message);
+}

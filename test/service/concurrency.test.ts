@@ -1,0 +1,151 @@
+/** The Lock and Election services of one member, with time under the test's control. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Code } from "../../src/errors/index.ts";
+import {
+  CampaignRequestSchema,
+  CampaignResponseSchema,
+  decodeMessage,
+  decodeRangeResponse,
+  encodeLeaseGrantRequest,
+  encodeLeaseRevokeRequest,
+  encodeMessage,
+  keyValueKey,
+  LeaderRequestSchema,
+  LeaderResponseSchema,
+  LockRequestSchema,
+  LockResponseSchema,
+  marshal,
+  ProclaimRequestSchema,
+  ResignRequestSchema,
+  UnlockRequestSchema,
+} from "../../src/wire/index.ts";
+import { range, Service, type StreamRecord } from "./harness.ts";
+
+const name = Buffer.from("n");
+
+async function withLeases(...ids: bigint[]): Promise<Service> {
+  const service = await Service.open();
+  for (const id of ids) {
+    const request = marshal(encodeLeaseGrantRequest, { id, ttlSeconds: 600 });
+    await service.ok("/etcdserverpb.Lease/LeaseGrant", request);
+  }
+  return service;
+}
+
+/** Starts a call that may block, and lets it go as far as it can. */
+async function begin(service: Service, path: string, request: Buffer): Promise<StreamRecord> {
+  const record = service.stream(path);
+  record.send(request);
+  record.call.halfClose();
+  await service.pass(500);
+  return record;
+}
+
+const lock = (service: Service, lease: bigint) =>
+  begin(service, "/v3lockpb.Lock/Lock", encodeMessage(LockRequestSchema, { name, lease }));
+
+const unlock = (service: Service, key: string) =>
+  service.ok(
+    "/v3lockpb.Lock/Unlock",
+    encodeMessage(UnlockRequestSchema, { key: Buffer.from(key) }),
+  );
+
+const campaign = (service: Service, lease: bigint, value: string) =>
+  begin(
+    service,
+    "/v3electionpb.Election/Campaign",
+    encodeMessage(CampaignRequestSchema, { name, lease, value: Buffer.from(value) }),
+  );
+
+const revoke = (service: Service, id: bigint) =>
+  service.ok("/etcdserverpb.Lease/LeaseRevoke", marshal(encodeLeaseRevokeRequest, { id }));
+
+const heldKey = async (record: StreamRecord) =>
+  decodeMessage(LockResponseSchema, await record.next()).key.toString();
+
+async function queueOf(service: Service): Promise<string[]> {
+  const bytes = await service.ok("/etcdserverpb.KV/Range", range({ key: "n/", rangeEnd: "n0" }));
+  return decodeRangeResponse(bytes).kvs.map((kv) => keyValueKey(kv));
+}
+
+test("lock: waiters get it one at a time, in order of arrival (LO-01, LO-02)", async () => {
+  const service = await withLeases(0xcn, 0xbn, 0xan);
+  assert.equal(await heldKey(await lock(service, 0xcn)), "n/c");
+  const second = await lock(service, 0xbn);
+  const third = await lock(service, 0xan);
+  assert.equal(await heldKey(await lock(service, 0xcn)), "n/c", "the holder may ask again");
+  assert.deepEqual([second.messages, third.messages], [[], []]);
+  await unlock(service, "n/c");
+  assert.equal(await heldKey(second), "n/b");
+  await service.pass(500);
+  assert.deepEqual(third.messages, []);
+  await revoke(service, 0xbn);
+  assert.equal(await heldKey(third), "n/a");
+});
+
+test("lock: a waiter that gives up leaves the queue, and the next keeps waiting", async () => {
+  const service = await withLeases(1n, 2n, 3n);
+  await lock(service, 1n);
+  const second = await lock(service, 2n);
+  const third = await lock(service, 3n);
+  second.call.cancel();
+  await service.pass(500);
+  assert.deepEqual(await queueOf(service), ["n/1", "n/3"]);
+  assert.deepEqual(third.messages, []);
+  await unlock(service, "n/1");
+  assert.equal(await heldKey(third), "n/3");
+});
+
+test("lock and campaign: a waiter whose lease ended is never told that it won", async () => {
+  const service = await withLeases(1n, 2n, 3n);
+  await lock(service, 1n);
+  const waiters = [await lock(service, 2n), await campaign(service, 3n, "v")];
+  for (const id of [2n, 3n, 1n]) await revoke(service, id);
+  assert.deepEqual(await Promise.all(waiters.map((waiter) => waiter.ended())), [
+    { code: Code.UNKNOWN, message: "mutex: session is expired" },
+    { code: Code.UNKNOWN, message: "election: not leader" },
+  ]);
+});
+
+test("lock: without a lease it is held for 60 seconds", async () => {
+  const service = await withLeases();
+  const key = await heldKey(await lock(service, 0n));
+  await service.pass(58_000);
+  assert.deepEqual(await queueOf(service), [key]);
+  await service.pass(3_000);
+  assert.deepEqual(await queueOf(service), []);
+});
+
+test("lock: a stopping member sends waiters elsewhere", async () => {
+  const service = await withLeases(1n, 2n);
+  await lock(service, 1n);
+  const waiter = await lock(service, 2n);
+  service.rpc.drain();
+  assert.equal((await waiter.ended()).code, Code.UNAVAILABLE);
+});
+
+test("election: observers see each leader and value once (EL-01, EL-02, EL-03, EL-04, EL-05)", async () => {
+  const service = await withLeases(1n, 2n);
+  const path = (method: string) => `/v3electionpb.Election/${method}`;
+  const byName = encodeMessage(LeaderRequestSchema, { name });
+  const valueOf = (bytes: Buffer) =>
+    decodeMessage(LeaderResponseSchema, bytes).kv?.value.toString();
+  const observer = await begin(service, path("Observe"), byName);
+  const none = await service.call(path("Leader"), byName);
+  assert.deepEqual(none, { code: Code.UNKNOWN, message: "election: no leader" });
+
+  const won = await (await campaign(service, 1n, "a")).next();
+  const { leader } = decodeMessage(CampaignResponseSchema, won);
+  const second = await campaign(service, 2n, "b");
+  const proclaim = encodeMessage(ProclaimRequestSchema, { leader, value: Buffer.from("a2") });
+  await service.ok(path("Proclaim"), proclaim);
+  assert.equal(valueOf(await service.ok(path("Leader"), byName)), "a2");
+  assert.deepEqual(second.messages, []);
+  await service.ok(path("Resign"), encodeMessage(ResignRequestSchema, { leader }));
+  await second.next();
+  const late = await service.call(path("Proclaim"), proclaim);
+  assert.deepEqual(late, { code: Code.UNKNOWN, message: "election: not leader" });
+  await service.pass(500);
+  assert.deepEqual(observer.messages.map(valueOf), ["a", "a2", "b"]);
+});
