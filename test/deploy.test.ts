@@ -59,7 +59,11 @@ function ofKind(kind: string): Manifest[] {
 }
 
 test("deploy: every --flag and ETCD_ variable in deploy/ exists, and does something", () => {
-  const marks = new Map(FLAGS.map(({ name, mark }) => [name, mark]));
+  const working = new Set(
+    FLAGS.filter((flag) => (flag.ignored ?? flag.unsupported) === undefined).map(
+      ({ name }) => name,
+    ),
+  );
   const named: [string, string][] = [];
   const all = readdirSync(join(ROOT, "deploy"), { recursive: true }).map(
     (path) => `deploy/${path}`,
@@ -73,11 +77,11 @@ test("deploy: every --flag and ETCD_ variable in deploy/ exists, and does someth
     for (const [, name = ""] of text.matchAll(/^\s+- --([a-z-]+)=/gm)) named.push([path, name]);
   }
   assert.ok(named.length > 35, String(named.length));
-  for (const [path, name] of named) assert.equal(marks.get(name), "works", `${path}: ${name}`);
+  for (const [path, name] of named) assert.ok(working.has(name), `${path}: ${name}`);
 });
 
 /** Whoever may ask for health and metrics is decided by the network. */
-const PLAIN_METRICS = /^the scheme of http:\/\/[\d.]+:2381 is http: .* do not apply to it$/;
+const PLAIN_METRICS = /^the scheme of http:\/\/[\d.]+:2381 is http: it is served without TLS/;
 
 function checkWarnings(warnings: readonly string[]): void {
   assert.deepEqual(

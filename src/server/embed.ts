@@ -54,7 +54,7 @@ function settingsOf(options: StartMemberOptions): Settings {
   const settings: Settings = new Map();
   for (const [name, value] of Object.entries(options.flags ?? {})) {
     const flag = FLAG_BY_NAME.get(name);
-    if (flag === undefined) throw new ConfigError(`flags: --${name} is not known`);
+    if (flag === undefined) throw new ConfigError(`flags: --${name} is not a known flag`);
     const text = String(value);
     if (!isValue(flag, text)) throw new ConfigError(`flags: invalid value "${text}" for --${name}`);
     settings.set(name, text);

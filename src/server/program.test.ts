@@ -135,7 +135,7 @@ test("program: --help → every flag with its default, exit 0", async (t) => {
   const program = new Program(t, ["-h"]);
   assert.equal(await program.exit(), 0);
   assert.match(program.output, /^ {2}--data-dir '\$\{name\}\.etcd'$/m);
-  assert.match(program.output, /^ {2}--memory-mlock 'false'\n.*not available/m);
+  assert.match(program.output, /^ {2}--memory-mlock 'false'\n.*No effect: /m);
 });
 
 test("program: mistakes on the command line → exit 2 with usage; bad values → exit 1, one line", async (t) => {
@@ -145,9 +145,9 @@ test("program: mistakes on the command line → exit 2 with usage; bad values �
   const both = new Program(t, ["--name", "a"], { env: { ETCD_NAME: "b" } });
   assert.equal(await both.exit(), 1);
   assert.match(both.output, /^holdfast: conflicting environment variable "ETCD_NAME" .*\n$/);
-  const absent = new Program(t, ["--memory-mlock"]);
+  const absent = new Program(t, ["--proxy=on"]);
   assert.equal(await absent.exit(), 1);
-  assert.match(absent.output, /^holdfast: flag --memory-mlock of etcd is not available.*\n$/);
+  assert.match(absent.output, /^holdfast: --proxy is not supported.*\n$/);
 });
 
 test("program: serves, tells so in the lines that tools wait for, ends with 0 at SIGTERM (FR-13)", async (t) => {

@@ -60,7 +60,8 @@ async function allSettings(
   const ignored = [...settings.keys()].filter(
     (name) => name !== "config-file" && name !== "compat",
   );
-  for (const name of ignored) warn("ignored because there is a configuration file", `--${name}`);
+  for (const name of ignored)
+    warn("flag ignored because a configuration file is used", `--${name}`);
   const compat = settings.get("compat");
   if (compat !== undefined) given.set("compat", compat);
   applyFileRules(given, warn);
@@ -211,11 +212,7 @@ export async function serve(parts: readonly string[]): Promise<void> {
   const { config, warnings } = planned;
   let logger: HostLogger;
   try {
-    logger = openLog({
-      level: config.logLevel,
-      format: config.logFormat,
-      outputs: config.logOutputs,
-    });
+    logger = openLog(config.log);
   } catch (error) {
     print(STDERR, `holdfast: --log-outputs cannot be opened: ${(error as Error).message}\n`);
     process.exit(1);

@@ -1,6 +1,6 @@
 /**
- * What `--initial-cluster` must say of a member that has no log yet, in etcd's words. With a log
- * none of it counts.
+ * Checks of the bootstrap flags, with etcd's messages. They apply only to a member that has no WAL
+ * yet.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -17,6 +17,21 @@ type Wanted = Pick<
 /** Whether a member, however young, lives in the data directory. */
 export function isFounded(dataDirectory: string): boolean {
   return existsSync(join(dataDirectory, "member", "format"));
+}
+
+/**
+ * Ignoring a discovery service at the first start would make every member a cluster of its own.
+ * Later starts ignore it, as etcd's do. Throws ConfigError.
+ */
+export function refuseDiscoveryService({ flags }: ServerConfig): void {
+  const name = (["discovery", "discovery-endpoints", "discovery-token"] as const).find(
+    (candidate) => flags[candidate].length > 0,
+  );
+  if (name === undefined) return;
+  throw new ConfigError(
+    `cannot bootstrap with --${name}: discovery services are not supported; use ` +
+      "--initial-cluster or --discovery-srv",
+  );
 }
 
 /** Throws ConfigError. */

@@ -51,7 +51,7 @@ test("command line: what Go refuses is refused in its words", () => {
   assert.equal(refused("--max-wals", "-1"), 'invalid value "-1" for flag -max-wals: parse error');
   assert.match(refused("--auto-tls", "true"), /^config: 'true' is not a valid flag/);
   assert.match(refused("gateway", "start"), /^config: 'etcd gateway' is not available/);
-  assert.match(refused("restore", "x"), /^config: 'holdfast restore' comes with a later version/);
+  assert.match(refused("restore", "x"), /^config: 'holdfast restore' is not available/);
   assert.match(refused("extra"), /^config: 'extra' is not a valid flag/);
 });
 
@@ -127,7 +127,8 @@ test("flag values: durations, bools, integers and lists as Go reads them", () =>
 // A variable that a unit file had kept from an older etcd ended the start with exit code 2, after
 // which systemd does not try again.
 test("environment: variables that only older versions know → told as unknown, whatever they say", () => {
-  const older = { ETCD_ENABLE_V2: "true", ETCD_DEBUG: "x", ETCD_EXPERIMENTAL_MAX_LEARNERS: "2" };
+  const older = { ETCD_ENABLE_V2: "true", ETCD_DEBUG: "x" };
+  const experimental = { ETCD_EXPERIMENTAL_MAX_LEARNERS: "2" };
   const read = (environment: Record<string, string>): [string[], string[]] => {
     const warned: string[] = [];
     const settings: Settings = new Map();
@@ -135,8 +136,9 @@ test("environment: variables that only older versions know → told as unknown, 
     return [warned, [...settings.keys()]];
   };
   assert.deepEqual(read(older), [Object.keys(older).sort(), []]);
+  assert.deepEqual(read(experimental), [[], ["experimental-max-learners"]]);
   const { ETCD_DEBUG: _, ...valid } = older;
-  const [warned, names] = read({ ...valid, ETCD_COMPAT: "3.5" });
+  const [warned, names] = read({ ...valid, ...experimental, ETCD_COMPAT: "3.5" });
   assert.deepEqual(warned, []);
   assert.deepEqual(names, ["compat", "enable-v2", "experimental-max-learners"]);
 });

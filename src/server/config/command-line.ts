@@ -63,13 +63,11 @@ export function readCommandLine(parts: readonly string[]): CommandLine {
     }
     if (VERBS.has(rest)) {
       throw new ConfigError(
-        `'${rest}' must be the first word: type 'holdfast ${rest}', and its options behind that`,
+        `'${rest}' must be the first word: type 'holdfast ${rest}' followed by its options`,
       );
     }
     if (LATER_VERBS.has(rest)) {
-      throw new ConfigError(
-        `'holdfast ${rest}' comes with a later version; this one is the server alone`,
-      );
+      throw new ConfigError(`'holdfast ${rest}' is not available in this version`);
     }
     throw new ConfigError(`'${rest}' is not a valid flag. See 'holdfast --help'`);
   }

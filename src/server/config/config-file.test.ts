@@ -67,7 +67,7 @@ socket-options:
     "socket-reuse-port": "true",
   });
   const { config } = resolveConfig(new Map(Object.entries(settings)));
-  assert.equal(config.keepaliveMinTimeMs, 5000);
+  assert.equal(config.keepalive.minTimeMs, 5000);
   assert.deepEqual(config.retention, { mode: "periodic", periodMs: 3_600_000 });
 });
 
@@ -122,7 +122,7 @@ test("config file: yes, no, on and off are switches, and words elsewhere, as in 
     ...{ "pre-vote": "true", "auto-tls": "false", name: "no", "log-outputs": "on" },
     "max-wals": "8",
   });
-  assert.throws(() => read("pre-vote: 'yes'\n"), /"pre-vote" needs true or false/);
+  assert.throws(() => read("pre-vote: 'yes'\n"), /"pre-vote" must be true or false/);
 });
 
 test("config file: a key given twice → the last one counts, as in etcd, and the first is told", () => {
@@ -132,29 +132,34 @@ test("config file: a key given twice → the last one counts, as in etcd, and th
   );
   assert.deepEqual(settings, { name: "b", "key-file": "k" });
   assert.deepEqual(warned, [
-    "x.yml:2:1: given again further down, ignored here: client-transport-security",
-    "x.yml:1:1: given again further down, ignored here: name",
+    "x.yml:2:1: duplicate key; the later value is used: client-transport-security",
+    "x.yml:1:1: duplicate key; the later value is used: name",
   ]);
 });
 
-test("config file: old keys that have a new name → taken under that, unless it is given too", () => {
-  const after = (text: string): [Record<string, string>, string[]] => {
+test("config file: an experimental key → the current flag, unless that is set too", () => {
+  const learnersMax = (text: string): number => {
     const given = new Map(Object.entries(read(text).settings));
-    const told: string[] = [];
-    applyFileRules(given, (message, key) => void told.push(`${message}: ${key}`));
-    return [Object.fromEntries(given), told];
+    applyFileRules(given, () => undefined);
+    return resolveConfig(given).config.flags["max-learners"];
   };
-  const gone = "etcd 3.7 has this key of the configuration file no more";
-  const old = "experimental-max-learners";
-  assert.deepEqual(after(`${old}: 2\n`), [
-    { "max-learners": "2" },
-    [`${gone}, taken as max-learners: ${old}`],
-  ]);
-  assert.deepEqual(after(`${old}: 2\nmax-learners: 3\n`), [
-    { "max-learners": "3" },
-    [`${gone}, and max-learners is given: ignored: ${old}`],
-  ]);
-  assert.deepEqual(after(`${old}: 2\ncompat: '3.6'\n`)[1], []);
+  assert.equal(learnersMax("experimental-max-learners: 2\n"), 2);
+  assert.equal(learnersMax("experimental-max-learners: 2\nmax-learners: 3\n"), 3);
+});
+
+test("config file: LF, CRLF or CR line ends, with or without a byte order mark → the same", () => {
+  const lines = ["# a comment", "name: a", "client-transport-security:", "  auto-tls: true", ""];
+  for (const end of ["\n", "\r\n", "\r"]) {
+    for (const mark of ["", "\ufeff"]) {
+      assert.deepEqual(read(mark + lines.join(end)).settings, { name: "a", "auto-tls": "true" });
+    }
+  }
+});
+
+test("config file: nested too deeply → an error that says so", () => {
+  for (const text of [`name: ${"[".repeat(50_000)}`, `name:\n${"- ".repeat(50_000)}a`]) {
+    assert.throws(() => read(text), /^ConfigError: x\.yml.*nested too deeply/);
+  }
 });
 
 test("config file: listen-client-urls alone → the default is advertised, as in etcd, and told", () => {
@@ -199,13 +204,10 @@ test("config file: mistakes are told with line and column", () => {
     );
   refused("name: a\n  b: : c\n", /^x\.yml:[12]:\d+: /);
   refused('{"name": "a",\n "max-wals": }x', /^x\.yml:2:\d+: /);
-  refused("- a\n- b\n", /^x\.yml:1:1: expected keys and values/);
-  refused(
-    "\nmax-wals: many\n",
-    /^x\.yml:2:1: "max-wals" needs a whole number that is not negative/,
-  );
-  refused("pre-vote: [true]\n", /"pre-vote" needs true or false/);
-  refused("grpc-keepalive-timeout: 1.5\n", /needs nanoseconds, or text such as "5s"/);
-  refused("client-transport-security: yes\n", /"client-transport-security" needs keys below it/);
-  refused("name: {a: b}\n", /"name" needs text/);
+  refused("- a\n- b\n", /^x\.yml:1:1: expected a mapping/);
+  refused("\nmax-wals: many\n", /^x\.yml:2:1: "max-wals" must be a non-negative integer/);
+  refused("pre-vote: [true]\n", /"pre-vote" must be true or false/);
+  refused("grpc-keepalive-timeout: 1.5\n", /must be nanoseconds, or a string such as "5s"/);
+  refused("client-transport-security: yes\n", /"client-transport-security" must be a mapping/);
+  refused("name: {a: b}\n", /"name" must be a string/);
 });

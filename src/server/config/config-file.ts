@@ -1,7 +1,7 @@
 /**
  * The configuration file: YAML or JSON (which is YAML), with etcd's keys. Top-level keys are names
  * of flags; the security and socket keys are nested. Durations are whole nanoseconds, or text as
- * for a flag. Unlike etcd, a key that nobody knows is told by name, and a mistake by line and
+ * for a flag. Unlike etcd, it reports unknown keys by name, and errors with line and
  * column.
  */
 import {
@@ -18,7 +18,7 @@ import { isValue, type Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
 import { FLAG_BY_NAME, type Flag } from "./flag-table.ts";
 
-/** Bytes of a configuration file. Beyond: refused. */
+/** A larger configuration file is rejected. */
 const FILE_BYTES_MAX = 1024 * 1024;
 
 const NESTED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -83,7 +83,8 @@ export function readConfigFile(
     throw new ConfigError(`${path} is larger than ${FILE_BYTES_MAX} bytes`);
   }
   const lineCounter = new LineCounter();
-  const document = parseDocument(text, {
+  // YAML also ends a line at a lone CR. The parser does not, and would see one long comment.
+  const document = parseDocument(text.replaceAll(/\r\n?/g, "\n"), {
     lineCounter,
     logLevel: "silent",
     // As etcd reads it: yes, no, on and off are switches, and a key may come twice.
@@ -96,14 +97,17 @@ export function readConfigFile(
   };
   const mistake = document.errors[0];
   if (mistake !== undefined) {
-    const reason = mistake.message.split(/ at line \d+|\n/)[0] as string;
+    const isTooDeep = document.errors.some(({ code }) => code === "RESOURCE_EXHAUSTION");
+    const reason = isTooDeep
+      ? "the configuration is nested too deeply"
+      : (mistake.message.split(/ at line \d+|\n/)[0] as string);
     throw new ConfigError(`${at(mistake.pos[0])}: ${reason}`);
   }
   const settings: Settings = new Map();
   const { contents } = document;
   if (contents === null || (isScalar(contents) && contents.value === null)) return settings;
   if (!isMap(contents)) {
-    throw new ConfigError(`${at(contents.range?.[0] ?? 0)}: expected keys and values`);
+    throw new ConfigError(`${at(contents.range?.[0] ?? 0)}: expected a mapping of keys to values`);
   }
   new Reader(settings, at, warn).top(contents as Keys);
   return settings;
@@ -140,7 +144,7 @@ class Reader {
   #inside(key: string, names: Readonly<Record<string, string>>, outer: KeyAndValue): void {
     const value = outer.value;
     if (value === null || (isScalar(value) && value.value === null)) return;
-    if (!isMap(value)) throw new ConfigError(`${this.#place(outer)}: "${key}" needs keys below it`);
+    if (!isMap(value)) throw new ConfigError(`${this.#place(outer)}: "${key}" must be a mapping`);
     for (const [inner, pair] of this.#lastOfEach(value as Keys)) {
       const name = Object.hasOwn(names, inner) ? names[inner] : undefined;
       if (name === undefined) this.#unknown(`${key}.${inner}`, pair);
@@ -155,7 +159,7 @@ class Reader {
       const key = keyOf(pair);
       const earlier = last.get(key);
       if (earlier !== undefined) {
-        this.#warn(`${this.#place(earlier)}: given again further down, ignored here`, key);
+        this.#warn(`${this.#place(earlier)}: duplicate key; the later value is used`, key);
       }
       last.set(key, pair);
     }
@@ -172,7 +176,7 @@ class Reader {
     const text = textOf(pair.value, flag);
     if (text === "" && flag.kind !== "string") return;
     if (text === undefined || !isValue(flag, text)) {
-      throw new ConfigError(`${this.#place(pair)}: "${key}" needs ${WANTED[flag.kind]}`);
+      throw new ConfigError(`${this.#place(pair)}: "${key}" must be ${WANTED[flag.kind]}`);
     }
     this.#settings.set(flag.name, text);
   }
@@ -184,12 +188,12 @@ class Reader {
 
 const WANTED: Readonly<Record<Flag["kind"], string>> = {
   bool: "true or false",
-  duration: 'nanoseconds, or text such as "5s"',
-  int: "a whole number",
-  uint: "a whole number that is not negative",
-  list: "text, comma-separated, or a list",
-  string: "text",
-  urls: "URLs, comma-separated, or a list",
+  duration: 'nanoseconds, or a string such as "5s"',
+  int: "an integer",
+  uint: "a non-negative integer",
+  list: "a list or a comma-separated string",
+  string: "a string",
+  urls: "a list or a comma-separated string of URLs",
 };
 
 function keyOf(pair: KeyAndValue): string {

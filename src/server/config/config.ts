@@ -1,87 +1,54 @@
-/** What a member is told at its start, checked and typed: flags, environment or file made this. */
 import type { BackupSettings } from "../../backup/index.ts";
+import type { LogOptions, TlsOptions } from "../../host/index.ts";
 import type { BootstrapMember, Retention } from "../../member/index.ts";
-import type { LogLevel } from "../../io/index.ts";
-import type { TlsOptions } from "../../host/index.ts";
+import type { Flags } from "./flag-table.ts";
 
-/** What one kind of port shows and asks for; and what a member shows when it dials others. */
+/** The TLS settings of the client listeners, or of the peer listeners and connections. */
 export interface TlsSide {
-  /** Undefined: https URLs cannot be listened on, unless `isAuto`. */
+  /** Undefined if no certificate was given. Then https URLs need `isAuto`. */
   readonly files: TlsOptions | undefined;
-  /** The peer side alone: with the client certificate, if one was given apart. */
+  /** For outgoing peer connections, which may present another certificate than the listeners. */
   readonly dialling: TlsOptions | undefined;
-  /** Makes a certificate under `<data>/fixtures` when `files` is missing (TL-05). */
+  /** Generate a certificate under `<data-dir>/fixtures` if `files` is undefined. */
   readonly isAuto: boolean;
 }
 
+/**
+ * A member's validated configuration. Read a flag from `flags`. The other fields say who and where
+ * the member is, or are computed from several flags; use them instead of those flags.
+ */
 export interface ServerConfig {
+  readonly flags: Flags;
+
   readonly name: string;
   readonly dataDirectory: string;
   readonly walDirectory: string | undefined;
 
   readonly listenClientUrls: readonly string[];
-  /** HTTP pages on ports of their own; the client URLs are left to gRPC then. */
+  /** If there are any, the client URLs serve only gRPC. */
   readonly listenClientHttpUrls: readonly string[];
   readonly listenMetricsUrls: readonly string[];
-  /** Undefined: what is listened on, with the real ports. */
+  /** Undefined means the listen URLs, with the ports that were bound. */
   readonly advertiseClientUrls: readonly string[] | undefined;
-
   readonly listenPeerUrls: readonly string[];
   readonly advertisePeerUrls: readonly string[];
-  /** Of a member that has no log yet: who the others are, by name. */
+
+  /** Only used by a member that has no WAL yet. */
   readonly initialCluster: readonly BootstrapMember[];
   readonly initialClusterState: "new" | "existing";
   readonly clusterToken: string;
-  readonly strictReconfigCheck: boolean;
-  readonly preVote: boolean;
-  readonly learnersMax: number;
-  /** Keeps the data and drops all other members. */
-  readonly forceNewCluster: boolean;
-  readonly electionTickAdvance: boolean;
-  readonly peerReadTimeoutMs: number;
-  readonly peerWriteTimeoutMs: number;
 
   readonly clientTls: TlsSide;
   readonly peerTls: TlsSide;
-  readonly selfSignedValidityYears: number;
-
-  /** 0 = the default, negative = none. */
-  readonly quotaBytes: number;
-  readonly requestBytesMax: number;
-  /** 0 = the store's own. */
-  readonly commitIntervalMs: number;
-  readonly commitOperations: number;
-  readonly txnOpsMax: number;
-  readonly concurrentStreamsMax: number;
-  readonly keepaliveMinTimeMs: number;
-  readonly keepaliveIntervalMs: number;
-  readonly keepaliveTimeoutMs: number;
-
-  readonly heartbeatMs: number;
-  readonly electionTimeoutMs: number;
-  readonly snapshotCount: number;
-  readonly snapshotCatchUpEntries: number;
-  readonly walsMax: number;
+  readonly keepalive: {
+    readonly minTimeMs: number;
+    readonly timeMs: number;
+    readonly timeoutMs: number;
+  };
   readonly retention: Retention;
-  readonly compactionBatchLimit: number;
-  readonly compactionSleepMs: number;
-  readonly watchProgressIntervalMs: number;
-
-  /** Undefined = no scheduled backups. */
+  /** Undefined if scheduled backups are disabled. */
   readonly backup: BackupSettings | undefined;
-  /** Where the state of a new cluster of one comes from. */
-  readonly initialRestoreFrom: string | undefined;
-
-  /** Minor version that we answer as: 4 to 7. */
+  readonly log: LogOptions;
+  /** The etcd minor version to behave as: 4 to 7. */
   readonly minorVersion: number;
-  readonly logLevel: LogLevel;
-  readonly logFormat: "json" | "console";
-  readonly logOutputs: readonly string[];
-  readonly reusePort: boolean;
-  /** Acknowledge what a crash may lose; for tests of clients. */
-  readonly unsafeNoFsync: boolean;
-  readonly rollbackProtection: "detect" | "strict";
-  /** On another volume than the data. */
-  readonly witnessDirectory: string | undefined;
-  readonly acceptsRollback: boolean;
 }

@@ -1,33 +1,44 @@
-/** docs/reference/flags.md lists what the table has; with REWRITE=1 this test renews the page. */
+/** docs/reference/flags.md lists the flag table. With REWRITE=1 this test regenerates the list. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { isValue } from "./command-line.ts";
-import { FLAGS } from "./flag-table.ts";
+import { describeFlag, type Flag, FLAGS } from "./flag-table.ts";
 
 const PAGE = fileURLToPath(new URL("../../../docs/reference/flags.md", import.meta.url));
-const TABLE = /(^\|[^\n]*\|\n)+/m;
+const MARKER = "<!-- The rest of this page is generated from src/server/config/flags/. -->\n";
 
-function table(): string {
-  const rows = FLAGS.map((flag) => {
-    const until = flag.untilMinor === undefined ? "" : `, up to 3.${flag.untilMinor}`;
-    const fallback = flag.fallback === "" ? "" : `\`${flag.fallback}\``;
-    return `| ${flag.name} | ${flag.kind} | ${fallback} | ${flag.mark}${until} | ${flag.help} |`;
-  });
-  return `${["| flag | kind | default | here | what |", "|---|---|---|---|---|", ...rows].join("\n")}\n`;
+function row(flag: Flag): string {
+  const text = describeFlag(flag)
+    .replaceAll(/--[a-z][a-z0-9=-]*|_etcd-[\w.-]+/g, "`$&`")
+    .replaceAll("* ", "`*` ");
+  const until = flag.untilMinor === undefined ? "" : ` Removed in etcd 3.${flag.untilMinor + 1}.`;
+  const shownDefault = flag.default === "" ? "" : `\`${flag.default}\``;
+  return `| \`--${flag.name}\` | ${flag.kind} | ${shownDefault} | ${text}${until} |\n`;
+}
+
+function generated(): string {
+  const sections = Map.groupBy(FLAGS, ({ section }) => section ?? "Old spellings");
+  const head = "| Flag | Type | Default | Description |\n|---|---|---|---|\n";
+  return [...sections]
+    .map(([name, flags]) => `\n## ${name}\n\n${head}${flags.map(row).join("")}`)
+    .join("");
 }
 
 test("flags page: lists every flag as the table has it", () => {
-  const page = readFileSync(PAGE, "utf8");
-  if (process.env["REWRITE"] === "1") writeFileSync(PAGE, page.replace(TABLE, table));
-  assert.equal(TABLE.exec(readFileSync(PAGE, "utf8"))?.[0], table());
+  const [introduction] = readFileSync(PAGE, "utf8").split(MARKER);
+  const wanted = `${introduction}${MARKER}${generated()}`;
+  if (process.env["REWRITE"] === "1") writeFileSync(PAGE, wanted);
+  assert.equal(readFileSync(PAGE, "utf8"), wanted);
 });
 
-test("flag table: names are unique, and every default is a value of its kind", () => {
+test("flag table: names are unique, defaults are valid, and help is a sentence", () => {
   assert.equal(new Set(FLAGS.map((flag) => flag.name)).size, FLAGS.length);
   for (const flag of FLAGS) {
-    assert.ok(isValue(flag, flag.fallback), flag.name);
-    for (const off of flag.off ?? []) assert.ok(isValue(flag, off), flag.name);
+    assert.ok(isValue(flag, flag.default), flag.name);
+    assert.ok(isValue(flag, flag.atLeast ?? flag.default), flag.name);
+    assert.ok(flag.choices?.includes(flag.default) ?? true, flag.name);
+    assert.match(flag.help, /^\S+ \S+ .*\.$/, flag.name);
   }
 });

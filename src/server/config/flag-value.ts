@@ -35,12 +35,16 @@ export function readBool(text: string): boolean | undefined {
   return FALSE.has(text) ? false : undefined;
 }
 
-/** Decimal, or with a prefix 0x, 0o, 0b; digits may be parted by underscores. */
+/**
+ * Decimal, or with the prefix 0x, 0o or 0b; underscores may separate digits. A 64-bit value that a
+ * number cannot hold, which operators use for "unlimited", becomes the largest one that it can.
+ */
 export function readInteger(text: string): number | undefined {
   const match = /^([+-]?)(0[xX][0-9a-fA-F_]+|0[oO][0-7_]+|0[bB][01_]+|\d[\d_]*)$/.exec(text);
   if (match === null) return undefined;
-  const value = Number((match[2] as string).replaceAll("_", "").toLowerCase());
-  if (!Number.isSafeInteger(value)) return undefined;
+  const magnitude = Number((match[2] as string).replaceAll("_", "").toLowerCase());
+  if (Number.isNaN(magnitude) || magnitude > 2 ** 64) return undefined;
+  const value = Math.min(magnitude, Number.MAX_SAFE_INTEGER);
   return match[1] === "-" ? -value : value;
 }
 

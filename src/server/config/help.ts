@@ -1,5 +1,5 @@
-/** What `--help`, `--version` and a mistake on the command line print. */
-import { type Flag, FLAGS, type FlagSection } from "./flag-table.ts";
+/** The texts of `--help`, `--version` and a usage error. */
+import { describeFlag, FLAGS } from "./flag-table.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "./versions.ts";
 
 export const USAGE = `Usage:
@@ -8,73 +8,62 @@ export const USAGE = `Usage:
     Start a member.
 
   holdfast --config-file FILE
-    Start a member with the options of a YAML or JSON file; flags and environment do not count then.
+    Start a member configured by a YAML or JSON file. Flags and environment variables are ignored.
 
   holdfast dev
-    Run a cluster on this machine for trying things out; holdfast dev --help says more.
+    Run a local cluster for development.
 
   holdfast ctl
-    Talk to a cluster, as etcdctl; holdfast ctl --help says more. Through a link named etcdctl too.
+    Send requests to a cluster, like etcdctl. A link named etcdctl runs this too.
 
   holdfast health
-    All members of a cluster at a glance; holdfast health --help says more.
+    Check the health of every member of a cluster.
 
   holdfast utl
-    Work on the files of a member that does not run, as etcdutl; holdfast utl --help says more.
+    Work on snapshots and the files of a stopped member, like etcdutl.
 
   holdfast disaster DIR...
-    When a majority is lost for good: what the survivors have, and a cluster made of the best one.
+    After a permanent loss of quorum, compare the surviving members and rebuild from the best.
 
   holdfast --version
     Show the version.
 
   holdfast --help
-    Show all flags.
+    Show all server flags. Each command has its own --help.
 `;
 
 const EXAMPLES = `Examples:
 
   holdfast
-    A member for trying things out: data in ./default.etcd, clients on http://localhost:2379.
+    A development member with its data in ./default.etcd, serving http://localhost:2379.
 
   holdfast --name a --data-dir /var/lib/holdfast \\
     --listen-client-urls https://10.0.0.1:2379,http://127.0.0.1:2379 \\
     --advertise-client-urls https://10.0.0.1:2379 \\
     --cert-file server.pem --key-file server.key --trusted-ca-file ca.pem
-    A member that asks its clients for certificates, and serves this machine without.
+    A member that requires client certificates from the network, and serves localhost without TLS.
 
   holdfast --listen-client-urls unix:///run/holdfast.sock --advertise-client-urls unix:///run/holdfast.sock
-    A member behind a unix socket.
+    A member that listens on a unix socket.
 
-Every flag can also be set in the environment: --data-dir as ETCD_DATA_DIR. The same option given
-both ways is an error.
+Every flag can also be set in the environment: --data-dir as ETCD_DATA_DIR. Setting an option
+both ways is an error. The --experimental- spellings of etcd 3.4 to 3.6 are accepted too.
 `;
 
-const SECTIONS: readonly FlagSection[] = [
-  "Member",
-  "Clustering",
-  "Security",
-  "Auth",
-  "Monitoring",
-  "Logging",
-  "Tuning",
-  "Unsafe",
-  "Holdfast",
-];
+const HELP_COLUMNS = 100;
 
-const NOTES: Readonly<Record<Flag["mark"], string>> = {
-  works: "",
-  moot: " (without effect here)",
-  absent: " (not available in this version)",
-  obsolete: " (without effect)",
-};
+/** Breaks `text` into indented lines that fit the help. */
+function wrapped(text: string): string {
+  const line = new RegExp(`(.{1,${HELP_COLUMNS - 4}}|\\S+)(?: |$)`, "g");
+  return text.replaceAll(line, "    $1\n");
+}
 
 export function helpText(): string {
   const parts = [USAGE];
-  for (const section of SECTIONS) {
-    const flags = FLAGS.filter((flag) => flag.section === section);
+  for (const [section, flags] of Map.groupBy(FLAGS, (flag) => flag.section)) {
+    if (section === undefined) continue;
     const lines = flags.map(
-      (flag) => `  --${flag.name} '${flag.fallback}'\n    ${describe(flag)}\n`,
+      (flag) => `  --${flag.name} '${flag.default}'\n${wrapped(describeFlag(flag))}`,
     );
     parts.push(`${section}:\n\n${lines.join("")}`);
   }
@@ -82,11 +71,7 @@ export function helpText(): string {
   return parts.join("\n");
 }
 
-function describe(flag: Flag): string {
-  return `${flag.help}${NOTES[flag.mark]}`;
-}
-
-/** The first line is what tools choose flags by. */
+/** Tools parse the first line to decide which flags to pass. */
 export function versionText(minorVersion: number): string {
   return (
     `etcd Version: ${serverVersionOf(minorVersion)}\n` +

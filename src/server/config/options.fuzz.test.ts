@@ -50,7 +50,7 @@ test("options fuzz: any command line and environment → a configuration or a re
         assert.ok(flag !== undefined && isValue(flag, text));
       }
       const { config } = resolveConfig(settings);
-      assert.ok(config.electionTimeoutMs >= 5 * config.heartbeatMs);
+      assert.ok(config.flags["election-timeout"] >= 5 * config.flags["heartbeat-interval"]);
       accepted += 1;
     } catch (error) {
       if (!isRefusal(error)) throw new Error(`on ${JSON.stringify(parts)}`, { cause: error });

@@ -1,13 +1,24 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Settings } from "./command-line.ts";
 import type { ServerConfig } from "./config.ts";
 import { ConfigError, UsageError } from "./config-error.ts";
-import { FLAGS } from "./flag-table.ts";
+import { type Flag, FLAGS } from "./flag-table.ts";
 import { resolveConfig } from "./server-config.ts";
 
 function resolve(flags: Record<string, string>): ServerConfig {
   return resolveConfig(new Map(Object.entries(flags))).config;
+}
+
+function warningsOf(flags: Record<string, string>): readonly string[] {
+  return resolveConfig(new Map(Object.entries(flags))).warnings;
+}
+
+/** A valid value that is not the flag's default. */
+function otherValue({ name, kind, default: text }: Flag): string {
+  if (kind === "bool") return String(text !== "true");
+  if (kind === "duration") return "7h";
+  if (name === "feature-gates") return "InitialCorruptCheck=true";
+  return kind === "int" || kind === "uint" ? "77" : "something";
 }
 
 function refusal(flags: Record<string, string>): string {
@@ -31,17 +42,17 @@ test("config: no option at all → etcd's defaults", () => {
   ]);
   assert.equal(config.clusterToken, "etcd-cluster");
   assert.equal(config.minorVersion, 7);
-  assert.equal(config.requestBytesMax, 1_572_864);
-  assert.equal(config.concurrentStreamsMax, 4_294_967_295);
+  assert.equal(config.flags["max-request-bytes"], 1_572_864);
+  assert.equal(config.flags["max-concurrent-streams"], 4_294_967_295);
+  assert.deepEqual(config.keepalive, { minTimeMs: 5000, timeMs: 7_200_000, timeoutMs: 20_000 });
   assert.deepEqual(
-    [config.keepaliveMinTimeMs, config.keepaliveIntervalMs, config.keepaliveTimeoutMs],
-    [5000, 7_200_000, 20_000],
+    [config.flags["heartbeat-interval"], config.flags["election-timeout"]],
+    [100, 1000],
   );
-  assert.deepEqual([config.heartbeatMs, config.electionTimeoutMs], [100, 1000]);
   assert.deepEqual(config.retention, { mode: "off" });
-  assert.equal(config.watchProgressIntervalMs, 600_000);
+  assert.equal(config.flags["watch-progress-notify-interval"], 600_000);
   assert.equal(config.clientTls.files, undefined);
-  assert.deepEqual(config.logOutputs, ["default"]);
+  assert.deepEqual(config.log.outputs, ["default"]);
 });
 
 test("config: the name makes the data directory and the cluster", () => {
@@ -50,18 +61,28 @@ test("config: the name makes the data directory and the cluster", () => {
   assert.deepEqual(config.initialCluster, [{ name: "m1", peerUrls: ["http://10.0.0.1:2380"] }]);
 });
 
-test("config: what is said of the cluster, typed, with etcd's defaults (section 12.1)", () => {
+test("config: what is said of the cluster, typed, with etcd's defaults", () => {
   const config = resolve({});
   assert.deepEqual(config.listenPeerUrls, ["http://localhost:2380"]);
   assert.deepEqual(config.advertisePeerUrls, ["http://localhost:2380"]);
   assert.equal(config.initialClusterState, "new");
   assert.deepEqual(
-    [config.preVote, config.strictReconfigCheck, config.forceNewCluster],
+    [
+      config.flags["pre-vote"],
+      config.flags["strict-reconfig-check"],
+      config.flags["force-new-cluster"],
+    ],
     [true, true, false],
   );
-  assert.deepEqual([config.learnersMax, config.snapshotCatchUpEntries], [1, 5000]);
-  assert.deepEqual([config.peerReadTimeoutMs, config.peerWriteTimeoutMs], [5000, 5000]);
-  assert.equal(config.electionTickAdvance, true);
+  assert.deepEqual(
+    [config.flags["max-learners"], config.flags["snapshot-catchup-entries"]],
+    [1, 5000],
+  );
+  assert.deepEqual(
+    [config.flags["raft-read-timeout"], config.flags["raft-write-timeout"]],
+    [5000, 5000],
+  );
+  assert.equal(config.flags["initial-election-tick-advance"], true);
   const other = resolve({
     "initial-cluster": "b=http://b:1,a=http://a:2,a=http://a:1",
     "initial-cluster-state": "existing",
@@ -70,21 +91,25 @@ test("config: what is said of the cluster, typed, with etcd's defaults (section 
     "max-learners": "3",
     "force-new-cluster": "true",
     "initial-election-tick-advance": "false",
-    "raft-read-timeout": "2s",
+    "raft-read-timeout": "8s",
   });
   assert.deepEqual(other.initialCluster, [
     { name: "a", peerUrls: ["http://a:1", "http://a:2"] },
     { name: "b", peerUrls: ["http://b:1"] },
   ]);
   assert.deepEqual(
-    [other.preVote, other.strictReconfigCheck, other.forceNewCluster, other.electionTickAdvance],
+    [
+      other.flags["pre-vote"],
+      other.flags["strict-reconfig-check"],
+      other.flags["force-new-cluster"],
+      other.flags["initial-election-tick-advance"],
+    ],
     [false, false, true, false],
   );
-  assert.deepEqual([other.learnersMax, other.peerReadTimeoutMs], [3, 2000]);
+  assert.deepEqual([other.flags["max-learners"], other.flags["raft-read-timeout"]], [3, 8000]);
   // A variable that was not set: three members would be three clusters.
   assert.deepEqual(resolve({ "initial-cluster": "" }).initialCluster, []);
   assert.match(refusal({ "initial-cluster-state": "old" }), /unexpected clusterState "old"/);
-  assert.match(refusal({ "raft-read-timeout": "0s" }), /--raft-read-timeout must be >0/);
 });
 
 test("config: peer TLS has its own files, its own pair for calls, and one kind of names (TL-04, TL-06)", () => {
@@ -168,7 +193,7 @@ test("config: https without a certificate is refused, half of one too (TL-06)", 
   assert.match(mixed.warnings.join(), /the scheme of http:\/\/localhost:2379 is http/);
 });
 
-test("config: backups are on with a location, and their times have defaults (EQ-c5)", () => {
+test("config: backups are on with a location, and their times have defaults", () => {
   assert.equal(resolve({}).backup, undefined);
   assert.deepEqual(resolve({ "backup-location": "/b" }).backup, {
     location: "/b",
@@ -184,10 +209,13 @@ test("config: backups are on with a location, and their times have defaults (EQ-
 });
 
 test("config: how often the store commits is the store's own choice, or as told", () => {
-  const { commitIntervalMs, commitOperations } = resolve({});
-  assert.deepEqual([commitIntervalMs, commitOperations], [0, 0]);
+  const { flags } = resolve({});
+  assert.deepEqual([flags["backend-batch-interval"], flags["backend-batch-limit"]], [0, 0]);
   const told = resolve({ "backend-batch-limit": "500", "backend-batch-interval": "0.1s" });
-  assert.deepEqual([told.commitIntervalMs, told.commitOperations], [100, 500]);
+  assert.deepEqual(
+    [told.flags["backend-batch-interval"], told.flags["backend-batch-limit"]],
+    [100, 500],
+  );
 });
 
 test("config: retention in hours, durations or revisions", () => {
@@ -198,46 +226,84 @@ test("config: retention in hours, durations or revisions", () => {
   assert.deepEqual(retention("revision", "1000"), { mode: "revision", revisions: 1000 });
   assert.deepEqual(retention("revision", "0"), { mode: "off" });
   assert.deepEqual(retention("periodic", "0s"), { mode: "off" });
-  assert.match(
-    refusal({ "auto-compaction-mode": "revision", "auto-compaction-retention": "1h" }),
-    /not a count of revisions/,
-  );
+  assert.deepEqual(retention("revision", "1h"), { mode: "revision", revisions: 3.6e12 });
+  assert.deepEqual(retention("", "010"), { mode: "periodic", periodMs: 36_000_000 });
+  assert.match(refusal({ "auto-compaction-retention": "-1" }), /neither a number nor a duration/);
   assert.match(refusal({ "auto-compaction-mode": "x" }), /unknown auto-compaction-mode "x"/);
 });
 
-test("config: a flag of etcd that is not here yet is refused by name, unless it leaves it off", () => {
-  for (const flag of FLAGS.filter(({ mark }) => mark === "absent")) {
-    const settings: Settings = new Map([
-      [flag.name, flag.fallback],
-      ["compat", `3.${flag.untilMinor ?? 7}`],
+test("config: every flag at its default → accepted under every --compat", () => {
+  for (const compat of ["3.4", "3.5", "3.6", "3.7"]) {
+    const all = Object.fromEntries(FLAGS.map((flag) => [flag.name, flag.default]));
+    assert.deepEqual(resolve({ ...all, compat }).flags, resolve({ compat }).flags);
+  }
+  assert.match(refusal({ compat: "3.8" }), /choose one of 3\.4, 3\.5, 3\.6, 3\.7/);
+});
+
+test("config: a flag without effect → one warning, and none at its default", () => {
+  for (const flag of FLAGS.filter(({ ignored }) => ignored !== undefined)) {
+    assert.deepEqual(warningsOf({ [flag.name]: otherValue(flag) }), [
+      `--${flag.name} has no effect: ${flag.ignored}`,
     ]);
-    resolveConfig(settings);
-    const other = { bool: "true", duration: "7h", int: "77", uint: "77" } as Record<string, string>;
-    let value = other[flag.kind] ?? "something";
-    if (value === "true" && flag.fallback === "true") value = "false";
-    if ((flag.off ?? []).includes(value)) continue;
-    settings.set(flag.name, value);
-    assert.throws(
-      () => resolveConfig(settings),
-      new RegExp(`flag --${flag.name} of etcd is not available`),
-      flag.name,
-    );
+    assert.deepEqual(warningsOf({ [flag.name]: flag.default }), []);
   }
 });
 
-test("config: experimental names work up to 3.6, and say what replaced them", () => {
-  const old = { "experimental-watch-progress-notify-interval": "5s" };
-  assert.equal(resolve({ ...old, compat: "3.6" }).watchProgressIntervalMs, 5000);
-  assert.equal(resolve({ ...old, compat: "3.4" }).minorVersion, 4);
-  assert.match(refusal(old), /3\.7 has it no more: use --watch-progress-notify-interval/);
-  assert.match(
-    refusal({ ...old, compat: "3.6", "watch-progress-notify-interval": "1s" }),
-    /both --experimental-watch-progress-notify-interval and --watch-progress-notify-interval/,
-  );
-  const gate = { "experimental-initial-corrupt-check": "true", compat: "3.5" };
-  const { warnings } = resolveConfig(new Map(Object.entries(gate)));
-  assert.match(warnings.join(), /use --feature-gates=InitialCorruptCheck=true/);
-  assert.match(refusal({ compat: "3.8" }), /choose one of 3\.4, 3\.5, 3\.6, 3\.7/);
+test("config: a flag that is unsafe to ignore → refused by name", () => {
+  for (const flag of FLAGS.filter(({ unsupported }) => unsupported !== undefined)) {
+    const message = refusal({ [flag.name]: otherValue(flag) });
+    assert.match(message, new RegExp(`^--${flag.name} is not supported: `));
+  }
+});
+
+test("config: an experimental spelling → the current flag and one warning, under every --compat", () => {
+  for (const flag of FLAGS.filter(({ replacedBy }) => replacedBy !== undefined)) {
+    const [value, current] = [otherValue(flag), flag.replacedBy ?? ""];
+    for (const compat of ["3.4", "3.7"]) {
+      const given = { [flag.name]: value, compat };
+      assert.deepEqual(resolve(given).flags, resolve({ [current]: value, compat }).flags);
+      assert.equal(warningsOf(given).length, 1, flag.name);
+    }
+  }
+  const both = { "experimental-max-learners": "2", "max-learners": "3" };
+  assert.equal(resolve(both).flags["max-learners"], 3);
+  assert.match(warningsOf(both).join(), /is ignored because --max-learners is also set/);
+});
+
+test("config: zero and small values → what etcd makes of them", () => {
+  const cases = [
+    ["snapshot-count", "0", 10_000],
+    ["snapshot-catchup-entries", "0", 5000],
+    ["max-concurrent-streams", "0", 4_294_967_295],
+    ["compaction-batch-limit", "0", 1000],
+    ["compaction-sleep-interval", "0", 10],
+    ["watch-progress-notify-interval", "0", 600_000],
+    ["watch-progress-notify-interval", "-1s", 600_000],
+    ["watch-progress-notify-interval", "1ms", 100],
+    ["warning-unary-request-duration", "0", 300],
+    ["warning-apply-duration", "0", 0],
+    ["raft-read-timeout", "0", 5000],
+    ["raft-write-timeout", "1s", 5000],
+    ["self-signed-cert-validity", "0", 1],
+    ["backend-batch-limit", "-1", 0],
+    ["max-txn-ops", "0", 0],
+    ["max-wals", "0", 0],
+    ["max-learners", "0", 0],
+    ["quota-backend-bytes", "-1", -1],
+    ["quota-backend-bytes", "9223372036854775807", Number.MAX_SAFE_INTEGER],
+  ] as const;
+  for (const [name, text, wanted] of cases) {
+    assert.equal(resolve({ [name]: text }).flags[name], wanted, `--${name}=${text}`);
+  }
+  const keepalive = (interval: string, timeout: string): number[] => {
+    const given = { "grpc-keepalive-interval": interval, "grpc-keepalive-timeout": timeout };
+    const { timeMs, timeoutMs } = resolve(given).keepalive;
+    return [timeMs, timeoutMs];
+  };
+  assert.deepEqual(keepalive("0", "1s"), [7_200_000, 20_000]);
+  assert.deepEqual(keepalive("3s", "0"), [7_200_000, 20_000]);
+  assert.deepEqual(keepalive("1ms", "2s"), [1000, 2000]);
+  assert.equal(resolve({ "grpc-keepalive-min-time": "0" }).keepalive.minTimeMs, 300_000);
 });
 
 test("config: feature gates and log options are checked by name", () => {
@@ -248,7 +314,8 @@ test("config: feature gates and log options are checked by name", () => {
   assert.match(refusal({ "log-level": "loud" }), /unrecognized level "loud"/);
   assert.match(refusal({ "log-format": "xml" }), /unknown log format/);
   assert.match(refusal({ "log-outputs": "default,x" }), /multi logoutput/);
-  assert.match(refusal({ logger: "capnslog" }), /unknown logger option "capnslog"/);
-  assert.equal(refusal({ logger: "capnslog", compat: "3.4" }), "");
+  assert.match(refusal({ logger: "logrus" }), /unknown logger option "logrus"/);
+  assert.equal(refusal({ logger: "capnslog" }), "");
+  assert.equal(resolve({ "log-level": "WARNING" }).log.level, "warn");
   assert.equal(refusal({ "v2-deprecation": "gone", force: "true" }), "");
 });

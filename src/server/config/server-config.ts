@@ -1,299 +1,200 @@
-/** From texts to one checked, typed configuration. Messages follow etcd's where it has one. */
-import { LOG_LEVELS } from "../../host/index.ts";
-import type { Retention } from "../../member/index.ts";
-import type { LogLevel } from "../../io/index.ts";
-import type { Settings } from "./command-line.ts";
+/**
+ * Builds the server's configuration: the rules that involve more than one flag. Error messages are
+ * etcd's where it has one.
+ */
 import type { BackupSettings } from "../../backup/index.ts";
+import type { Retention } from "../../member/index.ts";
+import type { Settings } from "./command-line.ts";
+import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
-import { ConfigError, UsageError } from "./config-error.ts";
-import {
-  FEATURE_GATES,
-  FLAG_BY_NAME,
-  type Flag,
-  GATE_BY_EXPERIMENTAL,
-  isRemoved,
-} from "./flag-table.ts";
+import { FEATURE_GATES, type Flags } from "./flag-table.ts";
 import { readBool, readDurationMs, readInteger, readList } from "./flag-value.ts";
+import { CLUSTERING_FLAGS } from "./flags/clustering.ts";
 import { readInitialCluster } from "./initial-cluster.ts";
-import { Options } from "./options.ts";
+import { logOf } from "./log-config.ts";
+import { type ParsedFlags, parseFlags } from "./parse-flags.ts";
 import { checkTls, tlsOf } from "./tls-config.ts";
+import { advertiseUrlsOf, listenUrlsOf } from "./url-flags.ts";
 import { minorVersionOf } from "./versions.ts";
 
 export interface Resolved {
   readonly config: ServerConfig;
-  /** To be logged once there is a log. */
+  /** To be logged once the log is open. */
   readonly warnings: readonly string[];
 }
 
 const ELECTION_MS_MAX = 50_000;
-const SNAPSHOT_COUNT_DEFAULT = 10_000;
 const REQUEST_BYTES_WARNED = 10 * 1024 * 1024;
+/** What grpc-go uses when etcd passes it no keepalive settings. */
+const GRPC_GO_KEEPALIVE = { minTimeMs: 300_000, timeMs: 7_200_000, timeoutMs: 20_000 };
+const KEEPALIVE_TIME_MS_MIN = 1_000;
 
 /**
- * What describes a new cluster is judged later, and only if there is no member in the data
- * directory (bootstrap-checks.ts). Throws ConfigError or UsageError.
+ * The bootstrap flags are checked later, and only if the data directory has no member yet
+ * (bootstrap-checks.ts). Throws ConfigError.
  */
 export function resolveConfig(given: Settings): Resolved {
   const warnings: string[] = [];
-  const minorVersion = minorVersionOf(given.get("compat"));
-  const settings = new Options(accepted(given, minorVersion, warnings));
-  const name = settings.text("name");
-  const dataDirectory = settings.given("data-dir") ?? `${name}.etcd`;
-  const urls = urlsOf(settings);
+  const parsed = parseFlags(given, warnings);
+  const { flags, isSet } = parsed;
   const config: ServerConfig = {
-    name,
-    dataDirectory,
-    walDirectory: settings.given("wal-dir"),
-    ...urls,
-    ...clusterOf(settings, name),
-    ...tlsOf(settings),
-    ...limitsOf(settings, warnings),
-    ...timesOf(settings),
-    retention: retentionOf(settings),
-    backup: backupOf(settings, warnings),
-    initialRestoreFrom: settings.given("initial-restore-from"),
-    minorVersion,
-    ...logOf(settings, minorVersion),
-    reusePort: settings.flag("socket-reuse-port"),
-    unsafeNoFsync: settings.flag("unsafe-no-fsync"),
-    rollbackProtection: protectionOf(settings.text("rollback-protection")),
-    witnessDirectory: settings.given("witness-dir"),
-    acceptsRollback: settings.flag("accept-rollback"),
+    flags,
+    name: flags.name,
+    dataDirectory: (isSet("data-dir") && flags["data-dir"]) || `${flags.name}.etcd`,
+    walDirectory: flags["wal-dir"] || undefined,
+    ...urlsOf(parsed),
+    ...bootstrapOf(parsed),
+    ...tlsOf(flags),
+    keepalive: keepaliveOf(flags),
+    retention: retentionOf(flags, warnings),
+    backup: backupOf(parsed, warnings),
+    log: logOf(flags, warnings),
+    minorVersion: minorVersionOf(flags.compat),
   };
-  if (config.acceptsRollback) {
+  checkLimits(flags, warnings);
+  checkGates(flags["feature-gates"]);
+  checkTls(config, warnings);
+  if (flags["accept-rollback"]) {
     warnings.push(
-      "--accept-rollback: take it away once the member runs, or a rollback is not seen",
+      "--accept-rollback disables rollback detection; remove it once the member has started",
     );
   }
-  if (config.unsafeNoFsync) {
-    warnings.push("--unsafe-no-fsync: what was acknowledged last is lost when the machine stops");
+  if (flags["unsafe-no-fsync"]) {
+    warnings.push("--unsafe-no-fsync is set: a power failure will lose acknowledged writes");
   }
-  checkGates(settings.text("feature-gates"));
-  checkTls(config, warnings);
   return { config, warnings };
 }
 
-function protectionOf(text: string): "detect" | "strict" {
-  if (text === "detect" || text === "strict") return text;
-  throw new ConfigError(`--rollback-protection "${text}" is not known: choose detect or strict`);
-}
-
-/** Drops what has no effect, renames what has another name now, refuses what is not here. */
-function accepted(given: Settings, minorVersion: number, warnings: string[]): Settings {
-  const settings: Settings = new Map();
-  for (const [name, value] of given) {
-    const flag = FLAG_BY_NAME.get(name) as Flag;
-    if (isRemoved(flag, minorVersion)) refuseRemoved(flag, minorVersion);
-    if (flag.mark === "obsolete") {
-      warnings.push(`--${name} has no effect: ${flag.help}`);
-    } else if (flag.replacedBy !== undefined) {
-      if (given.has(flag.replacedBy)) {
-        throw new ConfigError(
-          `both --${name} and --${flag.replacedBy} flags are set; use the latter`,
-        );
-      }
-      warnings.push(`--${name} is deprecated: use --${flag.replacedBy}`);
-      const current = FLAG_BY_NAME.get(flag.replacedBy) as Flag;
-      refuseAbsent(current, name, value);
-      settings.set(flag.replacedBy, value);
-    } else {
-      refuseAbsent(flag, name, value);
-      if (flag.mark === "absent" && flag.kind === "bool" && readBool(value) === true) {
-        warnings.push(`--${name}: not available in this version of Holdfast (${flag.help})`);
-      }
-      settings.set(name, value);
-    }
-    const gate = GATE_BY_EXPERIMENTAL[name];
-    if (gate !== undefined)
-      warnings.push(`--${name} is deprecated: use --feature-gates=${gate}=true`);
-  }
-  return settings;
-}
-
-function refuseRemoved(flag: Flag, minorVersion: number): never {
-  const instead = flag.replacedBy === undefined ? "" : `use --${flag.replacedBy}, or `;
-  throw new UsageError(
-    `flag provided but not defined: -${flag.name} (etcd 3.${minorVersion} has it no more: ${instead}` +
-      `say --compat 3.${flag.untilMinor})`,
-  );
-}
-
-function refuseAbsent(flag: Flag, name: string, value: string): void {
-  if (flag.mark !== "absent") return;
-  const harmless = [flag.fallback, ...(flag.off ?? [])].map((text) => canonical(flag, text));
-  if (harmless.includes(canonical(flag, value))) return;
-  throw new ConfigError(
-    `flag --${name} of etcd is not available in this version of Holdfast ` +
-      `(only ${[flag.fallback || '""', ...(flag.off ?? [])].join(" or ")} is taken)`,
-  );
-}
-
-/** The same text for the same value. */
-function canonical(flag: Flag, text: string): string {
-  if (flag.kind === "bool") return String(readBool(text));
-  if (flag.kind === "int" || flag.kind === "uint") return String(readInteger(text));
-  return flag.kind === "duration" ? String(readDurationMs(text)) : text;
-}
-
-function urlsOf(settings: Options) {
-  const listenClientUrls = settings.listenUrls("listen-client-urls");
-  const isListenGiven = settings.given("listen-client-urls") !== undefined;
-  if (isListenGiven && settings.given("advertise-client-urls") === undefined) {
+function urlsOf({ flags, isSet }: ParsedFlags) {
+  const listenClientUrls = listenUrlsOf(flags, "listen-client-urls");
+  const isAdvertised = isSet("advertise-client-urls") && flags["advertise-client-urls"].length > 0;
+  if (isSet("listen-client-urls") && listenClientUrls.length > 0 && !isAdvertised) {
     throw new ConfigError(
       "--advertise-client-urls is required when --listen-client-urls is set explicitly",
     );
   }
   return {
     listenClientUrls,
-    listenClientHttpUrls: settings.listenUrls("listen-client-http-urls"),
-    listenMetricsUrls: settings.listenUrls("listen-metrics-urls"),
-    advertiseClientUrls: settings.hostUrls("advertise-client-urls"),
+    listenClientHttpUrls: listenUrlsOf(flags, "listen-client-http-urls"),
+    listenMetricsUrls: listenUrlsOf(flags, "listen-metrics-urls"),
+    advertiseClientUrls: advertiseUrlsOf(flags, "advertise-client-urls"),
+    listenPeerUrls: listenUrlsOf(flags, "listen-peer-urls"),
+    advertisePeerUrls: advertiseUrlsOf(flags, "initial-advertise-peer-urls"),
   };
 }
 
-function clusterOf(settings: Options, name: string) {
-  const state = settings.text("initial-cluster-state") || "new";
+function bootstrapOf({
+  flags,
+  isSet,
+}: ParsedFlags): Pick<ServerConfig, "initialCluster" | "initialClusterState" | "clusterToken"> {
+  const state = flags["initial-cluster-state"] || "new";
   if (state !== "new" && state !== "existing") {
     throw new ConfigError(
       `--initial-cluster-state: unexpected clusterState "${state}" (new, existing)`,
     );
   }
-  const advertisePeerUrls = settings.hostUrls("initial-advertise-peer-urls");
+  const text = flags["initial-cluster"];
+  const isDefault = text === CLUSTERING_FLAGS["initial-cluster"].default;
+  const sources = [!isDefault && text, flags["discovery-srv"], flags["discovery-endpoints"][0]];
+  if (sources.filter(Boolean).length > 1) {
+    throw new ConfigError(
+      'multiple discovery or bootstrap flags are set. Choose one of "initial-cluster", ' +
+        '"discovery-endpoints" or "discovery-srv"',
+    );
+  }
+  // By default a new member forms a cluster by itself. An empty value stays empty and is rejected
+  // later: it is usually an unset shell variable, and each member would form its own cluster.
+  const isAlone = !isSet("initial-cluster") || (isDefault && flags.name !== "default");
   return {
-    listenPeerUrls: settings.listenUrls("listen-peer-urls"),
-    advertisePeerUrls,
-    // Without it a new member is a cluster by itself, under the URLs that it advertises. An empty
-    // one is a script's variable that was not set: each member would be alone.
-    initialCluster: settings.isSet("initial-cluster")
-      ? readInitialCluster(settings.text("initial-cluster"))
-      : [{ name, peerUrls: advertisePeerUrls }],
-    initialClusterState: state as "new" | "existing",
-    clusterToken: settings.text("initial-cluster-token"),
-    strictReconfigCheck: settings.flag("strict-reconfig-check"),
-    preVote: settings.flag("pre-vote"),
-    learnersMax: settings.integer("max-learners"),
-    forceNewCluster: settings.flag("force-new-cluster"),
-    electionTickAdvance: settings.flag("initial-election-tick-advance"),
-    snapshotCatchUpEntries: settings.positive("snapshot-catchup-entries"),
+    initialCluster: isAlone
+      ? [{ name: flags.name, peerUrls: flags["initial-advertise-peer-urls"] }]
+      : readInitialCluster(text),
+    initialClusterState: state,
+    clusterToken: flags["initial-cluster-token"],
   };
 }
 
-function limitsOf(settings: Options, warnings: string[]) {
-  const requestBytesMax = settings.positive("max-request-bytes");
+function checkLimits(flags: Flags, warnings: string[]): void {
+  const { "heartbeat-interval": heartbeatMs, "election-timeout": electionMs } = flags;
+  if (5 * heartbeatMs > electionMs) {
+    throw new ConfigError(
+      `--election-timeout[${electionMs}ms] should be at least as 5 times as ` +
+        `--heartbeat-interval[${heartbeatMs}ms]`,
+    );
+  }
+  if (electionMs > ELECTION_MS_MAX) {
+    throw new ConfigError(
+      `--election-timeout[${electionMs}ms] is too long, and should be set less than ` +
+        `${ELECTION_MS_MAX}ms`,
+    );
+  }
+  if (flags["max-concurrent-streams"] > 0xffff_ffff) {
+    throw new ConfigError("--max-concurrent-streams must be below 2^32");
+  }
+  const requestBytesMax = flags["max-request-bytes"];
   if (requestBytesMax > REQUEST_BYTES_WARNED) {
     warnings.push(
       `--max-request-bytes ${requestBytesMax} exceeds the recommended maximum of 10 MiB`,
     );
   }
-  const concurrentStreamsMax = settings.positive("max-concurrent-streams");
-  if (concurrentStreamsMax > 0xffff_ffff) {
-    throw new ConfigError("--max-concurrent-streams must be below 2^32");
-  }
+}
+
+function keepaliveOf(flags: Flags): ServerConfig["keepalive"] {
+  const minTimeMs = flags["grpc-keepalive-min-time"];
+  const timeMs = flags["grpc-keepalive-interval"];
+  const timeoutMs = flags["grpc-keepalive-timeout"];
   return {
-    // 0 is the default, as in etcd.
-    snapshotCount: settings.integer("snapshot-count") || SNAPSHOT_COUNT_DEFAULT,
-    walsMax: settings.integer("max-wals"),
-    quotaBytes: settings.integer("quota-backend-bytes"),
-    commitIntervalMs: Math.max(0, settings.durationMs("backend-batch-interval")),
-    commitOperations: Math.max(0, settings.integer("backend-batch-limit")),
-    txnOpsMax: settings.positive("max-txn-ops"),
-    requestBytesMax,
-    concurrentStreamsMax,
+    ...GRPC_GO_KEEPALIVE,
+    ...(minTimeMs > 0 && { minTimeMs }),
+    ...(timeMs > 0 &&
+      timeoutMs > 0 && { timeMs: Math.max(timeMs, KEEPALIVE_TIME_MS_MIN), timeoutMs }),
   };
 }
 
-function timesOf(settings: Options) {
-  const heartbeatMs = settings.positive("heartbeat-interval");
-  const electionTimeoutMs = settings.positive("election-timeout");
-  if (5 * heartbeatMs > electionTimeoutMs) {
-    throw new ConfigError(
-      `--election-timeout[${electionTimeoutMs}ms] should be at least as 5 times as ` +
-        `--heartbeat-interval[${heartbeatMs}ms]`,
-    );
-  }
-  if (electionTimeoutMs > ELECTION_MS_MAX) {
-    throw new ConfigError(
-      `--election-timeout[${electionTimeoutMs}ms] is too long, and should be set less than ` +
-        `${ELECTION_MS_MAX}ms`,
-    );
-  }
-  return {
-    heartbeatMs,
-    electionTimeoutMs,
-    keepaliveMinTimeMs: settings.notNegativeMs("grpc-keepalive-min-time"),
-    keepaliveIntervalMs: settings.notNegativeMs("grpc-keepalive-interval"),
-    keepaliveTimeoutMs: settings.notNegativeMs("grpc-keepalive-timeout"),
-    compactionBatchLimit: settings.positive("compaction-batch-limit"),
-    compactionSleepMs: settings.notNegativeMs("compaction-sleep-interval"),
-    watchProgressIntervalMs: settings.notNegativeMs("watch-progress-notify-interval"),
-    peerReadTimeoutMs: settings.positiveMs("raft-read-timeout"),
-    peerWriteTimeoutMs: settings.positiveMs("raft-write-timeout"),
-  };
-}
-
-function retentionOf(settings: Options): Retention {
-  const mode = settings.text("auto-compaction-mode");
-  const text = settings.given("auto-compaction-retention") ?? "0";
+function retentionOf(flags: Flags, warnings: string[]): Retention {
+  const mode = flags["auto-compaction-mode"] || "periodic";
+  const text = flags["auto-compaction-retention"] || "0";
   if (mode !== "periodic" && mode !== "revision") {
     throw new ConfigError(`unknown auto-compaction-mode "${mode}"`);
   }
-  const plain = /^\d+$/.test(text) ? readInteger(text) : undefined;
-  if (plain === 0) return { mode: "off" };
-  if (mode === "revision") {
-    if (plain === undefined) {
-      throw new ConfigError(`--auto-compaction-retention "${text}" is not a count of revisions`);
-    }
-    return { mode, revisions: plain };
-  }
-  const periodMs = plain === undefined ? readDurationMs(text) : plain * 3_600_000;
+  const count = /^\+?\d+$/.test(text) ? readInteger(String(BigInt(text))) : undefined;
+  const periodMs = count === undefined ? readDurationMs(text) : count * 3_600_000;
   if (periodMs === undefined || periodMs < 0) {
-    throw new ConfigError(`--auto-compaction-retention "${text}" is not a duration, such as 1h`);
+    throw new ConfigError(
+      `--auto-compaction-retention "${text}" is neither a number nor a duration such as 1h`,
+    );
   }
-  return periodMs === 0 ? { mode: "off" } : { mode, periodMs };
+  if (periodMs === 0) return { mode: "off" };
+  if (mode === "periodic") return { mode, periodMs };
+  if (count !== undefined) return { mode, revisions: count };
+  // etcd takes the duration's nanoseconds as the number of revisions.
+  const revisions = Math.ceil(periodMs * 1e6);
+  warnings.push(
+    `--auto-compaction-retention=${text} in revision mode retains ${revisions} revisions; ` +
+      "use --auto-compaction-mode=periodic for a duration",
+  );
+  return { mode, revisions };
 }
 
-function backupOf(settings: Options, warnings: string[]): BackupSettings | undefined {
-  const location = settings.given("backup-location");
-  const times = {
-    periodMs: settings.positiveMs("backup-period"),
-    retentionMs: settings.positiveMs("backup-retention"),
-    logPeriodMs: settings.positiveMs("backup-log-period"),
-  };
-  if (location !== undefined) return { location, ...times };
-  for (const name of ["backup-period", "backup-retention", "backup-log-period"]) {
-    if (settings.given(name) === undefined) continue;
-    warnings.push(`--${name} has no effect without --backup-location`);
+function backupOf({ flags, isSet }: ParsedFlags, warnings: string[]): BackupSettings | undefined {
+  if (flags["backup-location"] !== "") {
+    return {
+      location: flags["backup-location"],
+      periodMs: flags["backup-period"],
+      retentionMs: flags["backup-retention"],
+      logPeriodMs: flags["backup-log-period"],
+    };
+  }
+  for (const name of ["backup-period", "backup-retention", "backup-log-period"] as const) {
+    if (isSet(name)) warnings.push(`--${name} has no effect without --backup-location`);
   }
   return undefined;
 }
 
-function logOf(settings: Options, minorVersion: number) {
-  const logger = settings.text("logger");
-  const isOld = logger === "capnslog" && minorVersion <= 4;
-  if (logger !== "zap" && !isOld) throw new ConfigError(`unknown logger option "${logger}"`);
-  const logLevel = settings.text("log-level") as LogLevel;
-  if (!LOG_LEVELS.includes(logLevel)) {
-    throw new ConfigError(
-      `--log-level: unrecognized level "${logLevel}" (${LOG_LEVELS.join(", ")})`,
-    );
-  }
-  const logFormat = settings.text("log-format");
-  if (logFormat !== "json" && logFormat !== "console") {
-    throw new ConfigError(`--log-format: unknown log format "${logFormat}" (json, console)`);
-  }
-  const logOutputs = settings.list("log-outputs");
-  if (logOutputs.length > 1 && logOutputs.includes("default")) {
-    throw new ConfigError(
-      `multi logoutput for "default" is not supported: ${logOutputs.join(",")}`,
-    );
-  }
-  return { logLevel, logFormat: logFormat as "json" | "console", logOutputs };
-}
-
-/** Names and values are checked; what a gate would change in etcd is not part of Holdfast. */
+/** No gate changes Holdfast's behavior, but a typo is reported as etcd reports it. */
 function checkGates(text: string): void {
   for (const part of readList(text)) {
-    const [name = "", value] = part.split("=");
+    const [name = "", value] = part.split("=").map((word) => word.trim());
     if (value === undefined) {
       throw new ConfigError(`--feature-gates: missing bool value for ${name}`);
     }

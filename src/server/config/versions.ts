@@ -26,7 +26,7 @@ export function minorVersionOf(name: string | undefined): number {
   const minor = /^3\.(\d)$/.exec(name)?.[1];
   if (minor === undefined || !MINOR_VERSIONS.includes(Number(minor))) {
     const known = MINOR_VERSIONS.map((known) => `3.${known}`).join(", ");
-    throw new ConfigError(`--compat "${name}" is not known: choose one of ${known}`);
+    throw new ConfigError(`--compat "${name}" is not supported: choose one of ${known}`);
   }
   return Number(minor);
 }

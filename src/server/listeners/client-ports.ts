@@ -33,7 +33,8 @@ export async function bindClientPorts(config: ServerConfig, logger: Logger): Pro
   const tls = (await loadTls(config, "client", logger))?.listening;
   const door = new ClientListener();
   const metricsDoor = new ClientListener();
-  const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls, reusePort } = config;
+  const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config;
+  const reusePort = config.flags["socket-reuse-port"];
   const listeners: Listener[] = [];
   const bind = async (
     urls: readonly string[],

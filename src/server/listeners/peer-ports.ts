@@ -34,7 +34,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     urls: config.listenPeerUrls,
     gate,
     logger,
-    reusePort: config.reusePort,
+    reusePort: config.flags["socket-reuse-port"],
     firstBytesTimeoutMs: FIRST_BYTES_TIMEOUT_MS,
     ...(pair && { tls: pair.listening }),
     streams: (request, response) => handle(request, response),

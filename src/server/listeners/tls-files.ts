@@ -31,7 +31,7 @@ export async function loadTls(
   const urls = side === "client" ? config.listenClientUrls : config.listenPeerUrls;
   const made = await keepSelfSigned(`${config.dataDirectory}/fixtures/${side}`, {
     hosts: [...new Set(urls.map((url) => new URL(url).hostname || "localhost"))],
-    validYears: config.selfSignedValidityYears,
+    validYears: config.flags["self-signed-cert-validity"],
     now: new Date(systemClock.wallMs()),
   });
   const options: TlsOptions = { certFile: made.certFile, keyFile: made.keyFile };

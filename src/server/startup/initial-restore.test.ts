@@ -52,7 +52,7 @@ async function start(dataDirectory: string, location: string): Promise<string[]>
     name: "m1",
     dataDirectory,
     walDirectory: undefined,
-    initialRestoreFrom: location,
+    flags: { "initial-restore-from": location },
     initialCluster: [{ name: "m1", peerUrls: [PEER_URL] }],
     initialClusterState: "new",
     clusterToken: TOKEN,

@@ -27,8 +27,9 @@ import { isFounded } from "../config/bootstrap-checks.ts";
  * others join it.
  */
 export async function restoreInitially(config: ServerConfig, logger: Logger): Promise<void> {
-  const { initialRestoreFrom: location, initialCluster, dataDirectory } = config;
-  if (location === undefined || config.initialClusterState === "existing") return;
+  const { initialCluster, dataDirectory } = config;
+  const location = config.flags["initial-restore-from"];
+  if (location === "" || config.initialClusterState === "existing") return;
   const isUnfinished = await isRestoreUnfinished(hostDisk, dataDirectory);
   if (isFounded(dataDirectory) && !isUnfinished) return;
   if (!(await hasBackups(hostDisk, location))) {

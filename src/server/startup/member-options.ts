@@ -31,6 +31,7 @@ export function memberOptions(
   ports: { readonly clients: ClientPorts; readonly peers: PeerPorts },
   ends: MemberEnds,
 ): { readonly options: OpenMemberOptions; readonly network: { peers?: Peers } } {
+  const { flags } = config;
   const serverVersion = serverVersionOf(config.minorVersion);
   const network: { peers?: Peers } = {};
   const options: OpenMemberOptions = {
@@ -47,13 +48,13 @@ export function memberOptions(
         logger,
       }),
     clusterToken: config.clusterToken,
-    forceNewCluster: config.forceNewCluster,
-    witnessDirectory: config.witnessDirectory,
-    acceptsRollback: config.acceptsRollback,
+    forceNewCluster: flags["force-new-cluster"],
+    witnessDirectory: flags["witness-dir"] || undefined,
+    acceptsRollback: flags["accept-rollback"],
     serverVersion,
-    progressIntervalMs: config.watchProgressIntervalMs,
+    progressIntervalMs: flags["watch-progress-notify-interval"],
     settings: settingsOf(config),
-    disk: config.unsafeNoFsync ? withoutSync(hostDisk) : hostDisk,
+    disk: flags["unsafe-no-fsync"] ? withoutSync(hostDisk) : hostDisk,
     clock: systemClock,
     timers: systemTimers,
     entropy: systemEntropy,
@@ -72,9 +73,9 @@ export function memberOptions(
         serverVersion,
         holdfastVersion: HOLDFAST_VERSION,
         peerUrls: config.advertisePeerUrls,
-        electionTimeoutMs: config.electionTimeoutMs,
-        readTimeoutMs: config.peerReadTimeoutMs,
-        writeTimeoutMs: config.peerWriteTimeoutMs,
+        electionTimeoutMs: flags["election-timeout"],
+        readTimeoutMs: flags["raft-read-timeout"],
+        writeTimeoutMs: flags["raft-write-timeout"],
       });
       network.peers = peers;
       return peers.network;
@@ -85,26 +86,27 @@ export function memberOptions(
 }
 
 function settingsOf(config: ServerConfig): MemberSettings {
+  const { flags } = config;
   return {
-    quotaBytes: config.quotaBytes,
-    requestBytesMax: config.requestBytesMax,
+    quotaBytes: flags["quota-backend-bytes"],
+    requestBytesMax: flags["max-request-bytes"],
     commitInterval: {
-      intervalMs: config.commitIntervalMs,
-      operations: config.commitOperations,
+      intervalMs: flags["backend-batch-interval"],
+      operations: flags["backend-batch-limit"],
     },
-    snapshotCount: config.snapshotCount,
-    snapshotCatchUpEntries: config.snapshotCatchUpEntries,
-    walsMax: config.walsMax,
-    electionTimeoutMs: config.electionTimeoutMs,
-    heartbeatMs: config.heartbeatMs,
-    electionTickAdvance: config.electionTickAdvance,
-    preVote: config.preVote,
-    strictReconfig: config.strictReconfigCheck,
-    learnersMax: config.learnersMax,
-    compactStepRecords: config.compactionBatchLimit,
-    compactRestMs: config.compactionSleepMs,
+    snapshotCount: flags["snapshot-count"],
+    snapshotCatchUpEntries: flags["snapshot-catchup-entries"],
+    walsMax: flags["max-wals"],
+    electionTimeoutMs: flags["election-timeout"],
+    heartbeatMs: flags["heartbeat-interval"],
+    electionTickAdvance: flags["initial-election-tick-advance"],
+    preVote: flags["pre-vote"],
+    strictReconfig: flags["strict-reconfig-check"],
+    learnersMax: flags["max-learners"],
+    compactStepRecords: flags["compaction-batch-limit"],
+    compactRestMs: flags["compaction-sleep-interval"],
     retention: config.retention,
     keysOnlyWithLease: config.minorVersion < 7,
-    rollbackProtection: config.rollbackProtection,
+    rollbackProtection: flags["rollback-protection"],
   };
 }

@@ -24,7 +24,11 @@ import { backupMetrics } from "../metrics/backup-metrics.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { makeDataDirectory } from "./data-path.ts";
-import { checkInitialCluster, isFounded } from "../config/bootstrap-checks.ts";
+import {
+  checkInitialCluster,
+  isFounded,
+  refuseDiscoveryService,
+} from "../config/bootstrap-checks.ts";
 import type { ClientListener } from "../listeners/client-listener.ts";
 import {
   connectionMetrics,
@@ -97,7 +101,10 @@ async function start(
   logger: Logger,
   undo: (() => Promise<void>)[],
 ): Promise<RunningMember> {
-  if (!isFounded(config.dataDirectory)) await checkInitialCluster(config, systemResolve);
+  if (!isFounded(config.dataDirectory)) {
+    refuseDiscoveryService(config);
+    await checkInitialCluster(config, systemResolve);
+  }
   await makeDataDirectory(config.dataDirectory);
   const lock = await lockDirectory(config.dataDirectory);
   undo.push(() => lock.release());
@@ -105,7 +112,7 @@ async function start(
   const peerPorts = await bindPeerPorts(config, logger);
   undo.push(() => peerPorts.close());
   // One that is forced to be alone speaks with nobody.
-  if (!config.forceNewCluster) {
+  if (!config.flags["force-new-cluster"]) {
     const { dataDirectory } = config;
     const { http, urls: listening } = peerPorts;
     await refuseSecondCopy({ dataDirectory, disk: hostDisk, http, listening });
@@ -185,17 +192,17 @@ function serve(
   { door, metricsDoor, gate, tls }: ClientPorts,
   { peers, backups }: { peers: Peers | undefined; backups: BackupService | undefined },
 ): { rpc: Rpc; grpc: GrpcServer } {
-  const { minorVersion, txnOpsMax, requestBytesMax } = config;
+  const { minorVersion, flags } = config;
   const serverVersion = serverVersionOf(minorVersion);
   const rpc = openRpc({
     member,
     timers: systemTimers,
     logger: logger.child("rpc"),
-    txnOpsMax,
-    requestBytesMax,
+    txnOpsMax: flags["max-txn-ops"],
+    requestBytesMax: flags["max-request-bytes"],
     serverVersion,
     keysOnlyWithLease: minorVersion < 7,
-    electionTimeoutMs: config.electionTimeoutMs,
+    electionTimeoutMs: flags["election-timeout"],
   });
   const hasOwnHttp = config.listenClientHttpUrls.length > 0;
   const grpc = serveGrpc(config, logger, rpc, hasOwnHttp ? undefined : door.http);
@@ -246,19 +253,15 @@ function serveGrpc(
     logger: logger.child("grpc"),
     ...(http === undefined ? {} : { onHttpRequest: http }),
     limits: {
-      receiveMessageBytesMax: config.requestBytesMax + GRPC_OVERHEAD_BYTES,
+      receiveMessageBytesMax: config.flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES,
       http2: {
         ...HTTP2_LIMITS_DEFAULT,
         concurrentStreamsMax: Math.min(
-          config.concurrentStreamsMax,
+          config.flags["max-concurrent-streams"],
           HTTP2_LIMITS_DEFAULT.concurrentStreamsMax,
         ),
       },
     },
-    keepalive: {
-      minTimeMs: config.keepaliveMinTimeMs,
-      timeMs: config.keepaliveIntervalMs,
-      timeoutMs: config.keepaliveTimeoutMs,
-    },
+    keepalive: config.keepalive,
   });
 }

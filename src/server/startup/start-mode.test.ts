@@ -77,9 +77,8 @@ function begin(
       initialCluster: readInitialCluster(cluster),
       initialClusterState: "existing",
       clusterToken: "token",
-      learnersMax: 1,
+      flags: { "max-learners": 1 },
       minorVersion: 7,
-      electionTimeoutMs: 1000,
       ...more,
     },
     http: network(remotes),
@@ -175,7 +174,10 @@ test("beginning: a cluster of a newer version takes no older member, unless it g
 test("beginning: more learners than --max-learners allows here are refused (CL-03)", async () => {
   const rows = ROWS.map((row) => ({ ...row, isLearner: row.id !== 1n }));
   await assert.rejects(begin(ALL, { [A]: { rows } }), /too many learner members in cluster/);
-  assert.equal((await begin(ALL, { [A]: { rows } }, { learnersMax: 2 })).kind, "join");
+  assert.equal(
+    (await begin(ALL, { [A]: { rows } }, { flags: { "max-learners": 2 } })).kind,
+    "join",
+  );
 });
 
 /** Each of them ended on the first entry of ours, and again at its next start. */

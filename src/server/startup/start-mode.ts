@@ -27,10 +27,8 @@ export interface StartModeParts {
     | "initialCluster"
     | "initialClusterState"
     | "clusterToken"
-    | "learnersMax"
     | "minorVersion"
-    | "electionTimeoutMs"
-  >;
+  > & { readonly flags: Pick<ServerConfig["flags"], "max-learners"> };
   readonly http: HttpClient;
   readonly digests: Digests;
   readonly resolve: Resolve;
@@ -92,10 +90,10 @@ async function join(parts: StartModeParts): Promise<StartMode> {
   const id = await match(parts, members, clusterId);
   await checkVersions(parts, members, id);
   const learners = members.filter(({ isLearner }) => isLearner).length;
-  if (learners > config.learnersMax) {
+  if (learners > config.flags["max-learners"]) {
     throw new ConfigError(
       `membership: too many learner members in cluster (${learners}, and --max-learners is ` +
-        `${config.learnersMax} here; give all members the same)`,
+        `${config.flags["max-learners"]} here; give all members the same)`,
     );
   }
   logger.info("joining a cluster", {

@@ -1,0 +1,35 @@
+/** Flags for authentication and for access to the HTTP endpoints. */
+import type { FlagSpecs } from "./spec.ts";
+
+export const ACCESS_FLAGS = {
+  "auth-token": {
+    kind: "string",
+    default: "simple",
+    help: "Type of authentication tokens: simple, or jwt followed by its options.",
+    unsupported: "authentication is not implemented",
+  },
+  "bcrypt-cost": {
+    kind: "uint",
+    default: "10",
+    help: "Cost factor of the bcrypt hashes of passwords.",
+    ignored: "authentication is not implemented",
+  },
+  "auth-token-ttl": {
+    kind: "uint",
+    default: "300",
+    help: "Lifetime of a simple token in seconds.",
+    ignored: "authentication is not implemented",
+  },
+  cors: {
+    kind: "list",
+    default: "*",
+    help: "Origins from which browsers may call the HTTP API. * allows all.",
+    unsupported: "origin checks are not implemented",
+  },
+  "host-whitelist": {
+    kind: "list",
+    default: "*",
+    help: "Host names accepted in the Host header of HTTP requests without TLS. * allows all.",
+    unsupported: "host name checks are not implemented",
+  },
+} as const satisfies FlagSpecs;

@@ -1,0 +1,147 @@
+/** Flags for bootstrapping a cluster and changing its membership. */
+import type { FlagSpecs } from "./spec.ts";
+
+/** A first start that depends on one is refused: see bootstrap-checks.ts. */
+const NO_DISCOVERY_SERVICE =
+  "discovery services are not supported; bootstrap with --initial-cluster or --discovery-srv";
+
+export const CLUSTERING_FLAGS = {
+  "advertise-client-urls": {
+    kind: "urls",
+    default: "http://localhost:2379",
+    help: "Client URLs of this member to publish in the member list.",
+  },
+  "initial-advertise-peer-urls": {
+    kind: "urls",
+    default: "http://localhost:2380",
+    help: "Peer URLs at which other members reach this one. With the cluster token they determine the member ID.",
+  },
+  "initial-cluster": {
+    kind: "string",
+    default: "default=http://localhost:2380",
+    help: "Members to bootstrap with, as name=peerURL,name=peerURL. Repeat a name for each of its URLs. Only used at the first start.",
+  },
+  "initial-cluster-state": {
+    kind: "string",
+    default: "new",
+    help: 'new to bootstrap a cluster, or existing to join one after "member add". Only used at the first start.',
+  },
+  "initial-cluster-token": {
+    kind: "string",
+    default: "etcd-cluster",
+    help: "Token from which the cluster ID and member IDs are derived. Use a different one for each cluster.",
+  },
+  "strict-reconfig-check": {
+    kind: "bool",
+    default: "true",
+    help: "Reject membership changes that would cause a loss of quorum.",
+  },
+  "pre-vote": {
+    kind: "bool",
+    default: "true",
+    help: "Use Raft's pre-vote phase, so that a member that rejoins after a partition does not disrupt the leader.",
+  },
+  "max-learners": {
+    kind: "int",
+    default: "1",
+    help: "Maximum number of learners in the cluster.",
+  },
+  "discovery-srv": {
+    kind: "string",
+    help: "DNS domain whose SRV records _etcd-server-ssl._tcp and _etcd-server._tcp list the initial members. Replaces --initial-cluster.",
+    unsupported: "SRV discovery is not implemented",
+  },
+  "discovery-srv-name": {
+    kind: "string",
+    help: "Suffix of the SRV service names, as in _etcd-server-SUFFIX._tcp, for several clusters in one domain.",
+  },
+  "discovery-token": {
+    kind: "string",
+    help: "Token of the cluster to bootstrap through a v3 discovery service.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-endpoints": {
+    kind: "list",
+    help: "Endpoints of the v3 discovery service.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-dial-timeout": {
+    kind: "duration",
+    default: "2s",
+    help: "Timeout for connecting to the discovery service.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-request-timeout": {
+    kind: "duration",
+    default: "5s",
+    help: "Timeout for a request to the discovery service.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-keepalive-time": {
+    kind: "duration",
+    default: "2s",
+    help: "Interval between keepalive pings to the discovery service.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-keepalive-timeout": {
+    kind: "duration",
+    default: "6s",
+    help: "Timeout for a keepalive ping to the discovery service.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-insecure-transport": {
+    kind: "bool",
+    default: "true",
+    help: "Connect to the discovery service without TLS.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-insecure-skip-tls-verify": {
+    kind: "bool",
+    default: "false",
+    help: "Do not verify the discovery service's certificate.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-cert": {
+    kind: "string",
+    help: "Path of the client certificate for the discovery service.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-key": {
+    kind: "string",
+    help: "Path of the client key for the discovery service.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-cacert": {
+    kind: "string",
+    help: "Path of the CA bundle that verifies the discovery service's certificate.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-user": {
+    kind: "string",
+    help: "User name, or user:password, for the discovery service.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-password": {
+    kind: "string",
+    help: "Password for the discovery service.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-fallback": {
+    kind: "string",
+    default: "exit",
+    help: "What to do when v2 discovery finds the cluster full: exit or proxy.",
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  discovery: {
+    kind: "string",
+    help: "URL of a v2 discovery service to bootstrap with.",
+    untilMinor: 6,
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+  "discovery-proxy": {
+    kind: "string",
+    help: "HTTP proxy for the v2 discovery service.",
+    untilMinor: 6,
+    ignored: NO_DISCOVERY_SERVICE,
+  },
+} as const satisfies FlagSpecs;

@@ -1,0 +1,55 @@
+/** Flags that etcd does not have, and those that control the program itself. */
+import type { FlagSpecs } from "./spec.ts";
+
+export const HOLDFAST_FLAGS = {
+  "backup-location": {
+    kind: "string",
+    help: "Directory for scheduled backups. Backups are disabled unless it is set.",
+  },
+  "backup-period": {
+    kind: "duration",
+    default: "15m",
+    help: "Interval between backup snapshots of the store.",
+    positive: true,
+  },
+  "backup-log-period": {
+    kind: "duration",
+    default: "10s",
+    help: "Interval at which new WAL entries are archived to the backup location.",
+    positive: true,
+  },
+  "backup-retention": {
+    kind: "duration",
+    default: "24h",
+    help: "How far back a restore can go. Older backups are deleted.",
+    positive: true,
+  },
+  "initial-restore-from": {
+    kind: "string",
+    help: "Backup directory to restore from when the first member of a cluster starts with an empty data directory.",
+  },
+  "rollback-protection": {
+    kind: "string",
+    default: "detect",
+    help: "Protection against a disk that was rolled back: detect, or strict to also withhold votes after a start until enough peers have confirmed the disk is current.",
+    choices: ["detect", "strict"],
+  },
+  "witness-dir": {
+    kind: "string",
+    help: "Directory on another volume that records this member's progress, so that it can detect a disk rollback without peers.",
+  },
+  compat: {
+    kind: "string",
+    default: "3.7",
+    help: "etcd version to report and to behave as: 3.4, 3.5, 3.6 or 3.7.",
+  },
+  "config-file": {
+    kind: "string",
+    help: "Path of a YAML or JSON configuration file. If set, other flags and environment variables are ignored.",
+  },
+  version: {
+    kind: "bool",
+    default: "false",
+    help: "Print the version and exit.",
+  },
+} as const satisfies FlagSpecs;

@@ -1,0 +1,84 @@
+/** Flags for compaction and other background work, and those that risk data. */
+import type { FlagSpecs } from "./spec.ts";
+
+const ALWAYS_COMPARED = "Holdfast compares the members' state digests continuously";
+
+export const MAINTENANCE_FLAGS = {
+  "auto-compaction-mode": {
+    kind: "string",
+    default: "periodic",
+    help: "How to read --auto-compaction-retention: periodic for a time, revision for a number of revisions.",
+  },
+  "auto-compaction-retention": {
+    kind: "string",
+    default: "0",
+    help: "History to retain: hours (1), a duration (30m), or a number of revisions. 0 disables automatic compaction.",
+  },
+  "compaction-batch-limit": {
+    kind: "int",
+    default: "1000",
+    help: "Maximum number of revisions deleted in one compaction batch.",
+    zeroIsDefault: true,
+  },
+  "compaction-sleep-interval": {
+    kind: "duration",
+    default: "10ms",
+    help: "Pause between two compaction batches.",
+    zeroIsDefault: true,
+  },
+  "watch-progress-notify-interval": {
+    kind: "duration",
+    default: "10m",
+    help: "Interval between progress notifications to idle watches that asked for them. At least 100ms.",
+    atLeast: "100ms",
+    zeroIsDefault: true,
+  },
+  "corrupt-check-time": {
+    kind: "duration",
+    default: "0s",
+    help: "Interval between corruption checks across the cluster.",
+    ignored: ALWAYS_COMPARED,
+  },
+  "compact-hash-check-time": {
+    kind: "duration",
+    default: "1m",
+    help: "Interval between the leader's checks of its followers' compaction hashes.",
+    ignored: ALWAYS_COMPARED,
+  },
+  "downgrade-check-time": {
+    kind: "duration",
+    default: "5s",
+    help: "Interval between checks whether a downgrade has finished.",
+    ignored: "Holdfast checks this at a fixed interval",
+  },
+  "bootstrap-defrag-threshold-megabytes": {
+    kind: "uint",
+    default: "0",
+    help: "Defragment at startup if that frees at least this many megabytes.",
+    ignored: 'the store reuses free pages; run "etcdctl defrag" to shrink its file',
+  },
+  "feature-gates": {
+    kind: "string",
+    help: "etcd's feature gates, as Name=true,Name=false. Unknown names are rejected.",
+    ignored:
+      "Holdfast always checks for corruption and checkpoints leases, and the other gates select code that only etcd has",
+  },
+} as const satisfies FlagSpecs;
+
+export const UNSAFE_FLAGS = {
+  "force-new-cluster": {
+    kind: "bool",
+    default: "false",
+    help: "Start a new one-member cluster from this member's data, removing all other members.",
+  },
+  "accept-rollback": {
+    kind: "bool",
+    default: "false",
+    help: "Start although the data directory was rolled back to an older state. The writes that it lost stay lost.",
+  },
+  "unsafe-no-fsync": {
+    kind: "bool",
+    default: "false",
+    help: "Do not sync writes to disk. A power failure loses acknowledged writes.",
+  },
+} as const satisfies FlagSpecs;

@@ -1,0 +1,100 @@
+/** Flags for metrics, tracing and logging. */
+import type { FlagSpecs } from "./spec.ts";
+
+const NO_TRACING = "distributed tracing is not implemented";
+
+export const MONITORING_FLAGS = {
+  "listen-metrics-urls": {
+    kind: "urls",
+    help: "Additional URLs that serve only /metrics and the health endpoints.",
+  },
+  metrics: {
+    kind: "string",
+    default: "basic",
+    help: "Level of detail of the metrics: basic, or extensive to add a latency histogram for each gRPC method.",
+    ignored: "latency histograms are not implemented",
+  },
+  "enable-pprof": {
+    kind: "bool",
+    default: "false",
+    help: "Serve Go runtime profiles under /debug/pprof.",
+    ignored: "Holdfast does not run on Go",
+  },
+  "warning-unary-request-duration": {
+    kind: "duration",
+    default: "300ms",
+    help: "Log a warning for a unary request that takes longer than this.",
+    ignored: "slow requests are not logged",
+    zeroIsDefault: true,
+  },
+  "warning-apply-duration": {
+    kind: "duration",
+    default: "100ms",
+    help: "Log a warning for a request that takes longer than this to apply.",
+    ignored: "slow requests are not logged",
+  },
+  "enable-distributed-tracing": {
+    kind: "bool",
+    default: "false",
+    help: "Export OpenTelemetry traces.",
+    ignored: NO_TRACING,
+  },
+  "distributed-tracing-address": {
+    kind: "string",
+    default: "localhost:4317",
+    help: "Address of the OpenTelemetry collector.",
+    ignored: NO_TRACING,
+  },
+  "distributed-tracing-service-name": {
+    kind: "string",
+    default: "etcd",
+    help: "Service name in exported traces.",
+    ignored: NO_TRACING,
+  },
+  "distributed-tracing-instance-id": {
+    kind: "string",
+    help: "Service instance ID in exported traces.",
+    ignored: NO_TRACING,
+  },
+  "distributed-tracing-sampling-rate": {
+    kind: "int",
+    default: "0",
+    help: "Number of spans to sample per million.",
+    ignored: NO_TRACING,
+  },
+} as const satisfies FlagSpecs;
+
+export const LOGGING_FLAGS = {
+  logger: {
+    kind: "string",
+    default: "zap",
+    help: "Logger to use. The only one is zap, which writes structured logs; capnslog is treated as zap.",
+  },
+  "log-outputs": {
+    kind: "list",
+    default: "default",
+    help: "Where to log: stderr, stdout or file paths. default and systemd/journal mean stderr.",
+  },
+  "log-level": {
+    kind: "string",
+    default: "info",
+    help: "Lowest level to log: debug, info, warn, error, panic or fatal.",
+  },
+  "log-format": {
+    kind: "string",
+    default: "json",
+    help: "Format of log lines: json, or console for tab-separated text.",
+  },
+  "enable-log-rotation": {
+    kind: "bool",
+    default: "false",
+    help: "Rotate the log file. --log-outputs must name exactly one file.",
+    ignored: "log rotation is not implemented",
+  },
+  "log-rotation-config-json": {
+    kind: "string",
+    default:
+      '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}',
+    help: "Log rotation settings: file size in MiB, days and number of old files to retain (0 retains all), local time in their names, and gzip compression.",
+  },
+} as const satisfies FlagSpecs;

@@ -1,0 +1,44 @@
+/** How a flag is declared. Parsing, validation, help and the reference page derive from this. */
+
+/** The value that a consumer gets for each kind of flag. Durations are in milliseconds. */
+export interface FlagValues {
+  string: string;
+  bool: boolean;
+  int: number;
+  uint: number;
+  duration: number;
+  list: readonly string[];
+  urls: readonly string[];
+}
+
+export interface FlagSpec {
+  readonly kind: keyof FlagValues;
+  /** As typed on a command line. Omit it for an empty string or list. */
+  readonly default?: string;
+  /** Full sentences, shown by --help and in docs/reference/flags.md. */
+  readonly help: string;
+
+  /** The only values allowed. The consumer's type is their union. */
+  readonly choices?: readonly string[];
+  /** Zero and negative values are rejected. */
+  readonly positive?: true;
+  /** Zero and negative values select the default. */
+  readonly zeroIsDefault?: true;
+  /** Smaller values are raised to this one, with a warning. */
+  readonly atLeast?: string;
+
+  /** Why the flag has no effect. A value other than the default is accepted with one warning. */
+  readonly ignored?: string;
+  /**
+   * Why the flag cannot be honored. A value other than the default stops the start, so use this
+   * only where ignoring the flag would be unsafe.
+   */
+  readonly unsupported?: string;
+  /**
+   * The last etcd 3.x that has the flag. Under a newer --compat it is dropped from the environment
+   * and the configuration file, as that etcd would do. On the command line it always counts.
+   */
+  readonly untilMinor?: number;
+}
+
+export type FlagSpecs = Readonly<Record<string, FlagSpec>>;

@@ -1,0 +1,82 @@
+/** Turns the given texts into the typed value of every flag, by the rules in the flag table. */
+import type { Settings } from "./command-line.ts";
+import { ConfigError } from "./config-error.ts";
+import { FLAG_BY_NAME, type Flag, type FlagName, FLAGS, type Flags } from "./flag-table.ts";
+import { readBool, readDurationMs, readInteger, readList } from "./flag-value.ts";
+import type { FlagValues } from "./flags/spec.ts";
+
+type Value = FlagValues[keyof FlagValues];
+
+export interface ParsedFlags {
+  readonly flags: Flags;
+  /** Whether the user set the flag, even to its default or to nothing. */
+  readonly isSet: (name: FlagName) => boolean;
+}
+
+/** The texts in `given` must have passed `isValue`. Throws ConfigError. */
+export function parseFlags(given: Settings, warnings: string[]): ParsedFlags {
+  const texts = underCurrentNames(given, warnings);
+  const flags: Record<string, Value> = {};
+  for (const flag of FLAGS) {
+    const text = texts.get(flag.name);
+    flags[flag.name] =
+      text === undefined ? parse(flag, flag.default) : validate(flag, text, warnings);
+  }
+  return { flags: flags as Flags, isSet: (name) => texts.has(name) };
+}
+
+function underCurrentNames(given: Settings, warnings: string[]): Settings {
+  const texts: Settings = new Map();
+  for (const [name, text] of given) {
+    const current = FLAG_BY_NAME.get(name)?.replacedBy;
+    if (current === undefined) {
+      texts.set(name, text);
+    } else if (given.has(current)) {
+      warnings.push(`--${name} is ignored because --${current} is also set`);
+    } else {
+      texts.set(current, text);
+      // An ignored flag gets one warning, which says so.
+      if (FLAG_BY_NAME.get(current)?.ignored !== undefined) continue;
+      warnings.push(`--${name} is deprecated: use --${current}`);
+    }
+  }
+  return texts;
+}
+
+function parse({ kind }: Flag, text: string): Value {
+  switch (kind) {
+    case "string":
+      return text;
+    case "bool":
+      return readBool(text) === true;
+    case "int":
+    case "uint":
+      return readInteger(text) as number;
+    case "duration":
+      return readDurationMs(text) as number;
+    case "list":
+    case "urls":
+      return readList(text);
+  }
+}
+
+function validate(flag: Flag, text: string, warnings: string[]): Value {
+  const { name, choices, ignored, unsupported } = flag;
+  const value = parse(flag, text);
+  if (text !== "" && String(value) !== String(parse(flag, flag.default))) {
+    if (ignored !== undefined) warnings.push(`--${name} has no effect: ${ignored}`);
+    if (unsupported !== undefined) {
+      throw new ConfigError(`--${name} is not supported: ${unsupported}; remove the flag`);
+    }
+  }
+  if (choices?.includes(text) === false) {
+    throw new ConfigError(`invalid --${name} "${text}": choose ${choices.join(" or ")}`);
+  }
+  if (typeof value !== "number") return value;
+  if (value <= 0 && flag.positive) throw new ConfigError(`--${name} must be >0 (set to ${text})`);
+  if (value <= 0 && flag.zeroIsDefault) return parse(flag, flag.default);
+  if (flag.atLeast === undefined) return value;
+  const minimum = parse(flag, flag.atLeast) as number;
+  if (value < minimum) warnings.push(`--${name} increased to its minimum, ${flag.atLeast}`);
+  return Math.max(value, minimum);
+}
