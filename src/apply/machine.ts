@@ -1,5 +1,5 @@
 /**
- * The state machine: the only writer of what stands on floor 4.
+ * The state machine: the only writer of the replicated state.
  *
  * Whatever an entry holds, each member does the same with it: validation that a healthy proposer
  * did before is repeated here as far as an effect depends on it, and what cannot be applied is
@@ -21,7 +21,6 @@ import type {
   LeaseGrantRequest,
   MemberAttributes,
   PutRequest,
-  RaftOperation,
   RaftRequest,
   RangeRequest,
   TxnRequest,
@@ -87,7 +86,7 @@ class StateMachine implements Machine {
 
   apply(index: number, term: number, request: RaftRequest, isWaited: boolean): ApplyOutcome {
     if (index <= this.#backend.applied.index) return ALREADY_APPLIED;
-    const outcome = this.#dispatch(request.operation, isWaited);
+    const outcome = this.#dispatch(request, isWaited);
     this.#backend.setApplied({ index, term });
     return outcome;
   }
@@ -137,7 +136,8 @@ class StateMachine implements Machine {
     return this.#members.isRemoved(id);
   }
 
-  #dispatch(operation: RaftOperation, isWaited: boolean): ApplyOutcome {
+  /** No `default`: an operation without a case must not compile. `header` names the caller. */
+  #dispatch({ operation }: RaftRequest, isWaited: boolean): ApplyOutcome {
     switch (operation.kind) {
       case "put":
         return this.#put(operation.put, isWaited);
@@ -164,7 +164,7 @@ class StateMachine implements Machine {
         return this.#setAttributes(operation.memberId, operation.attributes);
       case "downgradeInfoSet":
         return this.#setDowngrade(operation.enabled, operation.version);
-      default:
+      case "unknown":
         return errors.NotCapable;
     }
   }

@@ -60,7 +60,7 @@ test("backups: every revision of a chain → the HashKV that the cluster had at 
       if (found.compactRevision === wanted?.compactRevision) assert.equal(found.hash, wanted.hash);
     }
     const { path } = await fixture.restore({});
-    assert.deepEqual(await hashOf(fixture, path), await fixture.member.hashKv(0));
+    assert.deepEqual(await hashOf(fixture, path), await fixture.member.maintenance.hashKv(0));
   }
 });
 

@@ -71,7 +71,7 @@ export class BackupService {
     this.#imagePace = new Pace(parts);
     this.#logPace = new Pace(parts);
     this.#collector = parts.timers.every(COLLECT_MS, () => this.#tick());
-    void parts.source.introduced.then((isIntroduced) => {
+    void parts.source.published.then((isIntroduced) => {
       const { index } = parts.source.position.applied;
       if (isIntroduced) this.#introduced = { index, atMs: parts.clock.monotonicMs() };
       this.#tick();
@@ -268,11 +268,11 @@ export class BackupService {
     try {
       if (source.isQuarantined) throw new MemberQuarantined();
       const { revision: revisionBefore } = source.position;
-      const { image, applied } = await source.openImage();
+      const { image, applied } = await source.maintenance.openImage();
       // Now, when the content is fixed: nothing in it came later than its name says.
       const timeMs = clock.wallMs();
       // Asked now: when the file is written and read back, the revision may be compacted.
-      const hashing = source
+      const hashing = source.maintenance
         .hashKv(revisionBefore, () => this.#rest())
         .catch((error: Error) => error);
       const progress = this.#watched(image);

@@ -31,7 +31,8 @@ export class FakeMember implements BackupSource {
   /** Entries before it are gone. */
   firstIndex = 1;
   term = 2;
-  introduced = Promise.resolve(true);
+  published = Promise.resolve(true);
+  readonly maintenance = this;
   isQuarantined = false;
   /** Its entries tell of a state that it does not have. */
   isLying = false;
@@ -196,7 +197,7 @@ export class Fixture {
   /** Time passes a second at a time; what it starts is waited for. */
   async pass(ms: number): Promise<void> {
     this.#service ??= this.start();
-    await this.member.introduced;
+    await this.member.published;
     for (let left = ms; left > 0; left -= 1_000) {
       this.time.advance(Math.min(1_000, left));
       await this.settle();

@@ -59,7 +59,7 @@ test("own directory: put back, and the others come minutes later → the new his
   undone.killService();
   const member = await grown(2, 5);
   const met = Promise.withResolvers<boolean>();
-  member.introduced = met.promise;
+  member.published = met.promise;
   const back = new Fixture(member, SETTINGS, undone.disk);
   back.time.advance(60_000);
   back.start();

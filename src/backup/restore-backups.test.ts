@@ -65,7 +65,7 @@ test("restore of backups: no bump given → beyond all that the backups know of,
 test("restore of backups: a bump of none → the state as it was, HashKV and all (BT-g5)", async () => {
   const fixture = await backedUp();
   const { store } = await restore(fixture, {}, 0);
-  assert.deepEqual(await store.hashKv(0), await fixture.member.hashKv(0));
+  assert.deepEqual(await store.hashKv(0), await fixture.member.maintenance.hashKv(0));
 });
 
 /** The user of the service may write in its data directory, and not beside it. */

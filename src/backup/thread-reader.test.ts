@@ -8,7 +8,7 @@ import { FakeMember } from "./fixture.test.ts";
 import { ThreadImageReader } from "./thread-reader.ts";
 
 async function imageOf(member: FakeMember): Promise<Buffer> {
-  const { image } = await member.openImage();
+  const { image } = await member.maintenance.openImage();
   const pieces: Buffer[] = [];
   for await (const piece of image.read(0)) pieces.push(piece);
   image.close();
@@ -27,7 +27,7 @@ test("thread reader: an image on disk → what it holds, and the HashKV of the m
   const reader = new ThreadImageReader(path);
   const { applied, revision } = member.position;
   assert.deepEqual(await reader.facts(), { applied, revision });
-  const wanted = await member.hashKv(revision);
+  const wanted = await member.maintenance.hashKv(revision);
   assert.ok("hash" in wanted);
   assert.equal(await reader.hash(revision, wanted.compactRevision), wanted.hash);
   await reader.close();

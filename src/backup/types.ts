@@ -15,7 +15,7 @@ export interface BackupSource {
    * Settles with true when an entry of this start is applied, and with it all that the member had
    * ever applied before.
    */
-  readonly introduced: Promise<boolean>;
+  readonly published: Promise<boolean>;
   /** The others say that its state is not theirs: nothing to keep. */
   readonly isQuarantined: boolean;
   /** One moment of the state. */
@@ -29,8 +29,10 @@ export interface BackupSource {
       termBefore: number,
     ): Promise<readonly Entry[] | "released">;
   };
-  openImage(): Promise<{ readonly image: SnapshotImage; readonly applied: AppliedPoint }>;
-  hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError>;
+  readonly maintenance: {
+    openImage(): Promise<{ readonly image: SnapshotImage; readonly applied: AppliedPoint }>;
+    hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError>;
+  };
 }
 
 export interface BackupSettings {

@@ -19,3 +19,5 @@ export { Prng } from "./prng.ts";
 export { fromHalves, readUint64Be, readUint64Le, writeUint64Be, writeUint64Le } from "./uint64.ts";
 export { xxh32 } from "./xxh32.ts";
 export { TransferChecksum } from "./transfer-checksum.ts";
+export { errorText, toError } from "./error-text.ts";
+export { quorumSize } from "./quorum-size.ts";

@@ -1,30 +1,37 @@
-/**
- * What is done with committed entries: the machine first, then everything here that follows from
- * them, and those who wait for it.
- */
+/** Applies committed entries to the state machine, then triggers what follows from them locally. */
 import type { ApplyOutcome } from "../apply/index.ts";
 import { EtcdError, errors } from "../errors/index.ts";
+import type { Consistency } from "../integrity/index.ts";
+import type { Clock, Timers } from "../io/index.ts";
 import type { RevisionChanges } from "../mvcc/index.ts";
 import { NONE } from "../raft/index.ts";
-import type { Clock, Timers } from "../io/index.ts";
 import type { Entry, RaftRequest } from "../wire/index.ts";
-import type { Applier } from "./replication/apply-queue.ts";
-import type { RaftMember } from "./raft-member.ts";
+import type { ClusterService } from "./cluster/cluster-service.ts";
 import type { RaftStorage } from "./log/raft-storage.ts";
+import type { MemberRepair } from "./repair/member-repair.ts";
+import type { Applier } from "./replication/apply-queue.ts";
+import type { Driver } from "./replication/driver.ts";
+import type { Proposer } from "./replication/proposer.ts";
+import type { MemberSettings } from "./settings.ts";
+import type { StateRef } from "./state/state-ref.ts";
 import type { WatchPump } from "./state/watch-pump.ts";
 
 export interface EntryApplierOptions {
-  readonly member: RaftMember;
-  readonly storage: RaftStorage;
-  readonly watch: WatchPump;
-  readonly heartbeatMs: number;
-  readonly electionTimeoutMs: number;
+  readonly state: Pick<StateRef, "current" | "onReplaced">;
+  readonly driver: Pick<Driver, "isLeader" | "leader" | "term" | "proposals" | "reads">;
+  readonly storage: Pick<RaftStorage, "setApplied">;
+  readonly cluster: Pick<ClusterService, "changes" | "elections" | "leadership" | "versions">;
+  readonly proposer: Pick<Proposer, "isOfEarlierRun">;
+  readonly consistency: Pick<Consistency, "entry">;
+  readonly repair: Pick<MemberRepair, "recheckSpaceAlarm">;
+  readonly watch: Pick<WatchPump, "hub" | "step">;
+  readonly settings: Pick<MemberSettings, "heartbeatMs" | "electionTimeoutMs">;
   readonly clock: Clock;
   readonly timers: Timers;
 }
 
 export class EntryApplier implements Applier {
-  /** Since the start. Those that came with a snapshot are not among them. */
+  /** Applied since the start; operations that arrived inside a snapshot are not counted. */
   readonly operations = {
     puts: 0,
     deletes: 0,
@@ -33,17 +40,21 @@ export class EntryApplier implements Applier {
     leasesRevoked: 0,
   };
   readonly #options: EntryApplierOptions;
-  readonly #member: RaftMember;
+  readonly #batchListeners: (() => void)[] = [];
 
   constructor(options: EntryApplierOptions) {
     this.#options = options;
-    this.#member = options.member;
-    this.watchChanges();
+    this.#subscribe();
+    options.state.onReplaced(() => this.#subscribe());
   }
 
-  /** To be called again when the member has another store. */
-  watchChanges(): void {
-    this.#member.local.machine.onChanges = (changes) => this.#onChanges(changes);
+  /** Calls `listener` after each batch, once its waiters have their results. */
+  onBatchApplied(listener: () => void): void {
+    this.#batchListeners.push(listener);
+  }
+
+  #subscribe(): void {
+    this.#options.state.current.machine.onChanges = (changes) => this.#onChanges(changes);
   }
 
   #onChanges(changes: RevisionChanges): void {
@@ -55,60 +66,61 @@ export class EntryApplier implements Applier {
   }
 
   applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): ApplyOutcome {
-    this.#member.care.state.consistency.entry(entry.data);
-    const outcome = this.#member.local.machine.apply(entry.index, entry.term, request, isWaited);
+    const { consistency, state } = this.#options;
+    consistency.entry(entry.data);
+    const outcome = state.current.machine.apply(entry.index, entry.term, request, isWaited);
     if (request.operation.kind !== "put") this.#applied(request, outcome);
     return outcome;
   }
 
   #applied({ header, operation }: RaftRequest, outcome: ApplyOutcome): void {
     if (outcome instanceof EtcdError) return;
+    const { state, cluster, proposer, repair } = this.#options;
     if (operation.kind === "txn") this.operations.txns += 1;
     else if (operation.kind === "leaseGrant") this.operations.leasesGranted += 1;
     else if (operation.kind === "leaseRevoke") this.operations.leasesRevoked += 1;
-    else if (operation.kind === "compaction") this.#member.local.compactionWorker.wake();
-    else if (operation.kind === "downgradeInfoSet") this.#member.cluster.versions.wake();
-    else if (operation.kind === "alarm" && this.#member.isOfEarlierRun(header)) {
-      this.#member.care.oldAlarm();
+    else if (operation.kind === "compaction") state.current.compactionWorker.wake();
+    else if (operation.kind === "downgradeInfoSet") cluster.versions.wake();
+    else if (operation.kind === "alarm" && proposer.isOfEarlierRun(header)) {
+      repair.recheckSpaceAlarm();
     }
   }
 
   applyConfChange(entry: Entry): void {
-    this.#member.cluster.changes.apply(entry);
+    this.#options.cluster.changes.apply(entry);
   }
 
   pass(entry: Entry): void {
-    const { driver, local, cluster } = this.#member;
-    const { heartbeatMs, electionTimeoutMs, timers } = this.#options;
-    local.machine.advance(entry.index, entry.term);
+    const { state, driver, cluster, settings, timers } = this.#options;
+    state.current.machine.advance(entry.index, entry.term);
     if (entry.data.length > 0) return;
     if (driver.isLeader && entry.term === driver.term) this.#becamePrimary();
-    // Another term has begun: what an earlier leader was given and is not here now is lost, or will
-    // come by a detour, for which a heartbeat is not enough where members are far or busy.
-    const detourMs = cluster.leadership.isHandedOver ? electionTimeoutMs / 2 : heartbeatMs;
-    timers.after(detourMs, () =>
+    // An empty entry starts a term. Proposals sent to an earlier leader are lost if they are not in
+    // the log by now, unless that leader is alive and forwards them, which can take longer than a
+    // heartbeat on distant or busy members.
+    const { electionTimeoutMs, heartbeatMs } = settings;
+    const graceMs = cluster.leadership.isHandedOver ? electionTimeoutMs / 2 : heartbeatMs;
+    timers.after(graceMs, () =>
       driver.proposals.abandonBefore(entry.term, errors.TimeoutDueToLeaderFail),
     );
   }
 
-  /** All that earlier terms committed is applied: leases run from here (RA-07, LE-09). */
+  /** All entries of earlier terms are applied, so this leader may expire leases (RA-07, LE-09). */
   #becamePrimary(): void {
-    const { local, cluster } = this.#member;
-    if (local.lessor.isPrimary) return;
-    const { clock, electionTimeoutMs } = this.#options;
-    local.lessor.promote(clock.monotonicMs(), electionTimeoutMs);
+    const { state, cluster, clock, settings } = this.#options;
+    const { lessor } = state.current;
+    if (lessor.isPrimary) return;
+    lessor.promote(clock.monotonicMs(), settings.electionTimeoutMs);
     cluster.versions.wake();
   }
 
   appliedTo(index: number): void {
-    const { driver, local, cluster } = this.#member;
-    this.#options.storage.setApplied(index);
+    const { state, driver, storage, cluster, watch, timers } = this.#options;
+    storage.setApplied(index);
     driver.reads.appliedTo(index);
-    this.#member.onAnswered();
-    local.pacer.applied();
-    this.#options.watch.step();
-    if (driver.leader === NONE) {
-      this.#options.timers.soon(() => cluster.elections.standIfAlone());
-    }
+    for (const listener of this.#batchListeners) listener();
+    state.current.pacer.applied();
+    watch.step();
+    if (driver.leader === NONE) timers.soon(() => cluster.elections.standIfAlone());
   }
 }

@@ -13,9 +13,6 @@ export const LEASE_SCAN_INTERVAL_MS = 200;
 export const LEASES_EXPIRED_MAX = 1_000;
 /** Remaining times in one LeaseCheckpoint entry. */
 export const LEASE_CHECKPOINTS_MAX = 1_000;
-/** Records that one step of a compaction looks at, and the rest between steps (CP-04). */
-export const COMPACT_STEP_RECORDS = 1_000;
-export const COMPACT_STEP_INTERVAL_MS = 10;
 /** Work units of one step of the watch hub before the event loop runs again. */
 export const WATCH_STEP_WORK = 2_000;
 /** Coarse time for timeouts and progress notifications. */

@@ -1,6 +1,6 @@
-/** The member as its peers meet it (io/peers.ts): each call goes to the part that answers it. */
+/** Handles requests from peers (io/peers.ts) by routing each to the component that serves it. */
+import { assert } from "../base/index.ts";
 import { EtcdError, errors } from "../errors/index.ts";
-import { NONE } from "../raft/index.ts";
 import type {
   LeaseAnswer,
   LostMember,
@@ -13,35 +13,58 @@ import type {
   SnapshotFormat,
 } from "../io/index.ts";
 import { type Message, MessageType } from "../wire/index.ts";
-import type { RaftMember } from "./raft-member.ts";
-import { promised } from "./repair/replacements.ts";
+import type { ClusterService } from "./cluster/cluster-service.ts";
+import type { LeaseService } from "./leases/lease-service.ts";
+import type { Replacements } from "./repair/replacements.ts";
+import type { Driver } from "./replication/driver.ts";
+import type { Snapshots } from "./snapshot/snapshots.ts";
+import type { CurrentState } from "./state/state-ref.ts";
+import type { MembershipChange } from "./types.ts";
+import { promised } from "./waiter.ts";
+
+export interface PeerSideOptions {
+  readonly id: bigint;
+  readonly clusterId: bigint;
+  readonly serverVersion: string;
+  readonly state: CurrentState<"machine" | "store" | "hashKv">;
+}
+
+/** Components that send through the network, and so are built after it and after its handler. */
+export interface PeerServices {
+  readonly driver: Pick<Driver, "isLeader" | "receive" | "snapshotSent" | "unreachable">;
+  readonly snapshots: Pick<Snapshots, "offset" | "receive" | "sent">;
+  readonly cluster: Pick<ClusterService, "elections" | "promote" | "toldOfRemoval">;
+  readonly leases: Pick<LeaseService, "renewHere" | "timesHere">;
+  readonly replacements: Pick<Replacements, "replaceOrForward">;
+}
 
 export class PeerSide implements PeerHandler {
-  readonly #member: RaftMember;
-  readonly #serverVersion: string;
+  readonly id: bigint;
+  readonly clusterId: bigint;
+  readonly #options: PeerSideOptions;
+  #services!: PeerServices;
 
-  constructor(member: RaftMember, serverVersion: string) {
-    this.#member = member;
-    this.#serverVersion = serverVersion;
+  constructor(options: PeerSideOptions) {
+    this.id = options.id;
+    this.clusterId = options.clusterId;
+    this.#options = options;
   }
 
-  get id(): bigint {
-    return this.#member.id;
-  }
-
-  get clusterId(): bigint {
-    return this.#member.clusterId;
+  /** Called once, before the network delivers anything. */
+  attach(services: PeerServices): void {
+    assert(this.#services === undefined, "the peer handler is attached once");
+    this.#services = services;
   }
 
   receive(message: Message): Receipt {
     if (this.isRemoved(message.from)) return "senderRemoved";
-    // Without its image the consensus would take what is not there.
+    // A snapshot message without its data would make Raft restore a state that never arrived.
     if (message.type === MessageType.SNAP) return "notForMe";
-    return this.#member.driver.receive(message);
+    return this.#services.driver.receive(message);
   }
 
   receiveSnapshot(arrival: SnapshotArrival): Promise<void> {
-    return this.#member.snapshots.receive(arrival);
+    return this.#services.snapshots.receive(arrival);
   }
 
   snapshotOffset(
@@ -50,74 +73,71 @@ export class PeerSide implements PeerHandler {
     term: number,
     format?: SnapshotFormat,
   ): Promise<number> {
-    return this.#member.snapshots.offset({ from, index, term, ...(format && { format }) });
+    return this.#services.snapshots.offset({ from, index, term, ...(format && { format }) });
   }
 
   isRemoved(id: bigint): boolean {
-    return this.#member.local.machine.isRemovedMember(id);
+    return this.#options.state.current.machine.isRemovedMember(id);
   }
 
   members(): readonly PeerMember[] {
-    return this.#member.members();
+    return this.#options.state.current.machine.members();
   }
 
   versions(): PeerVersions {
-    const cluster = this.#member.clusterVersion ?? "not_decided";
-    return { server: this.#serverVersion, cluster };
+    const { state, serverVersion } = this.#options;
+    const cluster = state.current.machine.clusterVersion ?? "not_decided";
+    return { server: serverVersion, cluster };
   }
 
   renewForPeer(leaseId: bigint): Promise<number> {
     return promised((waiter) => {
-      if (!this.#member.leaseService.renewHere(leaseId, waiter))
+      if (!this.#services.leases.renewHere(leaseId, waiter)) {
         waiter.refused(errors.NotPrimaryLessor);
+      }
     });
   }
 
   leaseTimesForPeer(leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer> {
     return promised((waiter) => {
-      if (!this.#member.leaseService.timesHere(leaseId, withKeys, waiter)) {
+      if (!this.#services.leases.timesHere(leaseId, withKeys, waiter)) {
         waiter.refused(errors.NotPrimaryLessor);
       }
     });
   }
 
   async promoteForPeer(learnerId: bigint): Promise<readonly PeerMember[]> {
-    if (!this.#member.driver.isLeader) throw errors.NotLeader;
-    const { members } = await promised<{ members: readonly PeerMember[] }>((waiter) =>
-      this.#member.promoteMember(learnerId, waiter),
-    );
-    return members;
+    const { driver, cluster } = this.#services;
+    if (!driver.isLeader) throw errors.NotLeader;
+    const change = await promised<MembershipChange>((waiter) => cluster.promote(learnerId, waiter));
+    return change.members;
   }
 
   async hashKvForPeer(revision: number): Promise<PeerHash> {
-    const outcome = await this.#member.hashKv(revision);
+    const { state } = this.#options;
+    const outcome = await state.current.hashKv(revision);
     if (outcome instanceof EtcdError) throw outcome;
-    return { ...outcome, revision: this.#member.currentRevision };
+    return { ...outcome, revision: state.current.store.currentRevision };
   }
 
-  /** Whoever leads may be a member that was added after the asker's disk was copied. */
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
-    const { driver, network, replacements } = this.#member;
-    const { leader, isLeader } = driver;
-    const isPassedOn = from === lost.id && !isLeader && leader !== NONE && leader !== lost.id;
-    const asked = isPassedOn ? network.replace?.(leader, lost) : undefined;
-    return asked ?? replacements.replace(lost);
+    return this.#services.replacements.replaceOrForward(lost, from);
   }
 
   unreachable(id: bigint): void {
-    this.#member.driver.unreachable(id);
+    this.#services.driver.unreachable(id);
   }
 
   snapshotSent(id: bigint, isFailure: boolean): void {
-    this.#member.snapshots.sent(id, isFailure);
-    this.#member.driver.snapshotSent(id, isFailure);
+    this.#services.snapshots.sent(id, isFailure);
+    this.#services.driver.snapshotSent(id, isFailure);
   }
 
   processGone(id: bigint): void {
-    this.#member.cluster.elections.processGone(id);
+    this.#services.cluster.elections.processGone(id);
   }
 
   removedByPeers(): void {
-    this.#member.cluster.toldOfRemoval();
+    this.#services.cluster.toldOfRemoval();
   }
 }

@@ -1,6 +1,11 @@
 import type { CommitInterval } from "../backend/index.ts";
 import type { RollbackProtection } from "../integrity/index.ts";
-import type { Retention } from "./state/auto-compactor.ts";
+
+/** How much history automatic compaction keeps. */
+export type Retention =
+  | { readonly mode: "off" }
+  | { readonly mode: "revision"; readonly revisions: number }
+  | { readonly mode: "periodic"; readonly periodMs: number };
 
 /** What the operator may set; every field has etcd's default in server/. */
 export interface MemberSettings {
@@ -18,10 +23,10 @@ export interface MemberSettings {
   readonly logCacheBytes?: number;
   /** The same while they cannot be applied. */
   readonly logMemoryBytes?: number;
-  /** From the start to the first pass over store and log; the verifier's own when missing. */
+  /** From the start to the first pass over store and log; the scrubber's default when missing. */
   readonly verifyAfterMs?: number;
   readonly electionTimeoutMs: number;
-  /** A tick of the consensus (RA-01). */
+  /** One Raft tick (RA-01). */
   readonly heartbeatMs: number;
   /** Once a quorum is connected, the first election need not wait its whole timeout. */
   readonly electionTickAdvance: boolean;
@@ -33,6 +38,16 @@ export interface MemberSettings {
   readonly retention: Retention;
   /** Answers to keys_only hold the lease, as before 3.7 (KV-06). */
   readonly keysOnlyWithLease: boolean;
-  /** Whether a start waits for peers that do not answer before it votes (decision 0029). */
+  /** Whether a start waits for peers that do not answer before it votes. */
   readonly rollbackProtection: RollbackProtection;
+}
+
+/** The election timeout in Raft ticks. */
+export function electionTicksOf({ electionTimeoutMs, heartbeatMs }: MemberSettings): number {
+  return Math.max(2, Math.round(electionTimeoutMs / heartbeatMs));
+}
+
+/** How long a request may wait for the cluster, as in etcd (FR-08). */
+export function requestTimeoutMsOf({ electionTimeoutMs }: MemberSettings): number {
+  return 5_000 + 2 * electionTimeoutMs;
 }

@@ -1,6 +1,6 @@
 /**
- * A member as the edges (rpc/, monitoring/, peer/) see it: a small interface of callbacks, so that
- * connections may one day live on other threads (decision 2).
+ * A member as the API layer (rpc/, monitoring/) sees it. Results arrive through callbacks rather
+ * than promises, which keeps the write path free of per-request allocations.
  */
 import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
 import type { Counter, Histogram } from "../base/index.ts";
@@ -113,84 +113,104 @@ export interface ClusterMetrics {
   readonly snapshotsBeingApplied: number;
 }
 
-export interface Member {
+/** Who sent a request. It is written into the log entry, so that every member applies it alike. */
+export interface Caller {
+  readonly username: string;
+  /** The revision of the auth store when the caller was authenticated. */
+  readonly authRevision: number;
+}
+
+/** The member's identity and its view of the cluster. All reads are local. */
+export interface MemberInfo {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly raftTerm: number;
-  /** 0n = none known. */
+  /** 0n when no leader is known. */
   readonly leader: bigint;
   readonly isLearner: boolean;
-  /** Its state is not that of the majority: it answers no client until it has another one. */
+  /** Its state is corrupt, diverged or rolled back: it serves no client until it is repaired. */
   readonly isQuarantined: boolean;
-  /** Why its disk is known to have gone back in time; undefined = it is not. */
+  /** The evidence of a disk rollback; undefined when there is none. */
   readonly timeTravel: string | undefined;
   readonly currentRevision: number;
-  /** "3.7.0"; undefined until decided. */
+  /** For example "3.7.0"; undefined until the leader has decided it. */
   readonly clusterVersion: string | undefined;
-  /** As the machine has it: tells a restored cluster from the one before it. */
+  /** Distinguishes a restored or re-created cluster from its predecessor with the same id. */
   readonly incarnation: string | undefined;
-  /** As the machine has it (MA-09). */
   readonly downgrade: DowngradeInfo;
   status(): MemberStatus;
   members(): readonly ClusterMember[];
   alarms(): readonly AlarmMember[];
-
-  /** Refused as CL-01 to CL-04 say; the ids of the URLs are derived here (ID-01). */
-  addMember(
-    peerUrls: readonly string[],
-    isLearner: boolean,
-    waiter: Waiter<MembershipChange>,
-  ): void;
-  removeMember(id: bigint, waiter: Waiter<MembershipChange>): void;
-  updateMember(id: bigint, peerUrls: readonly string[], waiter: Waiter<MembershipChange>): void;
-  /** On any member: the leader judges whether the learner is in sync (CL-08). */
-  promoteMember(id: bigint, waiter: Waiter<MembershipChange>): void;
-  /** Refused with NotLeader anywhere but on the leader (MA-08). */
-  moveLeader(target: bigint, waiter: Waiter<void>): void;
-  /**
-   * Calls `run` whenever this member begins to know of no leader, and whenever it learns of one.
-   * The answer ends that.
-   */
+  /** Calls `run` whenever the leader changes or is lost. Returns a function that unsubscribes. */
   onLeaderChange(run: (leader: bigint) => void): () => void;
+}
 
-  /**
-   * Refusals are those of the apply, of the quota, of back-pressure, and of a lost leader. Never
-   * answers before it returned.
-   */
-  propose(operation: RaftOperation, waiter: Waiter<ApplyResponse>): void;
-  /** Answers, perhaps at once, when a read of the local store is linearizable (KV-10). */
-  readIndex(waiter: Waiter<void>): void;
+/** What the metrics and status pages report. */
+export interface MemberDiagnostics {
+  readonly measures: MemberMetrics;
+  /** Faults found and repairs made, oldest first, across restarts. */
+  readonly repairEvents: readonly RepairEventRow[];
+  /** The digest of the applied state; undefined while it is unknown. */
+  readonly stateDigest: StateDigest | undefined;
+}
 
-  /** Reads of the local store: linearizable only after `readIndex`. */
+/** Reads of the local store. They are linearizable only after `Member.readIndex`. */
+export interface MemberKv {
   range(request: RangeRequest): RangeResponse | EtcdError;
   openRange(query: RangeQuery): RangeCursor | EtcdError;
-  /** A transaction of ranges only (TX-12). */
+  /** A transaction that only reads (TX-12). */
   readTxn(request: TxnRequest): TxnResponse | EtcdError;
-
   openWatchStream(sink: WatchSink): WatchStream;
+}
 
-  /** A lease id for a grant that names none (LE-01). */
-  newLeaseId(): bigint;
-  /** The TTL that a grant really gets (LE-02). */
+/** Lease operations that do not go through the log. Grant and revoke use `Member.propose`. */
+export interface MemberLeases {
+  /** An id for a grant that names none (LE-01). */
+  newId(): bigint;
+  /** The TTL that a grant gets after the minimum is applied (LE-02). */
   effectiveTtlSeconds(ttlSeconds: number): number;
-  /** Answers the renewed TTL in seconds; 0 for an unknown or expired lease (LE-04). */
+  /** Yields the renewed TTL in seconds, or 0 for an unknown or expired lease (LE-04). */
   keepAlive(leaseId: bigint, waiter: Waiter<number>): void;
-  /** Asked of the leader, wherever it is (LE-05). */
-  leaseTimes(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): void;
+  /** Forwarded to the leader (LE-05). */
+  times(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): void;
   /** Sorted by expiry (LE-06). */
-  leases(): bigint[];
+  list(): bigint[];
+}
 
+/** Changes of membership and leadership (CL-01 to CL-08). */
+export interface MemberCluster {
+  /** The new member's id is derived from its peer URLs (ID-01). */
+  add(peerUrls: readonly string[], isLearner: boolean, waiter: Waiter<MembershipChange>): void;
+  remove(id: bigint, waiter: Waiter<MembershipChange>): void;
+  update(id: bigint, peerUrls: readonly string[], waiter: Waiter<MembershipChange>): void;
+  /** Forwarded to the leader, which knows whether the learner has caught up (CL-08). */
+  promote(id: bigint, waiter: Waiter<MembershipChange>): void;
+  /** Fails with NotLeader on any member but the leader (MA-08). */
+  moveLeader(target: bigint, waiter: Waiter<void>): void;
+}
+
+/** Operations on the whole store. */
+export interface MemberMaintenance {
   hash(): Promise<number>;
   hashKv(revision: number): Promise<HashOutcome | EtcdError>;
   defragment(): Promise<void>;
   snapshot(): Promise<SnapshotStream>;
-  /** Settles when the scrub of a compaction up to `revision` is on disk (CP-02). */
+  /** Resolves when the deletions of all applied compactions are on disk (CP-02). */
   compactionFinished(): Promise<void>;
-  /** A read has met damage: raises this member's CORRUPT alarm, once, through the log. */
+}
+
+export interface Member extends MemberInfo, MemberDiagnostics {
+  readonly kv: MemberKv;
+  readonly leases: MemberLeases;
+  readonly cluster: MemberCluster;
+  readonly maintenance: MemberMaintenance;
+  /**
+   * Replicates and applies `operation`. Fails with the error of the apply, or because of the quota,
+   * back-pressure or a lost leader. Without `caller` the request is anonymous.
+   */
+  propose(operation: RaftOperation, waiter: Waiter<ApplyResponse>, caller?: Caller): void;
+  /** Calls the waiter, perhaps at once, when a local read would be linearizable (KV-10). */
+  readIndex(waiter: Waiter<void>): void;
+  /** A read found corruption: starts a repair, or raises this member's CORRUPT alarm. */
   reportCorruption(error: Error): void;
-  readonly measures: MemberMetrics;
-  /** What care has found and done, oldest first, restarts included. */
-  readonly repairEvents: readonly RepairEventRow[];
-  /** What this member's state comes to (integrity/); undefined while it is not known. */
-  readonly stateDigest: StateDigest | undefined;
 }

@@ -22,7 +22,7 @@ export function alarmsOf(member: Member): readonly AlarmMember[] {
 
 export function serializableRead(probe: Probe): string | undefined {
   try {
-    const response = probe.member.range({
+    const response = probe.member.kv.range({
       ...emptyRangeRequest(),
       key: "health",
       serializable: true,

@@ -48,14 +48,14 @@ function memberAdd(context: RpcContext, call: ServerStream, bytes: Buffer): void
       members: members.map(memberInit),
     });
   };
-  context.member.addMember(peerURLs, isLearner, answer(context, call, encode));
+  context.member.cluster.add(peerURLs, isLearner, answer(context, call, encode));
 }
 
 function memberRemove(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { ID } = decodeMessage(MemberRemoveRequestSchema, bytes);
   const encode = (change: MembershipChange) =>
     encodeMessage(MemberRemoveResponseSchema, listInit(context, change));
-  context.member.removeMember(ID, answer(context, call, encode));
+  context.member.cluster.remove(ID, answer(context, call, encode));
 }
 
 /** The URLs are checked as those of a new member: bad ones would be everybody's (CL-06, DV-02). */
@@ -65,14 +65,14 @@ function memberUpdate(context: RpcContext, call: ServerStream, bytes: Buffer): v
   if (refusal !== undefined) return failCall(call, refusal);
   const encode = (change: MembershipChange) =>
     encodeMessage(MemberUpdateResponseSchema, listInit(context, change));
-  context.member.updateMember(ID, peerURLs, answer(context, call, encode));
+  context.member.cluster.update(ID, peerURLs, answer(context, call, encode));
 }
 
 function memberPromote(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { ID } = decodeMessage(MemberPromoteRequestSchema, bytes);
   const encode = (change: MembershipChange) =>
     encodeMessage(MemberPromoteResponseSchema, listInit(context, change));
-  context.member.promoteMember(ID, answer(context, call, encode));
+  context.member.cluster.promote(ID, answer(context, call, encode));
 }
 
 function answer(

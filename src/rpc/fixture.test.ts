@@ -52,6 +52,9 @@ export function memberRow(id: bigint, more: Partial<ClusterMember> = {}): Cluste
 export class FakeMember implements Member {
   readonly id = 1n;
   readonly clusterId = 77n;
+  readonly kv = this;
+  readonly cluster = this;
+  readonly maintenance = this;
   raftTerm = 5;
   leader = 2n;
   isQuarantined = false;
@@ -116,22 +119,22 @@ export class FakeMember implements Member {
     return this.alarmsSet;
   }
 
-  addMember(urls: readonly string[], isLearner: boolean, waiter: Waiter<MembershipChange>): void {
+  add(urls: readonly string[], isLearner: boolean, waiter: Waiter<MembershipChange>): void {
     this.asked.push(["add", [...urls], isLearner]);
     tell(waiter, this.change);
   }
 
-  removeMember(id: bigint, waiter: Waiter<MembershipChange>): void {
+  remove(id: bigint, waiter: Waiter<MembershipChange>): void {
     this.asked.push(["remove", id]);
     tell(waiter, this.change);
   }
 
-  updateMember(id: bigint, urls: readonly string[], waiter: Waiter<MembershipChange>): void {
+  update(id: bigint, urls: readonly string[], waiter: Waiter<MembershipChange>): void {
     this.asked.push(["update", id, [...urls]]);
     tell(waiter, this.change);
   }
 
-  promoteMember(id: bigint, waiter: Waiter<MembershipChange>): void {
+  promote(id: bigint, waiter: Waiter<MembershipChange>): void {
     this.asked.push(["promote", id]);
     tell(waiter, this.change);
   }
@@ -167,14 +170,17 @@ export class FakeMember implements Member {
     };
   }
 
-  keepAlive(_leaseId: bigint, waiter: Waiter<number>): void {
-    if (this.holdsRenewals) this.renewing.push(waiter);
-    else tell(waiter, this.renewal);
-  }
-
-  leaseTimes(_leaseId: bigint, _withKeys: boolean, waiter: Waiter<LeaseAnswer>): void {
-    tell(waiter, this.times);
-  }
+  readonly leases = {
+    keepAlive: (_leaseId: bigint, waiter: Waiter<number>): void => {
+      if (this.holdsRenewals) this.renewing.push(waiter);
+      else tell(waiter, this.renewal);
+    },
+    times: (_leaseId: bigint, _withKeys: boolean, waiter: Waiter<LeaseAnswer>): void =>
+      tell(waiter, this.times),
+    newId: unused,
+    effectiveTtlSeconds: unused,
+    list: (): bigint[] => [],
+  };
 
   openRange(): never {
     return unused();
@@ -182,18 +188,6 @@ export class FakeMember implements Member {
 
   readTxn(): never {
     return unused();
-  }
-
-  newLeaseId(): bigint {
-    return unused();
-  }
-
-  effectiveTtlSeconds(): number {
-    return unused();
-  }
-
-  leases(): bigint[] {
-    return [];
   }
 
   hash(): Promise<number> {
@@ -226,7 +220,7 @@ export class FakeMember implements Member {
 }
 
 function unused(): never {
-  throw new Error("no test of this room needs it");
+  throw new Error("no test of this module needs it");
 }
 
 export interface Answer {

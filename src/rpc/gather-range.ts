@@ -67,7 +67,7 @@ function openGathering(
   const isByKey = request.sortTarget === SortTarget.KEY;
   // With order NONE and another target than the key, etcd sorts the first `limit` + 1 records.
   const readsAll = hasRevisionFilter(request) || (!isByKey && request.sortOrder !== SortOrder.NONE);
-  const cursor = member.openRange({
+  const cursor = member.kv.openRange({
     key: request.key,
     rangeEnd: request.rangeEnd,
     revision,

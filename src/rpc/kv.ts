@@ -159,7 +159,7 @@ function serveRange(context: RpcContext, call: ServerStream, request: RangeReque
     );
   }
   const { member, writer } = context;
-  const response = member.range(request);
+  const response = member.kv.range(request);
   if ("code" in response) return refuseCall(context, call, response);
   if (!call.canSend(sizeFramedPairs(response.kvs))) return;
   writer.reset();
@@ -190,7 +190,7 @@ function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnReque
         success: request.success.map(firstKeyOf),
         failure: request.failure.map(firstKeyOf),
       };
-  const response = context.member.readTxn(asked);
+  const response = context.member.kv.readTxn(asked);
   if ("code" in response) return refuseCall(context, call, response);
   if (isBrief) return respondTxn(context, call, response);
   const branch = response.succeeded ? request.success : request.failure;
@@ -256,7 +256,7 @@ function compact(context: RpcContext, call: ServerStream, bytes: Buffer): void {
     answering(context, call, (response) => {
       if (response.kind !== "compaction") return stopped();
       if (!request.physical) return answer(response.revision);
-      member.compactionFinished().then(() => answer(member.currentRevision), stopped);
+      member.maintenance.compactionFinished().then(() => answer(member.currentRevision), stopped);
     }),
   );
 }

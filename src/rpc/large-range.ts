@@ -91,7 +91,7 @@ class LargeRange {
   }
 
   #open(): RangeCursor | EtcdError {
-    return this.#context.member.openRange({
+    return this.#context.member.kv.openRange({
       key: this.#request.key,
       rangeEnd: this.#request.rangeEnd,
       revision: this.#revision,

@@ -54,8 +54,8 @@ function grant(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   if (request.ttlSeconds > LEASE_TTL_SECONDS_MAX) return failCall(call, errors.LeaseTTLTooLarge);
   // Id and TTL are settled before the proposal, so that every member stores the same (DV-06).
   const leaseGrant = {
-    id: request.id === 0n ? member.newLeaseId() : request.id,
-    ttlSeconds: member.effectiveTtlSeconds(request.ttlSeconds),
+    id: request.id === 0n ? member.leases.newId() : request.id,
+    ttlSeconds: member.leases.effectiveTtlSeconds(request.ttlSeconds),
   };
   member.propose(
     { kind: "leaseGrant", leaseGrant },
@@ -105,7 +105,7 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
     if (pending >= KEEP_ALIVES_PENDING_MAX) call.pauseMessages();
     // The header is taken before the renewal (LE-04).
     const header = headerOf(member, member.currentRevision);
-    member.keepAlive(id, {
+    member.leases.keepAlive(id, {
       done: (ttlSeconds) => {
         attempt(context, call, () => {
           writer.reset();
@@ -147,7 +147,7 @@ function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): voi
       }),
     ),
   );
-  member.leaseTimes(request.ID, request.keys, {
+  member.leases.times(request.ID, request.keys, {
     done: waiter.done,
     // So it comes from another member (LE-05).
     refused: (error) =>
@@ -159,7 +159,7 @@ function leases(context: RpcContext, call: ServerStream): void {
   call.respond(
     encodeMessage(LeaseLeasesResponseSchema, {
       header: coldHeader(context),
-      leases: context.member.leases().map((id) => ({ ID: id })),
+      leases: context.member.leases.list().map((id) => ({ ID: id })),
     }),
   );
 }

@@ -123,13 +123,13 @@ function status(context: RpcContext, call: ServerStream): void {
 }
 
 async function hash(context: RpcContext, call: ServerStream): Promise<void> {
-  const value = await context.member.hash();
+  const value = await context.member.maintenance.hash();
   call.respond(encodeMessage(HashResponseSchema, { header: coldHeader(context), hash: value }));
 }
 
 async function hashKv(context: RpcContext, call: ServerStream, bytes: Buffer): Promise<void> {
   const { revision } = decodeMessage(HashKVRequestSchema, bytes);
-  const outcome = await context.member.hashKv(Number(revision));
+  const outcome = await context.member.maintenance.hashKv(Number(revision));
   if ("code" in outcome) return refuseCall(context, call, outcome);
   const header = coldHeader(context);
   // The store has gone on meanwhile.
@@ -153,13 +153,13 @@ function moveLeader(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   if (target === undefined || target.isLearner) return failCall(call, errors.BadLeaderTransferee);
   const respond = () => call.respond(encodeMessage(MoveLeaderResponseSchema, {}));
   if (targetID === member.id) return respond();
-  member.moveLeader(targetID, answering(context, call, respond));
+  member.cluster.moveLeader(targetID, answering(context, call, respond));
 }
 
 /** The answer has no header (FR-28). */
 function defragment(context: RpcContext, call: ServerStream): void {
   attemptAsync(context, call, async () => {
-    await context.member.defragment();
+    await context.member.maintenance.defragment();
     call.respond(encodeMessage(DefragmentResponseSchema, {}));
   });
 }
@@ -169,7 +169,7 @@ async function snapshot(context: RpcContext, call: ServerStream): Promise<void> 
   let goOn = () => {};
   call.onDrain = () => goOn();
   call.atEnd(() => goOn());
-  const stream: SnapshotStream = await context.member.snapshot();
+  const stream: SnapshotStream = await context.member.maintenance.snapshot();
   for await (const { remainingBytes, blob } of stream.chunks) {
     if (call.isOver) return;
     const message = encodeMessage(SnapshotResponseSchema, {

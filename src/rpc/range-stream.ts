@@ -67,7 +67,7 @@ class RangeStream {
   readonly #guardedStep = (): void => attempt(this.#context, this.#call, () => this.#step());
 
   start(): void {
-    const counted = this.#context.member.range({
+    const counted = this.#context.member.kv.range({
       ...this.#request,
       revision: this.#revision,
       limit: 0,
@@ -76,7 +76,7 @@ class RangeStream {
     if ("code" in counted) return refuseCall(this.#context, this.#call, counted);
     this.#count = counted.count;
     if (this.#request.countOnly) return this.#sendLast([]);
-    const cursor = this.#context.member.openRange({
+    const cursor = this.#context.member.kv.openRange({
       key: this.#request.key,
       rangeEnd: this.#request.rangeEnd,
       revision: this.#revision,

@@ -34,7 +34,7 @@ class WatchCall implements WatchSink {
     this.#context = context;
     this.#headers = headers;
     this.#call = call;
-    this.#stream = context.member.openWatchStream(this);
+    this.#stream = context.member.kv.openWatchStream(this);
   }
 
   serve(): void {

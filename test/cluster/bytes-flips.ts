@@ -82,7 +82,7 @@ async function lived(): Promise<{ cluster: Cluster; written: Written }> {
 async function oneOfEach(cluster: Cluster): Promise<void> {
   const peerUrls = ["http://m9:2380"];
   await cluster.changed((node) =>
-    cluster.ask(node, (member, waiter) => member.addMember(peerUrls, true, waiter)),
+    cluster.ask(node, (member, waiter) => member.cluster.add(peerUrls, true, waiter)),
   );
   const rows = cluster.leader()?.running.members() ?? [];
   await cluster.remove(rows.find(({ isLearner }) => isLearner)?.id ?? 0n);

@@ -201,9 +201,9 @@ async function contradicted(seed: number, size: 3 | 5 = 3) {
   }
   wrong.misapply("wrongValue");
   await writes(cluster, workload, { count: 1, prefix: "mark", but: wrong });
-  const { doubts } = wrong.running.local;
+  const { doubts } = wrong.running.parts.state.current;
   await cluster.until(() => doubts.ids.length === followers.length, "the doubts");
-  await cluster.settled(wrong.running.local.backend.commit());
+  await cluster.settled(wrong.running.parts.state.current.backend.commit());
   return { cluster, workload, wrong, right: followers[0] as ClusterNode, behind };
 }
 
@@ -295,7 +295,7 @@ test("care: a linearizable read on the leader meets a rotten record → an answe
   const leader = await cluster.untilLeader();
   await writes(cluster, workload, { count: 20, prefix: "k" });
   leader.wasMisled = true;
-  const { store } = leader.running.local;
+  const { store } = leader.running.parts.state.current;
   const { range } = store;
   store.range = (...parts) => {
     store.range = range;
@@ -305,7 +305,7 @@ test("care: a linearizable read on the leader meets a rotten record → an answe
   const read = new Promise<unknown>((resolve) => {
     const request = { ...emptyRangeRequest(), key: "k1" };
     leader.running.readIndex({
-      done: () => resolve(leader.running.range(request)),
+      done: () => resolve(leader.running.kv.range(request)),
       refused: resolve,
     });
   });
@@ -342,12 +342,12 @@ test("care: the store that was replaced is still read, and damaged → the new o
 
 /** Says, compares and keeps no digest, as a member of etcd does; until it is started again. */
 function actAsEtcd({ running }: ClusterNode): void {
-  const { consistency } = running.care.state;
+  const { consistency } = running.parts.stateRepair;
   consistency.report = () => undefined;
   consistency.stamp = () => undefined;
   consistency.entry = () => undefined;
   consistency.tick = () => undefined;
-  running.local.chain.isKnown = false;
+  running.parts.state.current.chain.isKnown = false;
 }
 
 // It put a digest of its own making into the log, from which the only member that knew the right
@@ -364,7 +364,7 @@ test("care: a member leads whose store came from an etcd leader, who knows the d
   await cluster.settled(late.start());
   await cluster.untilEven();
   assert.equal(late.running.stateDigest, undefined, "its store came with none");
-  etcd.running.moveLeader(late.id, { done: () => undefined, refused: assert.fail });
+  etcd.running.cluster.moveLeader(late.id, { done: () => undefined, refused: assert.fail });
   await cluster.until(() => cluster.leader() === late, "it to lead");
   knowing.crash();
   await writes(cluster, workload, { count: 10, prefix: "meanwhile" });
@@ -404,12 +404,14 @@ test("care: puts and a new member wait where another one's store comes → an an
     );
     asked.push(noted);
   };
-  for (let at = 0; !wrong.running.care.state.isApplyHeld; at += 1) {
+  for (let at = 0; !wrong.running.parts.stateRepair.isApplyHeld; at += 1) {
     note(cluster.putOn(wrong, `k${at}`, "v"));
     await cluster.run(0.2);
   }
   const sinceMs = cluster.nowMs;
-  note(cluster.ask(wrong, (member, waiter) => member.addMember(["http://new:2380"], true, waiter)));
+  note(
+    cluster.ask(wrong, (member, waiter) => member.cluster.add(["http://new:2380"], true, waiter)),
+  );
   await cluster.settled(Promise.all(asked));
   assert.ok(cluster.nowMs - sinceMs < 2_000, `${cluster.nowMs - sinceMs} ms`);
   assert.deepEqual([...outcomes], ["done", "etcdserver: request timed out"]);

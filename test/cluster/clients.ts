@@ -166,7 +166,7 @@ export class Follower {
       if (response.kind !== "events") return;
       for (const event of response.events) this.#take(event, node.host);
     };
-    const stream = node.running.openWatchStream(recorder);
+    const stream = node.running.kv.openWatchStream(recorder);
     this.#close = () => stream.close();
     const { process } = node;
     process.onEnd(() => {

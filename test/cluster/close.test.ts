@@ -22,13 +22,13 @@ function askEverything(
   const put = { ...emptyPutRequest(), key: "k", value: Buffer.from("v") };
   member.propose({ kind: "put", put }, waiterOf("put"));
   member.readIndex(waiterOf("read"));
-  member.addMember(["http://new:2380"], true, waiterOf("add"));
-  member.updateMember(target, ["http://other:2380"], waiterOf("update"));
-  member.removeMember(member.id, waiterOf("remove itself"));
-  member.promoteMember(target, waiterOf("promote"));
-  member.moveLeader(target, waiterOf("move"));
-  member.keepAlive(7n, waiterOf("renew"));
-  member.leaseTimes(7n, true, waiterOf("times"));
+  member.cluster.add(["http://new:2380"], true, waiterOf("add"));
+  member.cluster.update(target, ["http://other:2380"], waiterOf("update"));
+  member.cluster.remove(member.id, waiterOf("remove itself"));
+  member.cluster.promote(target, waiterOf("promote"));
+  member.cluster.moveLeader(target, waiterOf("move"));
+  member.leases.keepAlive(7n, waiterOf("renew"));
+  member.leases.times(7n, true, waiterOf("times"));
 }
 
 for (const part of ["leader", "follower"] as const) {

@@ -92,7 +92,7 @@ export class ClusterTraffic {
     const { chronicle } = cluster.invariants;
     const endRevision = Math.max(...cluster.live.map(({ running }) => running.currentRevision));
     const leasesLeft = cluster.live.flatMap(({ host, running }) =>
-      running.leases().map((id) => `${id} on ${host}`),
+      running.leases.list().map((id) => `${id} on ${host}`),
     );
     const leaseToleranceMs = (this.traffic.leaseMaxMs * this.#drift) / (1 + this.#drift);
     const record = this.traffic.record(chronicle, endRevision);
@@ -131,7 +131,7 @@ export class ClusterTraffic {
 /** Everything that a member itself holds at the end, now and at each revision that it still has. */
 function storeOf(member: string, running: ClusterMember): StoreContent {
   const at = (revision: number) => {
-    const found = running.range({ ...emptyRangeRequest(), key: "a", rangeEnd: "z", revision });
+    const found = running.kv.range({ ...emptyRangeRequest(), key: "a", rangeEnd: "z", revision });
     return found instanceof EtcdError ? found.message : found.kvs.map((kv) => pairOf(kv));
   };
   const { currentRevision } = running;

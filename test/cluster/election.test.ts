@@ -123,7 +123,8 @@ test("election: a leader 60 ms from the others is stopped, at whatever moment â†
     const cluster = await Cluster.start({ seed: 5, size: 3, link });
     const first = await cluster.untilLeader();
     await cluster.run(3_000 + offsetMs);
-    const { driver, id } = first.running;
+    const { id } = first.running;
+    const { driver } = first.running.parts;
     await cluster.settled(first.stop());
     assert.notEqual(driver.leader, id, `after ${offsetMs} ms`);
     await cluster.close();
@@ -164,7 +165,7 @@ test("move leader: to a follower â†’ it leads; asked elsewhere, or of a stranger
   const [follower, other] = cluster.followers();
   assert.ok(follower !== undefined && other !== undefined);
   const move = (at: typeof leader, target: bigint) =>
-    cluster.ask<void>(at, (member, waiter) => member.moveLeader(target, waiter));
+    cluster.ask<void>(at, (member, waiter) => member.cluster.moveLeader(target, waiter));
   assert.equal(await cluster.refusal(move(follower, other.id)), errors.NotLeader);
   assert.equal(await cluster.refusal(move(leader, 99n)), errors.BadLeaderTransferee);
   await cluster.settled(move(leader, follower.id), 1_000);

@@ -47,7 +47,9 @@ test("full log: who sends a store hands over and is lost → the two that are le
   const isFar = { delayMinMs: 300, delayMaxMs: 300 };
   cluster.network.setConditions(leader.host, wrong.host, isFar);
   await writes(cluster, leader, 300);
-  const moved = cluster.ask<void>(leader, (member, waiter) => member.moveLeader(third.id, waiter));
+  const moved = cluster.ask<void>(leader, (member, waiter) =>
+    member.cluster.moveLeader(third.id, waiter),
+  );
   await cluster.settled(moved);
   cluster.network.resetConditions(leader.host, wrong.host);
   await cluster.run(100);

@@ -30,7 +30,7 @@ test("damage in the middle of a transaction → nothing of it is on the disk whe
   node.rotStore(cluster.prng);
   await writeAndRead(cluster, node);
   // As is done now and then, whatever waits.
-  await cluster.settled(node.running.local.pacer.flush());
+  await cluster.settled(node.running.parts.state.current.pacer.flush());
   node.crash();
   // The disk can be read again.
   node.mendStore();

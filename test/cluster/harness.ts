@@ -146,7 +146,7 @@ export class Cluster {
 
   /** The members have introduced themselves to the cluster. */
   async untilReady(nodes: readonly ClusterNode[] = this.live): Promise<void> {
-    await this.settled(Promise.all(nodes.map((node) => node.running.introduced)));
+    await this.settled(Promise.all(nodes.map((node) => node.running.published)));
   }
 
   /** Longest time that a call of a disk takes while nothing is wrong with it. */
@@ -385,7 +385,7 @@ export class Cluster {
     const node = this.addHost(name);
     await this.changed((at) =>
       this.ask(at, (member, waiter) =>
-        member.addMember(node.peerUrls, options.isLearner ?? false, waiter),
+        member.cluster.add(node.peerUrls, options.isLearner ?? false, waiter),
       ),
     );
     const [url] = node.peerUrls;
@@ -414,13 +414,13 @@ export class Cluster {
 
   remove(id: bigint): Promise<void> {
     return this.changed((node) =>
-      this.ask(node, (member, waiter) => member.removeMember(id, waiter)),
+      this.ask(node, (member, waiter) => member.cluster.remove(id, waiter)),
     );
   }
 
   promote(id: bigint): Promise<void> {
     return this.changed((node) =>
-      this.ask(node, (member, waiter) => member.promoteMember(id, waiter)),
+      this.ask(node, (member, waiter) => member.cluster.promote(id, waiter)),
     );
   }
 
@@ -475,7 +475,7 @@ export class Cluster {
     const revision = Math.min(...nodes.map(({ running }) => running.currentRevision));
     const hashes: string[] = [];
     for (const { host, running } of nodes) {
-      const outcome = await this.settled(running.hashKv(revision));
+      const outcome = await this.settled(running.maintenance.hashKv(revision));
       if (outcome instanceof EtcdError) throw outcome;
       hashes.push(`${outcome.hash} at ${outcome.hashRevision}/${outcome.compactRevision}`);
       this.note(`${host} hash ${outcome.hash}`);
@@ -499,7 +499,7 @@ export class Cluster {
 
 /** From the member's own store; undefined = the key is not there. */
 export function readKey(member: ClusterMember, key: string, revision = 0): string | undefined {
-  const found = member.range({ ...emptyRangeRequest(), key, revision });
+  const found = member.kv.range({ ...emptyRangeRequest(), key, revision });
   if (found instanceof EtcdError) throw found;
   const [kv] = found.kvs;
   return kv === undefined ? undefined : decodeKeyValue(kv).value.toString();

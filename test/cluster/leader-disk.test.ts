@@ -22,7 +22,9 @@ test("writes: the disk of the leader's store hangs, its log's does not → anoth
   await cluster.settled(cluster.putOn(leader, "a", "1"));
   await cluster.run(1_000);
   // More than what may wait for the store does; a commit has begun, and does not end.
-  Object.defineProperty(leader.running.local.backend, "overlayBytes", { get: () => 2 ** 28 });
+  Object.defineProperty(leader.running.parts.state.current.backend, "overlayBytes", {
+    get: () => 2 ** 28,
+  });
   await assertWritable(cluster, leader);
   cluster.abandon();
 });
@@ -32,7 +34,7 @@ test("writes: the leader's disk hangs while it notes that a change of the member
   const leader = await cluster.untilLeader();
   await cluster.settled(cluster.putOn(leader, "a", "1"));
   await cluster.run(10_000);
-  const { driver } = leader.running;
+  const { driver } = leader.running.parts;
   const { committed } = driver;
   const { delay } = leader.disk;
   // The entry itself is written; what is begun when it is committed does not end.
@@ -40,7 +42,7 @@ test("writes: the leader's disk hangs while it notes that a change of the member
     value: () => (driver.committed > committed ? new Promise(() => undefined) : delay()),
   });
   const added = cluster.ask(leader, (member, waiter) =>
-    member.addMember(["http://new:2380"], true, waiter),
+    member.cluster.add(["http://new:2380"], true, waiter),
   );
   added.catch(() => undefined);
   await cluster.run(100);

@@ -76,7 +76,9 @@ export class LeaseClients {
     const cluster = this.#cluster;
     const fromMs = cluster.nowMs;
     try {
-      const ttl = await cluster.ask<number>(node, (member, waiter) => member.keepAlive(id, waiter));
+      const ttl = await cluster.ask<number>(node, (member, waiter) =>
+        member.leases.keepAlive(id, waiter),
+      );
       cluster.note(`${node.host} renewed ${held.key}: ${ttl}`);
       if (ttl > 0) {
         this.renewals += 1;

@@ -13,11 +13,11 @@ async function grant(cluster: Cluster, ttlSeconds: number, id = ID): Promise<voi
 }
 
 function keepAlive(cluster: Cluster, node: ClusterNode, id = ID): Promise<number> {
-  return cluster.ask<number>(node, (member, waiter) => member.keepAlive(id, waiter));
+  return cluster.ask<number>(node, (member, waiter) => member.leases.keepAlive(id, waiter));
 }
 
 function times(cluster: Cluster, node: ClusterNode, id = ID): Promise<LeaseAnswer> {
-  return cluster.ask<LeaseAnswer>(node, (member, waiter) => member.leaseTimes(id, true, waiter));
+  return cluster.ask<LeaseAnswer>(node, (member, waiter) => member.leases.times(id, true, waiter));
 }
 
 function isThere(node: ClusterNode, cluster: Cluster, id = ID): boolean {
@@ -42,7 +42,7 @@ test("lease: nobody renews it → expires after its TTL, once, on all members (L
   for (const node of cluster.nodes) {
     assert.equal(isThere(node, cluster), false);
     assert.equal(node.running.currentRevision, revision + 1, "one deletion");
-    assert.deepEqual(node.running.leases(), []);
+    assert.deepEqual(node.running.leases.list(), []);
   }
   await cluster.sameHash();
   await cluster.close();
@@ -163,7 +163,8 @@ test("lease: a remaining time waits in vain for a slow store → later renewals 
   const cluster = await Cluster.start({ seed: 97, size: 1 });
   const leader = await cluster.untilLeader();
   await grant(cluster, 60);
-  const { driver, local } = leader.running;
+  const { driver, state } = leader.running.parts;
+  const local = state.current;
   let heldBytes = 2 ** 30;
   Object.defineProperty(local.backend, "overlayBytes", { get: () => heldBytes });
   await cluster.run(15_000);

@@ -99,7 +99,7 @@ export class MemberEndpoint implements Endpoint {
       case "grant": {
         const id = BigInt(request.lease);
         const { ttlSeconds } = request;
-        const ttl = member.effectiveTtlSeconds(ttlSeconds);
+        const ttl = member.leases.effectiveTtlSeconds(ttlSeconds);
         return this.#propose({ kind: "leaseGrant", leaseGrant: { id, ttlSeconds: ttl } });
       }
       case "revoke":
@@ -107,7 +107,7 @@ export class MemberEndpoint implements Endpoint {
       case "keepAlive": {
         const id = BigInt(request.lease);
         const ttlSeconds = await this.#cluster.ask<number>(this.#node, (at, waiter) =>
-          at.keepAlive(id, waiter),
+          at.leases.keepAlive(id, waiter),
         );
         return plain(0, ttlSeconds);
       }
@@ -118,7 +118,7 @@ export class MemberEndpoint implements Endpoint {
       case "alarm":
         return request.isRaised ? this.#raise(member) : this.#disarm(member);
       default:
-        await this.#node.whileRunning(member.defragment());
+        await this.#node.whileRunning(member.maintenance.defragment());
         return plain(0);
     }
   }
@@ -151,7 +151,7 @@ export class MemberEndpoint implements Endpoint {
     if (isPlain && first?.kind === "range") {
       const wire = rangeOf(first, request.isSerializable);
       return this.#read(member, request, () => {
-        const range = member.range(wire);
+        const range = member.kv.range(wire);
         return range instanceof EtcdError ? range : rangeAnswer(range);
       });
     }
@@ -167,7 +167,7 @@ export class MemberEndpoint implements Endpoint {
     if (!operations.every(({ kind }) => kind === "range"))
       return this.#propose({ kind: "txn", txn });
     return this.#read(member, request, () => {
-      const answer = member.readTxn(txn);
+      const answer = member.kv.readTxn(txn);
       return answer instanceof EtcdError ? answer : txnAnswer(answer);
     });
   }
@@ -207,7 +207,7 @@ export class MemberEndpoint implements Endpoint {
       if (isOpen) handlers.response(response);
       return !isFull();
     };
-    const stream = member.openWatchStream({
+    const stream = member.kv.openWatchStream({
       hasRoom: () => true,
       created: (_id, revision) => {
         if (isOpen) handlers.created(revision);

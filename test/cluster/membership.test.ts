@@ -37,7 +37,7 @@ test("member add: three become five under load → all alike (CL-01, CL-02)", as
   const { cluster, workload } = await busy({ seed: 101 });
   for (const name of ["m4", "m5"]) {
     const node = await cluster.join(name);
-    await cluster.settled(node.running.introduced);
+    await cluster.settled(node.running.published);
     assert.equal(node.running.isLearner, false);
     await cluster.run(6_000);
   }
@@ -49,7 +49,7 @@ test("member add: one becomes three → no write is refused on the way", async (
   const { cluster, workload } = await busy({ seed: 102, size: 1 });
   for (const name of ["m2", "m3"]) {
     const node = await cluster.join(name);
-    await cluster.settled(node.running.introduced);
+    await cluster.settled(node.running.published);
     await cluster.run(6_000);
   }
   await allWell(cluster, workload);
@@ -62,7 +62,7 @@ test("member add: before the new one has started → the leader alone sees to it
   const { peerUrls } = cluster.addHost("m4");
   await cluster.settled(
     cluster.ask<MembershipChange>(leader, (member, waiter) =>
-      member.addMember(peerUrls, true, waiter),
+      member.cluster.add(peerUrls, true, waiter),
     ),
   );
   await cluster.run(1_000);
@@ -76,17 +76,17 @@ test("learner: does not vote, is promoted once it has caught up, then counts (CL
     settings: { snapshotCount: 20, snapshotCatchUpEntries: 5 },
   });
   const learner = await cluster.join("m4", { isLearner: true });
-  await cluster.settled(learner.running.introduced);
+  await cluster.settled(learner.running.published);
   assert.equal(learner.running.isLearner, true);
   const second = cluster.addHost("m5");
   const add = cluster.ask<MembershipChange>(cluster.node(1), (member, waiter) =>
-    member.addMember(second.peerUrls, true, waiter),
+    member.cluster.add(second.peerUrls, true, waiter),
   );
   assert.equal(await cluster.refusal(add), errors.TooManyLearners);
   await cluster.promote(learner.id);
   await cluster.until(() => !learner.running.isLearner, "it to vote");
   const promote = cluster.ask<MembershipChange>(cluster.node(1), (member, waiter) =>
-    member.promoteMember(learner.id, waiter),
+    member.cluster.promote(learner.id, waiter),
   );
   assert.equal(await cluster.refusal(promote), errors.MemberNotLearner);
   // Three of four are a majority, two are not.
@@ -109,7 +109,7 @@ test("learner: behind → refused promotion; one that is gone blocks nothing (CL
   learner.crash();
   await cluster.run(20_000);
   const promote = cluster.ask<MembershipChange>(await cluster.untilLeader(), (member, waiter) =>
-    member.promoteMember(id, waiter),
+    member.cluster.promote(id, waiter),
   );
   assert.equal(await cluster.refusal(promote), errors.MemberLearnerNotReady);
   await cluster.remove(id);
@@ -140,7 +140,7 @@ test("member remove: one that was cut off → is told when it comes back (PE-20)
   await workload.finish();
   const leader = await cluster.untilLeader();
   const remove = cluster.ask<MembershipChange>(leader, (member, waiter) =>
-    member.removeMember(follower.id, waiter),
+    member.cluster.remove(follower.id, waiter),
   );
   await cluster.settled(remove);
   await cluster.run(2_000);
@@ -167,7 +167,7 @@ test("member: all three replaced, one by one, under load → nothing lost", asyn
   });
   for (let number = 1; number <= 3; number += 1) {
     const node = await cluster.join(`m${number + 3}`, { isLearner: true });
-    await cluster.settled(node.running.introduced);
+    await cluster.settled(node.running.published);
     await cluster.promote(node.id);
     await cluster.run(6_000);
     const old = cluster.node(number);
@@ -189,11 +189,11 @@ test("member add: waits for its turn at a leader that hands over to the asker �
   await cluster.run(1_000);
   const added = [leader, next].map((node, at) =>
     cluster.ask<MembershipChange>(node, (member, waiter) =>
-      member.addMember([`http://learner${at}:2380`], true, waiter),
+      member.cluster.add([`http://learner${at}:2380`], true, waiter),
     ),
   );
   await cluster.settled(
-    cluster.ask<void>(leader, (member, waiter) => member.moveLeader(next.id, waiter)),
+    cluster.ask<void>(leader, (member, waiter) => member.cluster.moveLeader(next.id, waiter)),
   );
   assert.equal(cluster.leader(), next);
   await cluster.settled(Promise.all(added), 1_000);
@@ -207,7 +207,7 @@ test("member update: other peer URLs → the member is reached there (CL-06)", a
   await cluster.settled(node.stop());
   node.peerUrls = ["http://m3:12380"];
   await cluster.changed((at) =>
-    cluster.ask(at, (member, waiter) => member.updateMember(id, node.peerUrls, waiter)),
+    cluster.ask(at, (member, waiter) => member.cluster.update(id, node.peerUrls, waiter)),
   );
   await cluster.settled(node.start());
   await cluster.untilEven();

@@ -266,7 +266,7 @@ export class ClusterNode {
 
   /** With the next entry that changes keys. Answers how to call it off. */
   misapply(mistake: Mistake): () => void {
-    const { local } = this.running;
+    const local = this.running.parts.state.current;
     const { machine } = local;
     const medium = this.#serving as MemoryMedium;
     const apply = machine.apply.bind(machine);

@@ -14,7 +14,8 @@ test("read: a learner is promoted while the only voter's store is behind, and ac
   const learner = await cluster.join("other", { isLearner: true });
   await cluster.settled(cluster.putOn(leader, "x", "old"));
   await cluster.untilEven();
-  const { driver, local } = leader.running;
+  const { driver, state } = leader.running.parts;
+  const local = state.current;
   const base = driver.applied;
   // What waits for the store: beyond the limit from `heldFrom` on.
   let heldFrom = Number.POSITIVE_INFINITY;
@@ -27,7 +28,7 @@ test("read: a learner is promoted while the only voter's store is behind, and ac
   assert.equal(driver.applied, base);
   heldFrom = base;
   await cluster.run(20);
-  void cluster.ask(leader, (member, waiter) => member.promoteMember(learner.id, waiter));
+  void cluster.ask(leader, (member, waiter) => member.cluster.promote(learner.id, waiter));
   await cluster.run(50);
   assert.equal(learner.running.isLearner, false, "by its own log it votes, and serves clients");
   const written = cluster.putOn(learner, "x", "new");

@@ -39,7 +39,7 @@ async function removal({ removed, fails, moment }: Removal): Promise<string> {
   let isAnswered = false;
   const asked = cluster.ask<MembershipChange>(follower, (member, waiter) =>
     // The log alone: a leader would hand over first if it was asked itself.
-    member.cluster.changes.remove(id, waiter),
+    member.parts.cluster.changes.remove(id, waiter),
   );
   asked.then(
     () => {

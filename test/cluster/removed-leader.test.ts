@@ -16,12 +16,12 @@ test("get: a leader that has left a cluster of two → asks the voter that is le
   const reads: string[] = [];
   let isRemoved = false;
   // Past the transfer of the leadership that comes before it otherwise.
-  member.cluster.changes.remove(member.id, {
+  member.parts.cluster.changes.remove(member.id, {
     done: () => {
       isRemoved = true;
       cluster.network.cut(leader.host, other.host);
-      assert.deepEqual(member.cluster.voters, [other.id]);
-      assert.equal(member.driver.isLeader, true);
+      assert.deepEqual(member.parts.cluster.voters, [other.id]);
+      assert.equal(member.parts.driver.isLeader, true);
       member.readIndex({
         done: () => void reads.push("done"),
         refused: (error: EtcdError) => void reads.push(error.id),

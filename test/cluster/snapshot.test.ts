@@ -92,7 +92,7 @@ test("snapshot: two leaders send theirs, one after the other → one of them is 
     const other = cluster.live.find((node) => node !== leader && node !== late);
     if (other !== undefined) {
       const move = cluster.ask<void>(leader, (member, waiter) =>
-        member.moveLeader(other.id, waiter),
+        member.cluster.moveLeader(other.id, waiter),
       );
       await cluster.settled(move.catch(() => undefined));
     }
@@ -121,7 +121,7 @@ test("snapshot: it travels for longer than a request may take → its receiver w
   const { cluster, late, workload } = await lagging({ seed: 78 });
   await cluster.settled(late.start());
   const note = t.mock.method(cluster, "note");
-  const { snapshots } = late.running;
+  const { snapshots } = late.running.parts;
   const receive = snapshots.receive.bind(snapshots);
   async function* slowly(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     await new Promise<void>((resolve) => void cluster.time.after(20_000, resolve));

@@ -297,7 +297,7 @@ test("time travel: strict, a member is removed while two are down, and all are r
   const [removed, ...others] = cluster.followers() as [ClusterNode, ...ClusterNode[]];
   for (const node of others.slice(0, 2)) node.crash();
   await cluster.settled(
-    cluster.ask(leader, (member, waiter) => member.removeMember(removed.id, waiter)),
+    cluster.ask(leader, (member, waiter) => member.cluster.remove(removed.id, waiter)),
   );
   cluster.forget(removed);
   for (const node of [...cluster.live]) node.crash();

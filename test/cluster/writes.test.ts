@@ -199,13 +199,16 @@ test("writes: a range is deleted → all members apply it at the same time", asy
   const leader = await cluster.untilLeader();
   await cluster.settled(cluster.putOn(leader, "a", "1"));
   await cluster.run(1_000);
-  const { applied } = leader.running.driver;
+  const { applied } = leader.running.parts.driver;
   const deleteRange = { key: "a", rangeEnd: "b", prevKv: false };
   const deleted = cluster.propose(leader, { kind: "deleteRange", deleteRange });
-  await cluster.until(() => leader.running.driver.applied > applied, "the leader to apply it");
+  await cluster.until(
+    () => leader.running.parts.driver.applied > applied,
+    "the leader to apply it",
+  );
   // A message's way; of a put they hear 2 ms later.
   await cluster.run(1);
-  for (const { running } of cluster.followers()) assert.ok(running.driver.applied > applied);
+  for (const { running } of cluster.followers()) assert.ok(running.parts.driver.applied > applied);
   await cluster.settled(deleted);
   await cluster.close();
 });

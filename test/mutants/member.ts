@@ -143,9 +143,8 @@ export const MEMBER: readonly Mutant[] = [
       "A leader of old goes on ending leases, of whose renewals under the new one it knows nothing.",
     patches: [
       {
-        file: "src/member/raft-member.ts",
-        search:
-          "if (!this.driver.isLeader && this.local.lessor.isPrimary) this.local.lessor.demote();",
+        file: "src/member/parts.ts",
+        search: "if (!this.driver.isLeader && lessor.isPrimary) lessor.demote();",
         replace: "",
       },
       {

@@ -44,7 +44,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   {
     name: "raftAfterSaveSnap",
     file: SNAPSHOTS,
-    before: "await member.driver.allApplied(",
+    before: "await driver.allApplied(",
     way: "stayAway",
   },
   {
@@ -62,7 +62,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   {
     name: "raftAfterApplySnap",
     file: SNAPSHOTS,
-    before: "member.storeReplaced(local, confStateOf(local));",
+    before: "state.replace(local, confStateOf(local));",
     way: "stayAway",
   },
   {
@@ -73,7 +73,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   {
     name: "beforeApplyOneConfChange",
     file: "src/member/entry-applier.ts",
-    before: "this.#member.cluster.changes.apply(entry);",
+    before: "this.#options.cluster.changes.apply(entry);",
     way: "updateMember",
   },
   {

@@ -156,7 +156,7 @@ export class Service {
         onRemoved: () => undefined,
       }),
     );
-    await this.until(this.member.introduced);
+    await this.until(this.member.published);
     await this.until(versionDecided(this.member, this.time));
     this.rpc = openRpc({
       member: this.member,

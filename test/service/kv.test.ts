@@ -44,11 +44,11 @@ async function withKeys(count: number, valueBytes = 4): Promise<Service> {
 test("put: applied → its answer is sent before anything else of the turn", async () => {
   const service = await Service.open();
   const sent: [before: number, after: number][] = [];
-  service.member.onAnswered = () => {
+  service.member.onBatchApplied(() => {
     const before = service.sentBytes;
     service.server.flush();
     sent.push([before, service.sentBytes]);
-  };
+  });
   bytesOf(await service.put({ key: "a", value: value("1") }));
   assert.equal(sent.length, 1);
   assert.ok(sent[0]?.[0] === 0 && sent[0][1] > 0);

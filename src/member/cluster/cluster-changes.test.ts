@@ -61,16 +61,17 @@ async function setUp(options: { isStrict?: boolean } = {}) {
     get hasSnapshot() {
       return world.hasSnapshot;
     },
-    node: {
-      status: () => ({
-        progress: progress.map(([id, { match }]) => {
-          return [id, { match: id === LEARNER ? world.learnerMatch : match }] as const;
-        }),
-      }),
-      applyConfChange: (change: ConfChange | ConfChangeV2): { confState: ConfState } => {
-        reconfigured.push("changes" in change ? change.changes[0]?.nodeId : change.nodeId);
-        return { confState: { ...emptyConfState(), voters: [BigInt(reconfigured.length)] } };
-      },
+    get progress() {
+      return new Map(
+        progress.map(([id, { match }]) => [
+          id,
+          { match: id === LEARNER ? world.learnerMatch : match },
+        ]),
+      );
+    },
+    applyConfChange: (change: ConfChange | ConfChangeV2): ConfState => {
+      reconfigured.push("changes" in change ? change.changes[0]?.nodeId : change.nodeId);
+      return { ...emptyConfState(), voters: [BigInt(reconfigured.length)] };
     },
     proposeConfChange: (change: ConfChange) => void proposed.push(change),
     dropConfChange: (change: ConfChange) => void proposed.splice(proposed.indexOf(change), 1),
@@ -78,7 +79,7 @@ async function setUp(options: { isStrict?: boolean } = {}) {
   let requests = 0n;
   const changes = new ClusterChanges({
     id: 1n,
-    machine: () => machine,
+    state: { current: { machine } },
     driver,
     network: { connectedSinceMs: () => world.connectedSinceMs } as unknown as PeerNetwork,
     leadership: { timeoutError: () => errors.Timeout } as unknown as Leadership,

@@ -1,8 +1,7 @@
 /**
- * Changes of the membership, from the request over the log to the member table, the consensus and
- * the connections (surface 5). The rules are in membership.ts and reconfig-checks.ts.
+ * Carries a membership change from the request through the log to the member table, Raft and the
+ * peer connections. The rules are in membership.ts and reconfig-checks.ts.
  */
-import type { Machine } from "../../apply/index.ts";
 import { EtcdError, errors } from "../../errors/index.ts";
 import {
   applyConfChange,
@@ -41,10 +40,11 @@ import {
   type ReconfigView,
 } from "./reconfig-checks.ts";
 import type { ClusterMember, MembershipChange, Waiter } from "../types.ts";
+import type { CurrentState } from "../state/state-ref.ts";
 
 export interface ClusterChangesOptions {
   readonly id: bigint;
-  readonly machine: () => Machine;
+  readonly state: CurrentState<"machine">;
   readonly driver: Driver;
   readonly network: PeerNetwork;
   readonly leadership: Leadership;
@@ -151,7 +151,7 @@ export class ClusterChanges {
     if (target === undefined) return waiter.refused(errors.MemberNotFound);
     if (!target.isLearner) return waiter.refused(errors.MemberNotLearner);
     const { driver } = this.#options;
-    const progress = new Map(driver.node.status().progress);
+    const { progress } = driver;
     const leaderMatch = progress.get(this.#options.id)?.match ?? 0;
     const refusal = checkLearnerReady(progress.get(id)?.match, leaderMatch);
     if (refusal !== undefined) return waiter.refused(refusal);
@@ -160,7 +160,7 @@ export class ClusterChanges {
   }
 
   #members(): readonly ClusterMember[] {
-    return this.#options.machine().members();
+    return this.#options.state.current.machine.members();
   }
 
   #propose(
@@ -187,7 +187,7 @@ export class ClusterChanges {
 
   /** A committed change of the configuration: whatever it holds, it never throws (CL-12). */
   apply(entry: Entry): void {
-    const machine = this.#options.machine();
+    const machine = this.#options.state.current.machine;
     if (entry.index <= machine.appliedIndex) return this.#passOver(entry);
     if (entry.type !== EntryType.CONF_CHANGE) {
       // Changes of the second kind are never proposed: none has an effect on the table.
@@ -219,7 +219,7 @@ export class ClusterChanges {
     if (change === undefined) return;
     const isFirstKind = entry.type === EntryType.CONF_CHANGE;
     // Who was refused, when it was applied elsewhere, is in no configuration since.
-    const known = configOf(this.#options.machine().confState() ?? this.confState);
+    const known = configOf(this.#options.state.current.machine.confState() ?? this.confState);
     const changes = change.changes.filter(
       ({ type, nodeId }) =>
         type === ConfChangeType.REMOVE_NODE || known === undefined || isMember(known, nodeId),
@@ -239,7 +239,7 @@ export class ClusterChanges {
    */
   #takeEffect(change: ConfChange | ConfChangeV2): ConfState {
     const { driver } = this.#options;
-    if (!driver.hasSnapshot) return driver.node.applyConfChange(change).confState;
+    if (!driver.hasSnapshot) return driver.applyConfChange(change);
     const config = configOf(this.confState);
     if (config === undefined) return this.confState;
     const outcome = applyConfChange(config, "changes" in change ? change : asConfChangeV2(change));

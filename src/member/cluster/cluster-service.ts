@@ -1,11 +1,7 @@
 /**
- * The cluster as this member takes part in it: who belongs to it and who leads it, as clients
- * change it and as the log tells it (surface 5, MA-08).
- *
- * The parts: cluster-changes.ts, leadership.ts, leadership-transfers.ts, elections.ts,
- * cluster-version.ts.
+ * Membership and leadership as this member sees them: serves clients' changes, and follows those
+ * that the log brings. The other files of this folder are its components.
  */
-import type { ApplyResponse } from "../../apply/index.ts";
 import { formatId } from "../../datadir/index.ts";
 import { errors } from "../../errors/index.ts";
 import { NONE } from "../../raft/index.ts";
@@ -18,36 +14,33 @@ import type {
   PeerNetwork,
   Timers,
 } from "../../io/index.ts";
-import type { ConfState, RaftOperation } from "../../wire/index.ts";
+import type { ConfState } from "../../wire/index.ts";
 import { ClusterChanges } from "./cluster-changes.ts";
 import { ClusterVersionMonitor } from "./cluster-version.ts";
 import type { Driver } from "../replication/driver.ts";
 import { Elections } from "./elections.ts";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { Leadership } from "./leadership.ts";
-import type { LocalStore } from "../state/local-store.ts";
+import type { CurrentState } from "../state/state-ref.ts";
+import type { Proposer } from "../replication/proposer.ts";
 import type { MembershipEffect } from "./membership.ts";
-import type { MemberSettings } from "../settings.ts";
+import { electionTicksOf, type MemberSettings } from "../settings.ts";
 import { LeadershipTransfers } from "./leadership-transfers.ts";
-import type { MembershipChange, Waiter } from "../types.ts";
+import type { MemberCluster, MembershipChange, Waiter } from "../types.ts";
 
 export interface ClusterServiceOptions {
   readonly id: bigint;
   readonly clusterId: bigint;
   /** "3.7.1" */
   readonly serverVersion: string;
-  /** The one of now: a snapshot brings another. */
-  readonly local: () => LocalStore;
+  readonly state: CurrentState<"checkpointer" | "machine">;
   readonly driver: Driver;
   readonly network: PeerNetwork;
-  readonly questions: LeaderForwarder;
+  readonly forwarder: LeaderForwarder;
   /** Of the state that is applied. */
   readonly confState: ConfState;
   readonly settings: MemberSettings;
-  readonly electionTicks: number;
-  readonly newRequestId: () => bigint;
-  /** As the leader: never forwarded. */
-  readonly propose: (operation: RaftOperation, waiter: Waiter<ApplyResponse>) => void;
+  readonly proposer: Pick<Proposer, "newRequestId" | "proposeAsLeader">;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly entropy: Entropy;
@@ -59,7 +52,7 @@ export interface ClusterServiceOptions {
   readonly mayVote: () => boolean;
 }
 
-export class ClusterService {
+export class ClusterService implements MemberCluster {
   readonly changes: ClusterChanges;
   readonly leadership: Leadership;
   readonly elections: Elections;
@@ -72,7 +65,7 @@ export class ClusterService {
 
   constructor(options: ClusterServiceOptions) {
     this.#options = options;
-    const { id, driver, network, settings, local } = options;
+    const { id, driver, network, settings, state, proposer } = options;
     const voters = () => this.voters;
     this.leadership = new Leadership({
       id,
@@ -82,6 +75,7 @@ export class ClusterService {
     });
     this.elections = new Elections({
       ...options,
+      electionTicks: electionTicksOf(settings),
       isAdvancing: settings.electionTickAdvance,
       voters,
       // Time is not passed quickly while it counts for nothing.
@@ -90,7 +84,7 @@ export class ClusterService {
     this.#transfers = new LeadershipTransfers(driver, settings.electionTimeoutMs);
     this.changes = new ClusterChanges({
       ...options,
-      machine: () => local().machine,
+      newRequestId: () => proposer.newRequestId(),
       leadership: this.leadership,
       isStrict: settings.strictReconfig,
       learnersMax: settings.learnersMax,
@@ -99,10 +93,11 @@ export class ClusterService {
     this.versions = new ClusterVersionMonitor({
       ...options,
       selfId: id,
-      members: () => local().machine.members(),
-      clusterVersion: () => local().machine.clusterVersion,
-      downgrade: () => local().machine.downgrade,
-      incarnation: () => local().machine.incarnation,
+      propose: (operation, waiter) => proposer.proposeAsLeader(operation, waiter),
+      members: () => state.current.machine.members(),
+      clusterVersion: () => state.current.machine.clusterVersion,
+      downgrade: () => state.current.machine.downgrade,
+      incarnation: () => state.current.machine.incarnation,
       isLeader: () => driver.isLeader,
     });
   }
@@ -117,13 +112,21 @@ export class ClusterService {
 
   /** Connections to all that are known: of the table, and as a joiner was told. */
   connect(knownPeers: readonly PeerMember[]): void {
-    const { id, local, network } = this.#options;
-    for (const peer of [...knownPeers, ...local().machine.members()]) {
+    const { id, state, network } = this.#options;
+    for (const peer of [...knownPeers, ...state.current.machine.members()]) {
       if (peer.id !== id) network.add(peer.id, peer.peerUrls);
     }
   }
 
-  /* As clients change it */
+  /* Requests from clients */
+
+  add(peerUrls: readonly string[], isLearner: boolean, waiter: Waiter<MembershipChange>): void {
+    this.changes.add(peerUrls, isLearner, waiter);
+  }
+
+  update(id: bigint, peerUrls: readonly string[], waiter: Waiter<MembershipChange>): void {
+    this.changes.update(id, peerUrls, waiter);
+  }
 
   remove(id: bigint, waiter: Waiter<MembershipChange>): void {
     if (id !== this.#options.id || !this.#options.driver.isLeader) {
@@ -134,8 +137,8 @@ export class ClusterService {
   }
 
   promote(id: bigint, waiter: Waiter<MembershipChange>): void {
-    const { questions, driver, network } = this.#options;
-    questions.ask(
+    const { forwarder, driver, network } = this.#options;
+    forwarder.ask(
       {
         here: (answer) => {
           if (!driver.isLeader) return false;
@@ -176,7 +179,7 @@ export class ClusterService {
   #bestFollower(): bigint | undefined {
     const { id: self, driver, network } = this.#options;
     if (!driver.isLeader) return undefined;
-    const others = [...driver.node.status().progress].filter(
+    const others = [...driver.progress].filter(
       ([id, { isLearner }]) =>
         id !== self && !isLearner && network.connectedSinceMs(id) !== undefined,
     );
@@ -186,9 +189,9 @@ export class ClusterService {
     return candidates.sort(([, a], [, b]) => b.match - a.match)[0]?.[0];
   }
 
-  /* As it changes */
+  /* Changes from Raft and the log */
 
-  /** The consensus has another leader, or none, or this member another part. */
+  /** The leader or this member's role changed. */
   leaderChanged(): void {
     const { id, driver, clock, logger } = this.#options;
     const before = this.leadership.leader;
@@ -226,14 +229,14 @@ export class ClusterService {
 
   /** A new member is likely to need the store: its key index is written while that one starts. */
   #expect(id: bigint, peerUrls: readonly string[]): void {
-    const { network, driver, local } = this.#options;
+    const { network, driver, state } = this.#options;
     network.add(id, peerUrls);
-    if (driver.isLeader) void local().checkpointer.refresh();
+    if (driver.isLeader) void state.current.checkpointer.refresh();
   }
 
   /**
    * By its own log. What another leader told is on that one's disk; if this member led on to its
-   * own end, nobody else may know, and the others need its vote until one does (decision 0033).
+   * own end, nobody else may know, and the others need its vote until one does.
    */
   #leave(): void {
     const { id, driver, logger } = this.#options;
@@ -256,18 +259,20 @@ export class ClusterService {
     this.#options.onRemoved();
   }
 
-  /** A snapshot became the state: the table is that of `local`; `before` had these members. */
+  /**
+   * A snapshot became the state: the table is that of the new state; `before` had these members.
+   */
   restored(confState: ConfState, before: readonly PeerMember[]): void {
-    const { id: self, local, network } = this.#options;
+    const { id: self, state, network } = this.#options;
     this.changes.restore(confState);
     const gone = new Set(before.map(({ id }) => id));
-    for (const { id, peerUrls } of local().machine.members()) {
+    for (const { id, peerUrls } of state.current.machine.members()) {
       if (gone.delete(id)) network.update(id, peerUrls);
       else if (id !== self) network.add(id, peerUrls);
     }
     gone.delete(self);
     for (const id of gone) network.remove(id);
-    if (local().machine.isRemovedMember(self)) this.removed();
+    if (state.current.machine.isRemovedMember(self)) this.removed();
   }
 
   /* Time, and the end */

@@ -3,7 +3,7 @@
  * start, and when the leader's process is seen to be gone. Each is only about time: whether it wins
  * is the consensus's matter, and with pre-vote a mistake disturbs nobody.
  */
-import { Prng } from "../../base/index.ts";
+import { Prng, quorumSize } from "../../base/index.ts";
 import { NONE } from "../../raft/index.ts";
 import type { Entropy, Timers } from "../../io/index.ts";
 import type { Driver } from "../replication/driver.ts";
@@ -61,7 +61,7 @@ export class Elections {
     }
     const all = voters();
     const present = all.filter((voter) => voter === id || isConnected(voter)).length;
-    if (all.length === 0 || present <= all.length / 2) return;
+    if (all.length === 0 || present < quorumSize(all.length)) return;
     this.#startTicks = START_TICKS;
     for (let tick = TICKS_LEFT; tick < electionTicks; tick += 1) driver.tick();
   }

@@ -2,6 +2,7 @@
  * Who leads, as far as this member knows, and since when; and what a request is told that waited in
  * vain (FR-08): whether a leader was lost, the connection to it, or just time.
  */
+import { quorumSize } from "../../base/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import { NONE } from "../../raft/index.ts";
 
@@ -69,6 +70,6 @@ export class Leadership {
     const connected = all.filter(
       (voter) => voter === id || (connectedSinceMs(voter) ?? Number.POSITIVE_INFINITY) <= atMs,
     );
-    return connected.length > all.length / 2;
+    return connected.length >= quorumSize(all.length);
   }
 }

@@ -3,6 +3,7 @@
  * lose its quorum by it: --strict-reconfig-check (CL-02, CL-05) and whether a learner has caught up
  * (CL-08). Pure.
  */
+import { quorumSize } from "../../base/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import type { ClusterMember } from "../types.ts";
 
@@ -29,10 +30,6 @@ function startedOf(members: readonly ClusterMember[]): number {
   return members.filter(({ name }) => name !== "").length;
 }
 
-export function quorumOf(voters: number): number {
-  return Math.floor(voters / 2) + 1;
-}
-
 function connectedOf(view: ReconfigView, voters: readonly ClusterMember[]): number {
   const isConnected = ({ id }: ClusterMember) => {
     const sinceMs = id === view.selfId ? Number.NEGATIVE_INFINITY : view.connectedSinceMs(id);
@@ -46,11 +43,11 @@ export function checkAdd(view: ReconfigView, isLearner: boolean): EtcdError | un
   const voters = votersOf(view.members);
   const started = startedOf(voters);
   const isGrowthOfOne = voters.length === 1 && started === 1;
-  if (!isLearner && !isGrowthOfOne && started < quorumOf(voters.length + 1)) {
+  if (!isLearner && !isGrowthOfOne && started < quorumSize(voters.length + 1)) {
     return errors.MemberNotEnoughStarted;
   }
   if (voters.length === 1) return undefined;
-  const isHealthy = connectedOf(view, voters) >= quorumOf(voters.length + 1);
+  const isHealthy = connectedOf(view, voters) >= quorumSize(voters.length + 1);
   return isHealthy ? undefined : errors.Unhealthy;
 }
 
@@ -60,16 +57,16 @@ export function checkRemove(view: ReconfigView, id: bigint): EtcdError | undefin
   if (target?.isLearner === true) return undefined;
   const voters = votersOf(view.members);
   const rest = voters.filter((member) => member.id !== id);
-  if (startedOf(rest) < quorumOf(rest.length)) return errors.MemberNotEnoughStarted;
+  if (startedOf(rest) < quorumSize(rest.length)) return errors.MemberNotEnoughStarted;
   if (id !== view.selfId && view.connectedSinceMs(id) === undefined) return undefined;
   const left = connectedOf(view, voters) - 1;
-  return left < quorumOf(voters.length - 1) ? errors.Unhealthy : undefined;
+  return left < quorumSize(voters.length - 1) ? errors.Unhealthy : undefined;
 }
 
 /** The learner to be promoted counts as started. */
 export function checkPromote(members: readonly ClusterMember[]): EtcdError | undefined {
   const voters = votersOf(members);
-  const isEnough = startedOf(voters) + 1 >= quorumOf(voters.length + 1);
+  const isEnough = startedOf(voters) + 1 >= quorumSize(voters.length + 1);
   return isEnough ? undefined : errors.MemberNotEnoughStarted;
 }
 

@@ -4,39 +4,33 @@
  */
 import type { Lessor } from "../../lease/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
-import type { ApplyResponse } from "../../apply/index.ts";
 import type { Clock, Timer, Timers } from "../../io/index.ts";
-import type { LeaseCheckpoint, RaftOperation } from "../../wire/index.ts";
+import type { LeaseCheckpoint } from "../../wire/index.ts";
 import type { Waiter } from "../types.ts";
 import { LEASE_CHECKPOINTS_MAX, LEASE_SCAN_INTERVAL_MS, LEASES_EXPIRED_MAX } from "../limits.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { CurrentState } from "../state/state-ref.ts";
+import { IGNORE_RESULT } from "../waiter.ts";
 
 export interface LeaseKeeperOptions {
-  /** The one of now: a snapshot brings another. */
-  readonly lessor: () => Lessor;
+  readonly state: CurrentState<"lessor">;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** As the leader: never forwarded to another one. */
-  readonly propose: (operation: RaftOperation, waiter: Waiter<ApplyResponse>) => void;
+  readonly proposer: Pick<Proposer, "proposeAsLeader">;
 }
 
-/** Nobody waits: a lease that stays is found again by the next scan. */
-const UNHEARD: Waiter<ApplyResponse> = {
-  done: () => undefined,
-  refused: () => undefined,
-};
-
 export class LeaseKeeper {
-  readonly #lessor: () => Lessor;
+  readonly #state: LeaseKeeperOptions["state"];
   readonly #clock: Clock;
-  readonly #propose: LeaseKeeperOptions["propose"];
+  readonly #proposer: LeaseKeeperOptions["proposer"];
   readonly #timer: Timer;
   #expired = 0;
   #renewed = 0;
 
   constructor(options: LeaseKeeperOptions) {
-    this.#lessor = options.lessor;
+    this.#state = options.state;
     this.#clock = options.clock;
-    this.#propose = options.propose;
+    this.#proposer = options.proposer;
     this.#timer = options.timers.every(LEASE_SCAN_INTERVAL_MS, () => this.#scan());
   }
 
@@ -49,17 +43,23 @@ export class LeaseKeeper {
     this.#timer.cancel();
   }
 
+  #lessor(): Lessor {
+    return this.#state.current.lessor;
+  }
+
+  /** A lease whose revocation fails is found again by the next scan. */
   #scan(): void {
     const nowMs = this.#clock.monotonicMs();
     const expired = this.#lessor().expired(nowMs, LEASES_EXPIRED_MAX);
     this.#expired += expired.length;
-    for (const id of expired) this.#propose({ kind: "leaseRevoke", leaseRevoke: { id } }, UNHEARD);
+    for (const id of expired)
+      this.#proposer.proposeAsLeader({ kind: "leaseRevoke", leaseRevoke: { id } }, IGNORE_RESULT);
     this.#checkpoint(this.#lessor().dueCheckpoints(nowMs, LEASE_CHECKPOINTS_MAX));
   }
 
   #checkpoint(checkpoints: LeaseCheckpoint[]): void {
     if (checkpoints.length === 0) return;
-    this.#propose(
+    this.#proposer.proposeAsLeader(
       { kind: "leaseCheckpoint", checkpoints },
       {
         done: () => undefined,
@@ -79,7 +79,7 @@ export class LeaseKeeper {
     if (ttlSeconds > 0) this.#renewed += 1;
     if (ttlSeconds === 0 || !this.#lessor().needsCheckpointClear(id))
       return waiter.done(ttlSeconds);
-    this.#propose(
+    this.#proposer.proposeAsLeader(
       { kind: "leaseCheckpoint", checkpoints: [{ id, remainingTtlSeconds: 0 }] },
       {
         done: () => waiter.done(ttlSeconds),

@@ -28,12 +28,20 @@ function setUp() {
   const answers: unknown[] = [];
   const times: LeaseAnswer = { ttlSeconds: 5, grantedTtlSeconds: 60, keys: [] };
   const service = new LeaseService({
-    lessor: () => lessor,
-    isPrimary: () => world.leader === 1n && lessor.isPrimary,
-    isHeldUp: () => world.isHeldUp,
-    readIndex: (waiter) => void rounds.push(waiter),
-    propose: (operation, waiter) => void proposed.push({ operation, waiter }),
-    questions: new LeaderForwarder({
+    state: { current: { lessor } },
+    barrier: {
+      get isPrimary() {
+        return world.leader === 1n && lessor.isPrimary;
+      },
+      readIndex: (waiter) => void rounds.push(waiter),
+    },
+    stalls: {
+      get isLeadershipUnconfirmed() {
+        return world.isHeldUp;
+      },
+    },
+    proposer: { proposeAsLeader: (operation, waiter) => void proposed.push({ operation, waiter }) },
+    forwarder: new LeaderForwarder({
       id: 1n,
       timers: time,
       nowMs: () => time.monotonicMs(),

@@ -1,27 +1,20 @@
-/**
- * Leases as clients and peers ask for them: the leader answers, and does what is due for them; any
- * other member asks it (surface 4).
- */
-import type { ApplyResponse } from "../../apply/index.ts";
+/** Serves lease requests from clients and peers. The leader answers; followers forward to it. */
 import { errors } from "../../errors/index.ts";
-import type { Lessor } from "../../lease/index.ts";
 import type { Clock, Entropy, LeaseAnswer, PeerNetwork, Timers } from "../../io/index.ts";
-import type { RaftOperation } from "../../wire/index.ts";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
-import type { Waiter } from "../types.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { ReadBarrier } from "../replication/read-barrier.ts";
+import type { CurrentState } from "../state/state-ref.ts";
+import type { MemberLeases, Waiter } from "../types.ts";
 
 export interface LeaseServiceOptions {
-  /** The one of now: a snapshot brings another. */
-  readonly lessor: () => Lessor;
-  /** This member leads, and knows all leases as of its term (RA-07). */
-  readonly isPrimary: () => boolean;
-  /** This member was held up: another may lead by now, with other ideas (LE-04). */
-  readonly isHeldUp: () => boolean;
-  readonly readIndex: (waiter: Waiter<void>) => void;
-  /** As the leader: never forwarded. */
-  readonly propose: (operation: RaftOperation, waiter: Waiter<ApplyResponse>) => void;
-  readonly questions: LeaderForwarder;
+  readonly state: CurrentState<"lessor">;
+  readonly barrier: Pick<ReadBarrier, "isPrimary" | "readIndex">;
+  /** After a stall another member may lead, and may have expired the lease (LE-04). */
+  readonly stalls: { readonly isLeadershipUnconfirmed: boolean };
+  readonly proposer: Pick<Proposer, "proposeAsLeader">;
+  readonly forwarder: LeaderForwarder;
   readonly network: Pick<PeerNetwork, "keepAlive" | "leaseTimes">;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
@@ -29,14 +22,14 @@ export interface LeaseServiceOptions {
   readonly entropy: Entropy;
 }
 
-export class LeaseService {
+export class LeaseService implements MemberLeases {
   readonly #options: LeaseServiceOptions;
   readonly #keeper: LeaseKeeper;
 
   constructor(options: LeaseServiceOptions) {
     this.#options = options;
-    const { lessor, clock, timers, propose } = options;
-    this.#keeper = new LeaseKeeper({ lessor, clock, timers, propose });
+    const { state, clock, timers, proposer } = options;
+    this.#keeper = new LeaseKeeper({ state, clock, timers, proposer });
   }
 
   get stats(): LeaseKeeper["stats"] {
@@ -45,6 +38,10 @@ export class LeaseService {
 
   close(): void {
     this.#keeper.close();
+  }
+
+  list(): bigint[] {
+    return this.#options.state.current.lessor.list();
   }
 
   newId(): bigint {
@@ -59,8 +56,8 @@ export class LeaseService {
   }
 
   keepAlive(leaseId: bigint, waiter: Waiter<number>): void {
-    const { questions, network } = this.#options;
-    questions.ask<number>(
+    const { forwarder, network } = this.#options;
+    forwarder.ask<number>(
       {
         here: (answer) => this.renewHere(leaseId, answer),
         there: (leader) => network.keepAlive(leader, leaseId),
@@ -75,9 +72,9 @@ export class LeaseService {
 
   /** False: this member is not the one to ask. */
   renewHere(leaseId: bigint, waiter: Waiter<number>): boolean {
-    const { isPrimary, isHeldUp } = this.#options;
-    if (!isPrimary()) return false;
-    if (isHeldUp()) {
+    const { barrier, stalls } = this.#options;
+    if (!barrier.isPrimary) return false;
+    if (stalls.isLeadershipUnconfirmed) {
       this.#renewInRound(leaseId, waiter);
       return true;
     }
@@ -94,10 +91,10 @@ export class LeaseService {
 
   /** Once a majority has said that this member leads. */
   #renewInRound(leaseId: bigint, waiter: Waiter<number>): void {
-    const { isPrimary, readIndex } = this.#options;
-    readIndex({
+    const { barrier } = this.#options;
+    barrier.readIndex({
       done: () => {
-        if (isPrimary()) this.#keeper.keepAlive(leaseId, waiter);
+        if (barrier.isPrimary) this.#keeper.keepAlive(leaseId, waiter);
         else waiter.refused(errors.NotPrimaryLessor);
       },
       refused: () => waiter.refused(errors.NotPrimaryLessor),
@@ -105,8 +102,8 @@ export class LeaseService {
   }
 
   times(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): void {
-    const { questions, network } = this.#options;
-    questions.ask(
+    const { forwarder, network } = this.#options;
+    forwarder.ask(
       {
         here: (answer) => this.timesHere(leaseId, withKeys, answer),
         there: (leader) => network.leaseTimes(leader, leaseId, withKeys),
@@ -117,12 +114,12 @@ export class LeaseService {
 
   /** False: this member is not the one to ask. */
   timesHere(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): boolean {
-    const { isPrimary, readIndex, clock } = this.#options;
-    if (!isPrimary()) return false;
-    readIndex({
+    const { barrier, clock } = this.#options;
+    if (!barrier.isPrimary) return false;
+    barrier.readIndex({
       done: () => {
-        if (!isPrimary()) return waiter.refused(errors.NotPrimaryLessor);
-        const lessor = this.#options.lessor();
+        if (!barrier.isPrimary) return waiter.refused(errors.NotPrimaryLessor);
+        const { lessor } = this.#options.state.current;
         const times = lessor.timeToLive(leaseId, clock.monotonicMs());
         if (times === undefined) waiter.done({ ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] });
         else waiter.done({ ...times, keys: withKeys ? lessor.keysOf(leaseId) : [] });

@@ -31,20 +31,19 @@ function setUp(before: { kind: string }[] = []) {
     disk: { space: () => Promise.resolve({ ...space }) } as unknown as Disk,
     paths: ["/data"],
     timers: time,
-    driver: () => driver as unknown as Driver,
-    alarms: () =>
-      ({
-        get hasNoSpace() {
-          return state.hasAlarm;
-        },
-        noRoom: (isSpared: boolean) => void state.done.push(isSpared ? "raise for one" : "raise"),
-        roomBack: () => {
-          state.done.push("clear");
-          return state.isCleared;
-        },
-      }) as unknown as AlarmRaiser,
+    driver: driver as unknown as Driver,
+    alarms: {
+      get hasNoSpace() {
+        return state.hasAlarm;
+      },
+      noRoom: (isSpared: boolean) => void state.done.push(isSpared ? "raise for one" : "raise"),
+      roomBack: () => {
+        state.done.push("clear");
+        return state.isCleared;
+      },
+    } as unknown as AlarmRaiser,
     hasQuota: () => state.hasQuota,
-    isSpared: () => state.isSpared,
+    isDispensable: () => state.isSpared,
     stepAside: () => Promise.resolve(void state.done.push("step aside")),
     isAlone: () => state.isAlone,
     electionTimeoutMs: 1_000,

@@ -1,6 +1,6 @@
 /**
- * What becomes of a member whose disk is nearly full, or slower than the others': integrity/ and
- * the consensus notice, the alarms and the leadership are what is done about it.
+ * Responds to a nearly full disk with the NOSPACE alarm, and to a leader's slow disk with a
+ * leadership transfer.
  */
 import { DiskSpace, type EventLog } from "../../integrity/index.ts";
 import { NONE } from "../../raft/index.ts";
@@ -19,12 +19,12 @@ export interface DiskMonitorOptions {
   readonly disk: Disk;
   readonly paths: readonly string[];
   readonly timers: Timers;
-  readonly driver: () => Driver;
-  readonly alarms: () => AlarmRaiser;
+  readonly driver: Pick<Driver, "committed" | "heldSinceMs" | "isLeader" | "leader" | "ownMatch">;
+  readonly alarms: Pick<AlarmRaiser, "hasNoSpace" | "noRoom" | "roomBack">;
   /** Whether the quota leaves room; else the alarm is not this one's to clear. */
   readonly hasQuota: () => boolean;
   /** Enough others go on when this member can take no more writes. */
-  readonly isSpared: () => boolean;
+  readonly isDispensable: () => boolean;
   readonly stepAside: () => Promise<void>;
   /** There is nobody to hand over to. */
   readonly isAlone: () => boolean;
@@ -73,7 +73,7 @@ export class DiskMonitor {
   #clear(nowMs: number): void {
     const { alarms, driver } = this.#options;
     // While nobody leads, what is on its way stays there.
-    if (!alarms().roomBack() || driver().leader === NONE) {
+    if (!alarms.roomBack() || driver.leader === NONE) {
       this.#goneSinceMs = undefined;
       return;
     }
@@ -87,7 +87,7 @@ export class DiskMonitor {
     const heldMs = nowMs - sinceMs;
     if (heldMs < SLOW_ELECTION_TIMEOUTS * electionTimeoutMs || isAlone()) return;
     if (!this.#isHandOverDue) return;
-    const { committed, ownMatch } = this.#options.driver();
+    const { committed, ownMatch } = this.#options.driver;
     eventLog.note({
       kind: "slow disk",
       found: `a write of this leader takes ${heldMs} ms and goes on`,
@@ -111,7 +111,7 @@ export class DiskMonitor {
 
   /** A majority without this member has more than this one has written. */
   #behindSinceMs(nowMs: number): number {
-    const { isLeader, committed, ownMatch } = this.#options.driver();
+    const { isLeader, committed, ownMatch } = this.#options.driver;
     if (!isLeader || ownMatch !== this.#durable.index || ownMatch >= committed) {
       this.#durable = { index: ownMatch, sinceMs: nowMs };
     }
@@ -120,7 +120,7 @@ export class DiskMonitor {
 
   /** Nobody else can go on without what this member has to write first. */
   #holdsUpSinceMs(nowMs: number): number {
-    const { isLeader, heldSinceMs } = this.#options.driver();
+    const { isLeader, heldSinceMs } = this.#options.driver;
     return isLeader && heldSinceMs !== undefined ? heldSinceMs : nowMs;
   }
 
@@ -129,8 +129,8 @@ export class DiskMonitor {
   }
 
   #low(path: string, freeBytes: number, reserveBytes: number): void {
-    const { alarms, eventLog, driver, isSpared, hasQuota } = this.#options;
-    const isOfOne = isSpared() && hasQuota();
+    const { alarms, eventLog, driver, isDispensable, hasQuota } = this.#options;
+    const isOfOne = isDispensable() && hasQuota();
     this.#hasRoom = false;
     this.#isClearing = false;
     if (!this.#isLow) {
@@ -144,15 +144,15 @@ export class DiskMonitor {
           : "the NOSPACE alarm is raised: what costs space is refused",
       });
     }
-    alarms().noRoom(isOfOne);
+    alarms.noRoom(isOfOne);
     // It ends when nothing is left, and the others should not have to elect a leader then.
-    if (isOfOne && driver().isLeader && this.#isHandOverDue) this.#handOver();
+    if (isOfOne && driver.isLeader && this.#isHandOverDue) this.#handOver();
   }
 
   /** What was raised before a restart may be committed when the disk has long been looked at. */
   oldAlarm(): void {
     const { alarms, hasQuota } = this.#options;
-    if (this.#hasRoom && alarms().hasNoSpace) this.#startClearing(hasQuota());
+    if (this.#hasRoom && alarms.hasNoSpace) this.#startClearing(hasQuota());
   }
 
   #startClearing(isOurs: boolean): void {
@@ -163,7 +163,7 @@ export class DiskMonitor {
   #back(): void {
     const { hasQuota, eventLog, alarms } = this.#options;
     this.#hasRoom = true;
-    if (!this.#isLow && !alarms().hasNoSpace) return;
+    if (!this.#isLow && !alarms.hasNoSpace) return;
     this.#isLow = false;
     const isOurs = hasQuota();
     this.#startClearing(isOurs);

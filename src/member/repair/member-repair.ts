@@ -1,170 +1,182 @@
 /**
- * Everything that looks after this member's own files and state while it runs, in one place:
- *
- *   state-repair.ts   a state that is not the majority's, a store that is damaged
- *   integrity/verifier   reads store and log again, to find rot
- *   disk-monitor.ts    a disk that is nearly full, or slow
- *
- * and the list of members that is kept beside the store.
+ * Decides how a running member responds to faults in its own files. Runs the scrubber and the disk
+ * monitor, passes store corruption to state-repair.ts, rotates a corrupt WAL out, and keeps a copy
+ * of the member list outside the store.
  */
-import { isDamage, Scrubber } from "../../integrity/index.ts";
+import { errorText, quorumSize, toError } from "../../base/index.ts";
+import { type EventLog, isDamage, Scrubber } from "../../integrity/index.ts";
+import type { Clock, Disk, Logger, PeerMember, PeerNetwork, Timers } from "../../io/index.ts";
+import type { GrowingLog } from "../../wal/index.ts";
 import { AlarmType } from "../../wire/index.ts";
-import type { AlarmRaiser } from "../state/alarm-raiser.ts";
-import { DiskMonitor } from "./disk-monitor.ts";
+import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { LogReleaser } from "../log/log-releaser.ts";
-import type { RaftMember, RaftMemberParts } from "../raft-member.ts";
-import { quorumOf } from "../cluster/reconfig-checks.ts";
-import { StateRepair } from "./state-repair.ts";
-import type { RepairMetrics, ClusterMember } from "../types.ts";
+import type { Driver } from "../replication/driver.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { MemberSettings } from "../settings.ts";
+import type { AlarmRaiser } from "../state/alarm-raiser.ts";
+import type { CurrentState } from "../state/state-ref.ts";
+import type { ClusterMember, RepairMetrics } from "../types.ts";
+import { IGNORE_RESULT } from "../waiter.ts";
+import { DiskMonitor } from "./disk-monitor.ts";
+import type { StateRepair } from "./state-repair.ts";
 
-/** The list of members could not be kept: it is tried again after this. */
-const KEEP_RETRY_MS = 10_000;
+/** Delay before a failed write of the member list is retried. */
+const SAVE_PEERS_RETRY_MS = 10_000;
 
 export interface MemberRepairOptions {
-  readonly member: RaftMember;
-  readonly parts: RaftMemberParts;
-  readonly alarms: () => AlarmRaiser;
-  readonly releaser: () => LogReleaser;
+  readonly id: bigint;
+  readonly state: CurrentState<"alarmSet" | "backend" | "machine" | "quota">;
+  readonly driver: Driver;
+  readonly cluster: Pick<ClusterService, "stepAside" | "voters">;
+  readonly network: Pick<PeerNetwork, "connectedSinceMs" | "isHoldfast">;
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly alarms: AlarmRaiser;
+  readonly releaser: Pick<LogReleaser, "forsake">;
+  readonly stateRepair: StateRepair;
+  readonly rollback: { readonly quarantine: string | undefined };
+  readonly wal: GrowingLog;
+  readonly eventLog: EventLog;
+  /** Of the WAL and the store, which may be on different disks. */
+  readonly diskPaths: readonly string[];
+  /** Writes the member list to the file that is read when the store is lost. */
+  readonly savePeers: (members: readonly PeerMember[]) => Promise<void>;
+  readonly onFatal: (error: Error) => void;
+  readonly settings: Pick<MemberSettings, "electionTimeoutMs" | "verifyAfterMs">;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
 }
 
 export class MemberRepair {
-  readonly state: StateRepair;
   readonly #options: MemberRepairOptions;
   readonly #scrubber: Scrubber;
   readonly #disk: DiskMonitor;
-  #keptMembers: readonly ClusterMember[] | undefined;
-  #isKeepingMembers = false;
-  #keepAtMs = Number.NEGATIVE_INFINITY;
+  #savedMembers: readonly ClusterMember[] | undefined;
+  #isSavingMembers = false;
+  #saveAtMs = Number.NEGATIVE_INFINITY;
 
-  /** Made before the rest of the member, which it asks for nothing until time passes. */
   constructor(options: MemberRepairOptions) {
     this.#options = options;
-    const { member, parts, alarms } = options;
-    this.state = new StateRepair({
-      ...parts,
-      local: () => member.local,
-      driver: () => member.driver,
-      cluster: () => member.cluster,
-      alarms,
-      isInstalling: () => member.snapshots.isInstalling,
-      resync: (id) => member.snapshots.resync(id),
-      damage: parts.storeLoss,
-      appliedLog: () => member.appliedLog,
-    });
+    const { state, driver, cluster, alarms, eventLog, settings, disk, clock, timers } = options;
     this.#scrubber = new Scrubber({
-      ...parts,
-      backend: () => member.local.backend,
-      log: parts.wal,
-      firstPassMs: parts.settings.verifyAfterMs,
+      disk,
+      clock,
+      timers,
+      backend: () => state.current.backend,
+      log: options.wal,
+      firstPassMs: settings.verifyAfterMs,
       onStoreDamage: (error) => this.report(error),
-      onLogDamage: (error) => void this.#forsakeLog(error),
+      onLogDamage: (error) => void this.#rotateCorruptWal(error),
     });
     this.#disk = new DiskMonitor({
-      ...parts,
-      paths: parts.diskPaths,
-      driver: () => member.driver,
+      disk,
+      timers,
+      eventLog,
+      driver,
       alarms,
-      hasQuota: () => member.local.quota.admits(1, parts.clock.monotonicMs()),
-      isSpared: () => this.#isSpared,
-      stepAside: () => member.cluster.stepAside(),
-      isAlone: () => this.#isAlone,
-      electionTimeoutMs: parts.settings.electionTimeoutMs,
+      paths: options.diskPaths,
+      hasQuota: () => state.current.quota.admits(1, clock.monotonicMs()),
+      isDispensable: () => this.#isDispensable(),
+      stepAside: () => cluster.stepAside(),
+      isAlone: () => this.#isAlone(),
+      electionTimeoutMs: settings.electionTimeoutMs,
     });
   }
 
-  /** Something is not what was written: another member's store replaces it, or an alarm rises. */
+  /** The member serves no client: its state is corrupt, diverged, or was rolled back. */
+  get isQuarantined(): boolean {
+    const { stateRepair, rollback } = this.#options;
+    return stateRepair.isQuarantined || rollback.quarantine !== undefined;
+  }
+
+  /** Corruption was found: repairs the store from a peer, or else raises the CORRUPT alarm. */
   report(error: Error): void {
-    if (!this.mends(error)) this.#options.alarms().damaged(error);
+    if (!this.tryRepair(error)) this.#options.alarms.damaged(error);
   }
 
-  /** What this member had asked for before it was restarted may have come: alone, or in a store. */
-  oldAlarm(): void {
-    this.#disk.oldAlarm();
-  }
-
-  get #isAlone(): boolean {
-    const { voters } = this.#options.member.cluster;
-    return voters.length === 0 || (voters.length === 1 && voters[0] === this.#id);
-  }
-
-  /** A majority has room, hears this member, and knows of alarms that concern one member alone. */
-  get #isSpared(): boolean {
-    const { cluster, local, network } = this.#options.member;
-    const alarms = local.alarmSet.list().filter(({ alarm }) => alarm === AlarmType.NOSPACE);
-    const others = cluster.voters.filter(
-      (id) =>
-        id !== this.#id &&
-        network.connectedSinceMs(id) !== undefined &&
-        // Members of etcd take each alarm for one of all, and would drop what the others write.
-        network.isHoldfast(id) &&
-        !alarms.some(({ memberId }) => memberId === id),
-    );
-    return others.length >= quorumOf(cluster.voters.length);
-  }
-
-  /** Whether the store is damaged and others have what it held; it is being replaced then. */
-  mends(error: Error): boolean {
-    if (!isDamage(error) || this.#isAlone) return false;
-    this.state.damaged(error);
+  /** Starts a repair and returns true if `error` is store corruption and a peer has the data. */
+  tryRepair(error: Error): boolean {
+    if (!isDamage(error) || this.#isAlone()) return false;
+    this.#options.stateRepair.damaged(error);
     return true;
   }
 
-  get #id(): bigint {
-    return this.#options.member.id;
+  /** A NOSPACE alarm proposed before a restart may have arrived, in an entry or in a snapshot. */
+  recheckSpaceAlarm(): void {
+    this.#disk.oldAlarm();
   }
 
-  /** An entry of the new segment must be applied before the old ones go: one without effect. */
-  async #forsakeLog(error: Error): Promise<void> {
-    const { member, parts, releaser } = this.#options;
-    parts.eventLog.note({
+  #isAlone(): boolean {
+    const { voters } = this.#options.cluster;
+    return voters.length === 0 || (voters.length === 1 && voters[0] === this.#options.id);
+  }
+
+  /** Without this member, a quorum is connected, has disk space, and knows per-member alarms. */
+  #isDispensable(): boolean {
+    const { id: self, cluster, state, network } = this.#options;
+    const alarms = state.current.alarmSet.list().filter(({ alarm }) => alarm === AlarmType.NOSPACE);
+    const others = cluster.voters.filter(
+      (id) =>
+        id !== self &&
+        network.connectedSinceMs(id) !== undefined &&
+        // etcd treats every alarm as cluster-wide, and would drop the writes that the others apply.
+        network.isHoldfast(id) &&
+        !alarms.some(({ memberId }) => memberId === id),
+    );
+    return others.length >= quorumSize(cluster.voters.length);
+  }
+
+  /** Old segments are removed once an entry of the new one is applied, so this proposes a no-op. */
+  async #rotateCorruptWal(error: Error): Promise<void> {
+    const { eventLog, releaser, proposer, onFatal } = this.#options;
+    eventLog.note({
       kind: "damage",
       found: error.message,
       why: "what stands in the log is not what was written",
       done: "the log goes on in a new segment; the old ones go when the store has all of them",
     });
     try {
-      await releaser().forsake();
-      const nobody = { done: () => undefined, refused: () => undefined };
-      member.proposeForCluster({ kind: "leaseCheckpoint", checkpoints: [] }, nobody);
+      await releaser.forsake();
+      proposer.propose({ kind: "leaseCheckpoint", checkpoints: [] }, IGNORE_RESULT);
     } catch (reason) {
-      member.fail(reason instanceof Error ? reason : new Error(String(reason)));
+      onFatal(toError(reason));
     }
   }
 
-  /** Several times a second. */
+  /** Called several times a second. */
   tick(nowMs: number): void {
-    this.state.tick(nowMs);
+    const { stateRepair, driver, alarms, state } = this.#options;
+    stateRepair.tick(nowMs);
     this.#disk.tick(nowMs);
-    const { member, alarms } = this.#options;
-    if (member.driver.isLeader) {
-      alarms().clearRemoved((id) => member.local.machine.isRemovedMember(id));
-    }
-    if (nowMs >= this.#keepAtMs) this.#keepMembers(nowMs);
+    if (driver.isLeader) alarms.clearRemoved((id) => state.current.machine.isRemovedMember(id));
+    if (nowMs >= this.#saveAtMs) this.#saveMembers(nowMs);
   }
 
-  /** A store that is lost takes the members with it: they are kept beside it, too. */
-  #keepMembers(nowMs: number): void {
-    const { member, parts } = this.#options;
-    const members = member.members();
-    if (members === this.#keptMembers || members.length === 0 || this.#isKeepingMembers) return;
-    this.#keptMembers = members;
-    this.#isKeepingMembers = true;
+  #saveMembers(nowMs: number): void {
+    const { state, savePeers, logger } = this.#options;
+    const members = state.current.machine.members();
+    if (members === this.#savedMembers || members.length === 0 || this.#isSavingMembers) return;
+    this.#savedMembers = members;
+    this.#isSavingMembers = true;
     const settled = (): void => {
-      this.#isKeepingMembers = false;
+      this.#isSavingMembers = false;
     };
-    parts.keepPeers(members).then(settled, (error: unknown) => {
+    savePeers(members).then(settled, (error: unknown) => {
       settled();
-      this.#keptMembers = undefined;
-      this.#keepAtMs = nowMs + KEEP_RETRY_MS;
-      const text = error instanceof Error ? error.message : String(error);
-      parts.logger.warn("cannot keep the list of members beside the store", { error: text });
+      this.#savedMembers = undefined;
+      this.#saveAtMs = nowMs + SAVE_PEERS_RETRY_MS;
+      logger.warn("cannot write the member list to peers.json; retrying", {
+        error: errorText(error),
+      });
     });
   }
 
   get measures(): RepairMetrics {
+    const { eventLog, stateRepair } = this.#options;
     return {
-      events: this.#options.parts.eventLog.counts,
-      mismatches: this.state.consistency.mismatches,
+      events: eventLog.counts,
+      mismatches: stateRepair.consistency.mismatches,
       verifiedBytes: this.#scrubber.bytes,
       verifyPasses: this.#scrubber.passes,
     };
@@ -173,6 +185,6 @@ export class MemberRepair {
   async close(): Promise<void> {
     this.#disk.close();
     await this.#scrubber.close();
-    await this.#options.parts.eventLog.close();
+    await this.#options.eventLog.close();
   }
 }

@@ -23,25 +23,27 @@ test("replacements: what the leader before began is applied meanwhile → a lear
   const replacements = new Replacements({
     id: 1n,
     driver: { isLeader: true },
-    local: () => ({ alarmSet: { list: () => alarms }, machine: { members: () => members } }),
+    state: { current: { alarmSet: { list: () => alarms }, machine: { members: () => members } } },
     network: { connectedSinceMs: () => 0 },
-    learnersMax: 1,
+    settings: { learnersMax: 1, electionTimeoutMs: 1_000 },
     logger: { warn: () => undefined },
-    silentMs: () => Number.POSITIVE_INFINITY,
-    readIndex: (waiter: Waiter<void>) => waiter.done(),
-    propose: (_operation: unknown, waiter: Waiter<unknown>) => {
-      alarms.push({ memberId: 3n, alarm: AlarmType.TIME_TRAVEL, isScoped: true });
-      members = members.filter(({ id }) => id !== 3n);
-      waiter.done(undefined);
+    detector: { silentMs: () => Number.POSITIVE_INFINITY },
+    barrier: { readIndex: (waiter: Waiter<void>) => waiter.done() },
+    proposer: {
+      propose: (_operation: unknown, waiter: Waiter<unknown>) => {
+        alarms.push({ memberId: 3n, alarm: AlarmType.TIME_TRAVEL, isScoped: true });
+        members = members.filter(({ id }) => id !== 3n);
+        waiter.done(undefined);
+      },
     },
-    changes: () => ({
+    changes: {
       removeLost: (_id: bigint, waiter: Waiter<MembershipChange>) =>
         waiter.refused(errors.MemberNotFound),
       add: (_urls: readonly string[], _isLearner: boolean, waiter: Waiter<MembershipChange>) => {
         members = [...members, memberOf(4n, URL, true)];
         waiter.done(done);
       },
-    }),
+    },
   } as unknown as ReplacementsOptions);
   const answer = await replacements.replace({ id: 3n, peerUrls: [URL], isLearner: false });
   assert.deepEqual(
@@ -54,8 +56,8 @@ test("replacements: what the leader before began is applied meanwhile → a lear
 test("replacements: asked of a leader that is none any more → not that the member was removed", async () => {
   const replacements = new Replacements({
     driver: { isLeader: true },
-    local: () => ({ alarmSet: { list: () => [] }, machine: { members: () => [] } }),
-    readIndex: (waiter: Waiter<void>) => waiter.refused(errors.Timeout),
+    state: { current: { alarmSet: { list: () => [] }, machine: { members: () => [] } } },
+    barrier: { readIndex: (waiter: Waiter<void>) => waiter.refused(errors.Timeout) },
   } as unknown as ReplacementsOptions);
   const answer = replacements.replace({ id: 3n, peerUrls: [URL], isLearner: false });
   await assert.rejects(answer, (error) => error === errors.Timeout);
@@ -65,13 +67,15 @@ test("replacements: asked of a leader that is none any more → not that the mem
 test("replacements: who asks is a copy, and the member is heard → nobody is removed", async () => {
   const replacements = new Replacements({
     driver: { isLeader: true },
-    local: () => ({
-      alarmSet: { list: () => [] },
-      machine: { members: () => [memberOf(3n, URL, false)] },
-    }),
-    electionTimeoutMs: 1_000,
-    silentMs: () => 999,
-    readIndex: (waiter: Waiter<void>) => waiter.done(),
+    state: {
+      current: {
+        alarmSet: { list: () => [] },
+        machine: { members: () => [memberOf(3n, URL, false)] },
+      },
+    },
+    settings: { electionTimeoutMs: 1_000 },
+    detector: { silentMs: () => 999 },
+    barrier: { readIndex: (waiter: Waiter<void>) => waiter.done() },
   } as unknown as ReplacementsOptions);
   const answer = replacements.replace({ id: 3n, peerUrls: [URL], isLearner: false });
   await assert.rejects(answer, /member 3 runs elsewhere, and is well; stop this process/);

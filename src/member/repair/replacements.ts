@@ -1,34 +1,37 @@
 /**
- * The leader's part in bringing back a member that lost what it had promised: its old id is
- * removed, and a learner with the same peer URLs takes its place (decision 0029).
+ * The leader's side of replacing a member that lost acknowledged state: the old id is removed, and
+ * a learner with the same peer URLs is added.
  *
- * The TIME_TRAVEL alarm of the old id stands from before the removal until the new member is what
- * the old one was, so that another leader goes on where this one was stopped.
+ * The old id's TIME_TRAVEL alarm is set from before the removal until the new member has the old
+ * one's role, so that the next leader can continue an interrupted replacement.
  */
-import { type EtcdError, errors } from "../../errors/index.ts";
+import { errors } from "../../errors/index.ts";
 import type { Logger, LostMember, PeerMember, PeerNetwork } from "../../io/index.ts";
-import { AlarmAction, AlarmType, type RaftOperation } from "../../wire/index.ts";
+import { AlarmAction, AlarmType } from "../../wire/index.ts";
 import type { ApplyResponse } from "../../apply/index.ts";
 import { formatId } from "../../datadir/index.ts";
 import type { ClusterChanges } from "../cluster/cluster-changes.ts";
 import type { Driver } from "../replication/driver.ts";
-import type { LocalStore } from "../state/local-store.ts";
-import { quorumOf } from "../cluster/reconfig-checks.ts";
-import type { ClusterMember, MembershipChange, Waiter } from "../types.ts";
+import type { CurrentState } from "../state/state-ref.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { ReadBarrier } from "../replication/read-barrier.ts";
+import type { MemberSettings } from "../settings.ts";
+import { promised } from "../waiter.ts";
+import { quorumSize } from "../../base/index.ts";
+import { NONE } from "../../raft/index.ts";
+import type { ClusterMember, MembershipChange } from "../types.ts";
 
 export interface ReplacementsOptions {
   readonly id: bigint;
-  readonly local: () => LocalStore;
-  readonly driver: Driver;
-  readonly network: PeerNetwork;
-  readonly changes: () => ClusterChanges;
-  readonly learnersMax: number;
-  /** How long ago a member took part in the consensus. */
-  readonly silentMs: (id: bigint) => number;
-  readonly electionTimeoutMs: number;
-  /** Settles when this member has led until now, and has applied all that is committed. */
-  readonly readIndex: (waiter: Waiter<void>) => void;
-  readonly propose: (operation: RaftOperation, waiter: Waiter<ApplyResponse>) => void;
+  readonly state: CurrentState<"alarmSet" | "machine">;
+  readonly driver: Pick<Driver, "isLeader" | "leader">;
+  readonly network: Pick<PeerNetwork, "connectedSinceMs" | "replace">;
+  readonly changes: Pick<ClusterChanges, "add" | "removeLost">;
+  /** `silentMs` is the time since a member last took part in Raft. */
+  readonly detector: { silentMs(id: bigint): number };
+  readonly barrier: Pick<ReadBarrier, "readIndex">;
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly settings: Pick<MemberSettings, "electionTimeoutMs" | "learnersMax">;
   readonly logger: Logger;
 }
 
@@ -39,6 +42,15 @@ export class Replacements {
 
   constructor(options: ReplacementsOptions) {
     this.#options = options;
+  }
+
+  /** A rolled-back member may not know the leader, which can have joined after its disk's copy. */
+  replaceOrForward(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
+    const { driver, network } = this.#options;
+    const { leader, isLeader } = driver;
+    const isForwarded = from === lost.id && !isLeader && leader !== NONE && leader !== lost.id;
+    const forwarded = isForwarded ? network.replace?.(leader, lost) : undefined;
+    return forwarded ?? this.replace(lost);
   }
 
   /** Answers all members, the new one first. May be asked again at any point of it. */
@@ -54,12 +66,12 @@ export class Replacements {
   }
 
   async #replace(lost: LostMember): Promise<readonly PeerMember[]> {
-    const { local, changes, logger, readIndex } = this.#options;
+    const { state, changes, logger, barrier } = this.#options;
     // Who led before may not know the asker yet, which would take itself for removed.
-    await promised<void>(readIndex);
+    await promised<void>((waiter) => barrier.readIndex(waiter));
     const row = this.#members().find(({ id }) => id === lost.id);
-    const isMarked = local()
-      .alarmSet.list()
+    const isMarked = state.current.alarmSet
+      .list()
       .some(({ alarm, memberId }) => alarm === AlarmType.TIME_TRAVEL && memberId === lost.id);
     // Removed by an operator: it is not for us to bring it back.
     if (row === undefined && !isMarked) throw errors.MemberNotFound;
@@ -72,11 +84,11 @@ export class Replacements {
       const alarm = { memberId: lost.id, alarm: AlarmType.TIME_TRAVEL, isScoped: true };
       const action = AlarmAction.ACTIVATE;
       await promised<ApplyResponse>((waiter) =>
-        this.#options.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter),
+        this.#options.proposer.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter),
       );
       // What the leader before this one began may have been applied only now.
       if (this.#members().some(({ id }) => id === lost.id)) {
-        await promised<MembershipChange>((waiter) => changes().removeLost(lost.id, waiter));
+        await promised<MembershipChange>((waiter) => changes.removeLost(lost.id, waiter));
       }
     }
     return this.#add(row ?? lost);
@@ -84,9 +96,10 @@ export class Replacements {
 
   /** It is removed only if the others can go on without it, and take the new one. */
   #check(row: ClusterMember): void {
-    const { id: self, network, learnersMax, silentMs, electionTimeoutMs } = this.#options;
+    const { id: self, network, detector, settings } = this.#options;
+    const { learnersMax, electionTimeoutMs } = settings;
     // Who asks is a copy of its data then, started a second time: nothing was lost.
-    if (silentMs(row.id) < electionTimeoutMs) {
+    if (detector.silentMs(row.id) < electionTimeoutMs) {
       throw new Error(
         `member ${formatId(row.id)} runs elsewhere, and is well; stop this process, and remove the ` +
           "copy of its data",
@@ -96,7 +109,7 @@ export class Replacements {
     const others = voters.filter(
       ({ id }) => id !== row.id && (id === self || network.connectedSinceMs(id) !== undefined),
     );
-    if (others.length < quorumOf(voters.length)) throw errors.Unhealthy;
+    if (others.length < quorumSize(voters.length)) throw errors.Unhealthy;
     const learners = this.#members().filter(({ id, isLearner }) => isLearner && id !== row.id);
     if (learners.length >= learnersMax) throw errors.TooManyLearners;
   }
@@ -109,7 +122,7 @@ export class Replacements {
     if (present !== undefined && present.name !== "") throw errors.PeerURLExist;
     if (present === undefined) {
       const { changes } = this.#options;
-      await promised<MembershipChange>((waiter) => changes().add(peerUrls, true, waiter, true));
+      await promised<MembershipChange>((waiter) => changes.add(peerUrls, true, waiter, true));
     }
     const added = this.#members().filter(isThere);
     const successors = added.map((member) => ({ ...member, staysLearner: isLearner }));
@@ -117,12 +130,6 @@ export class Replacements {
   }
 
   #members(): readonly ClusterMember[] {
-    return this.#options.local().machine.members();
+    return this.#options.state.current.machine.members();
   }
-}
-
-export function promised<T>(ask: (waiter: Waiter<T>) => void): Promise<T> {
-  return new Promise((resolve, reject) => {
-    ask({ done: resolve, refused: (error: EtcdError) => reject(error) });
-  });
 }

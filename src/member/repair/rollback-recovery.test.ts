@@ -26,30 +26,29 @@ async function setUp({
   const told: string[] = [];
   const sent: number[] = [];
   const errorsLogged: string[] = [];
-  const log = { term: () => 1, lastTerm: () => 1, lastIndex: () => 5, committed: 5 };
   const nothing = (): void => undefined;
-  const node = { raft: { term: 1, vote: 1n, log }, forgetPromises: nothing };
+  const raft = { term: 1, vote: 1n, lastTerm: 1, lastIndex: 5, committed: 5, applied: 5 };
   const keeper = new RollbackRecovery({
     id: 3n,
     clusterId: 9n,
-    beginnings: { paths, stored: { epoch: 2, nonce: 7, base: 0 }, floors: [], rejoin: undefined },
+    boot: { paths, stored: { epoch: 2, nonce: 7, base: 0 }, floors: [], rejoin: undefined },
     knownPeers,
     settings: { rollbackProtection: "detect", heartbeatMs: 100 },
     disk,
     clock,
     logger: { warn: nothing, error: (text: string) => void errorsLogged.push(text) },
     eventLog: { note: nothing },
-    driver: () => ({ node, applied: 5, ownMatch: 5 }),
-    cluster: () => ({ changes: { confState: { ...emptyConfState(), voters } } }),
-    local: () => ({ machine: { members: () => [], isRemovedMember: () => false } }),
-    network: () => ({
+    driver: { ...raft, forgetPromises: nothing },
+    cluster: { changes: { confState: { ...emptyConfState(), voters } } },
+    state: { current: { machine: { members: () => [], isRemovedMember: () => false } } },
+    network: {
       send: ({ type }: Message) => void sent.push(type),
       replace: (id: bigint) => {
         if (id !== 1n) return Promise.reject(errors.NotLeader);
         told.push("asked");
         return Promise.resolve([SUCCESSOR]);
       },
-    }),
+    },
     onReplaced: () => void told.push("replaced"),
   } as unknown as RollbackRecoveryOptions);
   const tick = async (): Promise<string[]> => {
@@ -65,7 +64,7 @@ async function setUp({
 test("life keeper: its quarantine cannot be noted → noted later, and the others are asked then (BT-d1)", async () => {
   const { keeper, disk, tick } = await setUp();
   disk.failNext("writeDurable", "ENOSPC");
-  keeper.lives.prove("an old copy");
+  keeper.detector.prove("an old copy");
   assert.deepEqual(await tick(), []);
   assert.deepEqual([await tick(), await tick()].flat(), ["asked", "replaced"]);
   assert.deepEqual(await tick(), []);
@@ -74,7 +73,7 @@ test("life keeper: its quarantine cannot be noted → noted later, and the other
 // The others had made a place for it, and as whom it comes back did not fit on the disk.
 test("life keeper: its new id cannot be noted → the others are asked once more (BT-d1)", async () => {
   const { keeper, disk, tick } = await setUp();
-  keeper.lives.prove("an old copy");
+  keeper.detector.prove("an old copy");
   await tick();
   disk.failNext("writeDurable", "ENOSPC");
   assert.deepEqual(await tick(), ["asked"]);
@@ -86,7 +85,7 @@ test("life keeper: its new id cannot be noted → the others are asked once more
 test("life keeper: an old copy without a log → the members that it was to join are asked (BT-d1)", async () => {
   const knownPeers = [1n, 3n].map((id) => ({ id, peerUrls: [`http://${id}`] }));
   const { keeper, tick } = await setUp({ voters: [], knownPeers });
-  keeper.lives.prove("an old copy");
+  keeper.detector.prove("an old copy");
   assert.deepEqual([await tick(), await tick()].flat(), ["asked", "replaced"]);
 });
 
@@ -104,7 +103,7 @@ test("life keeper: a peer greets twice while its new life is on its way to the d
     return sent.filter((type) => type === MessageType.HELLO_RESP).length;
   };
   for (let count = 0; count < 2; count += 1) {
-    keeper.lives.takes(greeting);
+    keeper.detector.takes(greeting);
     assert.equal(await answers(), 0);
   }
   isSlow = false;
@@ -118,7 +117,7 @@ test("life keeper: a peer greets twice while its new life is on its way to the d
  */
 test("life keeper: the others answer, and nobody leads for long → the log says how to begin again (BT-d1)", async () => {
   const { keeper, tick, errorsLogged } = await setUp({ voters: [2n, 3n] });
-  keeper.lives.prove("it acknowledged index 9, and its log ends at 5");
+  keeper.detector.prove("it acknowledged index 9, and its log ends at 5");
   for (let count = 0; count < 45; count += 1) await tick();
   const [first, ...later] = errorsLogged.filter((line) => line.includes("waits to be replaced"));
   assert.match(first ?? "", /takes a quorum of the others/);

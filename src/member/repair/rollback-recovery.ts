@@ -1,10 +1,10 @@
 /**
- * The life of this member (integrity/rollback-detector.ts) with what it needs: a disk to keep
- * floors on, time, and the way back for a member whose disk went back in time (decision 0029).
+ * Connects the rollback detector (integrity/rollback-detector.ts) to the disk and the clock, and
+ * brings a member back after its disk was rolled back.
  *
- *   normal -> quarantined: it takes part in nothing, and asks the others to be replaced
- *          -> replaced: its owner closes it and opens it again, as a learner with an empty store
- *          -> learner, until it has caught up -> voter, unless it was none
+ *   normal -> quarantined: takes no part in Raft, and asks its peers to replace it
+ *          -> replaced: its owner closes it and reopens it as a learner with an empty store
+ *          -> learner until it has caught up -> voter, unless it was a learner before
  */
 import {
   type EventLog,
@@ -25,13 +25,7 @@ import {
 import { EtcdError, errors } from "../../errors/index.ts";
 import { type Evidence, NONE } from "../../raft/index.ts";
 import type { Clock, Disk, Logger, PeerMember, PeerNetwork } from "../../io/index.ts";
-import {
-  AlarmAction,
-  AlarmType,
-  type Watermark,
-  type Message,
-  type RaftOperation,
-} from "../../wire/index.ts";
+import { AlarmAction, AlarmType, type Watermark, type Message } from "../../wire/index.ts";
 import type { ApplyResponse } from "../../apply/index.ts";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Driver } from "../replication/driver.ts";
@@ -41,13 +35,14 @@ import {
   WATERMARKS_SAVE_MS,
   REPLACE_RETRY_MS,
 } from "../limits.ts";
-import type { LocalStore } from "../state/local-store.ts";
+import type { CurrentState } from "../state/state-ref.ts";
+import type { Proposer } from "../replication/proposer.ts";
 import type { MemberSettings } from "../settings.ts";
-import { promised } from "./replacements.ts";
-import type { MembershipChange, Waiter } from "../types.ts";
+import { promised } from "../waiter.ts";
+import type { MembershipChange } from "../types.ts";
 
 /** What a start found, and decided. */
-export interface Beginnings {
+export interface BootState {
   readonly paths: DataDirectory;
   readonly stored: StoredBootEpoch;
   readonly floors: readonly Watermark[];
@@ -59,7 +54,7 @@ export interface Beginnings {
 export interface RollbackRecoveryOptions {
   readonly id: bigint;
   readonly clusterId: bigint;
-  readonly beginnings: Beginnings;
+  readonly boot: BootState;
   /** As its file of peers has them, its own row included. */
   readonly knownPeers: readonly PeerMember[];
   readonly settings: MemberSettings;
@@ -67,18 +62,18 @@ export interface RollbackRecoveryOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly eventLog: EventLog;
-  readonly driver: () => Driver;
-  readonly cluster: () => ClusterService;
-  readonly local: () => LocalStore;
-  readonly network: () => PeerNetwork;
-  readonly propose: (operation: RaftOperation, waiter: Waiter<ApplyResponse>) => void;
+  readonly driver: Driver;
+  readonly cluster: Pick<ClusterService, "changes" | "leadership" | "promote">;
+  readonly state: CurrentState<"alarmSet" | "machine">;
+  readonly network: Pick<PeerNetwork, "replace" | "send">;
+  readonly proposer: Pick<Proposer, "propose">;
   /** The member is to be closed and opened again. Called once. */
   readonly onReplaced: () => void;
   readonly onRemoved: () => void;
 }
 
 export class RollbackRecovery {
-  readonly lives: RollbackDetector;
+  readonly detector: RollbackDetector;
   readonly #options: RollbackRecoveryOptions;
   readonly #paths: { readonly life: string; readonly floors: string };
   #nowMs: number;
@@ -101,58 +96,50 @@ export class RollbackRecovery {
 
   constructor(options: RollbackRecoveryOptions) {
     this.#options = options;
-    const { beginnings, settings, clock, id, driver } = options;
-    this.#paths = bootEpochPaths(beginnings.paths);
-    this.#rejoin = beginnings.rejoin;
+    const { boot, settings, clock, id, driver } = options;
+    this.#paths = bootEpochPaths(boot.paths);
+    this.#rejoin = boot.rejoin;
     this.#nowMs = clock.monotonicMs();
     this.#savedAtMs = this.#nowMs;
     this.#toldAtMs = this.#nowMs;
     this.#witnessedAtMs = Number.NEGATIVE_INFINITY;
-    this.lives = new RollbackDetector({
+    this.detector = new RollbackDetector({
       id,
-      life: beginnings.stored,
-      floors: beginnings.floors,
+      life: boot.stored,
+      floors: boot.floors,
       protection: settings.rollbackProtection,
       nowMs: this.#nowMs,
       waitMs: CONTACT_HEARTBEATS * settings.heartbeatMs,
       view: () => this.#view(),
       others: () => this.#others(),
-      isRemoved: (other) => this.#options.local().machine.isRemovedMember(other),
+      isRemoved: (other) => this.#options.state.current.machine.isRemovedMember(other),
       send: (message) => this.#send(message),
       save: () => this.#save(),
-      reborn: (other) => driver().node.forgetPromises(other),
+      reborn: (other) => driver.forgetPromises(other),
       proven: (why) => this.#proven(why),
     });
   }
 
   /** The member is there: what an earlier life found is still so. */
   start(): void {
-    const { stored, witness } = this.#options.beginnings;
-    if (stored.lost !== undefined) this.lives.prove(stored.lost);
-    for (const floor of witness?.floors ?? []) this.lives.witnessed(floor);
+    const { stored, witness } = this.#options.boot;
+    if (stored.lost !== undefined) this.detector.prove(stored.lost);
+    for (const floor of witness?.floors ?? []) this.detector.witnessed(floor);
   }
 
   get quarantine(): string | undefined {
-    return this.lives.quarantine;
+    return this.detector.quarantine;
   }
 
   #view(): RollbackDetectorView {
-    const { node, isLeader, applied, ownMatch } = this.#options.driver();
-    const { term, vote, log } = node.raft;
-    return {
-      term,
-      votedTerm: vote === NONE ? Math.max(0, term - 1) : term,
-      lastTerm: log.lastTerm(),
-      lastIndex: log.lastIndex(),
-      committed: log.committed,
-      applied,
-      isLeader,
-      isLeaderOnDisk: isLeader && log.term(ownMatch) === term,
-    };
+    const { term, vote, lastTerm, lastIndex, committed, applied, isLeader, isLeaderOnDisk } =
+      this.#options.driver;
+    const votedTerm = vote === NONE ? Math.max(0, term - 1) : term;
+    return { term, votedTerm, lastTerm, lastIndex, committed, applied, isLeader, isLeaderOnDisk };
   }
 
   #others(): { id: bigint; isVoter: boolean }[] {
-    const { voters, learners } = this.#options.cluster().changes.confState;
+    const { voters, learners } = this.#options.cluster.changes.confState;
     const rows = [
       ...voters.map((id) => ({ id, isVoter: true })),
       ...learners.map((id) => ({ id, isVoter: false })),
@@ -161,8 +148,8 @@ export class RollbackRecovery {
   }
 
   #send(message: Message): void {
-    if (this.#isClosed || !this.lives.sends(message)) return;
-    this.#options.network().send(message);
+    if (this.#isClosed || !this.detector.sends(message)) return;
+    this.#options.network.send(message);
   }
 
   /* What is known of the others */
@@ -175,9 +162,9 @@ export class RollbackRecovery {
   }
 
   async #saveNow(): Promise<boolean> {
-    const { floors } = this.lives;
+    const { floors } = this.detector;
     if (!floors.isDirty || this.#isClosed) return !this.#isClosed;
-    this.lives.forgetRemoved();
+    this.detector.forgetRemoved();
     floors.isDirty = false;
     this.#savedAtMs = this.#nowMs;
     try {
@@ -193,11 +180,11 @@ export class RollbackRecovery {
 
   /** Only what is on the disk by now: the witness must never know more. */
   #witness(path: string): void {
-    const { driver, id, beginnings, disk, logger } = this.#options;
-    const { epoch, nonce, base } = beginnings.stored;
+    const { driver, id, boot, disk, logger } = this.#options;
+    const { epoch, nonce, base } = boot.stored;
     const { term, votedTerm, applied } = this.#view();
     const before = this.#witnessed ?? { term: 0, votedTerm: 0 };
-    const promised = driver().isDurable ? { term, votedTerm } : before;
+    const promised = driver.isDurable ? { term, votedTerm } : before;
     const { term: t, votedTerm: v } = promised;
     const floor = { id, epoch, nonce, base, term: t, votedTerm: v, ackTerm: 0, match: 0 };
     const isNews =
@@ -222,20 +209,20 @@ export class RollbackRecovery {
   evidence(evidence: Evidence): void {
     if (evidence.kind === "commitBeyondLog") {
       const { commit, lastIndex } = evidence;
-      this.lives.prove(`index ${commit} is committed here, and its log ends at ${lastIndex}`);
+      this.detector.prove(`index ${commit} is committed here, and its log ends at ${lastIndex}`);
     } else if (evidence.kind === "conflictBelowCommit") {
       const { index, term, ownTerm } = evidence;
-      this.lives.prove(`log diverges at index ${index}: term ${ownTerm} here, ${term} there`);
+      this.detector.prove(`log diverges at index ${index}: term ${ownTerm} here, ${term} there`);
     }
   }
 
   #proven(why: string): void {
-    const { logger, beginnings } = this.#options;
+    const { logger, boot } = this.#options;
     logger.error(
       "this member's disk went back in time: it takes part in nothing until it is replaced",
       { reason: why },
     );
-    if (beginnings.stored.lost === undefined) {
+    if (boot.stored.lost === undefined) {
       this.#options.eventLog.note({
         kind: "time travel",
         found: why,
@@ -248,8 +235,8 @@ export class RollbackRecovery {
 
   /** Nothing is asked of the others before that is durable. */
   async #mark(why: string): Promise<void> {
-    const { disk, beginnings } = this.#options;
-    await writeBootEpoch(disk, this.#paths.life, { ...beginnings.stored, lost: why });
+    const { disk, boot } = this.#options;
+    await writeBootEpoch(disk, this.#paths.life, { ...boot.stored, lost: why });
     this.#isMarked = true;
   }
 
@@ -257,13 +244,13 @@ export class RollbackRecovery {
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    this.lives.tick(nowMs);
-    const { floors } = this.lives;
-    const { witness } = this.#options.beginnings;
+    this.detector.tick(nowMs);
+    const { floors } = this.detector;
+    const { witness } = this.#options.boot;
     const isDue =
       nowMs - this.#witnessedAtMs >= WATERMARKS_SAVE_MS && this.quarantine === undefined;
     if (witness !== undefined && isDue && !this.#isClosed) this.#witness(witness.path);
-    if (this.lives.isSuspect) this.#tellWaiting();
+    if (this.detector.isSuspect) this.#tellWaiting();
     if (floors.isDirty && nowMs - this.#savedAtMs >= WATERMARKS_SAVE_MS) void this.#save();
     if (nowMs - this.#askedAtMs < REPLACE_RETRY_MS || this.#isAsking || this.#isClosed) return;
     this.#askedAtMs = nowMs;
@@ -291,11 +278,11 @@ export class RollbackRecovery {
 
   /** Of one after the other, since this member does not know who leads. */
   async #askForReplacement(): Promise<void> {
-    const { id, local, knownPeers, onRemoved } = this.#options;
-    const network = this.#options.network();
+    const { id, state, knownPeers, onRemoved } = this.#options;
+    const network = this.#options.network;
     // Where the store went with the log, the file of peers knows; and where this member's row was
     // removed already, nobody else does.
-    const rows = [...local().machine.members(), ...knownPeers];
+    const rows = [...state.current.machine.members(), ...knownPeers];
     const { peerUrls = [], isLearner = false } = rows.find((row) => row.id === id) ?? {};
     const refusals: string[] = [];
     let leaderless = 0;
@@ -325,7 +312,7 @@ export class RollbackRecovery {
       "this member does not stand for election before it was compared with more of the others, " +
         "and has all that they had (--rollback-protection=strict); if they are gone for good and " +
         "nobody leads, start it once with detect",
-      { missing: this.lives.missing.map(formatId) },
+      { missing: this.detector.missing.map(formatId) },
     );
   }
 
@@ -344,11 +331,11 @@ export class RollbackRecovery {
   }
 
   async #replaced(members: readonly PeerMember[]): Promise<void> {
-    const { id: oldId, clusterId, disk, clock, beginnings, logger, onReplaced } = this.#options;
+    const { id: oldId, clusterId, disk, clock, boot, logger, onReplaced } = this.#options;
     const [added] = members;
     if (added === undefined) throw new Error("the answer names no member");
     const time = new Date(clock.wallMs()).toISOString().replaceAll(/[-:]|\.\d+/g, "");
-    await writeRejoin(disk, beginnings.paths.root, {
+    await writeRejoin(disk, boot.paths.root, {
       stage: "moving",
       label: `${time}-time-travel`,
       clusterId,
@@ -366,29 +353,29 @@ export class RollbackRecovery {
 
   /** As what it was, without the alarm, and then without the note. */
   async #comeBack(rejoin: Rejoin): Promise<void> {
-    const { id, cluster, local, propose, disk, beginnings, logger } = this.#options;
-    const { changes, leadership } = cluster();
+    const { id, cluster, state, proposer, disk, boot, logger } = this.#options;
+    const { changes, leadership } = cluster;
     if (leadership.leader === NONE) return;
     const isLearner = changes.confState.learners.includes(id);
     const staysLearner = rejoin.members.some((row) => row.id === id && row.staysLearner);
     if (isLearner && !staysLearner) {
-      const promoted = promised<MembershipChange>((waiter) => cluster().promote(id, waiter));
+      const promoted = promised<MembershipChange>((waiter) => cluster.promote(id, waiter));
       return void (await promoted.catch((error: unknown) => {
         if (!(error instanceof EtcdError)) throw error;
       }));
     }
     if (!isLearner && !changes.confState.voters.includes(id)) return;
     const alarm = { memberId: rejoin.oldId, alarm: AlarmType.TIME_TRAVEL };
-    const isRaised = local()
-      .alarmSet.list()
+    const isRaised = state.current.alarmSet
+      .list()
       .some((row) => row.memberId === alarm.memberId && row.alarm === alarm.alarm);
     if (isRaised) {
       const action = AlarmAction.DEACTIVATE;
       await promised<ApplyResponse>((waiter) =>
-        propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter),
+        proposer.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter),
       );
     }
-    await removeRejoin(disk, beginnings.paths.root);
+    await removeRejoin(disk, boot.paths.root);
     this.#rejoin = undefined;
     this.#options.eventLog.note({
       kind: "time travel",

@@ -32,9 +32,7 @@ function setUp() {
     applied: 7,
     storeCaughtUp: () => undefined,
     // The last one lags.
-    node: {
-      status: () => ({ progress: [1n, 3n, 4n].map((id) => [id, { match: id < 4n ? 9 : 2 }]) }),
-    },
+    progress: new Map([1n, 3n, 4n].map((id) => [id, { match: id < 4n ? 9 : 2 }])),
     transferLeader: (to: bigint) => void state.targets.push(to),
   };
   const alarms = {
@@ -47,14 +45,13 @@ function setUp() {
   };
   const care = new StateRepair({
     id: ID,
-    local: () => local as unknown as LocalStore,
-    driver: () => driver as unknown as Driver,
-    cluster: () =>
-      ({
-        voters: [1n, ID, 3n, 4n],
-        changes: { confState: { voters: [], learners: [] } },
-      }) as unknown as ClusterService,
-    alarms: () => alarms as unknown as AlarmRaiser,
+    state: { current: local as unknown as LocalStore },
+    driver: driver as unknown as Driver,
+    cluster: {
+      voters: [1n, ID, 3n, 4n],
+      changes: { confState: { voters: [], learners: [] } },
+    } as unknown as ClusterService,
+    alarms: alarms as unknown as AlarmRaiser,
     isInstalling: () => false,
     resync: () => undefined,
     damage: undefined,
@@ -62,7 +59,7 @@ function setUp() {
     eventLog: eventLog as unknown as EventLog,
     disk: {} as Disk,
     directory: "/data",
-    appliedLog: () => ({}) as AppliedLog,
+    appliedLog: {} as AppliedLog,
     logger: {} as Logger,
   });
   return { care, state, local };

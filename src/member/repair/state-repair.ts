@@ -1,12 +1,12 @@
 /**
- * What becomes of this member when its state is not that of the majority: it stops serving, applies
- * nothing more, takes over the leader's store, and tells the cluster that it is well again
- * (integrity/ finds out; decision 0028).
+ * Repairs this member when its store is corrupt or its state differs from the majority's
+ * (integrity/ detects both). It stops serving and applying, receives the leader's store, and then
+ * clears its alarm.
  *
- *   well -> quarantined (its CORRUPT alarm is in its own table) -> healed (has another store, and
- *   goes on applying) -> well (the alarm is gone)
+ *   healthy -> quarantined (its CORRUPT alarm is set) -> repaired (new store, applying again)
+ *           -> healthy (alarm cleared)
  *
- * Its log and its votes are sound all the while, so that it goes on taking part in the consensus.
+ * Its WAL and votes remain valid throughout, so it keeps taking part in Raft.
  */
 import {
   Consistency,
@@ -23,7 +23,7 @@ import type { AppliedLog } from "../log/applied-log.ts";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Driver } from "../replication/driver.ts";
 import { ATTEST_WAIT_MS, QUARANTINE_REPEAT_MS, RESYNC_WAIT_MS } from "../limits.ts";
-import type { LocalStore } from "../state/local-store.ts";
+import type { CurrentState } from "../state/state-ref.ts";
 
 const POLL_MS = 20;
 /** So often within a day another store helps; after that what is wrong is not the data. */
@@ -35,10 +35,10 @@ const DIVERGENCE_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface StateRepairOptions {
   readonly id: bigint;
-  readonly local: () => LocalStore;
-  readonly driver: () => Driver;
-  readonly cluster: () => ClusterService;
-  readonly alarms: () => AlarmRaiser;
+  readonly state: CurrentState;
+  readonly driver: Driver;
+  readonly cluster: Pick<ClusterService, "changes" | "voters">;
+  readonly alarms: Pick<AlarmRaiser, "corrupt" | "healed" | "repeat">;
   /** A store is being put in the place of this one. */
   readonly isInstalling: () => boolean;
   /** Sends this member's store to another one. */
@@ -50,7 +50,7 @@ export interface StateRepairOptions {
   readonly disk: Disk;
   /** For files about states that differ. */
   readonly directory: string;
-  readonly appliedLog: () => AppliedLog;
+  readonly appliedLog: AppliedLog;
   readonly logger: Logger;
 }
 
@@ -64,16 +64,16 @@ export class StateRepair {
   constructor(options: StateRepairOptions) {
     this.#options = options;
     this.#damage = options.damage;
-    const { id, local, driver, cluster, alarms, resync, eventLog } = options;
+    const { id, state, driver, cluster, alarms, resync, eventLog } = options;
     this.consistency = new Consistency({
       id,
-      chain: (): StateChain => local().chain,
-      doubts: () => local().doubts,
-      isLeader: () => driver().isLeader,
-      members: () => membersOf(cluster()),
-      quarantined: () => local().alarmSet.scoped,
-      needsStore: (other) => driver().node.raft.tracker.progress(other)?.state === "snapshot",
-      raise: (member) => alarms().corrupt(member),
+      chain: (): StateChain => state.current.chain,
+      doubts: () => state.current.doubts,
+      isLeader: () => driver.isLeader,
+      members: () => membersOf(cluster),
+      quarantined: () => state.current.alarmSet.scoped,
+      needsStore: (other) => driver.progressOf(other)?.state === "snapshot",
+      raise: (member) => alarms.corrupt(member),
       handOver: (to) => this.#handOver(to),
       resync,
       note: (event) => eventLog.note(event),
@@ -105,7 +105,7 @@ export class StateRepair {
   damaged(error: Error): void {
     if (this.#damage !== undefined) return;
     this.#damage = error;
-    this.#options.local().isReplacementStore = false;
+    this.#options.state.current.isReplacementStore = false;
     this.#options.eventLog.note({
       kind: "damage",
       found: error.message,
@@ -116,7 +116,7 @@ export class StateRepair {
 
   /** It has another store since it was quarantined. */
   get #isHealed(): boolean {
-    return this.#options.local().isReplacementStore;
+    return this.#options.state.current.isReplacementStore;
   }
 
   get #isInTrouble(): boolean {
@@ -124,7 +124,7 @@ export class StateRepair {
   }
 
   get #isDivergent(): boolean {
-    const { scoped } = this.#options.local().alarmSet;
+    const { scoped } = this.#options.state.current.alarmSet;
     return scoped.length > 0 && scoped.includes(this.#options.id);
   }
 
@@ -134,21 +134,21 @@ export class StateRepair {
     if (isInTrouble !== this.#wasQuarantined) this.#changed(isInTrouble, nowMs);
     if (!isInTrouble) {
       // A store that came long ago, as to any follower that is far behind, heals nothing of now.
-      this.#options.local().isReplacementStore = false;
+      this.#options.state.current.isReplacementStore = false;
       return;
     }
     const { driver, alarms, id, cluster } = this.#options;
-    if (this.#isHealed) return alarms().healed();
-    if (driver().isLeader) this.#handOver(cluster().voters.filter((other) => other !== id));
+    if (this.#isHealed) return alarms.healed();
+    if (driver.isLeader) this.#handOver(cluster.voters.filter((other) => other !== id));
     // The alarm may have been disarmed where this member cannot see it, since it applies nothing.
     if (this.#repeatAtMs === undefined || nowMs < this.#repeatAtMs) return;
     this.#repeatAtMs = nowMs + QUARANTINE_REPEAT_MS;
-    alarms().repeat(id);
+    alarms.repeat(id);
   }
 
   #changed(isInTrouble: boolean, nowMs: number): void {
     const { eventLog, driver } = this.#options;
-    const found = `applied up to index ${driver().applied}`;
+    const found = `applied up to index ${driver.applied}`;
     this.#wasQuarantined = isInTrouble;
     // Damage is known here alone so far.
     const delayMs = this.#isDivergent ? QUARANTINE_REPEAT_MS : 0;
@@ -173,7 +173,7 @@ export class StateRepair {
       done: "this member serves clients again",
     });
     // Entries may have come that were held.
-    driver().storeCaughtUp();
+    driver.storeCaughtUp();
   }
 
   #tellHardware(): void {
@@ -188,26 +188,26 @@ export class StateRepair {
   }
 
   #handOver(to: readonly bigint[]): void {
-    const { driver, local } = this.#options;
-    const { scoped } = local().alarmSet;
-    const progress = new Map(driver().node.status().progress);
+    const { driver, state } = this.#options;
+    const { scoped } = state.current.alarmSet;
+    const { progress } = driver;
     const matchOf = (id: bigint): number => progress.get(id)?.match ?? 0;
     const sound = to.filter((id) => !scoped.includes(id));
     // One that lags would need a store, which nobody takes from this member.
     const furthest = Math.max(...sound.map(matchOf));
     const candidates = sound.filter((id) => matchOf(id) === furthest);
     // Another one in each term: the first may have lost its store as well, and hand back.
-    const target = candidates[driver().term % candidates.length];
-    if (target !== undefined) driver().transferLeader(target);
+    const target = candidates[driver.term % candidates.length];
+    if (target !== undefined) driver.transferLeader(target);
   }
 
   /** Never rejects: it is for who looks into it later. */
   async #writeDivergence(member: bigint, { after, upTo }: DivergenceRange): Promise<void> {
-    const { id, local, disk, directory, appliedLog, logger } = this.#options;
-    const effects = local().effects.of(after, upTo);
+    const { id, state, disk, directory, appliedLog, logger } = this.#options;
+    const effects = state.current.effects.of(after, upTo);
     try {
       const lo = Math.max(after + 1, upTo - DIVERGENCE_ENTRIES_MAX + 1);
-      const log = appliedLog();
+      const log = appliedLog;
       const read = await log.read(lo, upTo + 1, DIVERGENCE_BYTES_MAX, log.term(lo - 1) ?? 0);
       const entries = read === "released" ? [] : read;
       const ids = { member: formatId(member), writer: formatId(id) };
@@ -233,7 +233,7 @@ export class StateRepair {
   async attested(index: number, to: bigint): Promise<void> {
     const { consistency } = this;
     if (await this.#within(ATTEST_WAIT_MS, () => consistency.isAttested(index, to))) return;
-    const { isCorrupt } = this.#options.local().alarmSet;
+    const { isCorrupt } = this.#options.state.current.alarmSet;
     if (!consistency.isDoubted && (!isCorrupt || consistency.isUncontested(index, to))) return;
     throw new Error(`the others have another state than this member's at index ${index}`);
   }
@@ -241,9 +241,9 @@ export class StateRepair {
   /** Settles when the log here reaches `point`, so that a store of it can be gone on from. */
   async reaches({ index }: AppliedPoint): Promise<void> {
     const { driver } = this.#options;
-    const isThere = (): boolean => Math.min(driver().committed, driver().durableIndex) >= index;
+    const isThere = (): boolean => Math.min(driver.committed, driver.durableIndex) >= index;
     if (await this.#within(RESYNC_WAIT_MS, isThere)) return;
-    throw new Error(`the log reaches index ${driver().committed}, the store ${index}`);
+    throw new Error(`the log reaches index ${driver.committed}, the store ${index}`);
   }
 
   /** Whether `isSo` became true in that time. */
@@ -267,7 +267,7 @@ export class StateRepair {
     if (this.#isInTrouble) {
       this.#options.eventLog.note({
         kind: "replaced",
-        found: `its store is of index ${this.#options.local().backend.applied.index}`,
+        found: `its store is of index ${this.#options.state.current.backend.applied.index}`,
         why: "this member's own was damaged, lost, or not the majority's",
         done:
           "another member's store took the place of this one's, which is kept beside it " +
@@ -278,13 +278,13 @@ export class StateRepair {
     // That its log goes on again is all that a new store is for on a machine that is at fault.
     if (!staysOut) {
       this.#damage = undefined;
-      this.#options.local().isReplacementStore = true;
+      this.#options.state.current.isReplacementStore = true;
     }
-    this.#options.driver().storeCaughtUp();
+    this.#options.driver.storeCaughtUp();
   }
 }
 
-function membersOf({ changes }: ClusterService): { id: bigint; isVoter: boolean }[] {
+function membersOf({ changes }: StateRepairOptions["cluster"]): { id: bigint; isVoter: boolean }[] {
   const { voters, learners } = changes.confState;
   return [
     ...voters.map((id) => ({ id, isVoter: true })),

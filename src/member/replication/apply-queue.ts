@@ -1,9 +1,9 @@
 /**
- * Committed entries on their way to the machine: in order, a bounded slice at a time, with a turn
- * of the event loop between slices, so that heartbeats and clients are never kept waiting.
+ * Applies committed entries in order, in bounded slices. The event loop runs between slices, so
+ * that heartbeats and clients are not delayed.
  */
 import { ALREADY_APPLIED, type ApplyOutcome } from "../../apply/index.ts";
-import { MalformedError } from "../../base/index.ts";
+import { assert, MalformedError } from "../../base/index.ts";
 import { EtcdError, errors } from "../../errors/index.ts";
 import type { Timers } from "../../io/index.ts";
 import { decodeRaftRequest, type Entry, EntryType, type RaftRequest } from "../../wire/index.ts";
@@ -14,7 +14,7 @@ import type { Proposals } from "./proposals.ts";
 export interface Applier {
   /** `isWaited`: a client of this member waits for the outcome. */
   applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): ApplyOutcome;
-  /** A change of the configuration: handed over when no crash takes it back (decision 0033). */
+  /** A change of the configuration: handed over when no crash takes it back. */
   applyConfChange(entry: Entry): void;
   /** An empty entry, or one that cannot be read: it only moves the applied index. */
   pass(entry: Entry): void;
@@ -48,6 +48,7 @@ export class ApplyQueue {
   #isStopped = false;
   /** What the present slice may still do: entries, and the operations of transactions. */
   #left = 0;
+  #lastQueuedIndex = 0;
 
   constructor(options: ApplyQueueOptions) {
     this.#options = options;
@@ -59,6 +60,11 @@ export class ApplyQueue {
 
   /** `done` is called when all of them are applied. */
   push(entries: readonly Entry[], done: () => void): void {
+    const first = entries[0];
+    if (first !== undefined) {
+      assert(first.index > this.#lastQueuedIndex, "entries are queued in log order, each once");
+      this.#lastQueuedIndex = first.index + entries.length - 1;
+    }
     this.#batches.push({ entries, done, applied: 0 });
     if (!this.#isPlanned) this.#step();
   }

@@ -10,7 +10,7 @@ import {
   MessageType,
 } from "../../wire/index.ts";
 import { TermRuns } from "../../wal/index.ts";
-import { Driver, type DriverOptions } from "./driver.ts";
+import { Driver, type DriverHost, type DriverOptions } from "./driver.ts";
 import { LOG_WAITING_BYTES_MAX } from "../limits.ts";
 import { RaftStorage } from "../log/raft-storage.ts";
 
@@ -59,6 +59,8 @@ function setUp(isStateVoid = false) {
     nowMs: 0,
     electionTicks: 10,
     preVote: true,
+  } as unknown as DriverOptions);
+  driver.attach({
     applier: {
       applyRequest: () => assert.fail("there are no requests"),
       pass: () => undefined,
@@ -69,7 +71,7 @@ function setUp(isStateVoid = false) {
     isApplyHeld: () => store.isApplyHeld,
     isRead: () => false,
     digests: { report: () => undefined, stamp: () => undefined },
-    lives,
+    filter: lives,
     events: {
       leadershipChanged: () => undefined,
       installSnapshot: async ({ metadata }: { metadata: { index: number; term: number } }) => {
@@ -79,7 +81,7 @@ function setUp(isStateVoid = false) {
       },
       broken: (error: Error) => assert.fail(error),
     },
-  } as unknown as DriverOptions);
+  } as unknown as DriverHost);
   const receive = (message: Partial<Message>): void => {
     driver.receive({ ...emptyRaftMessage(), from: 2n, to: 1n, term: 1, ...message });
   };
@@ -149,7 +151,7 @@ test("driver: a leader that may take part in nothing any more → leads no more 
   assert.deepEqual([driver.isLeader, driver.leader], [false, 0n]);
   // And it does not stand again.
   for (let tick = 0; tick < 40; tick += 1) driver.tick();
-  assert.equal(driver.node.raft.role, "follower");
+  assert.equal(driver.role, "follower");
   driver.stop();
 });
 
@@ -163,12 +165,12 @@ test("driver: more waits for a follower's slow disk than may → appends are los
   const append = { type: MessageType.APP, index: COUNT, logTerm: 1, entries: [entry] };
   log.waitingBytes = LOG_WAITING_BYTES_MAX + 1;
   receive(append);
-  assert.equal(driver.node.raft.log.lastIndex(), COUNT);
+  assert.equal(driver.lastIndex, COUNT);
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
   assert.equal(driver.committed, COUNT, "the leader is heard all the same");
   log.waitingBytes = 0;
   receive(append);
-  assert.equal(driver.node.raft.log.lastIndex(), COUNT + 1);
+  assert.equal(driver.lastIndex, COUNT + 1);
   driver.stop();
 });
 
@@ -188,16 +190,16 @@ test("driver: nothing can be applied → a follower takes so much of the log, an
     });
   };
   for (let count = 1; count <= 10; count += 1) {
-    append(driver.node.raft.log.lastIndex() + 1);
+    append(driver.lastIndex + 1);
     await run(1);
   }
-  assert.equal(driver.node.raft.log.lastIndex(), COUNT + 4);
+  assert.equal(driver.lastIndex, COUNT + 4);
   store.isApplyHeld = false;
   driver.storeCaughtUp();
   await run(20);
   assert.equal(driver.applied, COUNT + 4);
   append(COUNT + 5);
-  assert.equal(driver.node.raft.log.lastIndex(), COUNT + 5);
+  assert.equal(driver.lastIndex, COUNT + 5);
   driver.stop();
 });
 

@@ -1,27 +1,33 @@
 /**
- * The loop around the consensus: what came in a turn of the event loop goes in together, and what
- * comes out is written, sent and applied, with asynchronous storage writes (thesis 10.2.1).
+ * The Ready loop. Everything that arrives in one event-loop iteration is stepped into Raft
+ * together, and the resulting Ready is written, sent and applied with asynchronous storage writes
+ * (Ongaro's thesis, 10.2.1).
  *
- *   proposals, messages, ticks -> RawNode -> Ready -> log | peers | machine -> answers -> RawNode
+ *   proposals, messages, ticks -> RawNode -> Ready -> WAL | peers | apply -> responses -> RawNode
  *
- * A leader takes the next batch of proposals when its last one is durable: so the batch follows the
- * load, each costs one write here and one message a follower, and those go out while the write is
- * under way.
+ * A leader takes the next batch of proposals once the previous one is durable. Batch size therefore
+ * follows the load, and each batch costs one WAL write and one message per follower, sent while the
+ * write is in progress. This is the only component that touches the Raft node.
  */
 import { deletesMany } from "../../apply/index.ts";
-import { Prng } from "../../base/index.ts";
+import { assert, Prng, toError } from "../../base/index.ts";
 import {
   ETCD_RAFT_OPTIONS,
   type Evidence,
   isStorageMessage,
   NONE,
+  type Progress,
   RawNode,
   type Ready,
+  type Role,
   type StepResult,
 } from "../../raft/index.ts";
 import type { Entropy, PeerNetwork, Receipt, Timers } from "../../io/index.ts";
 import {
   type ConfChange,
+  type ConfChangeV2,
+  type ConfState,
+  type Entry,
   EntryType,
   type HardState,
   type Message,
@@ -49,16 +55,16 @@ import { ReadyScheduler } from "./ready-scheduler.ts";
 import { PendingConfChanges } from "./pending-conf-changes.ts";
 
 export interface DriverEvents {
-  /** The leader, or this member's part, is another one. */
+  /** The leader or this member's role changed. */
   leadershipChanged(): void;
   evidence(evidence: Evidence): void;
-  /** A member answered the leader, and says what its state comes to, if it knows. */
+  /** A follower's response carried its state digest, or said that it has none. */
   digestReported(from: bigint, digest: StateDigest | undefined): void;
-  /** MsgSnap is to be sent with an image of the store. */
+  /** Raft wants this MsgSnap sent, with a snapshot of the store. */
   sendSnapshot(message: Message): void;
-  /** Makes the snapshot that was received the state; see StorageQueue. */
+  /** Replaces the state with the received snapshot; see StorageQueue. */
   installSnapshot(snapshot: Snapshot): Promise<void>;
-  /** Applying met this. True: the store is replaced, and applying goes on when that is done. */
+  /** An apply threw. True: the store will be repaired, and applying resumes afterwards. */
   damaged(error: Error): boolean;
   /** Nothing that follows can be trusted: the member must stop. */
   broken(error: Error): void;
@@ -72,63 +78,69 @@ export interface DriverOptions {
   readonly network: PeerNetwork;
   readonly timers: Timers;
   readonly entropy: Entropy;
-  /** Monotonic; see `setNow`. */
   readonly nowMs: number;
   readonly electionTicks: number;
   readonly preVote: boolean;
+}
+
+/** What the driver calls; built after it, and connected with `attach`. */
+export interface DriverHost {
   readonly applier: Applier;
-  /** The store is behind: nothing is begun or applied until `storeCaughtUp`. */
+  /** The store lags: nothing is proposed or applied until `storeCaughtUp`. */
   readonly isHeldBack: () => boolean;
   /** Nothing is applied until `storeCaughtUp`: the state is about to be replaced. */
   readonly isApplyHeld: () => boolean;
-  /** Clients watch or read here: they would notice if it heard of entries later. */
+  /** Clients watch or read on this member, so the leader should not delay its appends. */
   readonly isRead: () => boolean;
   readonly digests: StateDigests;
-  readonly lives: PeerLives;
+  readonly filter: PeerFilter;
   readonly events: DriverEvents;
 }
 
-/** What this member's state comes to, as it goes into messages and entries (integrity/). */
+/** This member's state digest, for responses to the leader and for entries (integrity/). */
 export interface StateDigests {
   report(type: number): StateDigest | undefined;
   stamp(): StateDigest | undefined;
 }
 
-/** What of the traffic with peers may be relied on (integrity/). */
-export interface PeerLives {
-  /** For election. */
+/** Filters peer traffic while a disk rollback is suspected or proven (integrity/). */
+export interface PeerFilter {
+  /** Whether this member may campaign. */
   readonly mayStand: boolean;
-  /** Whether the consensus may have it. */
+  /** Whether Raft may receive the message. */
   takes(message: Message): boolean;
-  /** Adds what the peer needs to know; false: it is not to be sent. */
+  /** Attaches the watermarks that the peer needs; false drops the message. */
   sends(message: Message): boolean;
 }
 
 export class Driver {
-  readonly node: RawNode;
   readonly proposals: Proposals;
   readonly reads: ReadRounds;
+  /** Monotonic and coarse: the member sets it at each tick, which is enough for timeouts. */
+  nowMs: number;
+  readonly #node: RawNode;
   readonly #options: DriverOptions;
+  #host!: DriverHost;
   readonly #storageQueue: StorageQueue;
-  readonly #applyQueue: ApplyQueue;
-  readonly #news: CommitNotifier;
-  readonly #spares: LazyFollowers;
+  #applyQueue!: ApplyQueue;
+  readonly #commits: CommitNotifier;
+  readonly #lazy: LazyFollowers;
   readonly #changes: PendingConfChanges;
-  readonly #turns: ReadyScheduler;
+  readonly #scheduler: ReadyScheduler;
   #isChangeWaiting = false;
-  /** The disk knows of a snapshot beyond all that is to be applied: so all of it is committed. */
+  /** The WAL records a snapshot beyond all queued entries, so all of them are committed. */
   #isSnapshotRecorded = false;
   #isStopped = false;
-  /** Since when this leader's own disk or store keeps it from what waits; see `DiskMonitor`. */
+  /** Since when this leader's own WAL or store has delayed proposals; see `DiskMonitor`. */
   heldSinceMs: number | undefined;
   #idleWaiters: (() => void)[] = [];
 
   constructor(options: DriverOptions) {
     this.#options = options;
-    const { id, storage, entropy, timers, applier } = options;
-    this.#nowMs = options.nowMs;
+    const { id, storage, entropy, timers } = options;
+    this.nowMs = options.nowMs;
     const epoch = entropy.bytes(8).readBigUInt64BE(0);
-    this.node = new RawNode({
+    this.#node = new RawNode({
       ...ETCD_RAFT_OPTIONS,
       id,
       storage,
@@ -143,76 +155,85 @@ export class Driver {
       asyncStorageWrites: true,
       gatherCommits: true,
     });
-    this.#turns = new ReadyScheduler({
+    this.#scheduler = new ReadyScheduler({
       timers,
       work: () => this.#work(),
       ended: () => this.#checkIdle(),
     });
-    const sending = { node: this.node, timers, wake: () => this.wake() };
-    this.#news = new CommitNotifier(sending);
-    this.#spares = new LazyFollowers({ ...sending, isNewsAwaited: () => this.#news.isAwaited });
-    this.#changes = new PendingConfChanges(this.node);
+    const sending = { node: this.#node, timers, wake: () => this.wake() };
+    this.#commits = new CommitNotifier(sending);
+    this.#lazy = new LazyFollowers({ ...sending, isNewsAwaited: () => this.#commits.isAwaited });
+    this.#changes = new PendingConfChanges(this.#node);
     this.proposals = new Proposals(Number(id & 0xffffn));
     this.reads = new ReadRounds({
       id,
       epoch,
-      ask: (context) => this.leader !== NONE && this.node.readIndex(context) === "ok",
+      ask: (context) => this.leader !== NONE && this.#node.readIndex(context) === "ok",
       send: (message) => options.network.send(message),
       applied: () => storage.applied,
       term: () => this.term,
     });
-    const onBroken = (error: unknown) => this.#broken(error);
     this.#storageQueue = new StorageQueue({
       log: options.log,
       hardState: options.hardState,
       onEntries: (entries) => storage.append(entries),
-      install: (snapshot) => options.events.installSnapshot(snapshot),
+      install: (snapshot) => this.#host.events.installSnapshot(snapshot),
       deliver: (responses) => this.#written(responses),
-      onBroken,
+      onBroken: (error) => this.#broken(error),
     });
+  }
+
+  /** Called once, before the first tick, message or proposal. */
+  attach(host: DriverHost): void {
+    assert(this.#host === undefined, "the driver is attached once");
+    this.#host = host;
     this.#applyQueue = new ApplyQueue({
-      timers,
+      timers: this.#options.timers,
       proposals: this.proposals,
-      applier,
-      isHeldBack: () => options.isHeldBack() || options.isApplyHeld(),
+      applier: host.applier,
+      isHeldBack: () => host.isHeldBack() || host.isApplyHeld(),
       ensureCommit: (index) => this.#ensureCommit(index),
-      isHealable: (error) => options.events.damaged(error),
-      onBroken,
+      isHealable: (error) => host.events.damaged(error),
+      onBroken: (error) => this.#broken(error),
     });
   }
 
   get leader(): bigint {
-    return this.node.raft.lead;
+    return this.#node.raft.lead;
+  }
+
+  get role(): Role {
+    return this.#node.raft.role;
   }
 
   get isLeader(): boolean {
-    return this.node.raft.role === "leader";
+    return this.role === "leader";
   }
 
   get term(): number {
-    return this.node.raft.term;
+    return this.#node.raft.term;
   }
 
-  /** All that the consensus has said is on the disk. */
+  /** All Raft state is on disk. */
   get isDurable(): boolean {
-    return this.#storageQueue.isIdle && !this.node.hasReady();
+    return this.#storageQueue.isIdle && !this.#node.hasReady();
   }
 
   /** The log up to here is on the disk. */
   get durableIndex(): number {
-    return this.node.raft.log.unstable.offset - 1;
+    return this.#node.raft.log.unstable.offset - 1;
   }
 
   get committed(): number {
-    return this.node.raft.log.committed;
+    return this.#node.raft.log.committed;
   }
 
-  /** Up to where this member's own log is durable, as its leader part counts it. */
+  /** The leader's own match index: how far its own log is durable. */
   get ownMatch(): number {
-    return this.node.raft.tracker.progress(this.#options.id)?.match ?? 0;
+    return this.#node.raft.tracker.progress(this.#options.id)?.match ?? 0;
   }
 
-  /** A change of the configuration is applied when the disk knows that it is committed. */
+  /** A configuration change waits for its commit index to be durable before it is applied. */
   get isChangeWaiting(): boolean {
     return this.#isChangeWaiting;
   }
@@ -221,18 +242,56 @@ export class Driver {
     return this.#options.storage.applied;
   }
 
+  /** How far a member has replicated. Current on the leader only, except for `isLearner`. */
+  progressOf(id: bigint): Readonly<Progress> | undefined {
+    return this.#node.raft.tracker.progress(id);
+  }
+
+  /** `progressOf` for every member, sorted by id; empty on a follower. */
+  get progress(): ReadonlyMap<bigint, Readonly<Progress>> {
+    return new Map(this.#node.status().progress);
+  }
+
+  /** Whom this member voted for in the current term; 0n for nobody. */
+  get vote(): bigint {
+    return this.#node.raft.vote;
+  }
+
+  get lastIndex(): number {
+    return this.#node.raft.log.lastIndex();
+  }
+
+  get lastTerm(): number {
+    return this.#node.raft.log.lastTerm();
+  }
+
+  /** This member leads, and the first entry of its term is on its own disk. */
+  get isLeaderOnDisk(): boolean {
+    return this.isLeader && this.#node.raft.log.term(this.ownMatch) === this.term;
+  }
+
+  /** Gives Raft a committed configuration change, and returns the resulting configuration. */
+  applyConfChange(change: ConfChange | ConfChangeV2): ConfState {
+    return this.#node.applyConfChange(change).confState;
+  }
+
+  /** An operator accepted a peer's rollback, so its earlier acknowledgements no longer hold. */
+  forgetPromises(id: bigint): void {
+    this.#node.forgetPromises(id);
+  }
+
   tick(): void {
-    // Time passes for elections. A member that is to stand in none has to find out all the same
-    // that it hears its leader no more: its vote may be the one that another one needs.
-    const { mayStand } = this.#options.lives;
+    // A member that may not campaign must still notice that its leader is gone, or it would
+    // refuse the vote that another candidate needs.
+    const { mayStand } = this.#host.filter;
     if (this.#isStopped || (!mayStand && this.leader === NONE)) return;
-    this.node.tick(mayStand);
+    this.#node.tick(mayStand);
     this.wake();
   }
 
   /** Something was put into `proposals` or `reads`, or changed that they wait for. */
   wake(): void {
-    this.#turns.wake();
+    this.#scheduler.wake();
   }
 
   /** The store has caught up with what was applied. */
@@ -241,59 +300,58 @@ export class Driver {
     this.wake();
   }
 
-  /** Proposed as soon as there is a leader; it is the caller's to stop waiting. */
+  /** Proposed as soon as there is a leader. The caller enforces the timeout. */
   proposeConfChange(change: ConfChange): void {
     if (this.#isStopped) return;
     this.#changes.add(change);
     this.wake();
   }
 
-  /** The asker waits no more. */
+  /** The caller gave up. */
   dropConfChange(change: ConfChange): void {
     this.#changes.drop(change);
   }
 
   campaign(): void {
-    if (this.#isStopped || !this.#options.lives.mayStand) return;
-    this.node.campaign();
+    if (this.#isStopped || !this.#host.filter.mayStand) return;
+    this.#node.campaign();
     this.wake();
   }
 
   /** Its host says that the leader's process is gone: no need to wait for the timeout. */
   forgetLeader(): void {
     if (this.#isStopped) return;
-    this.node.forgetLeader();
+    this.#node.forgetLeader();
     this.wake();
   }
 
   transferLeader(to: bigint): void {
     if (this.#isStopped) return;
-    this.node.transferLeader(to);
+    this.#node.transferLeader(to);
     this.wake();
   }
 
   receive(message: Message): Receipt {
     if (message.to !== this.#options.id) return "notForMe";
     if (this.#isStopped) return "taken";
-    if (!this.#options.lives.takes(message)) return "taken";
-    // Its sender finds out, and sends it again: what waits for the disk or the store must not
-    // end the member.
+    if (!this.#host.filter.takes(message)) return "taken";
+    // Dropped as if lost in transit, and resent by the leader: a slow disk must not exhaust memory.
     if (message.type === MessageType.APP && this.#isLogFull()) return "taken";
     if (isAnswerToLeader(message.type) && message.term === this.term && this.isLeader) {
-      this.#spares.answered(message);
-      this.#options.events.digestReported(message.from, message.digest);
+      this.#lazy.answered(message);
+      this.#host.events.digestReported(message.from, message.digest);
     }
     if (message.type === MessageType.PROP) {
       this.#takeForwarded(message);
       return "taken";
     }
     if (message.type === MessageType.READ_INDEX && this.isLeader && message.entries.length === 1) {
-      this.#spares.asks(message.from);
+      this.#lazy.asks(message.from);
       this.reads.addForwarded(message);
     } else {
-      this.node.step(message);
+      this.#node.step(message);
     }
-    if (isOfSingleWrite(message)) this.#turns.hurry();
+    if (isOfSingleWrite(message)) this.#scheduler.hurry();
     else this.wake();
     return "taken";
   }
@@ -303,48 +361,48 @@ export class Driver {
     return storage.isFull || log.waitingBytes > LOG_WAITING_BYTES_MAX;
   }
 
-  /** Normal entries join the next batch; a change of the configuration goes its own way. */
+  /** Normal entries join the next batch; a configuration change has a queue of its own. */
   #takeForwarded(message: Message): void {
-    this.#spares.asks(message.from);
+    this.#lazy.asks(message.from);
     const isChange = message.entries.some((entry) => entry.type !== EntryType.NORMAL);
-    if (isChange) this.#changes.addForwarded(message.entries, this.#nowMs);
+    if (isChange) this.#changes.addForwarded(message.entries, this.nowMs);
     for (const entry of isChange ? [] : message.entries) {
-      if (!this.proposals.addForwarded(entry.data, this.#nowMs)) break;
+      if (!this.proposals.addForwarded(entry.data, this.nowMs)) break;
     }
     this.wake();
   }
 
-  /** Forgets the changes that others passed on before `deadlineMs`. */
+  /** Forgets the changes that followers forwarded before `deadlineMs`. */
   expireChanges(deadlineMs: number): void {
     this.#changes.expire(deadlineMs);
   }
 
   unreachable(id: bigint): void {
     if (this.#isStopped) return;
-    this.node.reportUnreachable(id);
+    this.#node.reportUnreachable(id);
     this.wake();
   }
 
   snapshotSent(id: bigint, isFailure: boolean): void {
     if (this.#isStopped) return;
-    this.node.reportSnapshot(id, isFailure);
+    this.#node.reportSnapshot(id, isFailure);
     this.wake();
   }
 
-  /** The consensus has taken a snapshot, with its configuration; it is not the state yet. */
+  /** Raft has restored a snapshot and its configuration, but the store is not replaced yet. */
   get hasSnapshot(): boolean {
-    return this.node.raft.log.unstable.snapshot !== undefined;
+    return this.#node.raft.log.unstable.snapshot !== undefined;
   }
 
-  /** Whether the consensus has taken the snapshot of `index`, which is not the state yet. */
+  /** Like `hasSnapshot`, for the snapshot at `index`. */
   isInstalling(index: number): boolean {
-    return this.node.raft.log.unstable.snapshot?.metadata.index === index;
+    return this.#node.raft.log.unstable.snapshot?.metadata.index === index;
   }
 
   /**
-   * Settles when the machine has all that was handed to it before a snapshot whose record is in
-   * the log. What `isVoid` becomes true of is passed over: a state that is wrong takes nothing
-   * more, and another one is about to take its place.
+   * Resolves when the entries queued before a snapshot are applied; call it after the snapshot's
+   * WAL record is written. Once `isVoid` is true the rest is skipped, because a corrupt state is
+   * about to be replaced anyway.
    */
   async allApplied(isVoid: () => boolean): Promise<void> {
     this.#isSnapshotRecorded = true;
@@ -354,13 +412,13 @@ export class Driver {
       else await new Promise<void>((resolve) => void this.#options.timers.after(1, resolve));
     }
     this.#isSnapshotRecorded = false;
-    // What was passed over does not wait any more.
+    // A skipped configuration change no longer waits.
     this.#isChangeWaiting = false;
   }
 
   /** Entries that were only on disk are in memory now. */
   entriesLoaded(): void {
-    for (const [id] of this.node.status().progress) this.node.resumeSending(id);
+    for (const [id] of this.#node.status().progress) this.#node.resumeSending(id);
     this.wake();
   }
 
@@ -368,9 +426,9 @@ export class Driver {
     try {
       for (;;) {
         this.#feed();
-        this.#news.share();
-        if (!this.node.hasReady()) return;
-        this.#process(this.node.ready());
+        this.#commits.share();
+        if (!this.#node.hasReady()) return;
+        this.#process(this.#node.ready());
       }
     } catch (error) {
       this.#broken(error);
@@ -378,14 +436,14 @@ export class Driver {
   }
 
   #feed(): void {
-    if (this.reads.isWaiting) this.reads.start(this.#nowMs);
+    if (this.reads.isWaiting) this.reads.start(this.nowMs);
     if (this.leader !== NONE && this.#changes.propose()) {
-      this.#spares.resumeAll();
-      this.#news.awaitNewest();
+      this.#lazy.resumeAll();
+      this.#commits.awaitNewest();
     }
     const isWanted = this.proposals.isWaiting || this.#isChangeWaiting;
     if (isWanted && this.isLeader && this.#isBusy()) {
-      this.heldSinceMs ??= this.#nowMs;
+      this.heldSinceMs ??= this.nowMs;
       return;
     }
     this.heldSinceMs = undefined;
@@ -393,7 +451,7 @@ export class Driver {
   }
 
   #isBusy(): boolean {
-    return !this.#storageQueue.isIdle || this.#options.isHeldBack();
+    return !this.#storageQueue.isIdle || this.#host.isHeldBack();
   }
 
   #propose(): void {
@@ -402,56 +460,56 @@ export class Driver {
     const { term } = this;
     if (this.isLeader) {
       this.#stamp(batch.data);
-      this.#spares.choose();
+      this.#lazy.choose();
     }
-    const result: StepResult = this.node.proposeBatch(batch.data);
+    const result: StepResult = this.#node.proposeBatch(batch.data);
     if (result !== "ok") return this.proposals.giveBack(batch);
     this.proposals.handedOver(batch, term);
     // Who applies for seconds is not heard meanwhile. When all do it at the same time, nobody takes
     // the leader for lost.
     const isLong = batch.own.some(({ request }) => deletesMany(request.operation));
-    if (isLong) this.#spares.resumeAll();
-    if (isLong || batch.forwarded.length > 0) this.#news.awaitNewest();
+    if (isLong) this.#lazy.resumeAll();
+    if (isLong || batch.forwarded.length > 0) this.#commits.awaitNewest();
   }
 
-  /** One entry of a batch says what the leader's state came to when the batch began. */
+  /** One entry of each batch carries the leader's state digest from the start of the batch. */
   #stamp(data: Buffer[]): void {
     const last = data[data.length - 1] as Buffer;
-    const stamp = last.length > STAMPED_BYTES_MAX ? undefined : this.#options.digests.stamp();
+    const stamp = last.length > STAMPED_BYTES_MAX ? undefined : this.#host.digests.stamp();
     if (stamp !== undefined) data[data.length - 1] = stampEntry(last, stamp);
   }
 
-  /** Monotonic, set by `setNow`: a coarse time will do for retries. */
-  #nowMs: number;
-
-  setNow(nowMs: number): void {
-    this.#nowMs = nowMs;
-  }
-
   #process(ready: Ready): void {
-    for (const evidence of ready.evidence) this.#options.events.evidence(evidence);
+    for (const evidence of ready.evidence) this.#host.events.evidence(evidence);
     if (ready.softState !== undefined) {
       this.reads.leaderChanged();
-      this.#options.events.leadershipChanged();
+      this.#host.events.leadershipChanged();
     }
     for (const state of ready.readStates) this.reads.confirmed(state);
     const { durableCommit } = this.#storageQueue;
-    if (ready.hardState !== undefined) this.#news.committed(ready.hardState.commit, durableCommit);
+    if (ready.hardState !== undefined)
+      this.#commits.committed(ready.hardState.commit, durableCommit);
     this.#send(ready.messages);
     for (const message of ready.messages) {
       if (!isStorageMessage(message)) continue;
       if (message.type === MessageType.STORAGE_APPEND) this.#storageQueue.push(message);
-      else this.#applyQueue.push(message.entries, () => this.#applied(message.responses));
+      else this.#apply(message.entries, message.responses);
     }
-    if (this.#news.isHeld) this.#storageQueue.syncCommit();
+    if (this.#commits.isHeld) this.#storageQueue.syncCommit();
   }
 
-  /** Before the log is written: followers write at the same time. */
+  #apply(entries: readonly Entry[], responses: readonly Message[]): void {
+    const last = entries[entries.length - 1]?.index ?? 0;
+    assert(last <= this.committed, "only committed entries are applied");
+    this.#applyQueue.push(entries, () => this.#applied(responses));
+  }
+
+  /** Runs before the WAL write, so that followers write in parallel with the leader. */
   #send(messages: readonly Message[]): void {
     for (const message of messages) {
       if (isStorageMessage(message)) continue;
-      this.#news.limit(message);
-      if (message.type === MessageType.SNAP) this.#options.events.sendSnapshot(message);
+      this.#commits.limit(message);
+      if (message.type === MessageType.SNAP) this.#host.events.sendSnapshot(message);
       else this.#transmit(message);
     }
     this.#options.network.flush();
@@ -466,8 +524,8 @@ export class Driver {
   #written(responses: readonly Message[]): void {
     this.#deliver(responses);
     if (this.proposals.isWaiting) this.wake();
-    else this.#turns.hurry();
-    this.#news.durable(this.#storageQueue.durableCommit);
+    else this.#scheduler.hurry();
+    this.#commits.durable(this.#storageQueue.durableCommit);
     if (this.#isChangeWaiting) this.#applyQueue.wake();
   }
 
@@ -479,26 +537,26 @@ export class Driver {
   #deliver(responses: readonly Message[]): void {
     if (this.#isStopped) return;
     for (const response of responses) {
-      if (response.to === this.#options.id) this.node.deliver(response);
+      if (response.to === this.#options.id) this.#node.deliver(response);
       else this.#transmit(response);
     }
   }
 
-  /** Answers to the leader say what this member's state comes to, and whether anybody reads it. */
+  /** Responses to the leader carry the state digest, and whether clients read here. */
   #transmit(message: Message): void {
     const { type } = message;
-    if (!this.#options.lives.sends(message)) return;
+    if (!this.#host.filter.sends(message)) return;
     if (isAnswerToLeader(type)) {
-      message.digest = this.#options.digests.report(type);
-      message.isUnread = !this.#options.isRead();
+      message.digest = this.#host.digests.report(type);
+      message.isUnread = !this.#host.isRead();
     }
     this.#options.network.send(message);
   }
 
   #broken(error: unknown): void {
     if (this.#isStopped) return;
-    // The member first: whoever is refused by the stop may ask for something at once.
-    this.#options.events.broken(error instanceof Error ? error : new Error(String(error)));
+    // Notify the member first: a waiter that `stop` rejects may retry at once.
+    this.#host.events.broken(toError(error));
     this.stop();
   }
 
@@ -506,7 +564,7 @@ export class Driver {
   stop(): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
-    this.#turns.stop();
+    this.#scheduler.stop();
     this.#applyQueue.stop();
     this.refuseAll();
     this.#checkIdle();

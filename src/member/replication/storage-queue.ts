@@ -1,8 +1,9 @@
 /**
- * What the consensus wants durable, in order: entries and votes go to the write-ahead log, an
- * installed snapshot to the store; the answers that depend on them are given once they, and all
- * before them, are durable (thesis 10.2.1).
+ * Makes Raft's state durable in order: entries and votes go to the WAL, a snapshot to the store.
+ * Responses that depend on a write are delivered once it and all earlier writes are durable
+ * (Ongaro's thesis, 10.2.1).
  */
+import { assert } from "../../base/index.ts";
 import { type StorageMessage, withoutCoveredAcks } from "../../raft/index.ts";
 import type { Entry, HardState, Message, Snapshot } from "../../wire/index.ts";
 
@@ -89,7 +90,11 @@ export class StorageQueue {
   #append(message: StorageMessage, write: Write): void {
     const state = this.#stateOf(message);
     const before = this.#hardState;
-    if (state !== undefined) this.#hardState = state;
+    if (state !== undefined) {
+      assert(state.term >= before.term, "the persisted term never decreases");
+      assert(state.commit >= before.commit, "the persisted commit index never decreases");
+      this.#hardState = state;
+    }
     const isSynced =
       message.entries.length > 0 ||
       (state !== undefined && (state.term !== before.term || state.vote !== before.vote));
@@ -123,6 +128,7 @@ export class StorageQueue {
   }
 
   #install(message: StorageMessage, snapshot: Snapshot, write: Write): void {
+    assert(this.#blocked === undefined, "one snapshot is installed at a time");
     const blocked: StorageMessage[] = [];
     this.#blocked = blocked;
     const state = this.#stateOf(message) ?? this.#hardState;
@@ -142,6 +148,7 @@ export class StorageQueue {
   }
 
   #done(write: Write): void {
+    assert(!write.isDone, "a write completes once");
     write.isDone = true;
     if (this.#writes[0] !== write || this.#isBroken) return;
     const responses: Message[] = [];

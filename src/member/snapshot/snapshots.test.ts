@@ -27,16 +27,16 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
   const told = Promise.withResolvers<boolean>();
   const images: ((image: SnapshotImage) => void)[] = [];
   const member = {
-    local: {
-      backend,
-      checkpointer: { refresh: () => Promise.resolve() },
-      chain: { at: () => undefined },
+    state: {
+      current: {
+        backend,
+        checkpointer: { refresh: () => Promise.resolve() },
+        chain: { at: () => undefined },
+      },
     },
-    care: {
-      state: { attested: async () => assert.ok(isAttested, "the others have another state") },
-    },
+    integrity: { attested: async () => assert.ok(isAttested, "the others have another state") },
     logHold: { hold: () => {}, unhold: () => {} },
-    confStateAt: () => emptyConfState(),
+    changes: { confStateAt: () => emptyConfState() },
     driver: { snapshotSent: (_to: bigint, isFailure: boolean) => told.resolve(isFailure) },
     network: {
       takesStores: () => takesStores,
@@ -45,7 +45,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
   };
   const logger = { error: () => undefined };
   const options = {
-    member,
+    ...member,
     clock,
     timers,
     logger,
@@ -113,23 +113,27 @@ test("snapshots: while the store is replaced → it is not defragmented, and the
   const steps: string[] = [];
   const opened = Promise.withResolvers<void>();
   const storeOf = (name: string) => ({
+    store: {},
     retire: () => Promise.resolve(),
     drop: () => Promise.resolve(),
     machine: { confState: () => emptyConfState() },
     defragment: async () => void steps.push(`defragmented ${name}`),
   });
-  const member = {
-    local: storeOf("old"),
-    driver: { allApplied: () => Promise.resolve() },
-    care: { state: { isQuarantined: false } },
-    storeReplaced: (local: ReturnType<typeof storeOf>) => {
+  const state = {
+    current: storeOf("old"),
+    replace: (local: ReturnType<typeof storeOf>) => {
       steps.push("replaced");
-      member.local = local;
+      state.current = local;
     },
+  };
+  const member = {
+    state,
+    driver: { allApplied: () => Promise.resolve() },
+    integrity: { isQuarantined: false },
   };
   const opening = Promise.withResolvers<void>();
   const snapshots = new Snapshots({
-    member,
+    ...member,
     disk,
     paths,
     timers,
@@ -146,7 +150,7 @@ test("snapshots: while the store is replaced → it is not defragmented, and the
   const metadata = { ...APPLIED, confState: emptyConfState() };
   const installed = snapshots.install({ data: Buffer.alloc(0), metadata });
   await opening.promise;
-  const defragmented = snapshots.swapped().then(() => member.local.defragment());
+  const defragmented = snapshots.swapped().then(() => state.current.defragment());
   opened.resolve();
   await Promise.all([installed, defragmented]);
   assert.deepEqual(steps, ["replaced", "defragmented new"]);
@@ -168,18 +172,21 @@ async function healing() {
   const opening = Promise.withResolvers<void>();
   const opened = Promise.withResolvers<void>();
   const member = {
-    local: {
-      backend: new MemoryBackend(),
-      retire: async () => void steps.push("retired"),
-      drop() {},
+    state: {
+      current: {
+        store: {},
+        backend: new MemoryBackend(),
+        retire: async () => void steps.push("retired"),
+        drop() {},
+      },
+      replace: () => void steps.push("replaced"),
     },
     driver: { term: 2, isInstalling: () => false },
-    care: { state: { wantsStore: true, reaches: () => reached.promise } },
-    cluster: { changes: { confState: emptyConfState() } },
-    storeReplaced: () => void steps.push("replaced"),
+    integrity: { wantsStore: true, reaches: () => reached.promise },
+    changes: { confState: emptyConfState() },
   };
   const snapshots = new Snapshots({
-    member,
+    ...member,
     disk,
     paths,
     timers,

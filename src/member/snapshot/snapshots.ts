@@ -1,11 +1,12 @@
 /**
- * Whole stores to and from other members: an image for a follower that is too far behind, and the
- * leader's image in place of our own store (thesis 5.1, RA-05, PE-04).
+ * Sends a snapshot of the store to a follower that is too far behind or corrupt, and installs one
+ * that is received (Ongaro's thesis 5.1; RA-05, PE-04).
  *
- * A received image is made into a store beside the present one before the consensus hears of it; so
- * what is left to do when the consensus takes it is a record in the log and two renames.
+ * A received snapshot is turned into a store beside the current one before Raft hears of it. When
+ * Raft accepts it, only a WAL record and two renames remain.
  */
 import type { AppliedPoint, Backend } from "../../backend/index.ts";
+import { errorText } from "../../base/index.ts";
 import {
   type DataDirectory,
   importStore,
@@ -20,6 +21,7 @@ import type {
   Clock,
   Disk,
   Logger,
+  PeerNetwork,
   SnapshotArrival,
   SnapshotFormat,
   SnapshotImage,
@@ -37,7 +39,10 @@ import {
 import { OLD_STORE_KEPT_MS, RESYNC_BYTES_PER_SECOND } from "../limits.ts";
 import type { LocalStore } from "../state/local-store.ts";
 import { rateLimitedSnapshot, snapshotRate } from "./rate-limited-snapshot.ts";
-import type { RaftMember } from "../raft-member.ts";
+import type { ClusterChanges } from "../cluster/cluster-changes.ts";
+import type { LogReleaser } from "../log/log-releaser.ts";
+import type { Driver } from "../replication/driver.ts";
+import type { StateRef } from "../state/state-ref.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
 
 /** The context of a MsgSnap that is to replace a state, and not a log. */
@@ -49,8 +54,29 @@ class StoreNotWanted extends Error {
   }
 }
 
+/** Keeps a corrupt or diverged state from spreading, and says when one needs replacing. */
+export interface IntegrityGate {
+  readonly isQuarantined: boolean;
+  /** This member's store is bad, and it would accept a peer's now. */
+  readonly wantsStore: boolean;
+  /** Resolves when the state at `index` may be sent to `to`; rejects if peers contradict it. */
+  attested(index: number, to: bigint): Promise<void>;
+  /** Resolves when the local log reaches `point`, so that applying can continue from there. */
+  reaches(point: AppliedPoint): Promise<void>;
+}
+
 export interface SnapshotsOptions {
-  readonly member: RaftMember;
+  readonly id: bigint;
+  readonly state: Pick<StateRef, "current" | "replace">;
+  readonly driver: Pick<
+    Driver,
+    "allApplied" | "committed" | "isInstalling" | "receive" | "snapshotSent" | "term"
+  >;
+  readonly network: Pick<PeerNetwork, "sendSnapshot" | "takesStores">;
+  readonly changes: Pick<ClusterChanges, "confState" | "confStateAt">;
+  /** Keeps the log from being released while a snapshot is in flight. */
+  readonly logHold: Pick<LogReleaser, "hold" | "unhold">;
+  readonly integrity: IntegrityGate;
   readonly inbox: SnapshotInbox;
   readonly disk: Disk;
   readonly paths: DataDirectory;
@@ -109,8 +135,8 @@ export class Snapshots {
   send(message: Message): void {
     const { to } = message;
     if (this.#sending.has(to)) {
-      const { member, timers } = this.#options;
-      timers.soon(() => member.driver.snapshotSent(to, true));
+      const { driver, timers } = this.#options;
+      timers.soon(() => driver.snapshotSent(to, true));
       return;
     }
     const sent = this.#send(message).finally(() => this.#preparing.delete(sent));
@@ -122,49 +148,49 @@ export class Snapshots {
    * has no part in it.
    */
   resync(to: bigint): void {
-    const { member } = this.#options;
-    const { id, driver } = member;
+    const { id, driver } = this.#options;
     const message = { ...emptyRaftMessage(), type: MessageType.SNAP, from: id, to };
     this.send({ ...message, term: driver.term, context: RESYNC });
   }
 
   /** The image may be newer than the state that the consensus named: so is the message then. */
   async #send(message: Message): Promise<void> {
-    const { member, logger, clock, timers } = this.#options;
+    const { state, driver, network, changes, logHold, integrity } = this.#options;
+    const { logger, clock, timers } = this.#options;
     const { to, context } = message;
     this.#sending.add(to);
-    member.logHold.hold();
+    logHold.hold();
     try {
       const { image, applied } = await this.#openImage(to);
       try {
-        if (!this.#isClosed) await member.care.state.attested(applied.index, to);
+        if (!this.#isClosed) await integrity.attested(applied.index, to);
       } catch (error) {
         image.close();
         throw error;
       }
       if (this.#isClosed) return image.close();
-      const metadata = { ...applied, confState: member.confStateAt(applied.index) };
+      const metadata = { ...applied, confState: changes.confStateAt(applied.index) };
       const snapshot = { data: Buffer.alloc(0), metadata };
-      const digest = member.local.chain.at(applied.index);
+      const digest = state.current.chain.at(applied.index);
       const named = digest === undefined ? message : { ...message, digest };
       const isResync = context.equals(RESYNC);
       const bytesPerSecond = isResync ? RESYNC_BYTES_PER_SECOND : snapshotRate(image.sizeBytes);
       const paced = rateLimitedSnapshot(image, { clock, timers, bytesPerSecond });
-      member.network.sendSnapshot({ ...named, snapshot }, paced);
+      network.sendSnapshot({ ...named, snapshot }, paced);
     } catch (error) {
       logger.error("cannot make a snapshot of the store", {
-        error: error instanceof Error ? error.message : String(error),
+        error: errorText(error),
       });
       this.sent(to, true);
-      member.driver.snapshotSent(to, true);
+      driver.snapshotSent(to, true);
     }
   }
 
   /** The store's own file where the receiver takes it, with the index of its keys. */
   async #openImage(to: bigint): Promise<{ image: SnapshotImage; applied: AppliedPoint }> {
-    const { member, disk, paths, timers } = this.#options;
-    const { backend, checkpointer } = member.local;
-    if (!this.#bboltNext.has(to) && member.network.takesStores?.(to) === true) {
+    const { state, network, disk, paths, timers } = this.#options;
+    const { backend, checkpointer } = state.current;
+    if (!this.#bboltNext.has(to) && network.takesStores?.(to) === true) {
       await checkpointer.refresh();
       const opened = await openStoreImage({ backend, disk, directory: paths.store });
       if (opened !== undefined) return opened;
@@ -176,7 +202,7 @@ export class Snapshots {
   sent(to: bigint, isFailure: boolean): void {
     if (isFailure && !this.#bboltNext.has(to)) this.#bboltNext.add(to);
     else this.#bboltNext.delete(to);
-    if (this.#sending.delete(to)) this.#options.member.logHold.unhold(isFailure);
+    if (this.#sending.delete(to)) this.#options.logHold.unhold(isFailure);
   }
 
   /* From the leader */
@@ -191,7 +217,7 @@ export class Snapshots {
       await this.#receive(arrival);
     } catch (error) {
       this.#options.logger.warn("could not take over a snapshot; its sender may try again", {
-        error: error instanceof Error ? error.message : String(error),
+        error: errorText(error),
       });
       throw error;
     } finally {
@@ -201,7 +227,7 @@ export class Snapshots {
 
   async #receive(arrival: SnapshotArrival): Promise<void> {
     const isResync = arrival.message.context.equals(RESYNC);
-    const { wantsStore } = this.#options.member.care.state;
+    const { wantsStore } = this.#options.integrity;
     // One that stays out needs it once its log is full, or it acknowledges nothing more.
     if (isResync && !wantsStore && !this.#options.storage.isFull) throw new StoreNotWanted();
     const { inbox } = this.#options;
@@ -234,7 +260,7 @@ export class Snapshots {
     message: Message,
     metadata: SnapshotMetadata,
   ): Promise<void> {
-    const { driver } = this.#options.member;
+    const { driver } = this.#options;
     this.#isTaken = true;
     try {
       await this.#import(image, message, metadata);
@@ -251,19 +277,17 @@ export class Snapshots {
 
   /** The log goes on from where it is; entries that the new store has are passed over. */
   async #replace(message: Message, point: AppliedPoint): Promise<void> {
-    const { member, logger } = this.#options;
-    const { driver } = member;
-    const care = member.care.state;
+    const { state, driver, changes, integrity, logger } = this.#options;
     if (message.term < driver.term) throw new Error("the sender leads no more");
-    await care.reaches(point);
-    const { index } = member.local.backend.applied;
+    await integrity.reaches(point);
+    const { index } = state.current.backend.applied;
     if (point.index < index) throw new Error(`it is of index ${point.index}, here is ${index}`);
     // Whatever came meanwhile, a state that is sound again is not replaced.
-    if (!care.wantsStore || this.#isClosed) throw new StoreNotWanted();
-    await this.#swap(() => member.cluster.changes.confState, { keepsReplaced: true });
+    if (!integrity.wantsStore || this.#isClosed) throw new StoreNotWanted();
+    await this.#swap(() => changes.confState, { keepsReplaced: true });
     logger.info("took over the store of another member", {
       index: point.index,
-      revision: member.currentRevision,
+      revision: state.current.store.currentRevision,
     });
   }
 
@@ -294,17 +318,21 @@ export class Snapshots {
   }
 
   async #install(metadata: SnapshotMetadata): Promise<void> {
-    const { member, wal, storage, logger } = this.#options;
+    const { state, driver, integrity, wal, storage, logger } = this.#options;
     const { index, term, confState } = metadata;
     await wal.installSnapshot({ index, term, confState });
-    await member.driver.allApplied(() => member.care.state.isQuarantined);
+    await driver.allApplied(() => integrity.isQuarantined);
     const confStateOf = (local: LocalStore): ConfState => {
       if (local.machine.confState() === undefined) local.machine.putConfState(confState);
       storage.installSnapshot({ index, term });
       return confState;
     };
-    await this.#swap(confStateOf, { keepsReplaced: member.care.state.isQuarantined });
-    logger.info("applied a snapshot", { index, term, revision: member.currentRevision });
+    await this.#swap(confStateOf, { keepsReplaced: integrity.isQuarantined });
+    logger.info("applied a snapshot", {
+      index,
+      term,
+      revision: state.current.store.currentRevision,
+    });
   }
 
   /** The store that was made beside the member's own takes its place; that is closed later. */
@@ -322,13 +350,13 @@ export class Snapshots {
     confStateOf: (local: LocalStore) => ConfState,
     how: { readonly keepsReplaced: boolean },
   ): Promise<void> {
-    const { member, disk, paths, openBackend, openStore } = this.#options;
-    const old = member.local;
+    const { state, disk, paths, openBackend, openStore } = this.#options;
+    const old = state.current;
     await old.retire();
     await installStore({ disk, paths }, how);
     const backend = await openBackend(paths.store, { isChecked: true });
     const local = await openStore(backend);
-    member.storeReplaced(local, confStateOf(local));
+    state.replace(local, confStateOf(local));
     this.#dropLater(old);
   }
 
@@ -345,7 +373,7 @@ export class Snapshots {
     this.#options.timers.after(OLD_STORE_KEPT_MS, () => {
       if (!this.#replaced.delete(old)) return;
       old.drop().catch((error: unknown) => {
-        const text = error instanceof Error ? error.message : String(error);
+        const text = errorText(error);
         this.#options.logger.warn("cannot close a store that was replaced", { error: text });
       });
     });

@@ -20,7 +20,7 @@ import {
 } from "../../datadir/index.ts";
 import type { Clock, Disk } from "../../io/index.ts";
 import { createWal, WalCorrupt, walExists, type WalOptions } from "../../wal/index.ts";
-import { quorumOf } from "../cluster/reconfig-checks.ts";
+import { quorumSize } from "../../base/index.ts";
 
 /** The log is gone, or ends before what the store has of it. */
 export class LogLost extends DataDirectoryError {}
@@ -43,7 +43,7 @@ export async function abandonLog(options: AbandonLogOptions, cause: Error): Prom
   const known = await readPeers(disk, paths);
   const voters = known?.members.filter(({ isLearner }) => !isLearner) ?? [];
   const others = voters.filter(({ id }) => id !== known?.id);
-  if (known === undefined || others.length < quorumOf(voters.length)) throw cause;
+  if (known === undefined || others.length < quorumSize(voters.length)) throw cause;
   const at = bootEpochPaths(paths);
   const life = await lifeOf(disk, at.life, clock);
   const lost = life.lost ?? cause.message;

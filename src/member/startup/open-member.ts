@@ -1,10 +1,9 @@
 /**
- * Makes a member from its data directory: a new one is founded or joins, an old one is brought back
- * to where its store stands; what its log holds beyond that comes by the consensus's ordinary way.
+ * Opens a member from its data directory. A new member bootstraps a cluster or joins one; an
+ * existing one resumes at its store's applied index, and Raft replays the rest of its WAL.
  */
 import type { Backend } from "../../backend/index.ts";
 import { EventLog } from "../../integrity/index.ts";
-import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
 import {
   type DataDirectory,
   finishInstall,
@@ -33,21 +32,20 @@ import type {
   PeerNetwork,
   Timers,
 } from "../../io/index.ts";
-import { RangeReader, type Wal, type WalOptions, walExists } from "../../wal/index.ts";
+import { type WalOptions, walExists } from "../../wal/index.ts";
 import { type ConfState, emptyConfState } from "../../wire/index.ts";
 import type { StartMode } from "./start-mode.ts";
 import { abandonLog, checkLost, isLogLost, LogLost, knownLoss } from "./abandon-log.ts";
 import { beginLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
-import { introduce } from "./publish.ts";
-import type { Beginnings } from "../repair/rollback-recovery.ts";
+import type { BootState } from "../repair/rollback-recovery.ts";
 import { LocalStore } from "../state/local-store.ts";
 import { type OpenedStore, openStore } from "./open-store.ts";
 import { readRaftLog, StoreBehindLog } from "./log-recovery.ts";
 import { RaftMember } from "../raft-member.ts";
-import { RaftStorage, type StoredLog } from "../log/raft-storage.ts";
+import { MemberParts } from "../parts.ts";
 import type { MemberSettings } from "../settings.ts";
-import { Snapshots, type SnapshotsOptions } from "../snapshot/snapshots.ts";
+import type { SnapshotsOptions } from "../snapshot/snapshots.ts";
 
 export interface OpenMemberOptions {
   readonly dataDirectory: string;
@@ -118,34 +116,31 @@ async function open(
   await checkLost(disk, paths);
   await finishInstall({ ...options, disk, paths });
   const inbox = await SnapshotInbox.open(options, paths.snapshots);
-  const link: Link = {};
   // Before the log: a disk that is too small for both is told by the store, and not by a signal.
   const opened = await openStore({
     ...options,
     paths,
     eventLog,
-    openStore: (backend) => openLocalStore(options, paths, link, backend),
+    openStore: (backend) => openLocalStore(options, paths, backend),
   });
-  let member: RaftMember;
+  let parts: MemberParts;
   try {
-    const beginnings = await beginBootEpoch(options, { paths, rejoin });
-    const knownPeers = await begin(options, opened, beginnings);
-    const place = { ...opened, paths, link, knownPeers, inbox, eventLog, beginnings };
-    member = await recover(options, place);
+    const boot = await beginBootEpoch(options, { paths, rejoin });
+    const knownPeers = await begin(options, opened, boot);
+    const place = { ...opened, paths, knownPeers, inbox, eventLog, boot };
+    parts = await recover(options, place);
   } catch (error) {
     await opened.local.close(true);
     throw error;
   }
-  member.start();
-  member.introduced = introduce(options, member);
-  return member;
+  return new RaftMember(parts, { name: options.name, clientUrls: [...options.clientUrls] });
 }
 
 /** Makes the log of a member that has none; the members that a joiner was told of. */
 async function begin(
   options: OpenMemberOptions,
   { local: { backend }, loss }: OpenedStore,
-  { paths, rejoin }: Beginnings,
+  { paths, rejoin }: BootState,
 ): Promise<readonly PeerMember[]> {
   const { disk } = options;
   if (await walExists(disk, paths.wal)) {
@@ -183,30 +178,32 @@ function walOptions({ clock, settings }: OpenMemberOptions): WalOptions {
 
 interface MemberPlace extends OpenedStore {
   readonly paths: DataDirectory;
-  readonly link: Link;
   readonly eventLog: EventLog;
   readonly knownPeers: readonly PeerMember[];
   readonly inbox: SnapshotInbox;
-  readonly beginnings: Beginnings;
+  readonly boot: BootState;
 }
 
 /** Durable before a word of it is said. */
 async function beginBootEpoch(
   options: OpenMemberOptions,
-  { paths, rejoin }: Pick<Beginnings, "paths" | "rejoin">,
-): Promise<Beginnings> {
+  { paths, rejoin }: Pick<BootState, "paths" | "rejoin">,
+): Promise<BootState> {
   const { disk, clock, entropy, logger, acceptsRollback, forceNewCluster } = options;
   const at = bootEpochPaths(paths);
   const nonce = Math.max(1, entropy.bytes(4).readUInt32LE(0));
   const wallMs = clock.wallMs();
   const { life: next, isDamaged } = await nextBootEpoch(disk, at.life, { nonce, wallMs });
-  if (isDamaged) logger.warn("the number of this start is lost", { path: at.life });
+  if (isDamaged)
+    logger.warn("cannot read the boot epoch file; starting a new epoch", { path: at.life });
   const isForced = acceptsRollback || forceNewCluster;
   const stored = isForced ? renewed(next, wallMs) : next;
   await writeBootEpoch(disk, at.life, stored);
   const floors = await readWatermarks(disk, at.floors);
   if (floors === undefined) {
-    logger.warn("what the others promised cannot be read; it is learnt anew", { path: at.floors });
+    logger.warn("cannot read the peer watermark file; rebuilding it from peers", {
+      path: at.floors,
+    });
   }
   const witness = await openWitness(options);
   return { paths, stored, floors: floors ?? [], rejoin, witness };
@@ -218,13 +215,14 @@ async function openWitness({
   name,
   witnessDirectory,
   logger,
-}: OpenMemberOptions): Promise<Beginnings["witness"]> {
+}: OpenMemberOptions): Promise<BootState["witness"]> {
   if (witnessDirectory === undefined) return undefined;
   await disk.makeDirectory(witnessDirectory, 0o700);
   await disk.syncDirectory(parentOf(witnessDirectory));
   const path = `${witnessDirectory}/${name}.witness`;
   const floors = await readWatermarks(disk, path);
-  if (floors === undefined) logger.warn("the witness cannot be read; it begins anew", { path });
+  if (floors === undefined)
+    logger.warn("cannot read the rollback witness file; recreating it", { path });
   return { path, floors: floors ?? [] };
 }
 
@@ -234,13 +232,8 @@ function renewed({ epoch, nonce }: StoredBootEpoch, wallMs: number): StoredBootE
   return { epoch: later, nonce, base: later };
 }
 
-/** What is made before the member, and tells it what happens: set once the member is there. */
-interface Link {
-  member?: RaftMember;
-}
-
-async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<RaftMember> {
-  const { paths, local, loss, link, knownPeers, eventLog, beginnings } = place;
+async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<MemberParts> {
+  const { paths, local, loss, knownPeers, inbox, eventLog, boot } = place;
   const { disk, logger, settings } = options;
   const base = loss?.base ?? local.backend.applied;
   const found = await readRaftLog({
@@ -251,87 +244,47 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
     logger,
   });
   const isLogEmpty = found.entries.length === 0;
-  const isAbandoned = beginnings.stored.lost !== undefined && isLogEmpty;
+  const isAbandoned = boot.stored.lost !== undefined && isLogEmpty;
   const confState = loss?.base?.confState ?? confStateOf(local, isAbandoned ? knownPeers : []);
   const wal = await found.resume(walOptions(options));
   const log = options.forceNewCluster
     ? await forceNewCluster({ found, local, confState, wal, logger })
     : found;
   const applied = base.index;
-  const storage = newStorage(options, link, wal, { ...log, confState, applied });
-  const { hardState } = log;
-  logger.info("recovered", {
-    "local-member-id": formatId(found.metadata.nodeId),
-    "cluster-id": formatId(found.metadata.clusterId),
-    "store-index": applied,
-    "commit-index": hardState.commit,
-    "log-index": storage.lastIndex(),
-  });
-  link.member = new RaftMember({
-    ...options,
-    id: found.metadata.nodeId,
-    clusterId: found.metadata.clusterId,
-    local,
-    eventLog,
-    directory: parentOf(paths.store),
-    diskPaths: [paths.wal, paths.store],
-    storeLoss: loss?.base === undefined ? undefined : loss.cause,
-    wal,
-    storage,
-    hardState,
-    confState,
-    snapshotIndex: found.snapshot?.index ?? 0,
-    fragmentBytesMax: settings.requestBytesMax + GRPC_OVERHEAD_BYTES,
-    knownPeers,
-    beginnings,
-    makeSnapshots: (member) => {
-      const openStore = (backend: Backend) => openLocalStore(options, paths, link, backend);
-      return new Snapshots({ ...options, ...place, member, wal, storage, openStore });
+  const { nodeId: id, clusterId } = found.metadata;
+  const { serverVersion, clock, timers, entropy, digests } = options;
+  const parts = new MemberParts(
+    { id, clusterId, serverVersion, settings, disk, clock, timers, entropy, digests, logger },
+    {
+      paths,
+      local,
+      storeLoss: loss?.base === undefined ? undefined : loss.cause,
+      wal,
+      log: { ...log, confState, applied },
+      snapshotIndex: found.snapshot?.index ?? 0,
+      inbox,
+      eventLog,
+      boot,
+      knownPeers,
     },
-    keepPeers: (members) =>
-      writePeers(disk, paths, {
-        clusterId: found.metadata.clusterId,
-        id: found.metadata.nodeId,
-        members,
-      }),
+    { ...options, openStore: (backend) => openLocalStore(options, paths, backend) },
+  );
+  logger.info("recovered", {
+    "local-member-id": formatId(id),
+    "cluster-id": formatId(clusterId),
+    "store-index": applied,
+    "commit-index": log.hardState.commit,
+    "log-index": parts.storage.lastIndex(),
   });
-  return link.member;
+  return parts;
 }
 
 function openLocalStore(
   options: OpenMemberOptions,
   paths: DataDirectory,
-  link: Link,
   backend: Backend,
 ): Promise<LocalStore> {
-  return LocalStore.open(backend, {
-    ...options,
-    directory: paths.store,
-    onDurable: (point) => link.member?.storeDurable(point),
-    onFatal: (error) => link.member?.fail(error),
-  });
-}
-
-function newStorage(
-  { disk, logger, settings }: OpenMemberOptions,
-  link: Link,
-  wal: Wal,
-  log: StoredLog,
-): RaftStorage {
-  const reader = new RangeReader(disk, wal);
-  const { logCacheBytes, logMemoryBytes } = settings;
-  return new RaftStorage({
-    log,
-    ...(logCacheBytes === undefined ? {} : { cacheBytesMax: logCacheBytes }),
-    ...(logMemoryBytes === undefined ? {} : { memoryBytesMax: logMemoryBytes }),
-    load: (lo, hi, bytesMax, termOf) => reader.read(lo, hi, bytesMax, termOf),
-    snapshotMetadata: () => link.member?.snapshotMetadata(),
-    onLoaded: () => link.member?.driver.entriesLoaded(),
-    onLoadFailed: (error) =>
-      logger.error("an old part of the log cannot be read; who needs it gets a snapshot", {
-        error: error.message,
-      }),
-  });
+  return LocalStore.open(backend, { ...options, directory: paths.store });
 }
 
 /**

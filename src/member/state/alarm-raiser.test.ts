@@ -22,8 +22,8 @@ function setUp() {
   } as unknown as AlarmSet;
   const raiser = new AlarmRaiser({
     id: 1n,
-    alarmSet: () => alarmSet,
-    propose: (operation, waiter) => void proposed.push({ operation, waiter }),
+    state: { current: { alarmSet } },
+    proposer: { propose: (operation, waiter) => void proposed.push({ operation, waiter }) },
     logger,
   });
   return { proposed, lines, alarms, raiser };

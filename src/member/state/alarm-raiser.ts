@@ -1,14 +1,13 @@
-/** Alarms that a member raises, of itself or another: each once, through the log (surface 6). */
-import type { AlarmSet } from "../../alarm/index.ts";
-import type { ApplyResponse } from "../../apply/index.ts";
+/** Raises and clears alarms through the log, with one proposal in flight for each alarm. */
 import type { Logger } from "../../io/index.ts";
-import { AlarmAction, type AlarmMember, AlarmType, type RaftOperation } from "../../wire/index.ts";
-import type { Waiter } from "../types.ts";
+import { AlarmAction, type AlarmMember, AlarmType } from "../../wire/index.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { CurrentState } from "./state-ref.ts";
 
 export interface AlarmRaiserOptions {
   readonly id: bigint;
-  readonly alarmSet: () => AlarmSet;
-  readonly propose: (operation: RaftOperation, waiter: Waiter<ApplyResponse>) => void;
+  readonly state: CurrentState<"alarmSet">;
+  readonly proposer: Pick<Proposer, "propose">;
   readonly logger: Logger;
 }
 
@@ -24,8 +23,8 @@ export class AlarmRaiser {
   }
 
   noSpace(quotaBytes: number, inUseBytes: number): void {
-    const { id, alarmSet } = this.#options;
-    if (this.#isRaising(AlarmType.NOSPACE, id) || alarmSet().isCapped) return;
+    const { id, state } = this.#options;
+    if (this.#isRaising(AlarmType.NOSPACE, id) || state.current.alarmSet.isCapped) return;
     this.#options.logger.warn("the space quota is used up; raising the NOSPACE alarm", {
       "quota-size-bytes": quotaBytes,
       "in-use-bytes": inUseBytes,
@@ -38,13 +37,13 @@ export class AlarmRaiser {
    * The disk is nearly full. While the others can go on without this member, the alarm concerns it
    * alone. May be called again.
    */
-  noRoom(isSpared: boolean): void {
+  noRoom(isScoped: boolean): void {
     const { id } = this.#options;
     const known = this.#noSpaceRow;
     if (this.#isRaising(AlarmType.NOSPACE, id)) return;
-    if (known !== undefined && (this.#isOfQuota || (known.isScoped ?? false) === isSpared)) return;
+    if (known !== undefined && (this.#isOfQuota || (known.isScoped ?? false) === isScoped)) return;
     this.#isOfQuota = false;
-    this.#raise({ memberId: id, alarm: AlarmType.NOSPACE, isScoped: isSpared });
+    this.#raise({ memberId: id, alarm: AlarmType.NOSPACE, isScoped });
   }
 
   /** NOSPACE stands for this member. */
@@ -53,9 +52,9 @@ export class AlarmRaiser {
   }
 
   get #noSpaceRow(): AlarmMember | undefined {
-    const { id, alarmSet } = this.#options;
+    const { id, state } = this.#options;
     const isOwn = (row: AlarmMember) => row.memberId === id && row.alarm === AlarmType.NOSPACE;
-    return alarmSet().list().find(isOwn);
+    return state.current.alarmSet.list().find(isOwn);
   }
 
   /** There is room again. True when the disk's alarm is gone; else to be called again. */
@@ -75,7 +74,7 @@ export class AlarmRaiser {
 
   /** Who was removed takes back none of its alarms. To be called by the leader, again and again. */
   clearRemoved(isRemoved: (id: bigint) => boolean): void {
-    for (const { memberId, alarm } of this.#options.alarmSet().list()) {
+    for (const { memberId, alarm } of this.#options.state.current.alarmSet.list()) {
       // The third kind is of a removed member by its nature: its successor clears it.
       const isOfDisk = alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT;
       if (!isOfDisk || !isRemoved(memberId) || this.#isRaising(alarm, memberId)) continue;
@@ -111,7 +110,7 @@ export class AlarmRaiser {
   }
 
   #hasCorrupt(id: bigint): boolean {
-    const alarms = this.#options.alarmSet().list();
+    const alarms = this.#options.state.current.alarmSet.list();
     return alarms.some((row) => row.memberId === id && row.alarm === AlarmType.CORRUPT);
   }
 
@@ -128,6 +127,6 @@ export class AlarmRaiser {
     this.#raising.add(key);
     const settled = () => void this.#raising.delete(key);
     const waiter = { done: settled, refused: settled };
-    this.#options.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter);
+    this.#options.proposer.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter);
   }
 }

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "../../testing/manual-time.ts";
-import { AutoCompactor, type Retention } from "./auto-compactor.ts";
+import { AutoCompactor } from "./auto-compactor.ts";
+import type { Retention } from "../settings.ts";
 
 const MINUTE_MS = 60_000;
 

@@ -2,7 +2,10 @@
  * Compacts by itself (CP-08): "revision" keeps the newest N revisions and looks every 5 minutes;
  * "periodic" keeps what was written in the last period. Proposes like any client would.
  */
-import type { Clock, Timer, Timers } from "../../io/index.ts";
+import { errors } from "../../errors/index.ts";
+import type { Clock, Logger, Timer, Timers } from "../../io/index.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { Retention } from "../settings.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -10,11 +13,6 @@ const REVISION_CHECK_MS = 5 * MINUTE_MS;
 /** A period is sampled this many times. */
 const SAMPLES_PER_PERIOD = 10;
 const SAMPLE_MS_MAX = 6 * MINUTE_MS;
-
-export type Retention =
-  | { readonly mode: "off" }
-  | { readonly mode: "revision"; readonly revisions: number }
-  | { readonly mode: "periodic"; readonly periodMs: number };
 
 export interface AutoCompactorOptions {
   readonly retention: Retention;
@@ -73,4 +71,23 @@ export class AutoCompactor {
     const { compactRevision, compact } = this.#options;
     if (revision > Math.max(0, compactRevision())) compact(revision);
   }
+}
+
+/** Only the leader calls this; proposals from the other members would be duplicates (CP-08). */
+export function proposeAutoCompaction(
+  revision: number,
+  proposer: Pick<Proposer, "proposeAsLeader">,
+  logger: Logger,
+): void {
+  logger.info("starting auto compaction", { revision });
+  proposer.proposeAsLeader(
+    { kind: "compaction", compaction: { revision, physical: false } },
+    {
+      done: () => undefined,
+      refused: (error) => {
+        if (error === errors.Compacted) return;
+        logger.warn("auto compaction failed", { revision, error: error.message });
+      },
+    },
+  );
 }

@@ -1,22 +1,31 @@
-/** Clients' reads of this member's state: none of one that is in doubt, and damage is an answer. */
+/** Clients' reads of the local state. A quarantined or corrupt store yields the CORRUPT error. */
 import { isDamage } from "../../integrity/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import type { RangeCursor, RangeQuery } from "../../mvcc/index.ts";
 import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "../../wire/index.ts";
 import { READ_LATELY_MS } from "../limits.ts";
-import type { RaftMember } from "../raft-member.ts";
+import type { WatchSink, WatchStream } from "../../watch/index.ts";
+import type { MemberKv } from "../types.ts";
+import type { CurrentState } from "./state-ref.ts";
+import type { WatchPump } from "./watch-pump.ts";
 
-export class LocalReads {
+export interface LocalReadsOptions {
+  readonly state: CurrentState<"openRange" | "range" | "readTxn">;
+  readonly integrity: { readonly isQuarantined: boolean; report(error: Error): void };
+  readonly watch: Pick<WatchPump, "openStream">;
+}
+
+export class LocalReads implements MemberKv {
   /** Since the start. */
   ranges = 0;
   /** A client has read within the last `READ_LATELY_MS`. */
   isRecent = false;
-  readonly #member: Pick<RaftMember, "local" | "care" | "isQuarantined">;
+  readonly #options: LocalReadsOptions;
   #nowMs = 0;
   #lastAtMs = 0;
 
-  constructor(member: Pick<RaftMember, "local" | "care" | "isQuarantined">) {
-    this.#member = member;
+  constructor(options: LocalReadsOptions) {
+    this.#options = options;
   }
 
   tick(nowMs: number): void {
@@ -28,7 +37,7 @@ export class LocalReads {
     if (!this.#admits()) return errors.Corrupt;
     this.ranges += 1;
     try {
-      return this.#member.local.range(request);
+      return this.#options.state.current.range(request);
     } catch (error) {
       return this.#failed(error);
     }
@@ -38,31 +47,35 @@ export class LocalReads {
     if (!this.#admits()) return errors.Corrupt;
     this.ranges += 1;
     try {
-      return this.#member.local.openRange(query);
+      return this.#options.state.current.openRange(query);
     } catch (error) {
       return this.#failed(error);
     }
   }
 
-  txn(request: TxnRequest): TxnResponse | EtcdError {
+  readTxn(request: TxnRequest): TxnResponse | EtcdError {
     if (!this.#admits()) return errors.Corrupt;
     try {
-      return this.#member.local.readTxn(request);
+      return this.#options.state.current.readTxn(request);
     } catch (error) {
       return this.#failed(error);
     }
+  }
+
+  openWatchStream(sink: WatchSink): WatchStream {
+    return this.#options.watch.openStream(sink);
   }
 
   #admits(): boolean {
     this.isRecent = true;
     this.#lastAtMs = this.#nowMs;
-    return !this.#member.isQuarantined;
+    return !this.#options.integrity.isQuarantined;
   }
 
-  /** Whoever reads may stand in the middle of the consensus's work: nothing is thrown at it. */
+  /** Reads can run inside the Ready loop, where a thrown error would stop the member. */
   #failed(error: unknown): EtcdError {
     if (!isDamage(error)) throw error;
-    this.#member.care.report(error);
+    this.#options.integrity.report(error);
     return errors.Corrupt;
   }
 }

@@ -41,10 +41,9 @@ test("local store: hashes are asked for without end → a compaction ends all th
     clock: time,
     timers: time,
     logger: { info: nothing, warn: nothing, error: nothing } as unknown as Logger,
-    onDurable: nothing,
-    onFatal: assert.fail,
   });
   const local = await during(time, 0, opening);
+  local.listen({ durable: nothing, failed: assert.fail });
   for (let number = 0; number < 10; number += 1) {
     const tx = local.store.begin();
     tx.put("a", Buffer.from(String(number)), 0n);

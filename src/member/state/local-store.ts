@@ -1,7 +1,6 @@
 /**
- * What a member holds of the replicated state, with everything that works on it: store, machine,
- * leases, alarms, and those who commit, scrub and measure it. One piece, because a snapshot of
- * another member replaces all of it at once.
+ * A member's copy of the replicated state: the MVCC store, state machine, leases and alarms, with
+ * the workers that commit and compact it. One object, because a snapshot replaces all of it.
  */
 import { type AlarmSet, openAlarms } from "../../alarm/index.ts";
 import { createMachine, executeRange, executeReadTxn, type Machine } from "../../apply/index.ts";
@@ -47,9 +46,13 @@ export interface LocalStoreOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
-  /** Effects up to `point` are on the medium. */
-  readonly onDurable: (point: AppliedPoint) => void;
-  readonly onFatal: (error: Error) => void;
+}
+
+export interface StoreListener {
+  /** Everything applied up to `point` is on stable storage. */
+  durable(point: AppliedPoint): void;
+  /** A commit or a compaction failed. */
+  failed(error: Error): void;
 }
 
 export class LocalStore {
@@ -69,6 +72,9 @@ export class LocalStore {
   readonly compactionWorker: CompactionWorker;
   readonly checkpointer: IndexCheckpointer;
   readonly #options: LocalStoreOptions;
+  #listener: StoreListener | undefined;
+  /** A failure from before `listen` was called. */
+  #earlyFailure: Error | undefined;
   #defragmenting: Promise<void> | undefined;
   #isReplacementStore: boolean;
   /** The compaction under way has let a client's hash go first. */
@@ -100,7 +106,8 @@ export class LocalStore {
     lessor: Lessor,
     options: LocalStoreOptions,
   ) {
-    const { timers, clock, logger, settings, onFatal } = options;
+    const { timers, clock, logger, settings } = options;
+    const onFatal = (error: Error): void => this.#failed(error);
     this.#options = options;
     this.backend = backend;
     this.#isReplacementStore = backend.get("local", REPLACEMENT_KEY) !== undefined;
@@ -118,13 +125,12 @@ export class LocalStore {
       keysOnlyWithLease: settings.keysOnlyWithLease,
     });
     this.quota = new Quota(backend, settings.quotaBytes);
-    const { onDurable } = options;
     this.pacer = new CommitPacer({
       backend,
       rhythm: settings.commitInterval,
       timers,
       clock,
-      onDurable,
+      onDurable: (point) => this.#listener?.durable(point),
       onFatal,
     });
     this.compactionWorker = new CompactionWorker({
@@ -141,6 +147,18 @@ export class LocalStore {
       },
     });
     this.checkpointer = new IndexCheckpointer({ store, clock, timers, logger });
+  }
+
+  /** The store is opened before the member that owns it, so the listener comes later. */
+  listen(listener: StoreListener): void {
+    this.#listener = listener;
+    const failure = this.#earlyFailure;
+    if (failure !== undefined) this.#options.timers.soon(() => listener.failed(failure));
+  }
+
+  #failed(error: Error): void {
+    if (this.#listener === undefined) this.#earlyFailure ??= error;
+    else this.#listener.failed(error);
   }
 
   /**

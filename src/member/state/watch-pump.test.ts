@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Store } from "../../mvcc/index.ts";
+import type { CheckpointingStore } from "../../mvcc/index.ts";
 import { ManualTime, ModelStore, WatchRecorder } from "../../testing/index.ts";
 import { WatchPump } from "./watch-pump.ts";
 
@@ -11,7 +11,7 @@ test("watch pump: streams opened together → their progress is spread over a te
   const shares = [0x0000, 0x8000];
   const store = new ModelStore();
   const pump = new WatchPump({
-    store: () => store as unknown as Store,
+    state: { current: { store: store as unknown as CheckpointingStore } },
     isPaused: () => false,
     progressIntervalMs: INTERVAL_MS,
     fragmentBytesMax: 1_000_000,

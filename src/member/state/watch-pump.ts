@@ -1,5 +1,5 @@
 /** Drives the watch hub: a bounded step at a time, on whatever store the member has now. */
-import type { Store } from "../../mvcc/index.ts";
+import { toError } from "../../base/index.ts";
 import type { Entropy, Timers } from "../../io/index.ts";
 import {
   createWatchHub,
@@ -8,16 +8,17 @@ import {
   type WatchStream,
 } from "../../watch/index.ts";
 import { WATCH_STEP_WORK } from "../limits.ts";
+import type { CurrentState } from "./state-ref.ts";
 
 export interface WatchPumpOptions {
-  readonly store: () => Store;
-  /** What the store holds is in doubt: nobody is told of it. */
+  readonly state: CurrentState<"store">;
+  /** The member is quarantined: no event is delivered. */
   readonly isPaused: () => boolean;
   readonly progressIntervalMs: number;
   readonly fragmentBytesMax: number;
   readonly timers: Timers;
   readonly entropy: Entropy;
-  /** What is read for a watch is not what was written. */
+  /** Reading events from the store failed. */
   readonly onBroken: (error: Error) => void;
 }
 
@@ -28,19 +29,21 @@ export class WatchPump {
 
   constructor(options: WatchPumpOptions) {
     this.#options = options;
-    const { store, progressIntervalMs, fragmentBytesMax } = options;
+    const { state, progressIntervalMs, fragmentBytesMax } = options;
     const watched = {
       get currentRevision() {
-        return store().currentRevision;
+        return state.current.store.currentRevision;
       },
       get compactRevision() {
-        return store().compactRevision;
+        return state.current.store.compactRevision;
       },
-      get: (key: string, revision: number) => store().get(key, revision),
-      changesFrom: (lo: number, maxChanges: number) => store().changesFrom(lo, maxChanges),
-      nextChange: (key: string, end: string, lo: number) => store().nextChange(key, end, lo),
+      get: (key: string, revision: number) => state.current.store.get(key, revision),
+      changesFrom: (lo: number, maxChanges: number) =>
+        state.current.store.changesFrom(lo, maxChanges),
+      nextChange: (key: string, end: string, lo: number) =>
+        state.current.store.nextChange(key, end, lo),
       changesWithin: (main: number, sub: number, maxChanges: number) =>
-        store().changesWithin(main, sub, maxChanges),
+        state.current.store.changesWithin(main, sub, maxChanges),
     };
     this.hub = createWatchHub(watched, { progressIntervalMs, fragmentBytesMax });
     this.hub.onWork = () => this.#plan();
@@ -58,7 +61,7 @@ export class WatchPump {
     try {
       if (this.hub.step(WATCH_STEP_WORK)) this.#plan();
     } catch (error) {
-      this.#options.onBroken(error instanceof Error ? error : new Error(String(error)));
+      this.#options.onBroken(toError(error));
     }
   }
 

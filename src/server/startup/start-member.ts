@@ -135,16 +135,16 @@ async function start(
   if (network.peers !== undefined) peerPorts.open(network.peers.handle);
   const backups = startBackups(config, logger, member);
   const { rpc, grpc } = serve(config, logger, member, ports, { peers: network.peers, backups });
-  member.onAnswered = () => grpc.flush();
+  member.onBatchApplied(() => grpc.flush());
   const version = announceVersion(member, systemTimers, logger);
   return {
     clientUrls: ports.clientUrls,
     metricsUrls: ports.metricsUrls,
     memberId: formatId(member.id),
     clusterId: formatId(member.clusterId),
-    serving: member.introduced.then((isIntroduced) => {
+    serving: member.published.then((isPublished) => {
       // Whoever waits for a member that serves waits for good: it ended before.
-      if (!isIntroduced) return new Promise<never>(() => undefined);
+      if (!isPublished) return new Promise<never>(() => undefined);
       ports.door.open((connection) => grpc.serve(connection));
       return announce(ports.clientUrls, logger);
     }),

@@ -263,7 +263,9 @@ export class Hosts {
       const row = leader.running.members().find((member) => member.id === id);
       // None: an earlier attempt has removed it after all.
       if (row !== undefined) {
-        await cluster.ask<unknown>(leader, (member, waiter) => member.removeMember(row.id, waiter));
+        await cluster.ask<unknown>(leader, (member, waiter) =>
+          member.cluster.remove(row.id, waiter),
+        );
       }
       if (cluster.nodes.includes(wrong)) cluster.forget(wrong);
     }
@@ -274,7 +276,7 @@ export class Hosts {
     const name = `guest${Math.floor(cluster.nowMs)}`;
     this.expect(name);
     await cluster.ask<unknown>(at, (member, waiter) =>
-      member.addMember([urlOf(name)], true, waiter),
+      member.cluster.add([urlOf(name)], true, waiter),
     );
   }
 

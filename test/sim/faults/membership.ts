@@ -59,12 +59,12 @@ async function addGuest(run: FaultRun, isLearner: boolean): Promise<void> {
   // By the time at which it came, for whoever reads the trace.
   const name = `${GUEST}${Math.floor(run.cluster.nowMs)}`;
   run.hosts.expect(name);
-  await ask(run, (member, waiter) => member.addMember([urlOf(name)], isLearner, waiter));
+  await ask(run, (member, waiter) => member.cluster.add([urlOf(name)], isLearner, waiter));
 }
 
 async function promote(run: FaultRun, guest: ClusterNode): Promise<void> {
   const id = guest.member?.id;
-  if (id !== undefined) await ask(run, (member, waiter) => member.promoteMember(id, waiter));
+  if (id !== undefined) await ask(run, (member, waiter) => member.cluster.promote(id, waiter));
 }
 
 /** Whether the cluster goes on without it, for sure. */
@@ -73,7 +73,7 @@ async function remove(run: FaultRun, guest: ClusterNode): Promise<boolean> {
   const rows = run.cluster.live[0]?.running.members() ?? [];
   const id = rows.find(({ peerUrls }) => peerUrls[0] === url)?.id;
   if (id === undefined) return false;
-  const change = await ask(run, (member, waiter) => member.removeMember(id, waiter));
+  const change = await ask(run, (member, waiter) => member.cluster.remove(id, waiter));
   // It may have been asked itself, and gone before it could answer.
   const isGone = change !== undefined || guest.wasRemoved;
   if (isGone && run.cluster.nodes.includes(guest)) run.cluster.forget(guest);

@@ -10,7 +10,7 @@ export const operations = {
     const node = anyNode(run);
     if (leader === undefined || node.member === undefined) return;
     const ignore = (): void => undefined;
-    leader.running.moveLeader(node.id, { done: ignore, refused: ignore });
+    leader.running.cluster.moveLeader(node.id, { done: ignore, refused: ignore });
   },
 
   compact: (run: FaultRun) => {
@@ -31,7 +31,7 @@ export const operations = {
   defragment: (run: FaultRun) => {
     const { cluster, done } = run;
     const node = anyNode(run);
-    node.member?.defragment().then(
+    node.member?.maintenance.defragment().then(
       () => {
         done.defragmentations += 1;
         cluster.note(`${node.host} defragmented`);

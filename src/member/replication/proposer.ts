@@ -1,35 +1,35 @@
 /**
- * From an operation to a proposal that waits for the next batch: what is refused before anything is
- * proposed (quota, back-pressure, size, a member that stops), and the id by which it is found.
+ * Turns an operation into a proposal for the next batch: gives it a request id, and rejects it
+ * early when the quota, the queue or the size limit is exceeded, or the member is stopping.
  */
-import { type ApplyResponse, costOfOperation } from "../apply/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { Timers } from "../io/index.ts";
+import { type ApplyResponse, costOfOperation } from "../../apply/index.ts";
+import { type EtcdError, errors } from "../../errors/index.ts";
+import type { Timers } from "../../io/index.ts";
 import {
   marshalRaftRequest,
   type RaftOperation,
   type RaftRequest,
   type RaftRequestHeader,
-} from "../wire/index.ts";
-import type { AlarmRaiser } from "./state/alarm-raiser.ts";
-import type { Driver } from "./replication/driver.ts";
-import { PROPOSALS_MAX } from "./limits.ts";
-import type { LocalStore } from "./state/local-store.ts";
-import type { Waiter } from "./types.ts";
+} from "../../wire/index.ts";
+import type { Lifecycle } from "../lifecycle.ts";
+import type { Driver } from "./driver.ts";
+import { PROPOSALS_MAX } from "../limits.ts";
+import type { CurrentState } from "../state/state-ref.ts";
+import type { Caller, Waiter } from "../types.ts";
 
 export interface ProposerOptions {
-  /** Of the member. */
   readonly id: bigint;
-  /** Milliseconds since the epoch at the start: ids of an earlier run do not come again. */
+  /** Wall time at startup. It seeds request ids, so that those of an earlier run do not repeat. */
   readonly wallMs: number;
   readonly requestBytesMax: number;
-  /** The one of now: a snapshot brings another. */
-  readonly local: () => Pick<LocalStore, "quota" | "backend">;
-  readonly driver: Pick<Driver, "proposals" | "wake">;
-  readonly alarms: Pick<AlarmRaiser, "noSpace">;
+  readonly state: CurrentState<"quota" | "backend">;
+  readonly driver: Pick<Driver, "nowMs" | "proposals" | "wake">;
+  readonly lifecycle: Pick<Lifecycle, "isStopped">;
   readonly timers: Timers;
-  readonly isStopped: () => boolean;
+  readonly onQuotaExceeded: (quotaBytes: number, inUseBytes: number) => void;
 }
+
+const ANONYMOUS: Caller = { username: "", authRevision: 0 };
 
 export class Proposer {
   readonly #options: ProposerOptions;
@@ -37,7 +37,7 @@ export class Proposer {
   readonly #firstSequence: number;
   /** Below 2^48: milliseconds since the epoch (40 bits) and a counter, as etcd's request ids. */
   #sequence: number;
-  /** Refused or timed out, for a reason that is not their own. */
+  /** Proposals that were rejected before Raft saw them, or timed out. */
   failed = 0;
 
   constructor(options: ProposerOptions) {
@@ -47,20 +47,30 @@ export class Proposer {
     this.#firstSequence = this.#sequence;
   }
 
-  /** Never answers before it returned. `isLeaders`: never passed on to another leader. */
-  propose(
+  /** Forwarded to the leader if need be. Never calls the waiter before it returns. */
+  propose(operation: RaftOperation, waiter: Waiter<ApplyResponse>, caller = ANONYMOUS): void {
+    this.#propose(operation, waiter, caller, false);
+  }
+
+  /** For decisions that only the leader may make: fails instead of going to another leader. */
+  proposeAsLeader(operation: RaftOperation, waiter: Waiter<ApplyResponse>): void {
+    this.#propose(operation, waiter, ANONYMOUS, true);
+  }
+
+  #propose(
     operation: RaftOperation,
     waiter: Waiter<ApplyResponse>,
-    nowMs: number,
+    { username, authRevision }: Caller,
     isLeaders: boolean,
   ): void {
-    const { local, driver, isStopped, requestBytesMax } = this.#options;
-    if (isStopped()) return this.#refuse(waiter, errors.Stopped);
+    const { state, driver, lifecycle, requestBytesMax } = this.#options;
+    const { nowMs } = driver;
+    if (lifecycle.isStopped) return this.#refuse(waiter, errors.Stopped);
     const cost = costOfOperation(operation);
     if (cost > 0) {
-      const { quota, backend } = local();
+      const { quota, backend } = state.current;
       if (!quota.admits(cost, nowMs)) {
-        this.#options.alarms.noSpace(quota.limitBytes, backend.sizeBytes().inUse);
+        this.#options.onQuotaExceeded(quota.limitBytes, backend.sizeBytes().inUse);
         return this.#refuse(waiter, errors.NoSpace);
       }
     }
@@ -70,8 +80,8 @@ export class Proposer {
       header: {
         memberPrefix: this.#memberPrefix,
         sequence: this.#nextSequence(),
-        username: "",
-        authRevision: 0,
+        username,
+        authRevision,
       },
       operation,
     };

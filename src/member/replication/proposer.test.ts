@@ -1,18 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import { ManualTime } from "../testing/index.ts";
+import { MemoryBackend } from "../../backend/index.ts";
+import { type EtcdError, errors } from "../../errors/index.ts";
+import { ManualTime } from "../../testing/index.ts";
 import {
+  decodeRaftRequest,
   emptyPutRequest,
   type RaftOperation,
   type RaftRequestHeader,
   readRaftRequestHeader,
-} from "../wire/index.ts";
-import { PROPOSALS_MAX } from "./limits.ts";
-import { Proposals } from "./replication/proposals.ts";
+} from "../../wire/index.ts";
+import { PROPOSALS_MAX } from "../limits.ts";
+import { Proposals } from "./proposals.ts";
 import { Proposer } from "./proposer.ts";
-import { Quota } from "./state/quota.ts";
+import { Quota } from "../state/quota.ts";
 
 const ID = 0xabcd_0000_0000_1234n;
 const WALL_MS = 1_700_000_000_000;
@@ -30,29 +31,28 @@ function setUp() {
     id: ID,
     wallMs: WALL_MS,
     requestBytesMax: 1_000,
-    local: () => ({ quota, backend }),
+    state: { current: { quota, backend } },
     driver: {
+      nowMs: 5,
       proposals,
       wake: () => {
         world.wakes += 1;
       },
     },
-    alarms: {
-      noSpace: () => {
-        world.alarms += 1;
-      },
+    onQuotaExceeded: () => {
+      world.alarms += 1;
     },
     timers: time,
-    isStopped: () => world.isStopped,
+    lifecycle: world,
   });
   const waiter = {
     done: () => void answers.push("done"),
     refused: (error: EtcdError) => void answers.push(error.id),
   };
-  const propose = (operation = REVOKE) => proposer.propose(operation, waiter, 5, false);
+  const propose = (operation = REVOKE) => proposer.propose(operation, waiter);
   const put = (bytes: number) =>
     propose({ kind: "put", put: { ...emptyPutRequest(), key: "k", value: Buffer.alloc(bytes) } });
-  return { time, proposals, answers, world, proposer, propose, put };
+  return { time, proposals, answers, world, proposer, propose, put, waiter };
 }
 
 test("proposer: an operation → an entry that carries its id, waiting; the driver is woken", () => {
@@ -127,4 +127,18 @@ test("proposer: the member stops → refused, whatever else is the matter", () =
   assert.deepEqual(answers, ["Stopped"]);
   assert.equal(world.alarms, 0);
   assert.equal(proposals.size, 0);
+});
+
+test("proposer: the caller's identity → written into the entry's header; anonymous without one", () => {
+  const { proposals, proposer, propose, waiter } = setUp();
+  proposer.propose(REVOKE, waiter, { username: "alice", authRevision: 7 });
+  propose();
+  const headers = proposals.take(true, errors.NotLeader)?.data.map((data) => {
+    const { username, authRevision } = decodeRaftRequest(data).header;
+    return [username, authRevision];
+  });
+  assert.deepEqual(headers, [
+    ["alice", 7],
+    ["", 0],
+  ]);
 });

@@ -1,0 +1,30 @@
+/** Whether the member still accepts work: running, then closing or failed. */
+export class Lifecycle {
+  readonly #onFailed: (error: Error) => void;
+  #hasFailed = false;
+  #isClosing = false;
+
+  /** `onFailed` is called once, for the first fatal error. */
+  constructor(onFailed: (error: Error) => void) {
+    this.#onFailed = onFailed;
+  }
+
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  /** New requests are rejected with `server stopped`. */
+  get isStopped(): boolean {
+    return this.#isClosing || this.#hasFailed;
+  }
+
+  beginClose(): void {
+    this.#isClosing = true;
+  }
+
+  fail(error: Error): void {
+    if (this.#hasFailed) return;
+    this.#hasFailed = true;
+    this.#onFailed(error);
+  }
+}

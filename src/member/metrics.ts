@@ -1,0 +1,31 @@
+/** Collects the counters of a member's components when the metrics page is read. */
+import type { MemberParts } from "./parts.ts";
+import type { MemberMetrics } from "./types.ts";
+
+export function collectMetrics(parts: MemberParts): MemberMetrics {
+  const { driver, cluster } = parts;
+  const { wal } = parts.recovered;
+  const { store, lessor, pacer } = parts.state.current;
+  return {
+    fsyncSeconds: wal.metrics.fsyncSeconds,
+    walWriteBytes: wal.metrics.writeBytes,
+    commitSeconds: pacer.commitSeconds,
+    watch: parts.watch.hub.stats,
+    leases: { ...parts.leases.stats, count: lessor.size },
+    operations: { ...parts.applier.operations, ranges: parts.reads.ranges },
+    proposalsPending: driver.proposals.size,
+    proposalsFailed: parts.proposer.failed,
+    care: parts.repair.measures,
+    keys: store.keyCount,
+    compactRevision: store.compactRevision,
+    cluster: {
+      leaderChanges: cluster.leadership.changes,
+      heartbeatSendFailures: parts.stalls.lateTicks,
+      slowReadIndexes: driver.reads.slow,
+      readIndexesFailed: driver.reads.failed,
+      learnerPromotions: cluster.changes.promotions,
+      learnerPromotionFailures: cluster.changes.promotionFailures,
+      snapshotsBeingApplied: parts.snapshots.isInstalling ? 1 : 0,
+    },
+  };
+}

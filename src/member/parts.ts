@@ -1,0 +1,492 @@
+/**
+ * Builds a member's components, each after those it calls.
+ *
+ * A component receives the narrowest interface that it needs and never this object. Calls in the
+ * other direction are events: the callbacks below, and `attach` on the driver and the peer handler,
+ * which are built first because everything else sends through them.
+ */
+import type { Backend } from "../backend/index.ts";
+import { GRPC_OVERHEAD_BYTES } from "../base/index.ts";
+import {
+  type DataDirectory,
+  formatId,
+  parentOf,
+  type SnapshotInbox,
+  writePeers,
+} from "../datadir/index.ts";
+import type { EventLog } from "../integrity/index.ts";
+import type {
+  Clock,
+  Digests,
+  Disk,
+  Entropy,
+  Logger,
+  PeerHandler,
+  PeerMember,
+  PeerNetwork,
+  Timers,
+} from "../io/index.ts";
+import type { Evidence } from "../raft/index.ts";
+import { RangeReader, type Wal } from "../wal/index.ts";
+import type { Snapshot } from "../wire/index.ts";
+import { ClusterService } from "./cluster/cluster-service.ts";
+import { EntryApplier } from "./entry-applier.ts";
+import { LeaseService } from "./leases/lease-service.ts";
+import { StallDetector } from "./leases/stall-detector.ts";
+import { Lifecycle } from "./lifecycle.ts";
+import { OVERLAY_BYTES_MAX } from "./limits.ts";
+import { AppliedLog } from "./log/applied-log.ts";
+import { LogReleaser } from "./log/log-releaser.ts";
+import { RaftStorage, type StoredLog } from "./log/raft-storage.ts";
+import { PeerSide } from "./peer-side.ts";
+import { MemberRepair } from "./repair/member-repair.ts";
+import { Replacements } from "./repair/replacements.ts";
+import { type BootState, RollbackRecovery } from "./repair/rollback-recovery.ts";
+import { StateRepair } from "./repair/state-repair.ts";
+import { answerCovered } from "./replication/covered-proposals.ts";
+import { Driver } from "./replication/driver.ts";
+import { LeaderForwarder } from "./replication/leader-forwarder.ts";
+import { Proposer } from "./replication/proposer.ts";
+import { ReadBarrier } from "./replication/read-barrier.ts";
+import { electionTicksOf, type MemberSettings, requestTimeoutMsOf } from "./settings.ts";
+import { Snapshots, type SnapshotsOptions } from "./snapshot/snapshots.ts";
+import { AlarmRaiser } from "./state/alarm-raiser.ts";
+import { AutoCompactor, proposeAutoCompaction } from "./state/auto-compactor.ts";
+import { LocalReads } from "./state/local-reads.ts";
+import type { LocalStore } from "./state/local-store.ts";
+import { Maintenance } from "./state/maintenance.ts";
+import { StateRef } from "./state/state-ref.ts";
+import { WatchPump } from "./state/watch-pump.ts";
+
+/** What every component may use: the member's identity, its settings and the injected I/O. */
+export interface MemberEnvironment {
+  readonly id: bigint;
+  readonly clusterId: bigint;
+  /** Reported to peers, for example "3.7.1". */
+  readonly serverVersion: string;
+  readonly settings: MemberSettings;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly entropy: Entropy;
+  readonly digests: Digests;
+  readonly logger: Logger;
+}
+
+/** What startup recovered from the data directory. */
+export interface RecoveredMember {
+  readonly paths: DataDirectory;
+  readonly local: LocalStore;
+  /** Set when `local` is empty because the store was lost, and a peer must send its own. */
+  readonly storeLoss: Error | undefined;
+  readonly wal: Wal;
+  readonly log: StoredLog;
+  /** Index of the newest snapshot record in the WAL. */
+  readonly snapshotIndex: number;
+  readonly inbox: SnapshotInbox;
+  readonly eventLog: EventLog;
+  readonly boot: BootState;
+  /** Members known from outside the log, which a joining member needs to find the others. */
+  readonly knownPeers: readonly PeerMember[];
+}
+
+/** What the member's owner provides, and is notified of. */
+export interface MemberOwner {
+  readonly progressIntervalMs: number;
+  readonly openBackend: SnapshotsOptions["openBackend"];
+  readonly openStore: (backend: Backend) => Promise<LocalStore>;
+  readonly openNetwork: (handler: PeerHandler) => PeerNetwork;
+  /** The member was given a new id after a disk rollback: close it and open it again. */
+  readonly onReplaced: () => void;
+  /** The member cannot continue, and the process is expected to exit. Called once. */
+  readonly onFatal: (error: Error) => void;
+  /** The cluster removed this member. Called once. */
+  readonly onRemoved: () => void;
+}
+
+export class MemberParts {
+  readonly lifecycle: Lifecycle;
+  readonly state: StateRef;
+  readonly storage: RaftStorage;
+  readonly appliedLog: AppliedLog;
+  readonly network: PeerNetwork;
+  readonly driver: Driver;
+  readonly proposer: Proposer;
+  readonly alarms: AlarmRaiser;
+  readonly cluster: ClusterService;
+  readonly releaser: LogReleaser;
+  readonly rollback: RollbackRecovery;
+  readonly barrier: ReadBarrier;
+  readonly stateRepair: StateRepair;
+  readonly repair: MemberRepair;
+  readonly snapshots: Snapshots;
+  readonly maintenance: Maintenance;
+  readonly watch: WatchPump;
+  readonly reads: LocalReads;
+  readonly applier: EntryApplier;
+  readonly stalls: StallDetector;
+  readonly leases: LeaseService;
+  readonly autoCompactor: AutoCompactor;
+  readonly environment: MemberEnvironment;
+  readonly recovered: RecoveredMember;
+  readonly #owner: MemberOwner;
+
+  constructor(environment: MemberEnvironment, recovered: RecoveredMember, owner: MemberOwner) {
+    this.environment = environment;
+    this.recovered = recovered;
+    this.#owner = owner;
+    this.lifecycle = new Lifecycle((error) => this.#stopAfterFailure(error));
+    this.state = new StateRef(recovered.local, {
+      durable: (point) => {
+        this.releaser.durable(point);
+        this.driver.storeCaughtUp();
+      },
+      failed: (error) => this.#repairOrFail(error),
+    });
+    const { state } = this;
+
+    this.storage = this.#newStorage();
+    this.appliedLog = new AppliedLog(
+      this.storage,
+      new RangeReader(environment.disk, recovered.wal),
+    );
+    const peerSide = new PeerSide({ ...environment, state });
+    this.network = owner.openNetwork(peerSide);
+    this.driver = this.#newDriver();
+    this.proposer = this.#newProposer();
+    const { driver, proposer, lifecycle } = this;
+    this.alarms = new AlarmRaiser({ ...environment, state, proposer });
+    const forwarder = this.#newForwarder();
+    this.cluster = this.#newCluster(forwarder);
+    this.releaser = this.#newReleaser();
+    this.rollback = this.#newRollbackRecovery();
+    const { cluster, rollback } = this;
+    this.barrier = new ReadBarrier({ ...environment, lifecycle, state, driver, cluster, rollback });
+
+    this.stateRepair = this.#newStateRepair();
+    this.repair = this.#newRepair();
+    this.snapshots = this.#newSnapshots();
+    this.maintenance = new Maintenance({ ...environment, state, snapshots: this.snapshots });
+
+    this.watch = this.#newWatchPump();
+    this.reads = new LocalReads({ state, integrity: this.repair, watch: this.watch });
+    this.applier = this.#newApplier();
+    this.stalls = this.#newStallDetector();
+    this.leases = this.#newLeaseService(forwarder);
+    this.autoCompactor = this.#newAutoCompactor();
+
+    const { snapshots, leases } = this;
+    peerSide.attach({ driver, snapshots, cluster, leases, replacements: this.#newReplacements() });
+    this.#attachDriver();
+    this.#followStateReplacements();
+  }
+
+  /* Log and replication */
+
+  #newStorage(): RaftStorage {
+    const { disk, logger, settings } = this.environment;
+    const { logCacheBytes, logMemoryBytes } = settings;
+    const reader = new RangeReader(disk, this.recovered.wal);
+    return new RaftStorage({
+      log: this.recovered.log,
+      ...(logCacheBytes === undefined ? {} : { cacheBytesMax: logCacheBytes }),
+      ...(logMemoryBytes === undefined ? {} : { memoryBytesMax: logMemoryBytes }),
+      load: (lo, hi, bytesMax, termOf) => reader.read(lo, hi, bytesMax, termOf),
+      snapshotMetadata: () => this.#snapshotMetadata(),
+      onLoaded: () => this.driver.entriesLoaded(),
+      onLoadFailed: (error) =>
+        logger.error("cannot read old WAL entries; followers that need them get a snapshot", {
+          error: error.message,
+        }),
+    });
+  }
+
+  /** The oldest state that a snapshot sent now could hold; its data may turn out newer. */
+  #snapshotMetadata(): Snapshot | undefined {
+    const { index, term } = this.state.current.backend.applied;
+    if (index === 0) return undefined;
+    const { confState } = this.cluster.changes;
+    return { data: Buffer.alloc(0), metadata: { index, term, confState } };
+  }
+
+  #newDriver(): Driver {
+    const { id, clock, timers, entropy, settings } = this.environment;
+    return new Driver({
+      id,
+      log: this.recovered.wal,
+      storage: this.storage,
+      hardState: this.recovered.log.hardState,
+      network: this.network,
+      timers,
+      entropy,
+      nowMs: clock.monotonicMs(),
+      electionTicks: electionTicksOf(settings),
+      preVote: settings.preVote,
+    });
+  }
+
+  #attachDriver(): void {
+    const { state, stateRepair, snapshots, watch, reads } = this;
+    this.driver.attach({
+      applier: this.applier,
+      isHeldBack: () => state.current.backend.overlayBytes > OVERLAY_BYTES_MAX,
+      isApplyHeld: () => stateRepair.isApplyHeld,
+      isRead: () => watch.hub.hasWatchers || reads.isRecent,
+      digests: stateRepair.consistency,
+      filter: this.rollback.detector,
+      events: {
+        leadershipChanged: () => this.#leadershipChanged(),
+        evidence: (evidence) => this.#invariantViolated(evidence),
+        digestReported: (from, digest) => stateRepair.consistency.reported(from, digest),
+        sendSnapshot: (message) => snapshots.send(message),
+        installSnapshot: (snapshot) => snapshots.install(snapshot),
+        damaged: (error) => {
+          state.current.abandon();
+          return this.repair.tryRepair(error);
+        },
+        broken: (error) => this.lifecycle.fail(error),
+      },
+    });
+  }
+
+  #newProposer(): Proposer {
+    const { id, clock, timers, settings } = this.environment;
+    return new Proposer({
+      id,
+      wallMs: clock.wallMs(),
+      requestBytesMax: settings.requestBytesMax,
+      state: this.state,
+      driver: this.driver,
+      lifecycle: this.lifecycle,
+      timers,
+      onQuotaExceeded: (quotaBytes, inUseBytes) => this.alarms.noSpace(quotaBytes, inUseBytes),
+    });
+  }
+
+  #newForwarder(): LeaderForwarder {
+    const { id, clock, timers, settings } = this.environment;
+    return new LeaderForwarder({
+      id,
+      timers,
+      nowMs: () => clock.monotonicMs(),
+      timeoutMs: requestTimeoutMsOf(settings),
+      leader: () => this.driver.leader,
+      isStopped: () => this.lifecycle.isStopped,
+    });
+  }
+
+  #newReleaser(): LogReleaser {
+    const { settings, timers } = this.environment;
+    const { wal, snapshotIndex } = this.recovered;
+    const { storage, cluster } = this;
+    return new LogReleaser({
+      wal,
+      storage,
+      settings,
+      timers,
+      snapshotIndex,
+      confState: () => cluster.changes.confState,
+      onFatal: (error) => this.#repairOrFail(error),
+    });
+  }
+
+  #newApplier(): EntryApplier {
+    const { state, driver, storage, cluster, proposer, repair, watch } = this;
+    const { consistency } = this.stateRepair;
+    const parts = { state, driver, storage, cluster, proposer, consistency, repair, watch };
+    return new EntryApplier({ ...this.environment, ...parts });
+  }
+
+  /* Membership and leadership */
+
+  #newCluster(forwarder: LeaderForwarder): ClusterService {
+    const { state, driver, network, proposer } = this;
+    return new ClusterService({
+      ...this.environment,
+      state,
+      driver,
+      network,
+      forwarder,
+      proposer,
+      confState: this.recovered.log.confState,
+      mayVote: () => this.rollback.detector.mayVote,
+      onRemoved: () => this.#removed(),
+    });
+  }
+
+  #leadershipChanged(): void {
+    const { lessor } = this.state.current;
+    if (!this.driver.isLeader && lessor.isPrimary) lessor.demote();
+    this.cluster.leaderChanged();
+  }
+
+  #removed(): void {
+    // Replacing a rolled-back member removes its old id; the recovery continues from there.
+    if (this.rollback.quarantine !== undefined) return;
+    // No peer replicates to this member any more, so waiting requests could only time out.
+    this.lifecycle.beginClose();
+    this.driver.refuseAll();
+    this.#owner.onRemoved();
+  }
+
+  /* Corruption, disk rollback and snapshots */
+
+  #newRollbackRecovery(): RollbackRecovery {
+    const { boot, knownPeers, eventLog } = this.recovered;
+    const { state, driver, cluster, network, proposer } = this;
+    const { onReplaced, onRemoved } = this.#owner;
+    const parts = { state, driver, cluster, network, proposer, onReplaced, onRemoved };
+    return new RollbackRecovery({ ...this.environment, ...parts, boot, knownPeers, eventLog });
+  }
+
+  #invariantViolated(evidence: Evidence): void {
+    const { kind, from, ...rest } = evidence;
+    this.environment.logger.error(
+      "raft invariant violated by peer message; possible log loss or disk rollback",
+      { kind, from: formatId(from), ...rest },
+    );
+    this.rollback.evidence(evidence);
+  }
+
+  #newReplacements(): Replacements {
+    const { state, driver, network, proposer, barrier } = this;
+    const { changes } = this.cluster;
+    const { detector } = this.rollback;
+    const parts = { state, driver, network, changes, proposer, barrier, detector };
+    return new Replacements({ ...this.environment, ...parts });
+  }
+
+  #newStateRepair(): StateRepair {
+    const { state, driver, cluster, alarms, appliedLog } = this;
+    const { paths, eventLog, storeLoss } = this.recovered;
+    return new StateRepair({
+      ...this.environment,
+      state,
+      driver,
+      cluster,
+      alarms,
+      appliedLog,
+      eventLog,
+      directory: parentOf(paths.store),
+      damage: storeLoss,
+      isInstalling: () => this.snapshots.isInstalling,
+      resync: (id) => this.snapshots.resync(id),
+    });
+  }
+
+  #newRepair(): MemberRepair {
+    const { id, clusterId, disk } = this.environment;
+    const { paths, wal, eventLog } = this.recovered;
+    const { state, driver, cluster, network, proposer, alarms, releaser } = this;
+    return new MemberRepair({
+      ...this.environment,
+      state,
+      driver,
+      cluster,
+      network,
+      proposer,
+      alarms,
+      releaser,
+      stateRepair: this.stateRepair,
+      rollback: this.rollback,
+      wal,
+      eventLog,
+      diskPaths: [paths.wal, paths.store],
+      savePeers: (members) => writePeers(disk, paths, { clusterId, id, members }),
+      onFatal: (error) => this.#repairOrFail(error),
+    });
+  }
+
+  #newSnapshots(): Snapshots {
+    const { paths, wal, inbox } = this.recovered;
+    const { openBackend, openStore } = this.#owner;
+    const { state, driver, network, storage } = this;
+    return new Snapshots({
+      ...this.environment,
+      state,
+      driver,
+      network,
+      storage,
+      changes: this.cluster.changes,
+      logHold: this.releaser,
+      integrity: this.stateRepair,
+      paths,
+      wal,
+      inbox,
+      openBackend,
+      openStore,
+    });
+  }
+
+  /** The order matters: the membership first, watchers before applying resumes. */
+  #followStateReplacements(): void {
+    const { timers, settings } = this.environment;
+    const { driver } = this;
+    this.state.onReplaced(({ previous, confState }) => {
+      this.cluster.restored(confState, previous.machine.members());
+      driver.reads.appliedTo(driver.applied);
+      answerCovered(driver, timers, settings.heartbeatMs);
+      this.watch.hub.storeReplaced();
+      this.stateRepair.storeReplaced();
+      this.repair.recheckSpaceAlarm();
+    });
+  }
+
+  #repairOrFail(error: Error): void {
+    if (!this.repair.tryRepair(error)) this.lifecycle.fail(error);
+  }
+
+  #stopAfterFailure(error: Error): void {
+    this.driver.stop();
+    this.cluster.stop();
+    this.#owner.onFatal(error);
+  }
+
+  /* Watches, leases and compaction */
+
+  #newWatchPump(): WatchPump {
+    const { timers, entropy, settings } = this.environment;
+    return new WatchPump({
+      state: this.state,
+      timers,
+      entropy,
+      progressIntervalMs: this.#owner.progressIntervalMs,
+      fragmentBytesMax: settings.requestBytesMax + GRPC_OVERHEAD_BYTES,
+      isPaused: () => this.repair.isQuarantined,
+      onBroken: (error) => this.#repairOrFail(error),
+    });
+  }
+
+  #newStallDetector(): StallDetector {
+    const { clock, settings } = this.environment;
+    return new StallDetector({
+      clock,
+      heartbeatMs: settings.heartbeatMs,
+      isLeader: () => this.driver.isLeader,
+      readIndex: (waiter) => this.barrier.readIndex(waiter),
+    });
+  }
+
+  #newLeaseService(forwarder: LeaderForwarder): LeaseService {
+    const { settings, clock, timers, entropy } = this.environment;
+    const { state, barrier, stalls, proposer, network } = this;
+    const { electionTimeoutMs } = settings;
+    const parts = { state, barrier, stalls, proposer, forwarder, network };
+    return new LeaseService({ ...parts, electionTimeoutMs, clock, timers, entropy });
+  }
+
+  #newAutoCompactor(): AutoCompactor {
+    const { clock, timers, settings, logger } = this.environment;
+    const { state, driver, proposer } = this;
+    return new AutoCompactor({
+      retention: settings.retention,
+      clock,
+      timers,
+      currentRevision: () => state.current.store.currentRevision,
+      compactRevision: () => state.current.store.compactRevision,
+      compact: (revision) => {
+        if (driver.isLeader) proposeAutoCompaction(revision, proposer, logger);
+      },
+    });
+  }
+}

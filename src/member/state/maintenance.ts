@@ -1,0 +1,57 @@
+/** Operations on the store as a whole: hashes, defragmentation and snapshots. */
+import type { AppliedPoint } from "../../backend/index.ts";
+import { openImage } from "../../datadir/index.ts";
+import type { EtcdError } from "../../errors/index.ts";
+import type { Digests, SnapshotImage, Timers } from "../../io/index.ts";
+import type { HashOutcome } from "../../mvcc/index.ts";
+import type { MemberMaintenance, SnapshotStream } from "../types.ts";
+import type { CurrentState } from "./state-ref.ts";
+import { openSnapshot } from "./store-snapshot.ts";
+
+export interface MaintenanceOptions {
+  readonly state: CurrentState;
+  /** `swapped` resolves when no snapshot is replacing the store's files. */
+  readonly snapshots: { swapped(): Promise<void> };
+  readonly timers: Timers;
+  readonly digests: Digests;
+}
+
+export class Maintenance implements MemberMaintenance {
+  readonly #options: MaintenanceOptions;
+
+  constructor(options: MaintenanceOptions) {
+    this.#options = options;
+  }
+
+  hash(): Promise<number> {
+    return this.#options.state.current.hash();
+  }
+
+  /** `rest` is awaited between slices; background callers use it to limit their rate. */
+  hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError> {
+    return this.#options.state.current.hashKv(revision, rest);
+  }
+
+  async defragment(): Promise<void> {
+    await this.#options.snapshots.swapped();
+    return this.#options.state.current.defragment();
+  }
+
+  async snapshot(): Promise<SnapshotStream> {
+    const { state, timers, digests } = this.#options;
+    const { backend, pacer } = state.current;
+    await pacer.flush();
+    const version = state.current.machine.clusterVersion ?? "";
+    return openSnapshot({ backend, timers, digests, version });
+  }
+
+  compactionFinished(): Promise<void> {
+    return this.#options.state.current.compactionFinished();
+  }
+
+  /** The store as a bbolt file, with its applied index. The caller closes it. */
+  openImage(): Promise<{ image: SnapshotImage; applied: AppliedPoint }> {
+    const { state, timers } = this.#options;
+    return openImage({ backend: state.current.backend, timers });
+  }
+}

@@ -1,0 +1,44 @@
+/** A reference to the member's replicated state, which a snapshot can replace at any time. */
+import type { ConfState } from "../../wire/index.ts";
+import type { LocalStore, StoreListener } from "./local-store.ts";
+
+/** Read `current` at each use, and do not keep it across an `await`. */
+export interface CurrentState<Part extends keyof LocalStore = keyof LocalStore> {
+  readonly current: Pick<LocalStore, Part>;
+}
+
+export interface StateReplacement {
+  readonly previous: LocalStore;
+  /** The Raft configuration that belongs to the new state. */
+  readonly confState: ConfState;
+}
+
+export class StateRef {
+  #current: LocalStore;
+  readonly #storeListener: StoreListener;
+  readonly #listeners: ((replacement: StateReplacement) => void)[] = [];
+
+  /** `storeListener` receives the events of `initial` and of every store that replaces it. */
+  constructor(initial: LocalStore, storeListener: StoreListener) {
+    this.#current = initial;
+    this.#storeListener = storeListener;
+    initial.listen(storeListener);
+  }
+
+  get current(): LocalStore {
+    return this.#current;
+  }
+
+  /** Listeners run in the order in which they were added. */
+  onReplaced(listener: (replacement: StateReplacement) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** The caller closes the previous store once its reads have ended. */
+  replace(next: LocalStore, confState: ConfState): void {
+    const previous = this.#current;
+    this.#current = next;
+    next.listen(this.#storeListener);
+    for (const listener of this.#listeners) listener({ previous, confState });
+  }
+}
