@@ -93,7 +93,7 @@ export function rewrite(markdown: string, named: ReadonlyMap<string, string>): s
 }
 
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
-export const TABLE_PATH = join(ROOT, "docs", "reference", "surface.md");
+export const TABLE_PATH = join(ROOT, "tools", "surface-table.txt");
 
 export function readTests(root: string): Map<string, string> {
   const files = new Map<string, string>();
