@@ -1,4 +1,4 @@
-/** Replays etcd's configuration change scenarios: configurations, progress and refusals. */
+/** Replays the configuration change scenarios: configurations, progress and refusals. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -30,11 +30,11 @@ function outcomeOf(tracker: Tracker, directive: Directive): ConfChangeOutcome {
   }
 }
 
-for (const name of scenarioFiles("confchange")) {
-  test(`conf change scenario ${name}: every configuration and refusal is etcd's`, () => {
+for (const file of scenarioFiles("confchange")) {
+  test(`conf change scenario ${file.name}: every configuration and refusal is as written`, () => {
     const tracker = new Tracker({ inflightMessagesMax: 10, inflightBytesMax: 0 });
     let lastIndex = 0;
-    for (const directive of readScenario("confchange", name)) {
+    for (const directive of readScenario(file)) {
       const outcome = outcomeOf(tracker, directive);
       lastIndex += 1;
       if (outcome.kind === "refused") {

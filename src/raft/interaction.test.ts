@@ -1,5 +1,5 @@
 /**
- * Replays etcd's interaction scenarios: nodes with memory logs, one list of messages in flight, and
+ * Replays the interaction scenarios: nodes with memory logs, one list of messages in flight, and
  * each Ready, message, state and refusal compared as text. Only log lines are left out.
  */
 import assert from "node:assert/strict";
@@ -26,11 +26,15 @@ import {
   readyLines,
   roleText,
 } from "./scenario-text.test.ts";
-import { type Directive, parseChanges, readScenario, scenarioFiles } from "./testdata.test.ts";
+import {
+  type Directive,
+  etcdScenarioFiles,
+  parseChanges,
+  readScenario,
+  scenarioFiles,
+  SKIP_ETCD_SCENARIOS,
+} from "./testdata.test.ts";
 import { isStorageMessage, type StepResult, type StorageMessage } from "./types.ts";
-
-/** Files whose lines are not yet equal, each with the reason. */
-const NOT_YET_EQUAL = new Map<string, string>();
 
 const LOG_LINE = /^ *(DEBUG|INFO|WARN|ERROR|FATAL) /;
 const ELECTION_TICKS = 3;
@@ -416,22 +420,23 @@ function comparable(expected: readonly string[]): string[] {
   return lines.length === 0 ? ["ok"] : lines;
 }
 
-test("scenario files: all of etcd's are here, and message types have its names (RA-08)", () => {
-  assert.equal(scenarioFiles("interaction").length, 23);
-  assert.equal(scenarioFiles("quorum").length, 3);
-  assert.equal(scenarioFiles("confchange").length, 8);
+test("scenario files: all of etcd's are replayed (RA-08)", { skip: SKIP_ETCD_SCENARIOS }, () => {
+  assert.equal(etcdScenarioFiles("interaction").length, 23);
+  assert.equal(etcdScenarioFiles("quorum").length, 3);
+  assert.equal(etcdScenarioFiles("confchange").length, 8);
+});
+
+test("scenario files: message types have etcd's names (RA-08)", () => {
   assert.equal(MESSAGE_TYPES.get(4), "MsgAppResp");
   assert.equal(MESSAGE_TYPES.get(19), "MsgStorageAppend");
   // From 2 000 on they are what members of our own kind tell each other beside the consensus.
   assert.equal([...MESSAGE_TYPES.keys()].filter((type) => type < 2_000).length, 24);
 });
 
-for (const name of scenarioFiles("interaction")) {
-  const todo = NOT_YET_EQUAL.get(name);
-  const options = todo === undefined ? {} : { skip: todo };
-  test(`interaction scenario ${name}: every Ready, message and state is etcd's`, options, () => {
+for (const file of scenarioFiles("interaction")) {
+  test(`interaction scenario ${file.name}: every Ready, message and state is as written`, () => {
     const scenario = new Scenario();
-    for (const directive of readScenario("interaction", name)) {
+    for (const directive of readScenario(file)) {
       const lines = scenario.run(directive);
       assert.deepEqual(lines, comparable(directive.expected), directive.at);
     }

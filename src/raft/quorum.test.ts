@@ -1,4 +1,4 @@
-/** Replays etcd's quorum tables, and tries each case in the ways that must not matter. */
+/** Replays the quorum scenarios, and tries each case in the ways that must not matter. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -89,9 +89,9 @@ function voteLines(directive: Directive): string[] {
   return [`Vote${result[0]?.toUpperCase()}${result.slice(1)}`];
 }
 
-for (const name of scenarioFiles("quorum")) {
-  test(`quorum scenario ${name}: every table and result is etcd's`, () => {
-    for (const directive of readScenario("quorum", name)) {
+for (const file of scenarioFiles("quorum")) {
+  test(`quorum scenario ${file.name}: every table and result is as written`, () => {
+    for (const directive of readScenario(file)) {
       const lines = directive.command === "vote" ? voteLines(directive) : committedLines(directive);
       assert.deepEqual(lines, directive.expected, directive.at);
     }

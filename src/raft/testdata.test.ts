@@ -7,7 +7,17 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ConfChangeType, type ConfChangeV2 } from "../wire/index.ts";
 
-const TESTDATA = join(import.meta.dirname, "testdata");
+/** A directory laid out like a checkout of etcd-io/raft, whose files are not in this repository. */
+const ETCD_ROOT = process.env["RAFT_SCENARIOS"] ?? "";
+const ETCD_FOLDERS = {
+  interaction: "testdata",
+  quorum: "quorum/testdata",
+  confchange: "confchange/testdata",
+};
+type Family = keyof typeof ETCD_FOLDERS;
+
+export const SKIP_ETCD_SCENARIOS =
+  ETCD_ROOT === "" && "etcd's scenarios: set RAFT_SCENARIOS to a checkout of etcd-io/raft";
 
 export interface Directive {
   /** Where it stands: `file:line`. */
@@ -21,14 +31,31 @@ export interface Directive {
   readonly expected: readonly string[];
 }
 
-export function scenarioFiles(family: string): string[] {
-  return readdirSync(join(TESTDATA, family))
-    .filter((name) => name.endsWith(".txt"))
-    .sort();
+export interface ScenarioFile {
+  /** For test names; etcd's begin with `etcd/`. */
+  readonly name: string;
+  readonly path: string;
 }
 
-export function readScenario(family: string, name: string): Directive[] {
-  const lines = readFileSync(join(TESTDATA, family, name), "utf8").split("\n");
+function filesIn(directory: string, prefix: string): ScenarioFile[] {
+  return readdirSync(directory)
+    .filter((name) => name.endsWith(".txt"))
+    .sort()
+    .map((name) => ({ name: prefix + name, path: join(directory, name) }));
+}
+
+export function etcdScenarioFiles(family: Family): ScenarioFile[] {
+  return ETCD_ROOT === "" ? [] : filesIn(join(ETCD_ROOT, ETCD_FOLDERS[family]), "etcd/");
+}
+
+/** The project's own, and etcd's if RAFT_SCENARIOS is set. */
+export function scenarioFiles(family: Family): ScenarioFile[] {
+  const own = filesIn(join(import.meta.dirname, "scenarios", family), "");
+  return [...own, ...etcdScenarioFiles(family)];
+}
+
+export function readScenario({ name, path }: ScenarioFile): Directive[] {
+  const lines = readFileSync(path, "utf8").split("\n");
   const directives: Directive[] = [];
   let at = 0;
   while (at < lines.length) {
