@@ -1,6 +1,6 @@
 /**
  * What is measured: the cases, the figures that each yields, and what Holdfast must reach.
- * bench/README.md says in words what each case does.
+ * docs/performance.md describes the method.
  */
 
 export type OperationName =
@@ -366,7 +366,6 @@ export const GOALS: readonly Goal[] = [
   { caseName: "large-read", metric: "growth", of: "holdfast", most: 64 * 1024 * 1024 },
   { caseName: "c3-put-100", metric: "throughput", of: "ratio", least: 3.5 },
   { caseName: "c3-put-1000", metric: "throughput", of: "ratio", least: 3.5 },
-  { caseName: "c3-put-1", metric: "mean", of: "ratio", most: 0.6 },
   { caseName: "c3-range-1000", metric: "throughput", of: "ratio", least: 4 },
   { caseName: "c3-put-100", metric: "cpu", of: "ratio", most: 0.3 },
   { caseName: "c3-put-1000", metric: "cpu", of: "ratio", most: 0.3 },

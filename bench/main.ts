@@ -1,9 +1,10 @@
 /**
  * `npm run bench`: runs every selected case on etcd and on Holdfast in turn (A B A B), then on a
- * null server for the generator's own ceiling, and prints ratios. README.md explains the method.
+ * null server for the generator's own ceiling, and prints ratios.
+ * docs/performance.md explains the method.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type BenchArgs, parseBenchArgs, type TargetName, USAGE, UsageError } from "./args.ts";
 import { type CaseSpec, CASES } from "./cases.ts";
@@ -20,7 +21,7 @@ import {
 } from "./targets.ts";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
-const RESULTS = fileURLToPath(new URL("RESULTS.md", import.meta.url));
+const RESULTS = fileURLToPath(new URL("../.cache/bench/report.md", import.meta.url));
 const NULL_SECONDS_MAX = 3;
 
 class Progress {
@@ -132,7 +133,11 @@ async function main(argv: readonly string[]): Promise<number> {
   if (args.jsonPath !== undefined) {
     writeFileSync(args.jsonPath, `${JSON.stringify({ facts, samples }, null, 2)}\n`);
   }
-  if (args.writesResults) writeFileSync(RESULTS, resultsPage(facts, tables));
+  if (args.writesResults) {
+    mkdirSync(dirname(RESULTS), { recursive: true });
+    writeFileSync(RESULTS, resultsPage(facts, tables));
+    process.stderr.write(`report written to ${RESULTS}\n`);
+  }
   return failures === 0 ? 0 : 1;
 }
 

@@ -1,4 +1,4 @@
-/** The page that keeps the figures: bench/RESULTS.md. */
+/** The report of a run: its command, machine, versions and tables. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { cpus, release, totalmem } from "node:os";
@@ -41,8 +41,7 @@ function holdfastVersion(): string {
 export function resultsPage(facts: RunFacts, tables: string): string {
   return `# Side by side with etcd
 
-Written by \`${facts.command}\` on ${facts.date} UTC; README.md says what each case does and how to
-read the figures.
+Written by \`${facts.command}\` on ${facts.date} UTC; docs/performance.md has the method.
 
 Machine: ${facts.machine}; Node ${facts.node}; etcd ${facts.etcd}; Holdfast ${facts.holdfast}.
 Servers and generator share the cores.

@@ -1,46 +1,136 @@
-/** Pages for operators: what they point to is there. */
+/** The manual: its links resolve, what it names exists, and its marked examples run. */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { ROOT } from "./harness/process.ts";
+import { readCommandLine } from "../src/server/config/command-line.ts";
+import { resolveConfig } from "../src/server/config/server-config.ts";
+import { anchorsOf, linksOf, type Page, parsePage, readPages } from "./harness/pages.ts";
+import { poll, ROOT, run, type Server, start, temporaryDirectory } from "./harness/process.ts";
+import { Shell } from "./harness/shell.ts";
 
-const OPERATING = "docs/operating";
+const PAGES = readPages();
+const DEFAULT_ADDRESS = /(?:127\.0\.0\.1|localhost):2379/g;
+const BACKUP_LOCATION = "/backup/holdfast";
+const HAS_CURL = spawnSync("curl", ["--version"]).status === 0;
+const EXAMPLE_MS_MAX = 180_000;
 
-function pages(): string[] {
-  const names = readdirSync(join(ROOT, OPERATING)).filter((name) => name.endsWith(".md"));
-  return [...names.map((name) => `${OPERATING}/${name}`), "deploy/README.md"];
+function pageAt(path: string): Page {
+  return PAGES.find((page) => page.path === path) ?? assert.fail(`no page ${path}`);
 }
 
-function textOf(page: string): string {
-  return readFileSync(join(ROOT, page), "utf8");
+/** Whether a path from the root exists and, if it ends in `#anchor`, has that heading. */
+function resolves(target: string): boolean {
+  const [path = "", anchor] = target.split("#");
+  if (!existsSync(join(ROOT, path))) return false;
+  return anchor === undefined || anchorsOf(pageAt(path)).includes(anchor);
 }
 
-test("docs: every link of a page for operators leads to a file", () => {
-  let links = 0;
-  for (const page of pages()) {
-    for (const [, target = ""] of textOf(page).matchAll(/\]\(([^)#]+)(?:#[^)]*)?\)/g)) {
-      if (/^https?:/.test(target)) continue;
-      links += 1;
-      assert.ok(existsSync(join(ROOT, dirname(page), target)), `${page}: ${target}`);
+function brokenLinks(page: Page): string[] {
+  const fromRoot = (link: string): string =>
+    link.startsWith("#") ? page.path + link : join(dirname(page.path), link);
+  return linksOf(page)
+    .filter((link) => !resolves(fromRoot(link)))
+    .map((link) => `${page.path}: ${link}`);
+}
+
+test("docs: every link leads to a file, and every anchor to a heading", () => {
+  assert.ok(PAGES.flatMap(linksOf).length > 100);
+  assert.deepEqual(PAGES.flatMap(brokenLinks), []);
+});
+
+test("docs: a missing file and a missing heading → both reported", () => {
+  const text = "[a](limits.md#requests) [b](limits.md#none) [c](none.md) `[d](code.md)`";
+  const broken = brokenLinks(parsePage("docs/x.md", text));
+  assert.deepEqual(broken, ["docs/x.md: limits.md#none", "docs/x.md: none.md"]);
+});
+
+test("docs: the README links every page under docs/", () => {
+  const linked = new Set(linksOf(pageAt("README.md")));
+  const paths = PAGES.map(({ path }) => path).filter((path) => path.startsWith("docs/"));
+  assert.deepEqual(
+    paths.filter((path) => !linked.has(path)),
+    [],
+  );
+});
+
+test("docs: source paths that pages name exist", () => {
+  const pattern = /`((?:src|test|tools|bench|bin|deploy)\/[\w./-]*)`/g;
+  const named = PAGES.flatMap(({ prose }) => [...prose.matchAll(pattern)]);
+  assert.ok(named.length > 30);
+  assert.deepEqual(
+    named.map(([, path = ""]) => path).filter((path) => !resolves(path)),
+    [],
+  );
+});
+
+test("docs: metrics that the operating pages name are in the reference", () => {
+  const reference = pageAt("docs/reference/metrics.md").text;
+  const named = PAGES.filter(({ path }) => path.startsWith("docs/operating/")).flatMap(
+    ({ prose }) => prose.match(/\b(?:etcd|holdfast|os|process)_[a-z_]+\b/g) ?? [],
+  );
+  assert.ok(named.length > 20);
+  assert.deepEqual(
+    named.filter((name) => !reference.includes(`| ${name} |`)),
+    [],
+  );
+});
+
+test("docs: every command line that starts a server is a valid configuration", () => {
+  const lines = PAGES.flatMap(({ blocks }) => blocks)
+    .filter(({ language }) => language === "sh")
+    .flatMap(({ code }) => code.replaceAll("\\\n", " ").split("\n"))
+    .filter((line) => /^holdfast --(?!version|help)/.test(line));
+  assert.ok(lines.length > 5);
+  for (const line of lines) {
+    const words = line.replace(/\s+#.*/, "").split(/\s+/);
+    assert.doesNotThrow(() => resolveConfig(readCommandLine(words.slice(1)).settings), line);
+  }
+});
+
+/** A member for one page's examples, with backups if the page restores them. */
+async function memberFor(script: string, backups: string): Promise<Server> {
+  if (!script.includes(BACKUP_LOCATION)) return await start("holdfast");
+  const server = await start("holdfast", { flags: ["--backup-location", backups] });
+  const files = (): string[] => readdirSync(backups, { recursive: true, encoding: "utf8" });
+  await poll("first backup", () => files().some((name) => name.endsWith(".db")), EXAMPLE_MS_MAX);
+  return server;
+}
+
+for (const { path, blocks } of PAGES) {
+  const marked = blocks.filter(({ marker }) => marker !== undefined);
+  if (marked.length === 0) continue;
+
+  const skip = !HAS_CURL && marked.some(({ code }) => code.includes("curl ")) && "needs curl";
+
+  test(`docs: the marked examples of ${path} run`, { skip }, async (t) => {
+    const commands = marked.filter(({ language }) => language === "sh");
+    const script = commands.map(({ code }) => code).join("");
+    const backups = temporaryDirectory("docs-backups");
+    const server = await memberFor(script, backups);
+    t.after(() => server.dispose());
+    const shell = new Shell(temporaryDirectory("docs"));
+    const localize = (code: string): string =>
+      code.replace(DEFAULT_ADDRESS, server.address).replaceAll(BACKUP_LOCATION, backups);
+
+    const prelude = `set -ex\nexport ETCDCTL_ENDPOINTS=${server.address}\n`;
+    const result = await shell.run(prelude + localize(script), EXAMPLE_MS_MAX);
+    assert.equal(result.code, 0, result.stdout + result.stderr);
+
+    for (const { language, code, marker = "" } of marked) {
+      if (language === "sh") continue;
+      const expected = /^: prints "(.+)"$/.exec(marker)?.[1];
+      assert.ok(language === "ts" && expected !== undefined, `cannot run: ${code}`);
+      const file = join(shell.directory, "example.mts");
+      const program = localize(code)
+        .replace('"holdfast/client"', JSON.stringify(join(ROOT, "src/client/index.ts")))
+        .replace('"holdfast"', JSON.stringify(join(ROOT, "src/index.ts")));
+      writeFileSync(file, program);
+      const options = { cwd: shell.directory, deadlineMs: EXAMPLE_MS_MAX };
+      const { code: exitCode, stdout, stderr } = await run(process.execPath, [file], options);
+      assert.equal(exitCode, 0, stderr);
+      assert.ok(stdout.includes(expected), stdout);
     }
-  }
-  assert.ok(links > 50, String(links));
-});
-
-test("docs: every page for operators is in the table of pages", () => {
-  const index = textOf(`${OPERATING}/README.md`);
-  for (const name of readdirSync(join(ROOT, OPERATING))) {
-    if (name !== "README.md") assert.ok(index.includes(`(${name})`), name);
-  }
-});
-
-test("docs: every test that the runbooks name is there, and each row of steps names one", () => {
-  const text = textOf(`${OPERATING}/runbooks.md`);
-  const named = [...text.matchAll(/`(test\/[\w/.-]+\.test\.ts)`/g)].map(([, path = ""]) => path);
-  for (const path of named) assert.ok(existsSync(join(ROOT, path)), path);
-  const steps = text.slice(text.indexOf("| task |"), text.indexOf("## The Wire runbook"));
-  const rows = steps.trim().split("\n").slice(2);
-  assert.ok(rows.length >= 10);
-  for (const row of rows) assert.match(row, /`test\/|the tests of|as rolling restart/, row);
-});
+  });
+}

@@ -13,15 +13,15 @@ import {
   TABLE_PATH,
 } from "./surface.ts";
 
-test("surface: the table says of each id what the tests prove", () => {
+test("surface: the table says of each id whether a test names it", () => {
   const rows = parseTable(readFileSync(TABLE_PATH, "utf8"));
   assert.ok(rows.length > 150);
   const problems = findProblems(rows, namedIds(readTests(ROOT)));
-  assert.deepEqual(problems, [], "node tools/surface.ts --rewrite marks what is proven by now");
+  assert.deepEqual(problems, [], "node tools/surface.ts --rewrite marks what is tested by now");
 });
 
 test("surface: the page of differences from etcd 3.4 lists those that the comparison knows", () => {
-  const page = readFileSync(join(ROOT, "docs", "reference", "differences.md"), "utf8");
+  const page = readFileSync(join(ROOT, "docs", "compatibility.md"), "utf8");
   const listed = [...page.matchAll(/^\| ([A-Z]{2}-\d{2}) \|/gm)].map((match) => match[1]);
   const known = new Set(listed);
   const missing = KNOWN_DIFFERENCES.map((difference) => difference.id).filter(
@@ -31,7 +31,7 @@ test("surface: the page of differences from etcd 3.4 lists those that the compar
 });
 
 const TABLE =
-  "| KV-01 | a | proven |\n| KV-02 | b | open |\n| GW-01 … GW-08 | c | later: gateway |\n";
+  "| KV-01 | a | tested |\n| KV-02 | b | open |\n| GW-01 … GW-08 | c | later: gateway |\n";
 const tests = (...titles: string[]): Map<string, string> =>
   new Map(
     titles.map((title, i) => [`src/${i}.test.ts`, `test("${title}", () => {\n  f("KV-09");\n});`]),
@@ -44,11 +44,11 @@ test("surface: ids in titles count, those in bodies and comments do not", () => 
   assert.deepEqual([...named.keys()].sort(), ["KV-01", "RS-01", "TX-02"]);
 });
 
-test("surface: proven without a test, tested but open, and unknown ids → each named", () => {
+test("surface: tested without a test, tested but open, and unknown ids → each named", () => {
   const rows = parseTable(TABLE);
   assert.deepEqual(findProblems(rows, namedIds(tests("KV-01"))), []);
   assert.deepEqual(findProblems(rows, namedIds(tests("KV-02 KV-77"))), [
-    "KV-01 is proven by no test's name",
+    "KV-01 is marked tested, but no test names it",
     "src/0.test.ts names KV-02, which the table calls open",
     "src/0.test.ts names KV-77, which is not in the table",
   ]);
@@ -59,10 +59,10 @@ test("surface: proven without a test, tested but open, and unknown ids → each 
   ]);
 });
 
-test("surface: rewriting moves rows between open and proven and leaves the rest", () => {
+test("surface: rewriting moves rows between open and tested and leaves the rest", () => {
   const named = namedIds(tests("KV-02"));
   assert.equal(
     rewrite(TABLE, named),
-    "| KV-01 | a | open |\n| KV-02 | b | proven |\n| GW-01 … GW-08 | c | later: gateway |\n",
+    "| KV-01 | a | open |\n| KV-02 | b | tested |\n| GW-01 … GW-08 | c | later: gateway |\n",
   );
 });

@@ -1,6 +1,6 @@
 /**
- * Compares docs/reference/surface.md with the names of the tests. `node tools/surface.ts --rewrite`
- * marks what tests prove.
+ * Compares surface-table.txt with the names of the tests. `node tools/surface.ts --rewrite` marks
+ * the rows that tests name.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -12,13 +12,13 @@ export interface Row {
   readonly first: string;
   readonly last: string;
   readonly statement: string;
-  /** "proven", "open", "later: why", "differs: why". */
+  /** "tested", "open", "later: why", "differs: why". */
   readonly state: string;
 }
 
 const ID = /\b(?:[A-Z]{2}|V2)-\d{2}\b/g;
 const ROW = /^\| ((?:[A-Z]{2}|V2)-\d{2})(?: … ((?:[A-Z]{2}|V2)-\d{2}))? \| (.+) \| (.+) \|$/;
-const STATE = /^(?:proven|open|later: .+|differs: .+)$/;
+const STATE = /^(?:tested|open|later: .+|differs: .+)$/;
 
 export function parseTable(markdown: string): Row[] {
   const rows: Row[] = [];
@@ -69,8 +69,8 @@ export function findProblems(rows: readonly Row[], named: ReadonlyMap<string, st
     if (!STATE.test(row.state))
       problems.push(`${row.first}: state "${row.state}" is none of the four`);
     const isNamed = [...named.keys()].some((id) => covers(row, id));
-    if (row.state === "proven" && !isNamed)
-      problems.push(`${row.first} is proven by no test's name`);
+    if (row.state === "tested" && !isNamed)
+      problems.push(`${row.first} is marked tested, but no test names it`);
   }
   for (const [id, path] of named) {
     const row = rows.find((candidate) => covers(candidate, id));
@@ -80,14 +80,14 @@ export function findProblems(rows: readonly Row[], named: ReadonlyMap<string, st
   return problems;
 }
 
-/** The table with "open" and "proven" as the tests have it. */
+/** The table with "open" and "tested" as the tests have it. */
 export function rewrite(markdown: string, named: ReadonlyMap<string, string>): string {
   const lines = markdown.split("\n").map((line) => {
     const [row] = parseTable(line);
-    if (row === undefined || (row.state !== "open" && row.state !== "proven")) return line;
+    if (row === undefined || (row.state !== "open" && row.state !== "tested")) return line;
     const isNamed = [...named.keys()].some((id) => covers(row, id));
     const id = row.first === row.last ? row.first : `${row.first} … ${row.last}`;
-    return `| ${id} | ${row.statement} | ${isNamed ? "proven" : "open"} |`;
+    return `| ${id} | ${row.statement} | ${isNamed ? "tested" : "open"} |`;
   });
   return lines.join("\n");
 }
@@ -113,6 +113,6 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const rows = parseTable(readFileSync(TABLE_PATH, "utf8"));
   for (const problem of findProblems(rows, named)) console.log(problem);
   const open = rows.filter((row) => row.state === "open").map((row) => row.first);
-  console.log(`${rows.filter((row) => row.state === "proven").length} proven`);
+  console.log(`${rows.filter((row) => row.state === "tested").length} tested`);
   console.log(`${open.length} open: ${open.join(" ")}`);
 }

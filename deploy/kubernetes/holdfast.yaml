@@ -12,7 +12,7 @@
 #
 # A member keeps its data in a volume of its own, through restarts, upgrades and moves to another
 # node. A volume that is lost for good is not mended by the StatefulSet: an empty directory refuses
-# to start as a member that its cluster knows. See docs/operating/replace.md.
+# to start as a member that its cluster knows. See docs/operating/cluster.md.
 ---
 apiVersion: v1
 kind: Service

@@ -1,0 +1,53 @@
+/** The Markdown pages of the repository, parsed as far as the documentation tests need. */
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT } from "./process.ts";
+
+export interface CodeBlock {
+  readonly language: string;
+  readonly code: string;
+  /** What follows `test` in a `<!-- test ... -->` line above the block; undefined without one. */
+  readonly marker: string | undefined;
+}
+
+export interface Page {
+  /** From the root of the repository. */
+  readonly path: string;
+  readonly text: string;
+  /** The text without code blocks. */
+  readonly prose: string;
+  readonly blocks: readonly CodeBlock[];
+}
+
+const CODE_BLOCK = /^(?:<!-- test(.*) -->\n)?```(\w*)\n([^]*?)^```$/gm;
+
+export function parsePage(path: string, text: string): Page {
+  const blocks = [...text.matchAll(CODE_BLOCK)].map(([, marker, language = "", code = ""]) => ({
+    language,
+    code,
+    marker,
+  }));
+  return { path, text, prose: text.replace(CODE_BLOCK, ""), blocks };
+}
+
+export function readPages(): Page[] {
+  return globSync(["*.md", "{docs,bench,deploy,src,test}/**/*.md"], { cwd: ROOT })
+    .toSorted()
+    .map((path) => parsePage(path, readFileSync(join(ROOT, path), "utf8")));
+}
+
+/** Targets of the links that stay within the repository. */
+export function linksOf(page: Page): string[] {
+  const links = page.prose.replace(/`[^`\n]*`/g, "").matchAll(/\]\(([^)\s]+)\)/g);
+  return [...links].map(([, target = ""]) => target).filter((target) => !/^https?:/.test(target));
+}
+
+/** The anchors that GitHub makes of the headings. */
+export function anchorsOf(page: Page): string[] {
+  return [...page.prose.matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) =>
+    heading
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N} _-]/gu, "")
+      .replaceAll(" ", "-"),
+  );
+}
