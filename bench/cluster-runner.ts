@@ -18,7 +18,10 @@ import type { RunSettings } from "./runner.ts";
 import type { ServerProgram } from "./targets.ts";
 
 const SETTLE_MS = 2_000;
-/** Three processes share the cores, so that each takes longer to compile itself (decision 0041). */
+/**
+ * Three processes share the cores, so that each takes longer to compile itself
+ * (docs/performance.md).
+ */
 const WARMUP_FACTOR = 5;
 /** Puts a second beside which members come and go; a gap is known to a millisecond. */
 const FAILOVER_RATE = 1_000;

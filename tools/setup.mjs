@@ -117,8 +117,8 @@ const PROGRAM_FILES = [
 
 /**
  * Joins the modules of the program into few files, in `program/` beside them: to find, read and
- * link some hundred modules was half the time of a member's start (decision 0037). The maps lead
- * profiles back to the rooms.
+ * link some hundred modules was half the time of a member's start (docs/design/runtime.md). The
+ * maps lead profiles back to the rooms.
  */
 function bundle(directory) {
   const flags = ["--bundle", "--splitting", "--format=esm", "--platform=node", "--target=node24"];

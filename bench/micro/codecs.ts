@@ -1,7 +1,7 @@
 /**
  * Hand-written codecs against the generated ones: `node bench/micro/codecs.ts`.
  *
- * Targets (docs/decisions/0004-codecs.md): PutRequest decode 0.2 us, RangeResponse of one pair
+ * Targets (per message): PutRequest decode 0.2 us, RangeResponse of one pair
  * encode 0.3 us, at a key of 8 and a value of 256 bytes.
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";

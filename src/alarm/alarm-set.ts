@@ -5,7 +5,7 @@
  * client may activate an alarm for any member id, so the set has a limit (ALARMS_MAX) that is part
  * of the state machine: every member refuses the same entry.
  *
- * Source: surface 6 (MA-01, MA-02), 19 (bucket `alarm`: marshalled AlarmMember -> empty).
+ * Covers MA-01 and MA-02. Bucket `alarm`: marshalled AlarmMember -> empty.
  */
 import type { Backend } from "../backend/index.ts";
 import { MalformedError } from "../base/index.ts";

@@ -1,5 +1,5 @@
 /**
- * The row `confState` of table `meta`: raftpb.ConfState as JSON, under etcd's names (surface 19).
+ * The row `confState` of table `meta`: raftpb.ConfState as JSON, under etcd's names.
  * Its ids are bare numbers up to 2^64 - 1, which JSON.parse alone would round (DV-10).
  */
 import type { ConfState } from "../wire/index.ts";

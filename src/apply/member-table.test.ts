@@ -10,7 +10,7 @@ const FULL = {
   clientUrls: ["http://10.0.0.1:2379", "unix://x:0"],
 };
 
-test("member row: the id is a bare number, empty fields are left out (surface 15.5, DV-10)", () => {
+test("member row: the id is a bare number, empty fields are left out (DV-10)", () => {
   const bare = { id: 5n, peerUrls: ["http://a:1"], isLearner: false, name: "", clientUrls: [] };
   assert.equal(encodeMemberRecord(bare), '{"id":5,"peerURLs":["http://a:1"]}');
   const text = encodeMemberRecord(FULL);

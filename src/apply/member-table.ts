@@ -1,5 +1,5 @@
 /**
- * Rows of the tables `members` and `members_removed`: id in hex -> JSON (surface 15.5, 19). The id
+ * Rows of the tables `members` and `members_removed`: id in hex -> JSON. The id
  * in the JSON is a bare number up to 2^64 - 1, which JSON.parse alone would round (DV-10).
  */
 import type { Backend, Row } from "../backend/index.ts";

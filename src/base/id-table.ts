@@ -5,8 +5,8 @@
  * A Map is not good at that. V8 gives it a new table whenever as many entries were deleted as it
  * had room for, and each old table points to the next. Once one of them is old garbage, all that
  * follow it are kept, with every value they ever held, until the next full collection: two thirds
- * of what a member under load promoted to the old heap (decision 0038). Here deleted values leave
- * no trace.
+ * of what a member under load promoted to the old heap (docs/design/runtime.md). Here deleted
+ * values leave no trace.
  *
  * Open addressing with linear probing; a deletion moves those behind it up (Knuth, 6.4, R).
  */

@@ -30,7 +30,7 @@ test("http get: any status → the page", async (t) => {
   assert.deepEqual(page, { status: 503, body: "no" });
 });
 
-test("http get: accepted and never answered → an error at the bound, no wait (BT-d6)", async (t) => {
+test("http get: accepted and never answered → an error at the bound, no wait", async (t) => {
   const url = await serving(t, undefined);
   const begin = performance.now();
   await assert.rejects(httpGet(url, { tls: undefined, timeoutMs: 50 }), {
@@ -40,7 +40,7 @@ test("http get: accepted and never answered → an error at the bound, no wait (
   assert.ok(performance.now() - begin < GENEROUS_MS / 2);
 });
 
-test("http get: half an answer → an error at the bound (BT-d6)", async (t) => {
+test("http get: half an answer → an error at the bound", async (t) => {
   const url = await serving(t, "HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nhalf");
   await assert.rejects(httpGet(url, { tls: undefined, timeoutMs: GENEROUS_MS }), HttpGetError);
 });

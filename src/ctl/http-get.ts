@@ -40,7 +40,7 @@ export function httpGet(url: string, { tls, timeoutMs }: HttpGetOptions): Promis
   const isTls = page.protocol === "https:";
   return new Promise((resolve, reject) => {
     const options = { agent: false, socketPath, ...(isTls && tlsOptions(tls)) };
-    // Not by an import, which would load all of fetch with it (decision 0031).
+    // Not by an import, which would load all of fetch with it (docs/design/runtime.md).
     const { request } = process.getBuiltinModule(isTls ? "node:https" : "node:http");
     const call = request(page, options);
     const fail = (error: Error & { code?: string }): void => {

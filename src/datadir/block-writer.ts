@@ -5,7 +5,7 @@
  *
  * Logs on the same disk wait for a durable block, so blocks are small, and the sender waits for
  * them: a busy machine takes in less than an idle one. They grow only where each takes so long that
- * a large store would not come to its end (decision 0047).
+ * a large store would not come to its end (docs/design/replication.md).
  */
 import { alignedBuffer } from "../base/index.ts";
 import type { Clock } from "../io/index.ts";

@@ -1,5 +1,5 @@
 /**
- * What a member keeps of its lives (decision 0029), in <data>/member/epoch: JSON, sealed
+ * What a member keeps of its lives (docs/design/integrity.md), in <data>/member/epoch: JSON, sealed
  * (sealed-file.ts), of the present one, durable before a word of it is said.
  */
 import type { Disk } from "../io/index.ts";

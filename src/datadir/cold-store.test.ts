@@ -1,4 +1,6 @@
-/** What a store's way to another member leaves in the system's cache (decision 0047). */
+/**
+ * What a store's way to another member leaves in the system's cache (docs/design/replication.md).
+ */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

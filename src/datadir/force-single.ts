@@ -1,5 +1,5 @@
 /**
- * `--force-new-cluster`: what the log of one member must say so that it goes on alone (surface 12).
+ * `--force-new-cluster`: what the log of one member must say so that it goes on alone.
  *
  * The end of the log stays, though nobody knows whether it was committed: a write that was
  * acknowledged may be known as committed only to the members that are lost. (etcd drops it.) Only

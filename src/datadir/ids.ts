@@ -1,6 +1,5 @@
 /**
- * Member and cluster ids, as etcd derives them, so that the same flags give the same ids
- * (surface 15.6).
+ * Member and cluster ids, as etcd derives them, so that the same flags give the same ids.
  */
 import type { Digests } from "../io/index.ts";
 

@@ -1,5 +1,5 @@
 /**
- * Whether a row of an image can stand in a store (surface 19). What a store decodes when it is
+ * Whether a row of an image can stand in a store. What a store decodes when it is
  * opened must decode; what it only hands on may be anything.
  */
 import { decodeMemberRecord } from "../apply/index.ts";

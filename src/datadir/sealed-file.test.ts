@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sealed, unsealed } from "./sealed-file.ts";
 
-test("sealed file: any one byte becomes any other → the text is still known (BT-f3)", () => {
+test("sealed file: any one byte becomes any other → the text is still known", () => {
   for (const text of ["holdfast 1", '{"epoch":7,"nonce":1,"base":0,"lost":"größer"}', ""]) {
     const bytes = sealed(text);
     for (let at = 0; at < bytes.length; at += 1) {

@@ -48,7 +48,7 @@ export async function openStoreImage(
 
 /**
  * Then to send it through the system's cache would push out what is in use there, for pages that
- * nobody asks for (decision 0047). By trying, since Node has no mincore(2).
+ * nobody asks for (docs/design/replication.md). By trying, since Node has no mincore(2).
  */
 async function isMostlyUncached(store: StoreFile, disk: Disk): Promise<boolean> {
   if (disk.fetchedBytes === undefined) return false;

@@ -122,7 +122,10 @@ async function move(disk: Disk, source: string, target: string): Promise<void> {
   }
 }
 
-/** Durably, piece by piece: logs on the same disk would wait long for one sync (decision 0040). */
+/**
+ * Durably, piece by piece: logs on the same disk would wait long for one sync
+ * (docs/design/replication.md).
+ */
 async function copy(
   source: OpenFile,
   target: OpenFile,

@@ -1,7 +1,7 @@
 /**
- * What the others are known to have promised (decision 0029), in <data>/member/floors: the same
- * note in two slots, each with its length and CRC-32C. They are written in place, one after the
- * other, so that a crash or a byte that rots costs one of them, and a full disk neither.
+ * What the others are known to have promised (docs/design/integrity.md), in <data>/member/floors:
+ * the same note in two slots, each with its length and CRC-32C. They are written in place, one
+ * after the other, so that a crash or a byte that rots costs one of them, and a full disk neither.
  */
 import { assert, crc32c } from "../base/index.ts";
 import type { Disk } from "../io/index.ts";

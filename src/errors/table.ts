@@ -9,7 +9,7 @@
  * Where etcd lets a refusal slip out as Unknown although its own table says otherwise (FR-31), the
  * declared code is sent. docs/reference/errors.md lists the rows for users; a test compares them.
  *
- * Source: surface 1.5, FR-31, FR-32, WA-03, WA-04, sections 8 and 9.
+ * Covers FR-31, FR-32, WA-03 and WA-04.
  */
 import { Code } from "./code.ts";
 import { EtcdError } from "./error.ts";

@@ -1,4 +1,4 @@
-/** Counters of one method, in the terms of the grpc_server_* metrics (surface section 14). */
+/** Counters of one method, in the terms of the grpc_server_* metrics. */
 export class MethodStats {
   /** "etcdserverpb.KV". */
   readonly service: string;

@@ -1,7 +1,7 @@
 /**
  * Reads and writes of a plain socket past Node's streams, whose objects and buffers for each of
- * them are a twentieth of what a single put waits for (decision 0045). Whatever is not the simple
- * case stays the stream's: bytes that have to wait, TLS, errors, the end.
+ * them are a twentieth of what a single put waits for (docs/design/runtime.md). Whatever is not the
+ * simple case stays the stream's: bytes that have to wait, TLS, errors, the end.
  *
  * Node has no public way to either for a socket that it has made itself. This file knows the inside
  * of one major version; with any other, all goes through the stream.

@@ -44,7 +44,7 @@ const actions = (done: readonly string[]) => done.filter((line) => !line.startsW
 
 // A leader that had gone wrong, one member that had been right up to shortly before and did not
 // answer since, one that was right: the two were taken for a majority against the third.
-test("consistency: agreement from before the difference → does not count; who differs is not accused, nor given a store (BT-f1)", () => {
+test("consistency: agreement from before the difference → does not count; who differs is not accused, nor given a store", () => {
   const { consistency, state } = setUp();
   const right = apply(new StateChain(0, undefined), 10);
   apply(apply(state.chain, 10), 20, 2);
@@ -59,7 +59,7 @@ test("consistency: agreement from before the difference → does not count; who 
   assert.deepEqual(actions(state.done), ["raise 1", "hand over 2,3"]);
 });
 
-test("consistency: a state that a majority has at an index, or has had before → attested there, and not yet (BT-f2)", () => {
+test("consistency: a state that a majority has at an index, or has had before → attested there, and not yet", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 10);
   assert.equal(consistency.isAttested(10, 3n), false);
@@ -73,7 +73,7 @@ test("consistency: a state that a majority has at an index, or has had before �
 
 // Answers to appends name an index that may be older than that of the heartbeat before: with each
 // one the difference was forgotten, and the store of a leader that had gone wrong given away.
-test("consistency: a member that differs says what it had before that → it differs still, and writes stop in time (BT-f1)", () => {
+test("consistency: a member that differs says what it had before that → it differs still, and writes stop in time", () => {
   const { consistency, state } = setUp();
   const right = apply(new StateChain(0, undefined), 10);
   const before = right.current;
@@ -91,7 +91,7 @@ test("consistency: a member that differs says what it had before that → it dif
   assert.deepEqual(actions(state.done), ["raise 0"]);
 });
 
-test("consistency: a member that agreed says what it had before that → it is still known to have agreed (BT-f2)", () => {
+test("consistency: a member that agreed says what it had before that → it is still known to have agreed", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 20);
   consistency.reported(2n, state.chain.current);
@@ -101,7 +101,7 @@ test("consistency: a member that agreed says what it had before that → it is s
 
 // A leader that had gone wrong was contradicted by one of two others, lost the lead, got it again
 // with the vote of the other, which lagged, and gave it its store: the wrong state had a majority.
-test("consistency: who was contradicted before it lost the lead → its store is still not given away, until a majority has its state (BT-f2)", () => {
+test("consistency: who was contradicted before it lost the lead → its store is still not given away, until a majority has its state", () => {
   const { consistency, state } = setUp();
   const right = apply(new StateChain(0, undefined), 10);
   const lagging = right.current;
@@ -120,7 +120,7 @@ test("consistency: who was contradicted before it lost the lead → its store is
   assert.equal(consistency.isDoubted, false, "two of three have one state");
 });
 
-test("consistency: who was contradicted, and is so no more → no doubt is left (BT-f2)", () => {
+test("consistency: who was contradicted, and is so no more → no doubt is left", () => {
   const ends: ((set: ReturnType<typeof setUp>, members: bigint[]) => void)[] = [
     ({ consistency, state }) => consistency.reported(3n, state.chain.current),
     ({ state }) => state.quarantined.push(3n),
@@ -145,7 +145,7 @@ test("consistency: who was contradicted, and is so no more → no doubt is left 
 
 // Doubts were kept in memory alone: a leader that had gone wrong and was started again while the
 // only member that had contradicted it was cut off gave its store to one that lagged.
-test("consistency: who was contradicted starts again, without who contradicted it → its store is not given away, until that one agrees (BT-f2)", async () => {
+test("consistency: who was contradicted starts again, without who contradicted it → its store is not given away, until that one agrees", async () => {
   const medium = new MemoryMedium();
   const backend = new MemoryBackend({ medium });
   const before = setUp([1n, 2n, 3n], backend);
@@ -162,7 +162,7 @@ test("consistency: who was contradicted starts again, without who contradicted i
   assert.deepEqual(state.doubts.ids, []);
 });
 
-test("consistency: most voters need a store, nobody is left to contradict → uncontested; who contradicts, or has not been heard, is to be waited for (BT-f2)", () => {
+test("consistency: most voters need a store, nobody is left to contradict → uncontested; who contradicts, or has not been heard, is to be waited for", () => {
   const { consistency, state } = setUp([1n, 2n, 3n, 4n]);
   apply(state.chain, 10);
   const isUncontested = () => consistency.isUncontested(10, 3n);
@@ -181,7 +181,7 @@ test("consistency: most voters need a store, nobody is left to contradict → un
 
 // The stamp of a leader that was removed since contradicted a member; without a majority that had
 // all of the log its store was given to nobody, and nothing was committed any more.
-test("consistency: a stamp contradicts, its leader is removed, most of the others need a store → no doubt is left (BT-f2)", () => {
+test("consistency: a stamp contradicts, its leader is removed, most of the others need a store → no doubt is left", () => {
   const members = [1n, 2n, 3n, 4n, 5n];
   const { consistency, state } = setUp(members);
   state.isLeader = false;
@@ -195,7 +195,7 @@ test("consistency: a stamp contradicts, its leader is removed, most of the other
   assert.equal(consistency.isDoubted, false);
 });
 
-test("consistency: a leader's stamp contradicts a member, which leads then → its store is given away when a majority has its state (BT-f2)", () => {
+test("consistency: a leader's stamp contradicts a member, which leads then → its store is given away when a majority has its state", () => {
   const { consistency, state } = setUp();
   state.isLeader = false;
   apply(state.chain, 10);
@@ -208,7 +208,7 @@ test("consistency: a leader's stamp contradicts a member, which leads then → i
   assert.equal(consistency.isDoubted, false);
 });
 
-test("consistency: a member that differs → its alarm, then a store until the alarm is gone (BT-f1)", () => {
+test("consistency: a member that differs → its alarm, then a store until the alarm is gone", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 10);
   const wrong = apply(new StateChain(0, undefined), 10, 2);
@@ -230,7 +230,7 @@ test("consistency: a member that differs → its alarm, then a store until the a
   assert.equal(actions(state.done).length, 3);
 });
 
-test("consistency: the leader differs → it hands over to those that agree, and serves no more (BT-f2)", () => {
+test("consistency: the leader differs → it hands over to those that agree, and serves no more", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 10, 2);
   const right = apply(new StateChain(0, undefined), 10);
@@ -243,7 +243,7 @@ test("consistency: the leader differs → it hands over to those that agree, and
   assert.equal(consistency.isSuspect, false);
 });
 
-test("consistency: who is ahead is compared when this member has come as far; who is behind what it remembers, later (BT-f6)", () => {
+test("consistency: who is ahead is compared when this member has come as far; who is behind what it remembers, later", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 10);
   const ahead = apply(new StateChain(0, undefined), 20, 1);
@@ -272,7 +272,7 @@ test("consistency: nobody can tell who is right → writes stop, at once or when
   assert.deepEqual(actions(three.state.done), ["raise 0"]);
 });
 
-test("consistency: a member alone whose log says that its state was another → writes stop (BT-f5)", () => {
+test("consistency: a member alone whose log says that its state was another → writes stop", () => {
   const { consistency, state } = setUp([1n]);
   apply(state.chain, 10);
   const entry = Buffer.from([0x22, 0]);
@@ -309,7 +309,7 @@ function setUpUnknowing(voters?: readonly bigint[]) {
 }
 
 // It put a digest of its own making into the log; who knew the right one was said to differ.
-test("consistency: a leader that does not know its digest → stamps none, and has that of who knows when all have answered (BT-f2)", () => {
+test("consistency: a leader that does not know its digest → stamps none, and has that of who knows when all have answered", () => {
   const { consistency, state, right } = setUpUnknowing();
   consistency.reported(3n, undefined);
   consistency.tick(0);
@@ -321,7 +321,7 @@ test("consistency: a leader that does not know its digest → stamps none, and h
   assert.deepEqual(state.done, []);
 });
 
-test("consistency: nobody knows the digest → the leader begins one when all have said so; alone, at once (BT-f5)", () => {
+test("consistency: nobody knows the digest → the leader begins one when all have said so; alone, at once", () => {
   const three = setUpUnknowing();
   three.consistency.reported(2n, undefined);
   three.consistency.tick(0);
@@ -335,7 +335,7 @@ test("consistency: nobody knows the digest → the leader begins one when all ha
 });
 
 // A leader of etcd compares nobody: two members may have differed for long when the next one leads.
-test("consistency: a leader that does not know its digest, the others contradict each other → it takes nobody's side, and writes stop (BT-f1)", () => {
+test("consistency: a leader that does not know its digest, the others contradict each other → it takes nobody's side, and writes stop", () => {
   const { consistency, state, right } = setUpUnknowing();
   const wrong = apply(new StateChain(0, undefined), 30, 2);
   const report = () => {
@@ -349,7 +349,7 @@ test("consistency: a leader that does not know its digest, the others contradict
   assert.deepEqual(actions(state.done), ["raise 0"]);
 });
 
-test("consistency: a leader that does not know its digest, who was found wrong has one → not taken over (BT-f1)", () => {
+test("consistency: a leader that does not know its digest, who was found wrong has one → not taken over", () => {
   const { consistency, state, right } = setUpUnknowing();
   state.quarantined = [3n];
   consistency.reported(2n, undefined);

@@ -6,7 +6,7 @@
  * serving, and is sent the leader's store; a leader in the minority stops serving and hands over;
  * where no majority is, the alarm is everybody's and writes stop until an operator has chosen.
  *
- * Source: decision 0028; seed-systems f.5 and f.6.
+ * See docs/design/integrity.md.
  */
 import { MessageType, readStamp, type StateDigest } from "../wire/index.ts";
 import { Comparison } from "./comparison.ts";

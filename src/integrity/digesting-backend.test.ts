@@ -18,7 +18,7 @@ function isAlike(change: (backend: Backend) => void, other: (backend: Backend) =
   return sameDigest(one.chain.current, two.chain.current);
 }
 
-test("digest: any difference in what an entry writes, and where → another digest (BT-f1)", () => {
+test("digest: any difference in what an entry writes, and where → another digest", () => {
   const put = (backend: Backend): unknown => backend.put("lease", bytes("k"), bytes("v"));
   assert.ok(isAlike(put, put));
   assert.ok(!isAlike(put, (backend) => backend.put("lease", bytes("k"), bytes("w"))));

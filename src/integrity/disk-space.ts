@@ -2,7 +2,7 @@
  * Keeps room on the disk for what must still work when it is nearly full: deletes, compactions,
  * leases, changes of the membership. Below that the NOSPACE alarm is raised, which refuses what
  * costs space on all members, before a write of the log or the store fails; it clears itself when
- * there is room again (QU-02, surface 6.1).
+ * there is room again (QU-02).
  */
 import type { Disk, Timer, Timers } from "../io/index.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Nodes of the consensus, each with its lives, one of whose disks goes back in time while its votes
- * and acknowledgements are still on their way (BT-d4). LIVES_SCHEDULES says how many times.
+ * and acknowledgements are still on their way. LIVES_SCHEDULES says how many times.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -269,7 +269,7 @@ async function schedule(seed: number, ids: readonly bigint[], isMutant: boolean)
   return world;
 }
 
-test(`lives: a disk goes back in time with its old votes and acknowledgements under way, ${SCHEDULES} schedules → one leader a term, what is committed stays (BT-d4)`, async () => {
+test(`lives: a disk goes back in time with its old votes and acknowledgements under way, ${SCHEDULES} schedules → one leader a term, what is committed stays`, async () => {
   let found = 0;
   for (let seed = 1; seed <= SCHEDULES; seed += 1) {
     const { breaches, found: now } = await schedule(seed, THREE, false);
@@ -279,7 +279,7 @@ test(`lives: a disk goes back in time with its old votes and acknowledgements un
   assert.ok(found > 0 && found < SCHEDULES, "some are found, others have lost nothing yet");
 });
 
-test("lives: the same of five, two of which may be gone, and the one that went back stands for election (BT-d4)", async () => {
+test("lives: the same of five, two of which may be gone, and the one that went back stands for election", async () => {
   let stoodEarly = 0;
   for (let seed = 1; seed <= SCHEDULES; seed += 1) {
     const world = await schedule(seed, FIVE, false);
@@ -289,7 +289,7 @@ test("lives: the same of five, two of which may be gone, and the one that went b
   assert.ok(stoodEarly > 0, "some stand before they were compared with all");
 });
 
-test("lives: the same where lives are not told apart → two leaders, or a commit that is lost (BT-d4)", async () => {
+test("lives: the same where lives are not told apart → two leaders, or a commit that is lost", async () => {
   for (let seed = 1; ; seed += 1) {
     assert.ok(seed < 400, "no schedule shows the difference");
     if ((await schedule(seed, THREE, true)).breaches.length > 0) return;

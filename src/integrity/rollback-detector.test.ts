@@ -40,7 +40,7 @@ function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false
 
 // A leader of three that two others had voted for was killed while its own vote was still on its
 // way to a slow disk, and was taken for one whose disk went back in time (seed 2634).
-test("lives: a leader whose own vote is not on its disk yet → nobody holds it to that term (BT-f6 BT-d4)", async () => {
+test("lives: a leader whose own vote is not on its disk yet → nobody holds it to that term", async () => {
   const { members, views, deliver } = pair();
   const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [
     RollbackDetector,

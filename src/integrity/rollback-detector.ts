@@ -1,6 +1,6 @@
 /**
  * Whether this member's disk went back in time, and what its peers may count on until that is known
- * (decision 0029).
+ * (docs/design/integrity.md).
  *
  * Every member keeps floors of the others (watermarks.ts). The first words that two members
  * exchange compare: each tells what it knows of the other, and each judges itself. Until that has

@@ -106,7 +106,7 @@ test("verifier: told when to begin → it does so then", async () => {
   await log.close();
 });
 
-test("verifier: a record that fails its checksum → told once a pass, and looked for again (BT-f3)", async () => {
+test("verifier: a record that fails its checksum → told once a pass, and looked for again", async () => {
   const { scrubber, log, state, run } = await setUp(10);
   const sound = state.backend;
   const rotten: Backend = Object.create(sound, {

@@ -22,7 +22,7 @@ test("chain: the same effects → the same digest at each index, also with rows 
   assert.equal(one.agrees({ ...other.current, a: 0 }), false);
 });
 
-test("chain: one entry with another effect → it differs there and for ever after (BT-f1)", () => {
+test("chain: one entry with another effect → it differs there and for ever after", () => {
   const mistakes: readonly (readonly number[])[] = [[], [1, 2], [2, 1], [3], [1, 2, 3, 3]];
   for (const rows of mistakes) {
     const right = new StateChain(0, undefined);

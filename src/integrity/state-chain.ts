@@ -12,7 +12,7 @@
  * It finds faults, not forgers: rows enter by their CRC-32C, which sees every burst of up to 32
  * bits, and any other difference but one in four billion.
  *
- * Source: decision 0028.
+ * See docs/design/integrity.md.
  */
 import { assert } from "../base/index.ts";
 import type { StateDigest } from "../wire/index.ts";

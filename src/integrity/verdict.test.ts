@@ -21,7 +21,7 @@ test("verdict: nobody differs → alike, whoever has not answered yet", () => {
   assert.deepEqual(verdictOf([member(2, true), member(3, undefined)], true), { kind: "alike" });
 });
 
-test("verdict: a majority agrees with the leader → the others are wrong, learners too (BT-f1)", () => {
+test("verdict: a majority agrees with the leader → the others are wrong, learners too", () => {
   const three = [member(2, true, [RIGHT]), member(3, false, [WRONG])];
   assert.deepEqual(verdictOf(three, true), { kind: "others", wrong: [3n] });
   const five = [member(2, true), member(3, false), member(4, false), member(5, true)];
@@ -32,7 +32,7 @@ test("verdict: a majority agrees with the leader → the others are wrong, learn
   assert.deepEqual(verdictOf(alone, true), { kind: "others", wrong: [2n] });
 });
 
-test("verdict: a majority agrees with each other and not with the leader → the leader is wrong (BT-f2)", () => {
+test("verdict: a majority agrees with each other and not with the leader → the leader is wrong", () => {
   const three = [member(2, false, [RIGHT]), member(3, false, [OTHER, RIGHT])];
   assert.deepEqual(verdictOf(three, true), { kind: "self", right: [2n, 3n] });
 });

@@ -21,7 +21,7 @@ test("floors: what an intact disk may show → no loss", () => {
   assert.equal(loss({ ackTerm: 5, match: 100 }), undefined);
 });
 
-test("floors: what no intact disk shows → the loss, in words (BT-d1)", () => {
+test("floors: what no intact disk shows → the loss, in words", () => {
   assert.match(loss({ epoch: 4 }) ?? "", /started 4 times, and its disk knows of 3/);
   assert.match(loss({ epoch: 3, nonce: 31 }) ?? "", /start number 3 happened twice/);
   assert.match(loss({ stable: 101 }) ?? "", /acknowledged index 101, and its log ends at 100/);

@@ -10,7 +10,7 @@ export interface Digests {
   sha256(): Digest;
   /**
    * AES-128-GMAC (NIST SP 800-38D) with zeros for key and nonce: 16 bytes that find faults and not
-   * forgers, in a third of the time of SHA-256 (decision 0047).
+   * forgers, in a third of the time of SHA-256 (docs/design/replication.md).
    */
   gmac(): Digest;
 }

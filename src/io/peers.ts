@@ -1,7 +1,7 @@
 /**
  * The members of one cluster to each other: `PeerNetwork` is what a member asks of the network
  * (peer/ speaks rafthttp; a simulator moves the messages itself), `PeerHandler` is what the network
- * tells a member. Source: surface 15.
+ * tells a member.
  */
 import type { Counter, Histogram } from "../base/index.ts";
 import type { Message } from "../wire/index.ts";
@@ -37,7 +37,7 @@ export interface LeaseAnswer {
   readonly keys: readonly string[];
 }
 
-/** A row of `/members` (surface 15.5). */
+/** A row of `/members`. */
 export interface PeerMember {
   readonly id: bigint;
   readonly name: string;

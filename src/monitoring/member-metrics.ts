@@ -1,4 +1,4 @@
-/** The member's metrics under etcd's names (surface 14). */
+/** The member's metrics under etcd's names. */
 import { type ErrorId, errors } from "../errors/index.ts";
 import type { Member, MemberMetrics } from "../member/index.ts";
 import { alarmName } from "../wire/index.ts";
@@ -144,7 +144,7 @@ function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
   ];
 }
 
-/** What no etcd has: integrity/ (decision 0028). */
+/** What no etcd has: integrity/ (docs/design/integrity.md). */
 function careMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
   return [
     gauge(

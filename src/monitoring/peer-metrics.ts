@@ -1,4 +1,4 @@
-/** What goes on between the members, under etcd's names (surface 14): one row a peer. */
+/** What goes on between the members, under etcd's names: one row a peer. */
 import type { Histogram } from "../base/index.ts";
 import type { PeerMetrics } from "../io/index.ts";
 import type { Labels, MetricSource } from "./exposition.ts";

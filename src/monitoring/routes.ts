@@ -1,4 +1,4 @@
-/** Plain HTTP on the client port (surface 10): health, checks, version, metrics, variables. */
+/** Plain HTTP on the client port: health, checks, version, metrics, variables. */
 import { formatDigest } from "../integrity/index.ts";
 import type { Member } from "../member/index.ts";
 import type { HttpHandler, HttpRequest, HttpResponse, Timers } from "../io/index.ts";

@@ -23,7 +23,7 @@ export function makeContext(options: PeerOptions): Context {
   };
 }
 
-/** Of every request to a peer (surface 15.2). */
+/** Of every request to a peer. */
 export function requestHeaders(context: Context): Record<string, string> {
   const { handler, serverVersion, holdfastVersion, peerUrls } = context;
   return {

@@ -1,5 +1,5 @@
 /**
- * The members of a cluster as JSON (surface 15.5). Ids are bare numbers of up to 64 bits, which
+ * The members of a cluster as JSON. Ids are bare numbers of up to 64 bits, which
  * JSON.parse would round, so they are taken from the text.
  */
 import type { PeerMember } from "../io/index.ts";

@@ -51,7 +51,7 @@ export class Peer {
   #isReporting = false;
   #isStopped = false;
 
-  /** A remote is sent to by POST alone: it is no member here (surface 15.2, X-PeerURLs). */
+  /** A remote is sent to by POST alone: it is no member here (X-PeerURLs). */
   constructor(
     context: Context,
     events: PeerEvents,

@@ -1,4 +1,4 @@
-/** rafthttp: how the members of a cluster speak to each other (surface 15). */
+/** rafthttp: how the members of a cluster speak to each other. */
 import { afterCallback } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
 import type {

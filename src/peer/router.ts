@@ -1,4 +1,4 @@
-/** Requests on the peer URLs (surface 15.1), with the refusals of surface 15.2. */
+/** Requests on the peer URLs, and why they are rejected. */
 import { errors, EtcdError } from "../errors/index.ts";
 import type {
   HttpHeaders,

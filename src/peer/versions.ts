@@ -1,4 +1,4 @@
-/** Whom a member may speak to: versions, cluster and names in the headers (PE-39, surface 15.2). */
+/** Whom a member may speak to: versions, cluster and names in the headers (PE-39). */
 import type { HttpHeaders } from "../io/index.ts";
 
 /** Members before it are not understood, and do not understand us. */

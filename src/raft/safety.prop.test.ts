@@ -46,7 +46,7 @@ for (const [changes, name] of CASES) {
         const cluster = run({ seed, size: changes === "none" ? 3 + (seed % 3) : 5, changes });
         assert.deepEqual(cluster.evidence, [], "nobody lost anything, so nobody is accused");
         // A leader that removes itself by a joint change can leave voters behind that wait for its
-        // vote: see docs/internals/raft.md.
+        // vote, because a configuration takes effect when it is applied.
         if (changes !== "joint") assert.ok(comesToLife(cluster), "without faults it goes on");
         cluster.checkLogMatching();
         applied += cluster.applied.size;

@@ -1,4 +1,4 @@
-/** etcdserverpb.Cluster (surface 5): who the members are, and changes of that. */
+/** etcdserverpb.Cluster: who the members are, and changes of that. */
 import { errors } from "../errors/index.ts";
 import type { Method, ServerStream } from "../grpc/index.ts";
 import { checkPeerUrls, type ClusterMember, type MembershipChange } from "../member/index.ts";

@@ -1,4 +1,4 @@
-/** etcdserverpb.Lease (surface 4). */
+/** etcdserverpb.Lease. */
 import { LEASE_TTL_SECONDS_MAX } from "../base/index.ts";
 import { bytesFromLatin1 } from "../base/index.ts";
 import { errors } from "../errors/index.ts";

@@ -1,4 +1,4 @@
-/** etcdserverpb.Maintenance (surface 6): about members, not about the keys. */
+/** etcdserverpb.Maintenance: about members, not about the keys. */
 import { errors } from "../errors/index.ts";
 import type { Method, ServerStream } from "../grpc/index.ts";
 import type { SnapshotStream } from "../member/index.ts";

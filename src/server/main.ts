@@ -8,7 +8,7 @@ import type { Verb } from "./config/command-line.ts";
 import { printAll, STDERR, STDOUT } from "./process/print.ts";
 
 // What V8 made of the files, kept beside them for the next start; where nothing can be written,
-// each start compiles anew (decision 0031).
+// each start compiles anew (docs/design/runtime.md).
 enableCompileCache(join(import.meta.dirname, "..", "..", ".cache", "code"));
 
 type Program = (parts: readonly string[]) => Promise<number>;

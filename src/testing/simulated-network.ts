@@ -100,7 +100,7 @@ export class SimulatedLink {
 export interface Endpoint extends OpenEndpointOptions {
   readonly openedMs: number;
   readonly peers: Map<bigint, readonly string[]>;
-  /** Who was heard from and is no member here: they say where they are reached (surface 15.2). */
+  /** Who was heard from and is no member here: they say where they are reached. */
   readonly remotes: Map<bigint, readonly string[]>;
   isListening: boolean;
 }

@@ -1,6 +1,6 @@
 /**
  * Brings records to the end of a segment in whole pages, past the system's cache: nobody reads them
- * soon, and to dirty a page, find it again and write it back takes longer (decision 0049).
+ * soon, and to dirty a page, find it again and write it back takes longer (docs/design/storage.md).
  *
  * The page in which the records before end is written again with them, and zeros fill the last one.
  * The disk gets what the cache would give it, so a crash tears nothing that it did not tear before.

@@ -30,7 +30,7 @@ test("verify: a sound log, while it is being written → all of it read, in piec
   await made.wal.close();
 });
 
-test("verify: one flipped bit anywhere in what was written → WalCorrupt with the file's name (BT-f3)", async () => {
+test("verify: one flipped bit anywhere in what was written → WalCorrupt with the file's name", async () => {
   const made = await threeSegments();
   const { disk, wal } = made;
   for (const [position, { path }] of wal.segments.entries()) {

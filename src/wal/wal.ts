@@ -7,7 +7,8 @@
  *
  * Segments are made full-sized, and zeros are written a few MB ahead of the tail in the background:
  * a durable write into blocks that exist needs no change of the file system's own structures, which
- * makes it up to half as long (decision 0005). The next segment is made before it is needed.
+ * makes it up to half as long (docs/design/storage.md). The next segment is made before it is
+ * needed.
  *
  * Invariant: at most one batch is being written; batches reach the disk in the order of the calls.
  * Errors: the first failed write is final. The batch and every later call reject with WalFailed;
@@ -78,7 +79,7 @@ const WAITING_BYTES_MAX = 512 * 1024 * 1024;
 /** The next segment is made when this much is left of the one in use. */
 const SPARE_BEFORE_BYTES = 16_000_000;
 const ZERO_AHEAD_BYTES = 4 * 1024 * 1024;
-/** After a larger batch the disk has enough to write without zeros (decision 0005). */
+/** After a larger batch the disk has enough to write without zeros (docs/design/storage.md). */
 const ZERO_AHEAD_BATCH_BYTES_MAX = 128 * 1024;
 
 export class Wal {

@@ -9,7 +9,7 @@ function roundTrip(operation: RaftOperation): RaftOperation {
   return decodeRaftRequest(marshalRaftRequest({ header, operation })).operation;
 }
 
-test("raft request: an incarnation beside the cluster version → read as it was written (BT-g6)", () => {
+test("raft request: an incarnation beside the cluster version → read as it was written", () => {
   const plain = { kind: "clusterVersionSet", version: "3.7.0" } as const;
   assert.deepEqual(roundTrip(plain), plain);
   const withOne = { ...plain, incarnation: "00112233445566aa" };

@@ -1,5 +1,5 @@
 /**
- * InternalRaftRequest: a proposal, as the data of a normal log entry (surface 16.1).
+ * InternalRaftRequest: a proposal, as the data of a normal log entry.
  *
  * etcd writes the fields in order of their numbers, so an operation below 100 stands before the
  * header and one above it behind. A request has one operation; where a hostile log holds several,

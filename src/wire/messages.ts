@@ -158,7 +158,7 @@ export interface LeaseKeepAliveResponse {
   ttlSeconds: number;
 }
 
-/** leasepb.Lease, as stored (surface 19). */
+/** leasepb.Lease, as stored. */
 export interface LeaseRecord {
   id: bigint;
   ttlSeconds: number;
@@ -208,7 +208,7 @@ export interface RaftRequestHeader {
   authRevision: number;
 }
 
-/** The oneof of InternalRaftRequest (surface 16.1), as far as it exists here. */
+/** The oneof of InternalRaftRequest, as far as it exists here. */
 export type RaftOperation =
   | { kind: "put"; put: PutRequest }
   | { kind: "deleteRange"; deleteRange: DeleteRangeRequest }
@@ -264,7 +264,7 @@ export const ConfChangeType = {
   ADD_LEARNER: 3,
 } as const;
 
-/** raftpb.ConfChange: data of a CONF_CHANGE entry; `context` is JSON (surface 16.2) or empty. */
+/** raftpb.ConfChange: data of a CONF_CHANGE entry; `context` is JSON or empty. */
 export interface ConfChange {
   id: bigint;
   type: number;
@@ -340,7 +340,10 @@ export interface Message {
   digest: StateDigest | undefined;
   /** A peer note (peer-note.ts), encoded; likewise. */
   note: Buffer | undefined;
-  /** No client watches or reads at the follower that sends this (decision 0048); likewise. */
+  /**
+   * No client watches or reads at the follower that sends this (docs/design/replication.md);
+   * likewise.
+   */
   isUnread: boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
  * What members tell each other about their lives, in a field of raftpb.Message that etcd does not
- * know and passes over (decision 0029).
+ * know and passes over (docs/design/integrity.md).
  *
  * A life is the time from one start of a member to its end: its epoch is higher than that of all
  * lives before, its nonce random. A floor is what a member is known to have promised: a later life

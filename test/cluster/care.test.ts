@@ -55,7 +55,7 @@ async function divergenceOn(node: ClusterNode, wrong: ClusterNode): Promise<void
 
 for (const part of ["follower", "leader"] as const) {
   for (const [name, mistake] of Object.entries(NAMES)) {
-    test(`care: on the ${part} ${name} → within a second it serves nobody, then it has the others' state; writes go on (BT-f1 BT-f2)`, async () => {
+    test(`care: on the ${part} ${name} → within a second it serves nobody, then it has the others' state; writes go on`, async () => {
       const cluster = await Cluster.start({ seed: 900, size: 3 });
       const workload = new Workload(cluster);
       const leader = await cluster.untilLeader();
@@ -126,7 +126,7 @@ test("care: a state that goes wrong again and again → the member stays out, an
 });
 
 // It took the store that it was sent long before for the cure, and its alarm back, again and again.
-test("care: a member that was far behind and was sent a store goes wrong later → it has the others' state within seconds (BT-f1)", async () => {
+test("care: a member that was far behind and was sent a store goes wrong later → it has the others' state within seconds", async () => {
   const settings = { snapshotCount: 20, snapshotCatchUpEntries: 10 };
   const cluster = await Cluster.start({ seed: 903, size: 3, settings });
   const workload = new Workload(cluster);
@@ -152,7 +152,7 @@ test("care: a member that was far behind and was sent a store goes wrong later �
 
 // Each restart before its alarm was gone cost another store, and the third one had it stay out;
 // later the same where a restart came before the next batch was committed (seed 809).
-test("care: a member starts again when it has the others' store and still its alarm → it needs no other store (BT-f1)", async () => {
+test("care: a member starts again when it has the others' store and still its alarm → it needs no other store", async () => {
   const settings = { commitInterval: { intervalMs: 60_000, operations: 10_000 } };
   const cluster = await Cluster.start({ seed: 904, size: 3, settings });
   const workload = new Workload(cluster);
@@ -215,7 +215,9 @@ async function started(cluster: Cluster, nodes: readonly ClusterNode[]): Promise
 const isStopped = ({ running }: ClusterNode): boolean =>
   running.alarms().some(({ memberId, isScoped }) => memberId === 0n && isScoped !== true);
 
-/** As docs/operating/care.md says it: who is not trusted goes, writes are allowed, one is added. */
+/**
+ * As docs/operating/recovery.md says it: who is not trusted goes, writes are allowed, one is added.
+ */
 async function operatorRemoves(cluster: Cluster, nodes: readonly ClusterNode[]): Promise<void> {
   for (const node of nodes) {
     await cluster.remove(node.id);
@@ -233,7 +235,7 @@ async function operatorRemoves(cluster: Cluster, nodes: readonly ClusterNode[]):
 // restart, as the one that lagged; the leader, doubted, gave none to either, nothing was committed
 // any more, and the operator's removal timed out.
 for (const removed of ["wrong", "right"] as const) {
-  test(`care: two of three differ, the third needs a store, all are restarted → the operator removes the ${removed} one, the cluster goes on (BT-f2)`, async () => {
+  test(`care: two of three differ, the third needs a store, all are restarted → the operator removes the ${removed} one, the cluster goes on`, async () => {
     const made = await contradicted(905);
     const { cluster, wrong, right, behind } = made;
     await started(cluster, behind);
@@ -252,7 +254,7 @@ for (const removed of ["wrong", "right"] as const) {
 
 // Those that were left had no majority without the members that needed a store, and knew from the
 // log alone that some leader had had another state: they gave none, to nobody.
-test("care: most of those that are left need a store when the operator has removed the wrong one → the others give it (BT-f2)", async () => {
+test("care: most of those that are left need a store when the operator has removed the wrong one → the others give it", async () => {
   const { cluster, workload, wrong, behind } = await contradicted(907, 5);
   await started(cluster, behind);
   await cluster.until(() => isStopped(wrong), "writes to stop");
@@ -262,7 +264,7 @@ test("care: most of those that are left need a store when the operator has remov
   await goesOn(cluster, workload);
 });
 
-test("care: a person trusts one of five, two others need a store → those first, then the others are removed: it goes on alone, and grows (BT-f2)", async () => {
+test("care: a person trusts one of five, two others need a store → those first, then the others are removed: it goes on alone, and grows", async () => {
   const { cluster, wrong, behind } = await contradicted(908, 5);
   await started(cluster, behind);
   await cluster.until(() => isStopped(wrong), "writes to stop");
@@ -273,7 +275,7 @@ test("care: a person trusts one of five, two others need a store → those first
 
 // Its doubt was in memory alone: it gave its store to the one that lagged, and with it the wrong
 // state had a majority, against the only member that was right.
-test("care: a leader that went wrong is started again while who contradicted it is cut off → it gives no store away, until a person has chosen (BT-f2)", async () => {
+test("care: a leader that went wrong is started again while who contradicted it is cut off → it gives no store away, until a person has chosen", async () => {
   const { cluster, workload, wrong, right, behind } = await contradicted(906);
   for (const { host } of [wrong, ...behind]) cluster.network.cut(right.host, host);
   wrong.crash();
@@ -289,7 +291,7 @@ test("care: a leader that went wrong is started again while who contradicted it 
 
 // A read that met a rotten record within a turn of the driver stopped the driver, and not the
 // member: it led on in a term that was over, and nobody ever told it.
-test("care: a linearizable read on the leader meets a rotten record → an answer; it hands over, takes another store and goes on (BT-f3)", async () => {
+test("care: a linearizable read on the leader meets a rotten record → an answer; it hands over, takes another store and goes on", async () => {
   const cluster = await Cluster.start({ seed: 902, size: 3 });
   const workload = new Workload(cluster);
   const leader = await cluster.untilLeader();
@@ -319,7 +321,7 @@ test("care: a linearizable read on the leader meets a rotten record → an answe
 
 // A slow client was still reading the damaged store when another had taken its place, and met the
 // damage: the new one was replaced as well. Three of them, and the member stayed out for good.
-test("care: the store that was replaced is still read, and damaged → the new one stays (BT-f3)", async () => {
+test("care: the store that was replaced is still read, and damaged → the new one stays", async () => {
   const cluster = await Cluster.start({ seed: 904, size: 3 });
   const workload = new Workload(cluster);
   await cluster.untilLeader();
@@ -352,7 +354,7 @@ function actAsEtcd({ running }: ClusterNode): void {
 
 // It put a digest of its own making into the log, from which the only member that knew the right
 // one differed; the etcd member could not decide, and writes stopped though nothing was wrong.
-test("care: a member leads whose store came from an etcd leader, who knows the digest is started again, the etcd member goes → writes go on, and all have one digest (BT-f2)", async () => {
+test("care: a member leads whose store came from an etcd leader, who knows the digest is started again, the etcd member goes → writes go on, and all have one digest", async () => {
   const settings = { snapshotCount: 20, snapshotCatchUpEntries: 10 };
   const cluster = await Cluster.start({ seed: 909, size: 3, settings });
   const workload = new Workload(cluster);

@@ -42,7 +42,7 @@ function isVoter(cluster: Cluster, { member }: ClusterNode): boolean {
 }
 
 for (const [name, lose] of Object.entries(LOSSES)) {
-  test(`lost log: ${name} → the member is replaced by itself, and has all that the others have (BT-f3)`, async () => {
+  test(`lost log: ${name} → the member is replaced by itself, and has all that the others have`, async () => {
     const cluster = await Cluster.start({ seed: 910, size: 3 });
     const workload = new Workload(cluster);
     await cluster.untilLeader();
@@ -129,7 +129,7 @@ test("lost log: of a member alone → it does not start, and says what it found"
  */
 const FORCED = [
   { what: "is forced to go on alone", seed: 913, options: { forceNewCluster: true } },
-  { what: "is to go on with what it has (BT-d5)", seed: 916, options: { acceptsRollback: true } },
+  { what: "is to go on with what it has", seed: 916, options: { acceptsRollback: true } },
 ];
 
 for (const { what, seed, options } of FORCED) {

@@ -6,7 +6,7 @@ import type { ClusterNode } from "./node.ts";
 
 // A commit index alone is written with the next entries, as in etcd. With two voters that was not
 // enough: whoever was removed ended, and the other came back from a power cut as one of two that
-// had never heard of it, and could not vote alone (decision 0033; found as simulated seed 500021).
+// had never heard of it, and could not vote alone (found as simulated seed 500021).
 
 interface Removal {
   readonly removed: "follower" | "leader";

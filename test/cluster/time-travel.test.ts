@@ -1,4 +1,4 @@
-/** Members whose whole disk went back in time: found, kept out, and brought back (E3, BT-d1-5). */
+/** Members whose whole disk went back in time: found, kept out, and brought back. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -29,7 +29,7 @@ async function recovered(cluster: Cluster, node: ClusterNode, oldId: bigint): Pr
 }
 
 for (let seed = 1; seed <= RUNS; seed += 1) {
-  test(`time travel: an old copy of a follower's disk under the same leader → found within a second, back as a learner and a voter within 10 s, seed ${seed} (E3a BT-d1)`, async () => {
+  test(`time travel: an old copy of a follower's disk under the same leader → found within a second, back as a learner and a voter within 10 s, seed ${seed}`, async () => {
     const cluster = await Cluster.start({ seed, size: 3 });
     const workload = new Workload(cluster);
     const leader = await cluster.untilLeader();
@@ -60,7 +60,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
 
 for (let seed = 1; seed <= RUNS; seed += 1) {
   for (const restart of ["the leader", "everyone"] as const) {
-    test(`time travel: an old copy of a follower's disk, and ${restart} restarted meanwhile → found all the same, seed ${seed} (E3b BT-d2)`, async () => {
+    test(`time travel: an old copy of a follower's disk, and ${restart} restarted meanwhile → found all the same, seed ${seed}`, async () => {
       const cluster = await Cluster.start({ seed: 100 + seed, size: 3 });
       const workload = new Workload(cluster);
       const leader = await cluster.untilLeader();
@@ -87,7 +87,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     });
   }
 
-  test(`time travel: writes on the leader and an old member, the third running and behind; the leader dies, the member comes with an old disk → nothing is lost, seed ${seed} (E3c BT-d3)`, async () => {
+  test(`time travel: writes on the leader and an old member, the third running and behind; the leader dies, the member comes with an old disk → nothing is lost, seed ${seed}`, async () => {
     const cluster = await Cluster.start({ seed: 200 + seed, size: 3 });
     const workload = new Workload(cluster);
     const leader = await cluster.untilLeader();
@@ -118,7 +118,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
   });
 }
 
-test("time travel: an old copy of the leader's disk, in a cluster of five → another leads, the old one is found and back (E3a BT-d1)", async () => {
+test("time travel: an old copy of the leader's disk, in a cluster of five → another leads, the old one is found and back", async () => {
   const cluster = await Cluster.start({ seed: 400, size: 5 });
   const workload = new Workload(cluster);
   const leader = await cluster.untilLeader();
@@ -139,7 +139,7 @@ test("time travel: an old copy of the leader's disk, in a cluster of five → an
   await cluster.close();
 });
 
-test("time travel: a member is killed at any moment of its way back → it gets there all the same (BT-d1)", async () => {
+test("time travel: a member is killed at any moment of its way back → it gets there all the same", async () => {
   const cluster = await Cluster.start({ seed: 401, size: 3 });
   const workload = new Workload(cluster);
   await cluster.untilLeader();
@@ -171,7 +171,7 @@ test("time travel: a member is killed at any moment of its way back → it gets 
 // It promoted itself when it had caught up, whatever it had been: there were four voters.
 for (const isInterrupted of [false, true]) {
   const leaderDies = isInterrupted ? ", and the leader dies when it has removed it" : "";
-  test(`time travel: an old copy of a learner's disk${leaderDies} → it comes back as a learner, without an alarm (BT-d1)`, async () => {
+  test(`time travel: an old copy of a learner's disk${leaderDies} → it comes back as a learner, without an alarm`, async () => {
     const cluster = await Cluster.start({ seed: 402, size: 3 });
     const workload = new Workload(cluster);
     await cluster.untilLeader();
@@ -236,7 +236,7 @@ async function forgetful(
   return { cluster, workload, leader, old, third };
 }
 
-test("time travel: the only one who knows is dead, and there is a witness → found, blocked until it is back, nothing lost (E3c BT-d3)", async () => {
+test("time travel: the only one who knows is dead, and there is a witness → found, blocked until it is back, nothing lost", async () => {
   const { cluster, workload, leader, old } = await forgetful(300, { witness: true });
   await cluster.run(5_000);
   assert.match(old.running.timeTravel ?? "", /its/);
@@ -250,7 +250,7 @@ test("time travel: the only one who knows is dead, and there is a witness → fo
   await cluster.close();
 });
 
-test("time travel: the only one who knows is dead, strict → nobody leads, it is said why; back again, nothing is lost (E3c BT-d3)", async () => {
+test("time travel: the only one who knows is dead, strict → nobody leads, it is said why; back again, nothing is lost", async () => {
   const { cluster, workload, leader, old } = await forgetful(301, { strict: true });
   await cluster.run(15_000);
   assert.equal(cluster.leader(), undefined);
@@ -267,7 +267,7 @@ test("time travel: the only one who knows is dead, strict → nobody leads, it i
   await cluster.close();
 });
 
-test("time travel: strict, and all are restarted in order or by a power cut → they go on at once, nobody is accused (BT-d3)", async () => {
+test("time travel: strict, and all are restarted in order or by a power cut → they go on at once, nobody is accused", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 302, size: 3, settings });
   const workload = new Workload(cluster);
@@ -288,7 +288,7 @@ test("time travel: strict, and all are restarted in order or by a power cut → 
  * Two members that lagged waited for one that had been removed, which they did not know; the others
  * waited for their votes.
  */
-test("time travel: strict, a member is removed while two are down, and all are restarted → they lead and write again (BT-d3)", async () => {
+test("time travel: strict, a member is removed while two are down, and all are restarted → they lead and write again", async () => {
   const settings = { rollbackProtection: "strict", strictReconfig: false } as const;
   const cluster = await Cluster.start({ seed: 304, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -312,7 +312,7 @@ test("time travel: strict, a member is removed while two are down, and all are r
  * No time passed for the member that was restarted, which could not be compared with all: it kept
  * the vote that the others needed for the leader that was lost, for ever.
  */
-test("time travel: strict, of five one is down, one was restarted, and the leader's machine is lost → another leads (BT-d3)", async () => {
+test("time travel: strict, of five one is down, one was restarted, and the leader's machine is lost → another leads", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 305, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -333,7 +333,7 @@ test("time travel: strict, of five one is down, one was restarted, and the leade
  * knew yet, and its vote went to the third member, which lacked them as well: they were gone, and
  * the one that had them was replaced.
  */
-test("time travel: strict, the leader's disk goes back by its last writes → who has them leads (BT-d3)", async () => {
+test("time travel: strict, the leader's disk goes back by its last writes → who has them leads", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   for (const seed of [308, 309, 310, 311]) {
     const cluster = await Cluster.start({ seed, size: 3, settings });
@@ -356,7 +356,7 @@ test("time travel: strict, the leader's disk goes back by its last writes → wh
 });
 
 /** The one that might stand lacked the last entry, and those that had it waited for a candidate. */
-test("time travel: strict, of five one is down, and the leader is lost with all that had a write but two that were restarted → one of them leads (BT-d3)", async () => {
+test("time travel: strict, of five one is down, and the leader is lost with all that had a write but two that were restarted → one of them leads", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 306, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -376,7 +376,7 @@ test("time travel: strict, of five one is down, and the leader is lost with all 
 });
 
 /** Nobody took the lead over: each waited to be compared with the one that was down. */
-test("time travel: strict, of five one is down, and the others are restarted in turn, the leader last → it hands over (BT-d3 FR-13)", async () => {
+test("time travel: strict, of five one is down, and the others are restarted in turn, the leader last → it hands over (FR-13)", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 307, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -396,7 +396,7 @@ test("time travel: strict, of five one is down, and the others are restarted in 
   await cluster.close();
 });
 
-test("time travel: the loss is accepted, the old leader comes back → its log diverges, it says where, and it is replaced (BT-d5)", async () => {
+test("time travel: the loss is accepted, the old leader comes back → its log diverges, it says where, and it is replaced", async () => {
   const { cluster, leader, old } = await forgetful(303, { witness: true });
   await cluster.until(() => old.running.timeTravel !== undefined, "the finding");
   const id = cluster.founderId(leader);
@@ -422,7 +422,7 @@ test("time travel: the loss is accepted, the old leader comes back → its log d
 const HISTORIES = Number(process.env["TIME_TRAVEL_HISTORIES"] ?? 3);
 const CHILD = join(import.meta.dirname, "time-travel-process.ts");
 
-test(`time travel: clients, crashes, partitions and disks put back, ${HISTORIES} times → no acknowledged write is lost (BT-d3)`, async (t) => {
+test(`time travel: clients, crashes, partitions and disks put back, ${HISTORIES} times → no acknowledged write is lost`, async (t) => {
   const seeds = Array.from({ length: HISTORIES }, (_, at) => String(1_001 + at));
   const outcomes = await feed({ program: CHILD, args: [] }, seeds);
   let putBack = 0;

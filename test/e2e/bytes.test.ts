@@ -107,7 +107,7 @@ describe(`bytes of a process's files, seed ${SEED}`, () => {
     });
   }
 
-  test(`bytes: ${RUNS} in the files of a member that is down, or runs → right or refused, the others go on, well again without a person; no loop of ends (BT-f3)`, async (t) => {
+  test(`bytes: ${RUNS} in the files of a member that is down, or runs → right or refused, the others go on, well again without a person; no loop of ends`, async (t) => {
     const prng = new Prng(SEED);
     for (let round = 0; round < RUNS; round += 1) {
       const victim = cluster.members[round % 3] as ClusterMember;
@@ -130,7 +130,7 @@ describe(`bytes of a process's files, seed ${SEED}`, () => {
     }
   });
 
-  test("bytes: every page of the store is damaged under a member that is killed then → it starts once, and has another's store (BT-f3)", async () => {
+  test("bytes: every page of the store is damaged under a member that is killed then → it starts once, and has another's store", async () => {
     const [victim] = (await cluster.followers()) as [ClusterMember];
     const store = storeFileOf(victim);
     for (let page = 2; page < Math.floor(statSync(store).size / PAGE_BYTES); page += 1) {

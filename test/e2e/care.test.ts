@@ -1,6 +1,6 @@
 /**
  * A cluster of processes of which one has a damaged store: nothing wrong is ever served, the others
- * go on, and the member is well again without a person (E4, BT-f3, BT-f4).
+ * go on, and the member is well again without a person.
  */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -104,7 +104,7 @@ describe(`care of a damaged store, seed ${SEED}`, () => {
     await member.client.must(METHODS.defragment, {});
   }
 
-  test("store: values rot in the file of a running member → refused, never wrong; it takes another's store, writes go on (BT-f3 BT-f4)", async () => {
+  test("store: values rot in the file of a running member → refused, never wrong; it takes another's store, writes go on", async () => {
     const prng = new Prng(SEED);
     for (let round = 1; round <= ROUNDS; round += 1) {
       if (round > 1 && round % CLUSTER_ROUNDS === 1) {
@@ -124,7 +124,7 @@ describe(`care of a damaged store, seed ${SEED}`, () => {
     }
   });
 
-  test("log: rots in the file of a running member, where nobody reads → found, and gone from the log; the member starts on it again (BT-f3)", async () => {
+  test("log: rots in the file of a running member, where nobody reads → found, and gone from the log; the member starts on it again", async () => {
     const [victim] = await cluster.followers();
     assert.ok(victim !== undefined);
     await victim.stop();
@@ -141,7 +141,7 @@ describe(`care of a damaged store, seed ${SEED}`, () => {
     await cluster.assertAlike();
   });
 
-  test("store: cut in halves, or gone, while the member was down → it starts without it and takes another's (BT-f3)", async () => {
+  test("store: cut in halves, or gone, while the member was down → it starts without it and takes another's", async () => {
     await fill(100);
     for (const how of ["cut", "gone"] as const) {
       const victim = await pick();

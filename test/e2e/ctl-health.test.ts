@@ -55,7 +55,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     return found;
   }
 
-  test("health: all well → the seed's lines, exit code 0, one glance more (EQ-d2)", async () => {
+  test("health: all well → the seed's lines, exit code 0, one glance more", async () => {
     const { code, stdout, stderr } = await holdfast("health", "--endpoints", follower.address);
     assert.equal(`${code} ${stderr}`, "0 ");
     for (const member of cluster.members) assert.ok(stdout.includes(healthyLine(member)));
@@ -66,7 +66,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.equal(brief.stdout, `${stdout.split("\n\n")[0]}\n`);
   });
 
-  test("health: a frozen member → unreachable within --timeout, the others not held up (BT-d6)", async () => {
+  test("health: a frozen member → unreachable within --timeout, the others not held up", async () => {
     const watching = new Background(program, [
       ...MAIN,
       ...["health", "--endpoints", all(), "--watch", "--interval", "100ms", "--timeout", "1s"],
@@ -102,7 +102,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.equal(await watching.end("SIGINT"), 0);
   });
 
-  test("cluster-health: --forever → told and asked again, until Ctrl-C (EQ-d2)", async () => {
+  test("cluster-health: --forever → told and asked again, until Ctrl-C", async () => {
     const words = [...MAIN, "ctl", "--endpoints", all(), "cluster-health", "--forever"];
     const forever = new Background(program, words);
     await forever.until((text) => text.endsWith("next check after 10 second...\n\n"), BEGIN_MS_MAX);
@@ -112,7 +112,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
 
   // Not in the first second of the member: what stands at its first look at the disk is taken for
   // an alarm of before its start, and cleared.
-  test("health: an alarm → unhealthy, named, with what to do (EQ-d2)", async () => {
+  test("health: an alarm → unhealthy, named, with what to do", async () => {
     const memberId = await follower.id();
     await follower.client.must(METHODS.alarm, { action: 1, memberId, alarm: 1 });
     const { code, stdout } = await holdfast("health", "--endpoints", all());
@@ -122,7 +122,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     await follower.client.must(METHODS.alarm, { action: 2, memberId, alarm: 1 });
   });
 
-  test("health: added and never started → told where it should run (EQ-d2)", async () => {
+  test("health: added and never started → told where it should run", async () => {
     const url = `http://127.0.0.1:${await freePort()}`;
     let id = 0n;
     await poll("a healthy cluster", async () => {
@@ -142,7 +142,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.ok(stdout.includes(`! ${hex}: was added and never started; start it at ${url}\n`));
   });
 
-  test("health: down to two, one, none → degraded, unavailable, not listed: 5, 5, 4 (EQ-d2)", async () => {
+  test("health: down to two, one, none → degraded, unavailable, not listed: 5, 5, 4", async () => {
     const [gone, next, last] = [...cluster.members] as [
       ClusterMember,
       ClusterMember,

@@ -175,7 +175,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     await process.end("SIGKILL");
   }
 
-  test("rolling-restart: 500 writes/s → nothing lost, no error, two caught-up voters (EQ-d4)", async (t) => {
+  test("rolling-restart: 500 writes/s → nothing lost, no error, two caught-up voters", async (t) => {
     const exec = hosts.command("");
     const plan = await run("rolling-restart", "--exec", exec, "--dry-run");
     assert.equal(plan.code, 0, plan.stderr);
@@ -231,7 +231,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     assert.equal(new Set(others).size, 2);
   });
 
-  test("member replace: killed at each step → the same command goes on (BT-d7)", async () => {
+  test("member replace: killed at each step → the same command goes on", async () => {
     const [, , lost] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
     const id = (await lost.id()).toString(16);
     await lost.kill();

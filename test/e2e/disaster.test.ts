@@ -238,7 +238,7 @@ async function sameHash(clients: readonly TestClient[]): Promise<void> {
   );
 }
 
-test("disaster: two of three members lost under load → one command, and three members by those that it prints, with all of the survivor's data (EQ-c3, BT-c5)", {
+test("disaster: two of three members lost under load → one command, and three members by those that it prints, with all of the survivor's data", {
   timeout: (KILLED + 2) * STORY_MS_MAX,
 }, async (t) => {
   const scene = await disaster(t);

@@ -1,6 +1,6 @@
 /**
  * How long a member is away whose store is damaged, and what the clients of the others feel of it
- * meanwhile (BT-f4). HEAL_MB says how large the store is; limits hold for the long form, on a
+ * meanwhile. HEAL_MB says how large the store is; limits hold for the long form, on a
  * machine that has nothing else to do.
  */
 import assert from "node:assert/strict";
@@ -93,7 +93,7 @@ async function isWell(cluster: Cluster, victim: ClusterMember): Promise<boolean>
   return true;
 }
 
-test(`heal time: a value rots in a store of ${MEGABYTES} MB → another's store, no alarm, the same digests; the others' clients hardly feel it (BT-f4)`, async (t) => {
+test(`heal time: a value rots in a store of ${MEGABYTES} MB → another's store, no alarm, the same digests; the others' clients hardly feel it`, async (t) => {
   const cluster = await Cluster.start("holdfast", { members: 3 });
   try {
     const leader = await cluster.leader();

@@ -79,10 +79,10 @@ async function check(
   assert.ok(ours <= Math.max(quietMsMax, theirs), `${ours} ms, etcd ${theirs} ms`);
 }
 
-test("leader stop: handed over before it ends → writes hardly pause (EQ-d3)", async (t) => {
+test("leader stop: handed over before it ends → writes hardly pause", async (t) => {
   await check(t, STOPPED_MS_MAX, (leader) => leader.stop());
 });
 
-test("leader kill: another one after an election timeout → writes go on (EQ-d3)", async (t) => {
+test("leader kill: another one after an election timeout → writes go on", async (t) => {
   await check(t, KILLED_MS_MAX, (leader) => leader.kill());
 });

@@ -1,4 +1,4 @@
-/** A member of a cluster of processes whose data directory is an old copy (E3, BT-d1). */
+/** A member of a cluster of processes whose data directory is an old copy. */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ describe("time travel", () => {
     for (const cluster of clusters) await cluster.dispose();
   });
 
-  test("time travel: an old copy of a data directory is put back → no crash, the reason in the log, a voter again in the same process (E3a BT-d1)", async () => {
+  test("time travel: an old copy of a data directory is put back → no crash, the reason in the log, a voter again in the same process", async () => {
     const cluster = await Cluster.start("holdfast", { members: 3 });
     clusters.push(cluster);
     const leader = await cluster.leader();

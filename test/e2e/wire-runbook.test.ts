@@ -183,7 +183,7 @@ describe("Wire's runbook", { timeout: 180_000 }, () => {
     await book?.dispose();
   });
 
-  test("how to see cluster health → three healthy members (EQ-d1)", async () => {
+  test("how to see cluster health → three healthy members", async () => {
     assert.equal(
       await book.print(0, "etcd-health.sh"),
       `${HEAD}member <etcd_0> is healthy: got healthy result from https://10.10.1.10:2379
@@ -194,7 +194,7 @@ cluster is healthy
     );
   });
 
-  test("health, over TLS → the same lines, and the glance (EQ-d2)", async () => {
+  test("health, over TLS → the same lines, and the glance", async () => {
     const text = await book.print(0, "etcdctl3.sh health");
     assert.ok(text.includes("\ncluster is healthy\n\nMEMBER "), text);
     for (const name of ["etcd_0", "etcd_1", "etcd_2"]) {
@@ -206,7 +206,7 @@ cluster is healthy
     }
   });
 
-  test("rolling restart under load → no acknowledged write lost, no error (EQ-d1, EQ-d4)", async () => {
+  test("rolling restart under load → no acknowledged write lost, no error", async () => {
     const pair = book.pki.issue("writer");
     const tls = {
       ca: readFileSync(book.pki.caFile),
@@ -231,7 +231,7 @@ cluster is healthy
     );
   });
 
-  test("a node that cannot start → the symptoms as shown (EQ-d1, EQ-d2)", async () => {
+  test("a node that cannot start → the symptoms as shown", async () => {
     await book.node(2).stop();
     assert.equal(
       await book.print(0, "etcd-health.sh"),
@@ -244,7 +244,7 @@ cluster is healthy
     );
   });
 
-  test("member remove → the line shown, and two healthy members (EQ-d1)", async () => {
+  test("member remove → the line shown, and two healthy members", async () => {
     const remove = `etcdctl3.sh  member remove ${book.idOf("<etcd_2>")}`;
     const text = await book.printOnceHealthy(0, remove);
     assert.match(text, /^Member <etcd_2> removed from cluster [0-9a-f]+\n$/);
@@ -258,7 +258,7 @@ cluster is healthy
     );
   });
 
-  test("the URL of another member → refused in etcd's words (EQ-d5)", async () => {
+  test("the URL of another member → refused in etcd's words", async () => {
     const taken = "etcdctl3.sh member add etcd_2 --peer-urls https://10.10.1.11:2380";
     assert.equal(
       await book.printOnceHealthy(0, taken),
@@ -266,7 +266,7 @@ cluster is healthy
     );
   });
 
-  test("member add, member list → the variables and the unstarted member (EQ-d1)", async () => {
+  test("member add, member list → the variables and the unstarted member", async () => {
     const add = "etcdctl3.sh member add etcd_2 --peer-urls https://10.10.1.12:2380";
     const text = await book.print(0, add);
     const id = /^Member +([0-9a-f]+) added/.exec(text)?.[1] ?? "";
@@ -295,14 +295,14 @@ ETCD_INITIAL_CLUSTER_STATE="existing"
     );
   });
 
-  test("changes that an unstarted member forbids → refused in etcd's words (EQ-d5)", async () => {
+  test("changes that an unstarted member forbids → refused in etcd's words", async () => {
     const few = "etcdserver: re-configuration failed due to not enough started members";
     const add = "member add etcd_3 --peer-urls https://10.10.1.13:2380";
     assert.equal(await book.refusal(add), `Error: ${few}\n`);
     assert.equal(await book.refusal(`member remove ${book.idOf("<etcd_1>")}`), `Error: ${few}\n`);
   });
 
-  test("wipe, start → three healthy members again (EQ-d1)", async () => {
+  test("wipe, start → three healthy members again", async () => {
     const { code } = await book.node(2).type("mv /var/lib/etcd /var/lib/etcd.bak");
     assert.equal(code, 0);
     book.node(2).start(book.cluster, "existing");

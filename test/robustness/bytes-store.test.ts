@@ -104,7 +104,7 @@ describe(`bytes of a store, seed ${SEED}`, () => {
     });
   }
 
-  test("store: any byte is flipped → found by the walk, or by a row's checksum, or unused; no process ends, no other row (BT-f3)", async (t) => {
+  test("store: any byte is flipped → found by the walk, or by a row's checksum, or unused; no process ends, no other row", async (t) => {
     const bits = chosen();
     const silent = silentOf(bits);
     const opened = IS_LONG ? silent : silent.slice(0, OPENED);

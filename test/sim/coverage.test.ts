@@ -36,7 +36,7 @@ async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
 }
 
 for (const kind of kindsFor(3)) {
-  test(`sim: ${kind} → changes how a run goes (EQ-f2)`, async () => {
+  test(`sim: ${kind} → changes how a run goes`, async () => {
     for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {
       if ((await effectsOf(kind, seed)).length > 0) return;
     }

@@ -15,7 +15,7 @@ const aside = new Aside();
 after(() => aside.close());
 
 for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
-  test(`sim: faults and clients from seed ${seed} → nothing lost, all alike (EQ-f3)`, async (t) => {
+  test(`sim: faults and clients from seed ${seed} → nothing lost, all alike`, async (t) => {
     const outcome = await aside.run({ seed, simulatedMs: RUN_MS });
     t.diagnostic(oneLine(outcome));
     const { plan } = outcome;

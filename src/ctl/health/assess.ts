@@ -47,7 +47,7 @@ export interface Assessment {
   readonly troubles: readonly string[];
 }
 
-/** Where docs/operating/health-and-metrics.md says to alert. */
+/** Where docs/operating/monitoring.md says to alert. */
 const FSYNC_SECONDS_MAX = 0.1;
 const CLOCK_SECONDS_MAX = 1;
 const SHARE_MAX = 0.8;

@@ -1,6 +1,6 @@
 /**
  * `holdfast health`: the lines and exit codes that etcd-health.sh prints, and below them in one
- * glance who leads, who is behind, and what is wrong with what to do about it (EQ-d2, BT-d6).
+ * glance who leads, who is behind, and what is wrong with what to do about it.
  */
 import { CliError, CliExit, Exit, type Flags, type FlagSpec, switchFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";

@@ -340,7 +340,7 @@ test("health: no endpoint answers for want of TLS → what to give", () => {
   assert.equal(hintAfter("cannot connect to http://a:1: ECONNREFUSED"), "");
 });
 
-test("health: no member lists the others → those that wait for a majority say so (BT-d6)", async () => {
+test("health: no member lists the others → those that wait for a majority say so", async () => {
   const pages: Readonly<Record<string, string>> = {
     "http://a:1/health": '{"health":"false","reason":"RAFT NO LEADER"}',
     "http://b:1/health": '{"health":"true"}',

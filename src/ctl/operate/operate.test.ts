@@ -161,7 +161,7 @@ function rolling(world: World, path: string, more: { expectVersion?: string } = 
   });
 }
 
-test("rolling restart: followers first, the leader last and moved away before (EQ-d4)", async () => {
+test("rolling restart: followers first, the leader last and moved away before", async () => {
   const world = new World(3);
   world.caughtUpPerLook = 2;
   await rolling(world, newPath()).run();
@@ -339,7 +339,7 @@ function lostThird(): World {
 
 const SEVEN = ["remove", "add", "exec m3", "promote"];
 
-test("replace: removed, added as a learner, started, caught up, promoted (BT-d7)", async () => {
+test("replace: removed, added as a learner, started, caught up, promoted", async () => {
   const world = lostThird();
   const path = newPath();
   assert.match(await replacing(world, path).plan(), /^1\. remove member 3 \(m3\)\n2\. add http:/);
@@ -352,7 +352,7 @@ test("replace: removed, added as a learner, started, caught up, promoted (BT-d7)
   assert.match(world.text, /m3 votes as member 4; it is replaced\n$/);
 });
 
-test("replace: killed at every step → the same call goes on from there (BT-d7)", async () => {
+test("replace: killed at every step → the same call goes on from there", async () => {
   for (let steps = 0; steps < 8; steps += 1) {
     const world = lostThird();
     const path = newPath();

@@ -23,7 +23,7 @@ async function told(pages: Record<string, string>, minor = 7, member = MEMBER): 
 
 const URL = "https://10.10.1.12:2379/health";
 
-test("cluster-health: a member that says so → healthy, its id without leading zeros (EQ-d2)", async () => {
+test("cluster-health: a member that says so → healthy, its id without leading zeros", async () => {
   const line =
     "member 7432a80b1896e97 is healthy: got healthy result from https://10.10.1.12:2379\n";
   const pages = ['{"health":"true"}', '{"health": "true"}', '{"health":true}'];
@@ -31,7 +31,7 @@ test("cluster-health: a member that says so → healthy, its id without leading 
   for (const page of pages) assert.equal(await told({ [URL]: page }), line, page);
 });
 
-test("cluster-health: a member without a leader → unhealthy (EQ-d2)", async () => {
+test("cluster-health: a member without a leader → unhealthy", async () => {
   const line =
     "member 7432a80b1896e97 is unhealthy: got unhealthy result from https://10.10.1.12:2379\n";
   for (const page of ['{"health":"false","reason":"RAFT NO LEADER"}', '{"health":false}']) {
@@ -39,7 +39,7 @@ test("cluster-health: a member without a leader → unhealthy (EQ-d2)", async ()
   }
 });
 
-test("cluster-health: nobody listens → unreachable, in the words of the etcdctl wanted (EQ-d2)", async () => {
+test("cluster-health: nobody listens → unreachable, in the words of the etcdctl wanted", async () => {
   const last =
     "member 7432a80b1896e97 is unreachable: [https://10.10.1.12:2379] are all unreachable\n";
   const begin =
@@ -51,7 +51,7 @@ test("cluster-health: nobody listens → unreachable, in the words of the etcdct
   assert.equal(await told({ [URL]: `!${REFUSED}` }, 4), `${begin}"${URL}": ${REFUSED}\n${last}`);
 });
 
-test("cluster-health: the first URL that answers decides (EQ-d2)", async () => {
+test("cluster-health: the first URL that answers decides", async () => {
   const clientUrls = ["http://a:1", "http://b:2", "http://c:3"];
   const text = await told(
     { "http://a:1/health": "!EOF", "http://b:2/health": '{"health":"false"}' },
@@ -65,21 +65,21 @@ test("cluster-health: the first URL that answers decides (EQ-d2)", async () => {
   );
 });
 
-test("cluster-health: whatever answers is no member → unreachable, no crash (EQ-d2)", async () => {
+test("cluster-health: whatever answers is no member → unreachable, no crash", async () => {
   for (const page of ["", "<html>", "null", "[]", '{"health":7}', "{}"]) {
     const text = await told({ [URL]: page });
     assert.match(text, /^failed to check .*\nmember .* are all unreachable\n$/, page);
   }
 });
 
-test("cluster-health: never started → no available published client urls (EQ-d2)", async () => {
+test("cluster-health: never started → no available published client urls", async () => {
   assert.equal(
     await told({}, 7, { ...MEMBER, clientUrls: [] }),
     "member 7432a80b1896e97 is unreachable: no available published client urls\n",
   );
 });
 
-test("cluster-health: the last line and what it means up to 3.2 and since 3.3 (EQ-d2)", () => {
+test("cluster-health: the last line and what it means up to 3.2 and since 3.3", () => {
   const cases: [Verdict[], string, string][] = [
     [["healthy", "healthy"], "healthy", "healthy"],
     [["healthy", "unreachable"], "healthy", "degraded"],

@@ -151,7 +151,7 @@ test("monitor: the leader decides at once when all answer, and then is quiet (PV
   assert.equal(cluster.proposed.length, 1);
 });
 
-test("monitor: no incarnation yet → one comes with the first version, and no second one (BT-g6)", async () => {
+test("monitor: no incarnation yet → one comes with the first version, and no second one", async () => {
   const cluster = new Cluster();
   cluster.incarnation = undefined;
   cluster.monitor.wake();
@@ -162,7 +162,7 @@ test("monitor: no incarnation yet → one comes with the first version, and no s
   assert.equal(cluster.proposed.length, 1);
 });
 
-test("monitor: a version and no incarnation → the version again, with one (BT-g6)", async () => {
+test("monitor: a version and no incarnation → the version again, with one", async () => {
   const cluster = new Cluster();
   cluster.incarnation = undefined;
   cluster.clusterVersion = "3.7.0";

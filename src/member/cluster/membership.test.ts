@@ -71,7 +71,7 @@ test("add: the id comes from the sorted URLs and the seconds, no token (ID-01, C
   assert.equal(change.type, ConfChangeType.ADD_NODE);
 });
 
-test("contexts: JSON with bare ids, each kind its own (surface 16.2, DV-10)", () => {
+test("contexts: JSON with bare ids, each kind its own (DV-10)", () => {
   const voter = add(["http://b:1", "http://a:1"]);
   const id = voter.nodeId;
   const urls = '"peerURLs":["http://a:1","http://b:1"]';
@@ -150,7 +150,7 @@ test("add: an id that means nobody, or that the consensus keeps to itself → re
   }
 });
 
-test("add: a learner's id without the word promote → it exists (surface 16.2, CL-04)", () => {
+test("add: a learner's id without the word promote → it exists (CL-04)", () => {
   const context = Buffer.from('{"id":3,"peerURLs":["http://new:1"]}');
   const change = { id: 1n, type: ConfChangeType.ADD_NODE, nodeId: 3n, context };
   assert.equal(validateConfChange(change, new Table()), errors.MemberExist);

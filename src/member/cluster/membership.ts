@@ -3,7 +3,7 @@
  * what it does to the member table. Pure but for that table.
  *
  * Whether a change conflicts with the members there are is decided when it is applied, on every
- * member alike: the proposer's own table may be behind. Source: surface 5, 15.6, 16.2.
+ * member alike: the proposer's own table may be behind.
  */
 import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "../../apply/index.ts";
 import { MalformedError } from "../../base/index.ts";
@@ -65,7 +65,7 @@ export function planAdd(plan: AddPlan, digests: Digests): ConfChange | EtcdError
   };
 }
 
-/** The context is empty (surface 16.2). */
+/** The context is empty. */
 export function planRemove(requestId: bigint, id: bigint): ConfChange {
   return { id: requestId, type: ConfChangeType.REMOVE_NODE, nodeId: id, context: EMPTY };
 }

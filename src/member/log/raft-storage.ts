@@ -73,7 +73,8 @@ const CACHE_BYTES_MAX = 32 * 1024 * 1024;
 const MEMORY_BYTES_MAX = 512 * 1024 * 1024;
 /**
  * A follower that is further behind reads from the page cache. What lives longer than a collection
- * of the young heap or two is promoted, and garbage of the old heap soon after (decision 0024).
+ * of the young heap or two is promoted, and garbage of the old heap soon after
+ * (docs/design/runtime.md).
  */
 const CACHE_ENTRIES_MAX = 2_000;
 /** What an entry costs in memory beside its bytes. */

@@ -61,7 +61,7 @@ async function setUp({
 }
 
 // What it had to write down before it may ask did not fit on the disk, and it never tried again.
-test("life keeper: its quarantine cannot be noted → noted later, and the others are asked then (BT-d1)", async () => {
+test("life keeper: its quarantine cannot be noted → noted later, and the others are asked then", async () => {
   const { keeper, disk, tick } = await setUp();
   disk.failNext("writeDurable", "ENOSPC");
   keeper.detector.prove("an old copy");
@@ -71,7 +71,7 @@ test("life keeper: its quarantine cannot be noted → noted later, and the other
 });
 
 // The others had made a place for it, and as whom it comes back did not fit on the disk.
-test("life keeper: its new id cannot be noted → the others are asked once more (BT-d1)", async () => {
+test("life keeper: its new id cannot be noted → the others are asked once more", async () => {
   const { keeper, disk, tick } = await setUp();
   keeper.detector.prove("an old copy");
   await tick();
@@ -82,7 +82,7 @@ test("life keeper: its new id cannot be noted → the others are asked once more
 });
 
 // Its disk went back to the moment of its first start: it had no members yet, and asked nobody.
-test("life keeper: an old copy without a log → the members that it was to join are asked (BT-d1)", async () => {
+test("life keeper: an old copy without a log → the members that it was to join are asked", async () => {
   const knownPeers = [1n, 3n].map((id) => ({ id, peerUrls: [`http://${id}`] }));
   const { keeper, tick } = await setUp({ voters: [], knownPeers });
   keeper.detector.prove("an old copy");
@@ -90,7 +90,7 @@ test("life keeper: an old copy without a log → the members that it was to join
 });
 
 /** The second greeting found nothing left to write down, and was answered at once. */
-test("life keeper: a peer greets twice while its new life is on its way to the disk → no answer before it is there (BT-d4)", async () => {
+test("life keeper: a peer greets twice while its new life is on its way to the disk → no answer before it is there", async () => {
   const gate = Promise.withResolvers<void>();
   let isSlow = false;
   const disk = new SimulatedDisk({ delay: () => (isSlow ? gate.promise : Promise.resolve()) });
@@ -115,7 +115,7 @@ test("life keeper: a peer greets twice while its new life is on its way to the d
  * All were put back from copies of different moments: it was said to wait for the others, and later
  * to start the one with the newest data with the flag. Nobody may be able to accuse that one.
  */
-test("life keeper: the others answer, and nobody leads for long → the log says how to begin again (BT-d1)", async () => {
+test("life keeper: the others answer, and nobody leads for long → the log says how to begin again", async () => {
   const { keeper, tick, errorsLogged } = await setUp({ voters: [2n, 3n] });
   keeper.detector.prove("it acknowledged index 9, and its log ends at 5");
   for (let count = 0; count < 45; count += 1) await tick();

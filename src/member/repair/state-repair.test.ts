@@ -67,7 +67,7 @@ function setUp() {
 
 // It took back its alarm at once, again and again, served what was wrong between, and would have no
 // store: for good, or until its next start.
-test("state care: a member that was far behind once, and sent a store, is found wrong later → it wants a store, and takes its alarm back with that alone (BT-f1)", () => {
+test("state care: a member that was far behind once, and sent a store, is found wrong later → it wants a store, and takes its alarm back with that alone", () => {
   const { care, state } = setUp();
   care.tick(0);
   care.storeReplaced();
@@ -84,7 +84,7 @@ test("state care: a member that was far behind once, and sent a store, is found 
   assert.deepEqual(state.done, ["note quarantined", "note replaced", "healed"]);
 });
 
-test("state care: the alarm that led to a store is met when the store is there → it is taken back, without another (BT-f1)", () => {
+test("state care: the alarm that led to a store is met when the store is there → it is taken back, without another", () => {
   const { care, state } = setUp();
   care.tick(0);
   care.storeReplaced();
@@ -94,7 +94,7 @@ test("state care: the alarm that led to a store is met when the store is there �
   assert.deepEqual(state.done, ["note quarantined", "healed"]);
 });
 
-test("state care: it starts with a store that took the place of a wrong one → its alarm is taken back, once the alarm is gone the store is as any other (BT-f1)", () => {
+test("state care: it starts with a store that took the place of a wrong one → its alarm is taken back, once the alarm is gone the store is as any other", () => {
   const { care, state, local } = setUp();
   local.isReplacementStore = true;
   state.scoped.push(ID);
@@ -106,7 +106,7 @@ test("state care: it starts with a store that took the place of a wrong one → 
   assert.equal(local.isReplacementStore, false);
 });
 
-test("state care: a record of such a store is damaged → it wants another one, also after a restart (BT-f3)", () => {
+test("state care: a record of such a store is damaged → it wants another one, also after a restart", () => {
   const { care, local } = setUp();
   local.isReplacementStore = true;
   care.damaged(new Error("a record is gone"));

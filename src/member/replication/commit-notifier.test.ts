@@ -70,7 +70,7 @@ const told = (messages: readonly Message[]): string[] =>
   messages.map(({ type, commit }) => `${type === MessageType.APP ? "append" : "beat"} ${commit}`);
 
 // The member that was removed heard so, ended, and was needed by a leader that a power cut had made
-// forget the commit (decision 0033).
+// forget the commit (docs/design/replication.md).
 test("commit news: a change that the disk does not know as committed → nobody is told before (CL-05, RA-04)", () => {
   const { node, news, work, answer, wakes } = setUp();
   node.proposeConfChange({ id: 1n, type: ConfChangeType.REMOVE_NODE, nodeId: 2n, context: EMPTY });

@@ -66,7 +66,7 @@ export class CommitNotifier {
     }
   }
 
-  /* Changes of the configuration (decision 0033) */
+  /* Changes of the configuration (docs/design/replication.md) */
 
   /** `commit` needs to be durable, and `durable` to be called then. */
   get isHeld(): boolean {

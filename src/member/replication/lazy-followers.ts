@@ -2,7 +2,8 @@
  * A commit takes a majority. The followers beyond it hear of new entries a moment later, with all
  * that came meanwhile, unless clients of theirs wait: under light load each of them would cost a
  * message, a durable write and an answer for every write, while those it takes are at work
- * (decision 0042). One that no client reads waits longer while commits follow each other (0048).
+ * (docs/design/replication.md). One that no client reads waits longer while commits follow each
+ * other.
  */
 import type { Progress } from "../../raft/index.ts";
 import type { Message } from "../../wire/index.ts";

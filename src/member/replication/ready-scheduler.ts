@@ -1,6 +1,6 @@
 /**
  * When the consensus gets to work on what has come: at the end of the event loop's turn, which
- * gathers a batch, or sooner for a step of a single write (decision 0048).
+ * gathers a batch, or sooner for a step of a single write (docs/design/replication.md).
  *
  * Invariant: no turn begins inside another, and all news is followed by one until `stop`.
  */

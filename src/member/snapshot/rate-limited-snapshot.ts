@@ -1,7 +1,7 @@
 /**
  * An image that is read no faster than so many bytes a second. The clients of a leader would notice
  * that it, its disk and its network are busy with a member's store; the member itself is missed
- * less (seed BT-f4).
+ * less.
  */
 import type { Clock, SnapshotImage, Timers } from "../../io/index.ts";
 import { SNAPSHOT_BYTES_PER_SECOND, SNAPSHOT_SECONDS } from "../limits.ts";

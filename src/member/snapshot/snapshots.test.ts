@@ -69,7 +69,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
   return { snapshots, next, second, isFailure: told.promise };
 }
 
-test("snapshots: the others have another state than this member's → it gives that to nobody (BT-f2)", async () => {
+test("snapshots: the others have another state than this member's → it gives that to nobody", async () => {
   const { snapshots, isFailure } = sending(new FileBackend(), true, false);
   snapshots.send({ ...emptyRaftMessage(), to: 7n });
   assert.equal(await isFailure, true);

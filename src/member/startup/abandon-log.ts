@@ -1,7 +1,7 @@
 /**
  * A log that cannot be read has taken with it what this member promised: its votes and what it
  * acknowledged. So it may not go on under its id. It starts once more with an empty log, takes part
- * in nothing, and asks the others to be replaced (rollback-recovery.ts, decision 0029).
+ * in nothing, and asks the others to be replaced (rollback-recovery.ts).
  *
  * The order, each step durable before the next: the life says that it is lost; store and log are
  * set aside; an empty log is begun. From the first step on each start ends up here again.

@@ -1,6 +1,6 @@
 /**
  * `--force-new-cluster`: before it starts, a member's log is made to say that it is alone. What it
- * holds stays, and the others are removed like members are (surface 12).
+ * holds stays, and the others are removed like members are.
  */
 import { forceSingle, formatId } from "../../datadir/index.ts";
 import type { Logger } from "../../io/index.ts";

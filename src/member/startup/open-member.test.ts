@@ -34,7 +34,7 @@ function countedTimers() {
  * commits and scrubs went on with it. Where a compaction had been interrupted that ended the
  * process a moment later, in the middle of the member's way back to its cluster.
  */
-test("open member: it fails when the store is open → nothing goes on with that (BT-f3)", async () => {
+test("open member: it fails when the store is open → nothing goes on with that", async () => {
   const { timers, periodic } = countedTimers();
   const backend = new MemoryBackend();
   backend.setApplied({ index: 5, term: 1 });

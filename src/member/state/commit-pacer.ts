@@ -1,6 +1,6 @@
 /**
  * Moves applied effects from the overlay to the store in batches, and tells what the log may let go
- * of: at each interval, or as soon as enough operations wait, one commit at a time (decision 5).
+ * of: at each interval, or as soon as enough operations wait, one commit at a time.
  */
 import {
   type AppliedPoint,

@@ -1,5 +1,5 @@
 /**
- * The space quota, checked before a request is proposed (surface 6.1). It counts the bytes that the
+ * The space quota, checked before a request is proposed. It counts the bytes that the
  * store uses, not the size of its file: pages that compaction freed are room again without a
  * defragmentation.
  */

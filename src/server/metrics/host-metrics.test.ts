@@ -180,7 +180,7 @@ test("metrics: connections that were refused are counted (FR-07)", async () => {
   assert.ok((await metricsPage()).includes("\nholdfast_connections_refused_total 3\n"));
 });
 
-test("metrics: backups tell of the newest, and are not shown where none are made (EQ-c5)", async () => {
+test("metrics: backups tell of the newest, and are not shown where none are made", async () => {
   const page = await metricsPage();
   assert.ok(page.includes("\nholdfast_backup_images_total 3\n"));
   assert.ok(page.includes("\nholdfast_backup_last_image_timestamp_seconds 1800000000\n"));

@@ -1,8 +1,8 @@
 /**
  * A member that joins is missed less than those it joins. Where they share a machine, their puts
- * wait for the processors that it takes to load itself and a whole store (decision 0040). So its
- * threads are in the scheduler's class for what may wait, SCHED_IDLE, until it serves: whoever else
- * wakes up there runs at once.
+ * wait for the processors that it takes to load itself and a whole store
+ * (docs/design/replication.md). So its threads are in the scheduler's class for what may wait,
+ * SCHED_IDLE, until it serves: whoever else wakes up there runs at once.
  *
  * The kernel would take their class at the disk from that, and there it must not be the idle one:
  * what such a thread writes waits for seconds, and a log whose inode shares a block of the disk

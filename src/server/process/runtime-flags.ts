@@ -2,9 +2,9 @@
 import { setFlagsFromString } from "node:v8";
 
 /**
- * Hot functions are compiled after less than half of the calls that V8 usually waits for (decision
- * 0036). A put runs through the same few hundred functions on each member: what they do is clear
- * early, and a client alone would wait minutes for them to become fast.
+ * Hot functions are compiled after less than half of the calls that V8 usually waits for
+ * (docs/design/runtime.md). A put runs through the same few hundred functions on each member: what
+ * they do is clear early, and a client alone would wait minutes for them to become fast.
  */
 const COMPILE_SOONER = [
   "--invocation-count-for-feedback-allocation=2",
@@ -19,7 +19,7 @@ const COMPILE_SOONER = [
 
 /**
  * Messages come and go in buffers outside the heap. V8 takes 8 MB more of them for a reason to go
- * through the whole heap, each second, where next to nothing is garbage (decision 0039).
+ * through the whole heap, each second, where next to nothing is garbage (docs/design/runtime.md).
  */
 const COLLECT_LESS = [
   "--external-memory-accounted-in-global-limit",
@@ -39,7 +39,8 @@ export function setRuntimeFlags(): void {
 
 /**
  * The young heap that `bin/holdfast` asks for is meant for this thread, which has it by now. V8
- * would give it to each new one as well, whatever its `resourceLimits` say (decision 0046).
+ * would give it to each new one as well, whatever its `resourceLimits` say
+ * (docs/design/runtime.md).
  */
 export function letThreadsLimitTheirHeaps(): void {
   setFlagsFromString("--max-semi-space-size=0");

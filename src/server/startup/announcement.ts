@@ -1,4 +1,4 @@
-/** The lines in the log that tools wait for at a start (tools-expect). */
+/** The lines in the log that tools wait for at a start. */
 import type { Logger, Timer, Timers } from "../../io/index.ts";
 
 export function announce(clientUrls: readonly string[], logger: Logger): void {

@@ -233,8 +233,8 @@ export class Hosts {
   /**
    * As an operator does where writes were stopped, since too few members answered to tell who is
    * right: who is not is removed, writes are allowed, another one takes its place
-   * (docs/operating/care.md). Nobody waits for a host whose member was removed: the removal may be
-   * made after the operator was told that its time is up.
+   * (docs/operating/recovery.md). Nobody waits for a host whose member was removed: the removal may
+   * be made after the operator was told that its time is up.
    */
   #allowWrites(): void {
     const leader = this.#cluster.leader();
