@@ -48,22 +48,22 @@ function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricS
       member.status().isLearner ? 1 : 0,
     ),
     one("etcd_server_id", "This member's id.", () => ({ server_id: member.id.toString(16) })),
-    one("etcd_server_version", "The etcd version that this member answers as.", () => ({
+    one("etcd_server_version", "The etcd version that this member reports.", () => ({
       server_version: serverVersion,
     })),
-    one("etcd_cluster_version", "The version that the cluster has decided.", () =>
+    one("etcd_cluster_version", "The cluster version.", () =>
       member.clusterVersion === undefined
         ? undefined
         : { cluster_version: member.clusterVersion.split(".").slice(0, 2).join(".") },
     ),
     gauge(
       "etcd_server_quota_backend_bytes",
-      "Bytes that the store may use.",
+      "The backend quota in bytes.",
       () => member.status().quotaBytes,
     ),
     {
       name: "etcd_debugging_server_alarms",
-      help: "1 for each raised alarm.",
+      help: "1 for each active alarm.",
       type: "gauge",
       samples: () =>
         member.alarms().map(({ memberId, alarm }) => ({
@@ -91,12 +91,12 @@ function proposalMetrics(member: Member, measures: MemberMetrics): MetricSource[
     ),
     gauge(
       "etcd_server_proposals_pending",
-      "Proposals not answered yet.",
+      "Proposals waiting for a result.",
       () => measures.proposalsPending,
     ),
     counter(
       "etcd_server_proposals_failed_total",
-      "Proposals that were given up.",
+      "Proposals that failed.",
       () => measures.proposalsFailed,
     ),
   ];
@@ -107,38 +107,38 @@ function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
   return [
     counter(
       "etcd_server_leader_changes_seen_total",
-      "Leaders seen since the start.",
+      "Leader changes seen.",
       () => cluster?.leaderChanges ?? 1,
     ),
     counter(
       "etcd_server_heartbeat_send_failures_total",
-      "Heartbeats that went out late.",
+      "Heartbeats that were sent late.",
       () => cluster?.heartbeatSendFailures ?? 0,
     ),
     counter(
       "etcd_server_slow_read_indexes_total",
-      "Rounds for linearizable reads that took long.",
+      "ReadIndex requests that were slow.",
       () => cluster?.slowReadIndexes ?? 0,
     ),
     counter(
       "etcd_server_read_indexes_failed_total",
-      "Rounds for linearizable reads that were given up.",
+      "ReadIndex requests that failed.",
       () => cluster?.readIndexesFailed ?? 0,
     ),
     counter(
       "etcd_server_learner_promote_successes",
-      "Learners made voters by this member as leader.",
+      "Learners promoted while this member was the leader.",
       () => cluster?.learnerPromotions ?? 0,
     ),
     {
       name: "etcd_server_learner_promote_failures",
-      help: "Refused promotions of learners, by the reason.",
+      help: "Rejected learner promotions, by reason.",
       type: "counter",
       samples: () => [...(cluster?.learnerPromotionFailures ?? [])].map(failureSample),
     },
     gauge(
       "etcd_server_snapshot_apply_in_progress_total",
-      "1 while a snapshot of the leader is taken over.",
+      "1 while a snapshot is being applied.",
       () => cluster?.snapshotsBeingApplied ?? 0,
     ),
   ];
@@ -147,34 +147,32 @@ function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
 /** What no etcd has: integrity/ (docs/design/integrity.md). */
 function careMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
   return [
-    gauge(
-      "holdfast_quarantined",
-      "1 when this member serves nobody, for its state is in doubt.",
-      () => (member.isQuarantined ? 1 : 0),
+    gauge("holdfast_quarantined", "1 while this member is quarantined.", () =>
+      member.isQuarantined ? 1 : 0,
     ),
     counter(
       "holdfast_digest_mismatch_total",
-      "Times that a state was found to differ.",
+      "State digest mismatches detected.",
       () => measures.care?.mismatches ?? 0,
     ),
     gauge(
       "holdfast_digest_index",
-      "Index up to which this member's state is digested.",
+      "Last index included in the state digest.",
       () => member.stateDigest?.index ?? 0,
     ),
     counter(
       "holdfast_verified_bytes_total",
-      "Bytes of store and log that were read again, to find rot.",
+      "Bytes of store and WAL checked by the scrubber.",
       () => measures.care?.verifiedBytes ?? 0,
     ),
     counter(
       "holdfast_verify_passes_total",
-      "Times that all of store and log was read again.",
+      "Completed scrubber passes over store and WAL.",
       () => measures.care?.verifyPasses ?? 0,
     ),
     {
       name: "holdfast_care_events_total",
-      help: "What care has found and done, by kind.",
+      help: "Integrity and repair events, by kind.",
       type: "counter",
       samples: () =>
         [...(measures.care?.events ?? [])].map(([kind, value]) => ({
@@ -193,28 +191,28 @@ function storeMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
   return [
     gauge(
       "etcd_mvcc_db_total_size_in_bytes",
-      "Size of the store's file.",
+      "Size of the database file.",
       () => member.status().dbSizeBytes,
     ),
     gauge(
       "etcd_mvcc_db_total_size_in_use_in_bytes",
-      "Bytes of it that are in use.",
+      "Bytes in use in the database file.",
       () => member.status().dbSizeInUseBytes,
     ),
     counter("etcd_mvcc_put_total", "Keys put.", () => measures.operations.puts),
     counter("etcd_mvcc_delete_total", "Keys deleted.", () => measures.operations.deletes),
     counter("etcd_mvcc_txn_total", "Transactions applied.", () => measures.operations.txns),
-    counter("etcd_mvcc_range_total", "Ranges read.", () => measures.operations.ranges),
+    counter("etcd_mvcc_range_total", "Range requests served.", () => measures.operations.ranges),
     counter("etcd_debugging_mvcc_put_total", "Keys put.", () => measures.operations.puts),
     gauge("etcd_debugging_mvcc_keys_total", "Keys in the store.", () => measures.keys),
     gauge(
       "etcd_debugging_mvcc_current_revision",
-      "The store's revision.",
+      "Current revision of the store.",
       () => member.currentRevision,
     ),
     gauge(
       "etcd_debugging_mvcc_compact_revision",
-      "Compacted up to here.",
+      "Revision of the last compaction.",
       () => measures.compactRevision,
     ),
   ];
@@ -224,19 +222,19 @@ function diskMetrics(measures: MemberMetrics): MetricSource[] {
   return [
     {
       name: "etcd_disk_wal_fsync_duration_seconds",
-      help: "Time to make a batch of log records durable.",
+      help: "Latency of durable WAL writes.",
       type: "histogram",
       histograms: () => [{ histogram: measures.fsyncSeconds }],
     },
     {
       name: "etcd_disk_backend_commit_duration_seconds",
-      help: "Time to make a batch of effects durable in the store.",
+      help: "Latency of backend commits.",
       type: "histogram",
       histograms: () => [{ histogram: measures.commitSeconds }],
     },
     counter(
       "etcd_disk_wal_write_bytes_total",
-      "Bytes written to the log.",
+      "Bytes written to the WAL.",
       () => measures.walWriteBytes.value,
     ),
   ];
@@ -244,11 +242,15 @@ function diskMetrics(measures: MemberMetrics): MetricSource[] {
 
 function watchMetrics(measures: MemberMetrics): MetricSource[] {
   return [
-    gauge("etcd_debugging_mvcc_watch_stream_total", "Watch streams.", () => measures.watch.streams),
-    gauge("etcd_debugging_mvcc_watcher_total", "Watches.", () => measures.watch.watchers),
+    gauge(
+      "etcd_debugging_mvcc_watch_stream_total",
+      "Open watch streams.",
+      () => measures.watch.streams,
+    ),
+    gauge("etcd_debugging_mvcc_watcher_total", "Active watchers.", () => measures.watch.watchers),
     gauge(
       "etcd_debugging_mvcc_slow_watcher_total",
-      "Watches that are behind.",
+      "Watchers that are catching up from history.",
       () => measures.watch.slowWatchers,
     ),
     counter(
@@ -258,7 +260,7 @@ function watchMetrics(measures: MemberMetrics): MetricSource[] {
     ),
     gauge(
       "etcd_debugging_mvcc_pending_events_total",
-      "Events not sent yet.",
+      "Watch events waiting to be sent.",
       () => measures.watch.pendingChanges,
     ),
   ];
@@ -279,7 +281,7 @@ function leaseMetrics(measures: MemberMetrics): MetricSource[] {
     counter("etcd_debugging_lease_renewed_total", "Leases renewed.", () => measures.leases.renewed),
     counter(
       "etcd_debugging_server_lease_expired_total",
-      "Leases found expired.",
+      "Leases that expired.",
       () => measures.leases.expired,
     ),
   ];
@@ -289,7 +291,7 @@ function checkMetrics(counts: CheckCounts): MetricSource[] {
   return [
     {
       name: "etcd_server_healthcheck",
-      help: "1 when the check went well the last time.",
+      help: "1 if the last run of the check succeeded.",
       type: "gauge",
       samples: () =>
         [...counts.last].map(([key, isOk]) => {
@@ -299,7 +301,7 @@ function checkMetrics(counts: CheckCounts): MetricSource[] {
     },
     {
       name: "etcd_server_healthchecks_total",
-      help: "Checks run, by how they went.",
+      help: "Health checks by result.",
       type: "counter",
       samples: () =>
         [...counts.totals].map(([key, value]) => {
@@ -312,7 +314,7 @@ function checkMetrics(counts: CheckCounts): MetricSource[] {
 
 export function healthMetrics(page: { successes: number; failures: number }): MetricSource[] {
   return [
-    counter("etcd_server_health_success", "Answers of /health: healthy.", () => page.successes),
-    counter("etcd_server_health_failures", "Answers of /health: not so.", () => page.failures),
+    counter("etcd_server_health_success", "Successful /health checks.", () => page.successes),
+    counter("etcd_server_health_failures", "Failed /health checks.", () => page.failures),
   ];
 }

@@ -23,31 +23,31 @@ function linkMetrics(read: () => readonly PeerMetrics[], both: LabelsOf): Metric
   return [
     rows("gauge", read, {
       name: "etcd_network_known_peers",
-      help: "1 for each other member.",
+      help: "1 for each known peer.",
       labels: both,
       value: () => 1,
     }),
     rows("gauge", read, {
       name: "etcd_network_active_peers",
-      help: "1 for each other member that messages flow to.",
+      help: "1 for each connected peer.",
       labels: both,
       value: (row) => (row.isActive ? 1 : 0),
     }),
     rows("counter", read, {
       name: "etcd_network_disconnected_peers_total",
-      help: "Times that messages ceased to flow to a member.",
+      help: "Disconnections from a peer.",
       labels: both,
       value: (row) => row.disconnects.value,
     }),
     histograms(read, {
       name: "etcd_network_peer_round_trip_time_seconds",
-      help: "Time to a member and back.",
+      help: "Round-trip time to a peer.",
       labels: to,
       histogram: (row) => row.roundTripSeconds,
     }),
     {
       name: "holdfast_peer_clock_difference_seconds",
-      help: "A member's clock minus this one's.",
+      help: "A peer's clock minus this member's.",
       type: "gauge",
       samples: () =>
         read().flatMap((row) =>
@@ -63,25 +63,25 @@ function trafficMetrics(read: () => readonly PeerMetrics[]): MetricSource[] {
   return [
     rows("counter", read, {
       name: "etcd_network_peer_sent_bytes_total",
-      help: "Bytes sent to a member.",
+      help: "Bytes sent to a peer.",
       labels: to,
       value: (row) => row.sentBytes.value,
     }),
     rows("counter", read, {
       name: "etcd_network_peer_received_bytes_total",
-      help: "Bytes received from a member.",
+      help: "Bytes received from a peer.",
       labels: from,
       value: (row) => row.receivedBytes.value,
     }),
     rows("counter", read, {
       name: "etcd_network_peer_sent_failures_total",
-      help: "Messages to a member that could not be sent.",
+      help: "Failures to send to a peer.",
       labels: to,
       value: (row) => row.sentFailures.value,
     }),
     rows("counter", read, {
       name: "etcd_network_peer_received_failures_total",
-      help: "Messages of a member that could not be taken.",
+      help: "Failures to receive from a peer.",
       labels: from,
       value: (row) => row.receivedFailures.value,
     }),
@@ -92,25 +92,25 @@ function sentSnapshotMetrics(read: () => readonly PeerMetrics[]): MetricSource[]
   return [
     rows("counter", read, {
       name: "etcd_network_snapshot_send_success",
-      help: "Snapshots sent to a member.",
+      help: "Snapshots sent to a peer.",
       labels: to,
       value: (row) => row.snapshotsSent.value,
     }),
     rows("counter", read, {
       name: "etcd_network_snapshot_send_failures",
-      help: "Snapshots to a member that broke off.",
+      help: "Failed snapshot transfers to a peer.",
       labels: to,
       value: (row) => row.snapshotSendFailures.value,
     }),
     rows("gauge", read, {
       name: "etcd_network_snapshot_send_inflights_total",
-      help: "Snapshots being sent to a member.",
+      help: "Snapshots being sent to a peer.",
       labels: to,
       value: (row) => row.snapshotsBeingSent,
     }),
     histograms(read, {
       name: "etcd_network_snapshot_send_total_duration_seconds",
-      help: "Time to send a snapshot to a member.",
+      help: "Time to send a snapshot to a peer.",
       labels: to,
       histogram: (row) => row.snapshotSendSeconds,
     }),
@@ -121,25 +121,25 @@ function receivedSnapshotMetrics(read: () => readonly PeerMetrics[]): MetricSour
   return [
     rows("counter", read, {
       name: "etcd_network_snapshot_receive_success",
-      help: "Snapshots received from a member.",
+      help: "Snapshots received from a peer.",
       labels: from,
       value: (row) => row.snapshotsReceived.value,
     }),
     rows("counter", read, {
       name: "etcd_network_snapshot_receive_failures",
-      help: "Snapshots of a member that broke off.",
+      help: "Failed snapshot transfers from a peer.",
       labels: from,
       value: (row) => row.snapshotReceiveFailures.value,
     }),
     rows("gauge", read, {
       name: "etcd_network_snapshot_receive_inflights_total",
-      help: "Snapshots being received from a member.",
+      help: "Snapshots being received from a peer.",
       labels: from,
       value: (row) => row.snapshotsBeingReceived,
     }),
     histograms(read, {
       name: "etcd_network_snapshot_receive_total_duration_seconds",
-      help: "Time to receive a snapshot of a member.",
+      help: "Time to receive a snapshot from a peer.",
       labels: from,
       histogram: (row) => row.snapshotReceiveSeconds,
     }),

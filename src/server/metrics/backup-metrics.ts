@@ -9,34 +9,38 @@ export function backupMetrics(measures: BackupMetrics | undefined): MetricSource
   const now = (name: string, help: string, read: () => number): MetricSource =>
     gauge(`holdfast_backup_${name}`, help, read);
   return [
-    one("images", "Backups of the store that were made and checked.", () => measures.images),
-    one("image_failures", "Backups of the store that failed.", () => measures.imageFailures),
+    one("images", "Backup snapshots written and verified.", () => measures.images),
+    one("image_failures", "Backup snapshots that failed.", () => measures.imageFailures),
     one(
       "image_mismatches",
-      "Backups of the store that did not say what the store says.",
+      "Backup snapshots that did not match the store.",
       () => measures.imageMismatches,
     ),
-    one("log_pieces", "Pieces of the log that were archived.", () => measures.pieces),
-    one("log_failures", "Times that the log could not be archived.", () => measures.pieceFailures),
-    one("log_gaps", "Times that the log went on without the archive.", () => measures.gaps),
-    one("written_bytes", "Bytes of finished files.", () => measures.bytesWritten),
+    one("log_pieces", "WAL segments archived.", () => measures.pieces),
+    one("log_failures", "Failed attempts to archive the WAL.", () => measures.pieceFailures),
+    one("log_gaps", "Times the WAL was purged before it was archived.", () => measures.gaps),
+    one("written_bytes", "Bytes of completed backup files.", () => measures.bytesWritten),
     now(
       "last_image_timestamp_seconds",
-      "Of which moment the newest checked backup of the store is; 0 = there is none.",
+      "Unix time of the latest backup snapshot, or 0.",
       () => (measures.lastImage?.timeMs ?? 0) / 1000,
     ),
     now(
       "last_image_revision",
-      "Revision of the newest checked backup of the store.",
+      "Revision of the latest backup snapshot.",
       () => measures.lastImage?.revision ?? 0,
     ),
-    now("last_image_duration_seconds", "How long it took.", () => measures.lastImageSeconds),
-    now("last_image_bytes", "How large it is.", () => measures.lastImageBytes),
+    now(
+      "last_image_duration_seconds",
+      "Time taken by the latest backup snapshot.",
+      () => measures.lastImageSeconds,
+    ),
+    now("last_image_bytes", "Size of the latest backup snapshot.", () => measures.lastImageBytes),
     now(
       "log_timestamp_seconds",
-      "Up to which moment the log is archived; 0 = it is not.",
+      "Unix time up to which the WAL is archived, or 0.",
       () => measures.archivedTimeMs / 1000,
     ),
-    now("log_index", "Up to which entry the log is archived.", () => measures.archivedIndex),
+    now("log_index", "Index of the last archived entry.", () => measures.archivedIndex),
   ];
 }

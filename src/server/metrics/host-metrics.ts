@@ -31,15 +31,19 @@ export function hostMetrics(): MetricSource[] {
   return [
     gauge("process_resident_memory_bytes", "Resident memory.", () => process.memoryUsage.rss()),
     gauge("process_virtual_memory_bytes", "Virtual memory.", virtualMemoryBytes),
-    counter("process_cpu_seconds_total", "Processor time used.", () => {
+    counter("process_cpu_seconds_total", "User and system CPU time.", () => {
       const { user, system } = process.cpuUsage();
       return (user + system) / 1e6;
     }),
-    gauge("process_start_time_seconds", "When the process started.", () => startSeconds),
+    gauge(
+      "process_start_time_seconds",
+      "Unix time at which the process started.",
+      () => startSeconds,
+    ),
     gauge("process_open_fds", "Open file descriptors.", openDescriptors),
-    gauge("process_max_fds", "Most file descriptors that may be open.", descriptorLimit),
+    gauge("process_max_fds", "Limit on open file descriptors.", descriptorLimit),
     gauge("os_fd_used", "Open file descriptors.", openDescriptors),
-    gauge("os_fd_limit", "Most file descriptors that may be open.", descriptorLimit),
+    gauge("os_fd_limit", "Limit on open file descriptors.", descriptorLimit),
   ];
 }
 
@@ -47,7 +51,7 @@ export function connectionMetrics(gate: { readonly refused: number }): MetricSou
   return [
     counter(
       "holdfast_connections_refused_total",
-      "Connections closed at once, since too many were open.",
+      "Connections closed because of the connection limit.",
       () => gate.refused,
     ),
   ];
@@ -59,7 +63,7 @@ export function tlsMetrics(tls: { readonly expiresAtMs: number } | undefined): M
   return [
     gauge(
       "holdfast_tls_certificate_expiry_seconds",
-      "When the certificate shown to clients ends, in seconds of Unix time.",
+      "Unix time at which the serving certificate expires.",
       () => tls.expiresAtMs / 1000,
     ),
   ];
@@ -77,7 +81,7 @@ export function transportMetrics(stats: ServerStats): MetricSource[] {
       "Bytes sent to clients.",
       () => stats.sentBytes,
     ),
-    perMethod(stats, "grpc_server_started_total", "Calls begun.", (method) => method.started),
+    perMethod(stats, "grpc_server_started_total", "RPCs started.", (method) => method.started),
     perMethod(
       stats,
       "grpc_server_msg_received_total",
@@ -92,7 +96,7 @@ export function transportMetrics(stats: ServerStats): MetricSource[] {
     ),
     {
       name: "grpc_server_handled_total",
-      help: "Calls ended, by how.",
+      help: "RPCs completed, by status code.",
       type: "counter",
       samples: () => [...stats.methods.values()].flatMap(handledSamples),
     },
@@ -103,7 +107,7 @@ export function requestMetrics(rpc: Rpc): MetricSource[] {
   return [
     {
       name: "etcd_server_client_requests_total",
-      help: "Calls by type and API version of the client.",
+      help: "Client requests by type and API version.",
       type: "counter",
       samples: () =>
         [...rpc.clientRequests].map(([key, { value }]) => {
