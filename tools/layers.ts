@@ -97,10 +97,8 @@ export const HOST_USERS: readonly string[] = [
   "agent",
 ];
 
-/** npm packages that more modules than one may know: those that read command lines. */
-export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {
-  commander: ["ctl", "dev", "disaster", "utl"],
-};
+/** npm packages that more than one module may import. */
+export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {};
 
 /**
  * entry point beside a module's index.ts, for programs that need a small part of a large module.
@@ -133,8 +131,6 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/backup/reader-thread.ts": "src/backup/thread-reader.test.ts runs it",
   "src/server/startup/start-member.ts": "every suite under test/e2e/ starts it",
   "src/server/startup/member-options.ts": "every suite under test/e2e/ opens a member with them",
-  "src/server/startup/data-path.ts":
-    "src/server/program.test.ts starts without a directory to write",
   "src/server/process/stop-signals.ts": "src/server/program.test.ts sends them",
   "src/dev/dev-cluster.ts": "test/e2e/dev.test.ts runs it",
   "src/server/embed.ts": "test/package.test.ts embeds a member",

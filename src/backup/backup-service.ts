@@ -10,6 +10,7 @@ import { parentOf } from "../datadir/index.ts";
 import type { SnapshotImage, Timer } from "../io/index.ts";
 import { readChain } from "./chain.ts";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
+import { warnOfForeignBackups } from "./foreign-backups.ts";
 import { checkImage, ImageMismatch, writeImage } from "./image-file.ts";
 import {
   CLOSE_MS,
@@ -50,8 +51,11 @@ export class BackupService {
   readonly #logPace: Pace;
   readonly #collector: Timer;
   /** What the member had applied when it was introduced, and when that was; undefined = not yet. */
-  #introduced: { readonly index: number; readonly atMs: number } | undefined;
+  #introduced:
+    | { readonly index: number; readonly revision: number; readonly atMs: number }
+    | undefined;
   #directory: string | undefined;
+  #lock: { release(): Promise<void> } | undefined;
   #archiver: LogArchiver | undefined;
   #imageTimer: Timer | undefined;
   #retries = 0;
@@ -72,8 +76,9 @@ export class BackupService {
     this.#logPace = new Pace(parts);
     this.#collector = parts.timers.every(COLLECT_MS, () => this.#tick());
     void parts.source.published.then((isIntroduced) => {
-      const { index } = parts.source.position.applied;
-      if (isIntroduced) this.#introduced = { index, atMs: parts.clock.monotonicMs() };
+      const { applied, revision } = parts.source.position;
+      const atMs = parts.clock.monotonicMs();
+      if (isIntroduced) this.#introduced = { index: applied.index, revision, atMs };
       this.#tick();
     });
   }
@@ -98,6 +103,7 @@ export class BackupService {
     await Promise.race([this.#lastWords(), timer.promise]);
     deadline.cancel();
     this.#logPace.stop();
+    await this.#unlock();
   }
 
   /** A location that hangs must not hold up the end of the process. */
@@ -156,7 +162,7 @@ export class BackupService {
     const { source, clock, disk, settings, logger } = this.#parts;
     const isWaiting = clock.monotonicMs() - introduced.atMs < INCARNATION_WAIT_MS;
     if (source.incarnation === undefined && isWaiting) return undefined;
-    const directory = await this.#chooseDirectory(introduced.index);
+    const directory = await this.#chooseDirectory(introduced.index, introduced.revision);
     await this.#makeDirectory(directory);
     await this.#removeLeftovers(directory);
     const chain = await readChain(disk, directory);
@@ -184,17 +190,36 @@ export class BackupService {
   }
 
   /** Once a start: what is archived since is of this member's history. */
-  async #chooseDirectory(knownIndex: number): Promise<string> {
+  async #chooseDirectory(knownIndex: number, revision: number): Promise<string> {
+    if (this.#directory !== undefined) return this.#directory;
     const { source, disk, settings } = this.#parts;
     const { location } = settings;
-    this.#directory ??= await ownDirectory({ disk, source, location, knownIndex });
+    this.#directory = await ownDirectory({ disk, source, location, knownIndex });
+    await warnOfForeignBackups(this.#parts, this.#directory, revision);
     return this.#directory;
   }
 
   async #makeDirectory(directory: string): Promise<void> {
     const { disk, settings } = this.#parts;
+    // A lock in a directory that is gone protects nothing.
+    if (!(await disk.exists(directory))) await this.#unlock();
     await disk.makeDirectory(directory, 0o700);
     for (const made of [settings.location, directory]) await disk.syncDirectory(parentOf(made));
+    this.#lock ??= await this.#parts.lock?.(directory).catch((error: Error) => {
+      // Backups on a network file system without locks are better than none.
+      if ((error.cause as { code?: string } | undefined)?.code !== "ENOLCK") throw error;
+      this.#parts.logger.warn("writing backups without a lock", { error: error.message });
+      return { release: () => Promise.resolve() };
+    });
+    if (!this.#isClosed) return;
+    await this.#unlock();
+    throw new BackupStopped();
+  }
+
+  async #unlock(): Promise<void> {
+    const lock = this.#lock;
+    this.#lock = undefined;
+    await lock?.release();
   }
 
   /** Of a life that was killed: the next image may be far off, and what it left takes its room. */

@@ -18,6 +18,8 @@ export interface Chain {
 
 /** What a restore is to come to; without either, the newest that there is. */
 export interface RestoreTarget {
+  /** Needed where a location holds unrelated incarnations. */
+  readonly incarnation?: string;
   readonly revision?: number;
   readonly timeMs?: number;
 }

@@ -51,20 +51,33 @@ test("locate: a clock that is ahead, in a member that ended sooner → the other
   assert.deepEqual([directory, pieces.at(-1)?.last], ["/b/life-1", 900]);
 });
 
-test("locate: two lives of the cluster → the newer, though the older had a longer log", async () => {
+test("locate: unrelated incarnations → listed, and the operator chooses", async () => {
   const disk = await locationWith({
     "/b/old-1": [image(100), piece(101, 900, 500_000)],
     "/b/new-1": [image(10, 600_000), piece(11, 40, 610_000)],
     "/b/new-2": [image(10, 600_000), piece(11, 30, 620_000)],
   });
-  assert.equal((await locatePlan(disk, "/b", {})).directory, "/b/new-1");
+  const listing = /incarnation old: .*08:20.000Z, revision 900,[^]*incarnation new: .*revision 40,/;
+  for (const target of [{}, { revision: 500 }, { timeMs: 550_000 }]) {
+    await assert.rejects(locatePlan(disk, "/b", target), listing);
+  }
+  assert.equal((await locatePlan(disk, "/b", { incarnation: "old" })).directory, "/b/old-1");
+  const plan = await locatePlan(disk, "/b", { incarnation: "new" });
+  assert.deepEqual([plan.directory, plan.newestRevision], ["/b/new-1", 900]);
+  await assert.rejects(locatePlan(disk, "/b", { incarnation: "x" }), /no backups of incarnation/);
+});
+
+test("locate: a restored cluster that was wiped later → not mistaken for one history", async () => {
+  const restored = nameImage({ timeMs: 1_000, revision: SAFE_BUMP + 9, index: 1 }).name;
+  const disk = await locationWith({ "/b/old-1": [restored], "/b/new-1": [image(1, 600_000)] });
+  await assert.rejects(locatePlan(disk, "/b", {}), /unrelated cluster incarnations/);
 });
 
 /**
  * A member of the old cluster went on without a majority, and made an image of its old state each
  * period. The next restore took that one, and what the new cluster had acknowledged was gone.
  */
-test("locate: a member of the old life runs on without a majority → the newer life all the same", async () => {
+test("locate: a member of the old life runs on without a majority → never chosen over the newer one", async () => {
   const raised = SAFE_BUMP + 900;
   const idle = [900_000, 1_800_000].map((timeMs) => image(130, timeMs));
   const files = {
@@ -72,12 +85,12 @@ test("locate: a member of the old life runs on without a majority → the newer 
     "/b/new-1": [nameImage({ timeMs: 600_000, revision: raised, index: 1 }).name],
   };
   assert.equal((await locatePlan(await locationWith(files), "/b", {})).directory, "/b/new-1");
-  // What led to its last entry is past the retention: only the revision tells.
+  // Without the old incarnation's early files, it looks like a cluster that started empty later.
   const pruned = { ...files, "/b/old-1": idle };
-  assert.equal((await locatePlan(await locationWith(pruned), "/b", {})).directory, "/b/new-1");
-  // Restored with the revisions as they were: only the time tells.
+  await assert.rejects(locatePlan(await locationWith(pruned), "/b", {}), /unrelated/);
+  // Restored without a revision bump, the new one looks like that.
   const same = { ...files, "/b/new-1": [image(10, 600_000), piece(11, 40, 610_000)] };
-  assert.equal((await locatePlan(await locationWith(same), "/b", {})).directory, "/b/new-1");
+  await assert.rejects(locatePlan(await locationWith(same), "/b", {}), /unrelated/);
 });
 
 /** Everything was deleted at second 155, and a restore of second 150 had the deletion in it. */
@@ -116,7 +129,7 @@ test("locate: none leads there, nothing is there → refused with the reason", a
   await assert.rejects(locatePlan(disk, "/b", { revision: 131 }), /life-1 reach revision 130/);
   await assert.rejects(locatePlan(disk, "/b", { revision: 99 }), /oldest backup in \/b\/life-1/);
   await assert.rejects(locatePlan(disk, "/b/life-3", {}), /\/b\/life-3 holds no backups/);
-  await assert.rejects(locatePlan(disk, "/c", {}), /there is no backup location \/c/);
+  await assert.rejects(locatePlan(disk, "/c", {}), /backup location \/c does not exist/);
   assert.equal(await hasBackups(disk, "/b"), true);
   assert.equal(await hasBackups(disk, "/b/life-3"), false);
   assert.equal(await hasBackups(disk, "/c"), false);
@@ -136,7 +149,8 @@ test("locate: a directory that cannot be read → refused with its path, not pas
   };
   assert.equal(await hasBackups(disk, "/b"), true);
   unreadable.add("/b/life-2");
-  const message = /^\/b\/life-2 cannot be read \(EACCES\), .*: give this user the right to read it/;
+  const message =
+    /^\/b\/life-2 cannot be read \(EACCES\), .*: run as its owner, give this user read/;
   await assert.rejects(hasBackups(disk, "/b"), { name: "BackupRefused", message });
   await assert.rejects(locatePlan(disk, "/b", {}), { name: "BackupRefused", message });
 });

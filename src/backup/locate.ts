@@ -1,6 +1,6 @@
 /**
- * Which member's backups a restore takes. A location holds a directory for each member that backs
- * up there, in each life of the cluster; any of them will do that leads to the target.
+ * Selects the backups that a restore uses. A location holds one directory for each member and
+ * cluster incarnation. Between unrelated incarnations only the operator chooses.
  */
 import { LOST_AND_FOUND } from "../datadir/index.ts";
 import type { Disk } from "../io/index.ts";
@@ -13,6 +13,14 @@ import {
   type RestoreTarget,
 } from "./chain.ts";
 import { BackupRefused } from "./errors.ts";
+import {
+  describeIncarnations,
+  groupByIncarnation,
+  type Incarnation,
+  incarnationOf,
+  isOneHistory,
+  lastRevisionOf,
+} from "./incarnations.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import type { ImageName, PieceName } from "./names.ts";
 
@@ -34,7 +42,7 @@ export async function locatePlan(
   const chains = await chainsIn(disk, location);
   const candidates: Candidate[] = [];
   let refusal: unknown;
-  for (const chain of chains) {
+  for (const chain of await eligibleChains(disk, location, chains, target)) {
     try {
       candidates.push({ chain, plan: planRestore(chain, target) });
     } catch (error) {
@@ -44,8 +52,38 @@ export async function locatePlan(
   }
   if (candidates.length === 0) throw refusal;
   const best = furthest(newestLife(candidates), target);
-  const newestRevision = Math.max(...chains.map(newestRevisionOf));
+  const newestRevision = Math.max(...chains.map(lastRevisionOf));
   return { ...best, newestRevision };
+}
+
+async function eligibleChains(
+  disk: Disk,
+  location: string,
+  chains: readonly Chain[],
+  { incarnation }: RestoreTarget,
+): Promise<readonly Chain[]> {
+  const all = groupByIncarnation(chains);
+  if (incarnation === undefined) {
+    if (isOneHistory(all)) return chains;
+    throw new BackupRefused(
+      `${location} holds backups of unrelated cluster incarnations, as after a cluster lost its ` +
+        `data and started empty:\n${await describeIncarnations(disk, all)}\n` +
+        "Choose one with --incarnation <id>, or give its directory as --from or --initial-restore-from",
+    );
+  }
+  const chosen = chains.filter(({ directory }) => incarnationOf(directory) === incarnation);
+  if (chosen.length > 0) return chosen;
+  throw new BackupRefused(
+    `${location} holds no backups of incarnation "${incarnation}". It holds:\n` +
+      (await describeIncarnations(disk, all)),
+  );
+}
+
+/** The incarnations that have backups in `location`, oldest first. */
+export async function listIncarnations(disk: Disk, location: string): Promise<Incarnation[]> {
+  return (await disk.exists(location))
+    ? groupByIncarnation(await filledChains(disk, location))
+    : [];
 }
 
 /** Whether anything was ever backed up there. Rejects when that cannot be told. */
@@ -65,13 +103,13 @@ async function filledChains(disk: Disk, location: string): Promise<Chain[]> {
 /** With files, the one of the newest first. */
 async function chainsIn(disk: Disk, location: string): Promise<Chain[]> {
   if (!(await disk.exists(location))) {
-    throw new BackupRefused(`there is no backup location ${location}`);
+    throw new BackupRefused(`backup location ${location} does not exist`);
   }
   const chains = await filledChains(disk, location);
   if (chains.length === 0) {
     throw new BackupRefused(
-      `${location} holds no backups: wanted files named <time>_etcd_r<revision>_i<index>.db, here ` +
-        "or in a directory here",
+      `${location} holds no backups: expected files named <time>_etcd_r<revision>_i<index>.db in ` +
+        "it or in its subdirectories",
     );
   }
   return chains.sort((a, b) => newestMs(b) - newestMs(a));
@@ -90,18 +128,13 @@ async function subdirectories(disk: Disk, location: string): Promise<string[]> {
       const { code } = error as { readonly code?: string };
       if (code === "ENOTDIR") continue;
       throw new BackupRefused(
-        `${path} cannot be read (${code}), and may hold the newest backups: give this user the ` +
-          "right to read it, or move it away",
+        `${path} cannot be read (${code}), and may hold the newest backups: run as its owner, ` +
+          "give this user read access, or move it out of the backup location",
         { cause: error },
       );
     }
   }
   return found;
-}
-
-/** Clients may have seen it, whichever chain it is in. */
-function newestRevisionOf({ images, pieces }: Chain): number {
-  return Math.max(...[...images, ...pieces].map(({ revision }) => revision));
 }
 
 function newestMs({ images, pieces }: Chain): number {

@@ -13,6 +13,8 @@ export interface FlagSpec {
   readonly help: string;
   /** Values offered by shell completion. The command itself validates the value. */
   readonly values?: readonly string[];
+  /** What help calls the value, where the kind does not say it. */
+  readonly valueName?: string;
   /** The value is a path: help says so, and shells complete file names. */
   readonly isPath?: boolean;
   /** The command does not run without it. */

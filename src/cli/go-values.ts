@@ -44,15 +44,15 @@ function magnitudeOf(text: string, base: 0 | 10 | 16): bigint | undefined {
   return undefined;
 }
 
-const UNIT_MS: Readonly<Record<string, number>> = {
-  ns: 1e-6,
-  us: 1e-3,
-  µs: 1e-3,
-  μs: 1e-3,
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
+const UNIT_NS: Readonly<Record<string, number>> = {
+  ns: 1,
+  us: 1e3,
+  µs: 1e3,
+  μs: 1e3,
+  ms: 1e6,
+  s: 1e9,
+  m: 60e9,
+  h: 3600e9,
 };
 const PART = /(\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h)/y;
 
@@ -60,16 +60,18 @@ const PART = /(\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h)/y;
 export function parseDuration(text: string): number {
   const [, sign = "", rest = ""] = /^([+-]?)(.*)$/s.exec(text) ?? [];
   if (rest === "0") return 0;
-  let ms = 0;
+  let ns = 0;
   let at = 0;
   while (at < rest.length) {
     PART.lastIndex = at;
     const part = PART.exec(rest);
     if (part === null) break;
-    ms += Number(part[1]) * (UNIT_MS[part[2] as string] as number);
+    ns += Number(part[1]) * (UNIT_NS[part[2] as string] as number);
     at = PART.lastIndex;
   }
-  if (at === rest.length && at > 0) return sign === "-" ? -ms : ms;
+  // Go counts nanoseconds in 64 bits.
+  if (ns > 2 ** 63) throw new Error(`time: invalid duration ${quote(text)}`);
+  if (at === rest.length && at > 0) return (sign === "-" ? -ns : ns) / 1e6;
   const missing = /^(\d+\.?\d*|\.\d+)([^\d.]*)/.exec(rest.slice(at));
   if (missing === null) throw new Error(`time: invalid duration ${quote(text)}`);
   if (missing[2] === "") throw new Error(`time: missing unit in duration ${quote(text)}`);

@@ -65,7 +65,7 @@ export function flagList(flags: readonly FlagSpec[], syntax: "posix" | "go" = "p
     flags.map((flag) => {
       const short = flag.short === undefined ? "    " : `-${flag.short}, `;
       const name = syntax === "go" ? `-${flag.name}` : `${short}--${flag.name}`;
-      const noun = flag.isPath === true ? "path" : NOUNS[flag.kind];
+      const noun = flag.valueName ?? (flag.isPath === true ? "path" : NOUNS[flag.kind]);
       const hasDefault = flag.initial !== "" && !(flag.kind === "bool" && flag.initial === "false");
       const note = hasDefault ? ` (default ${flag.initial})` : "";
       return [

@@ -19,6 +19,7 @@ export {
   parseUint64,
 } from "./go-values.ts";
 export { flagList, groupHelp } from "./help.ts";
+export { formatInitialCluster, parseInitialCluster, parsePeerUrls } from "./initial-cluster.ts";
 export type { Child, ChildEnd, CliIo, CliOutput } from "./io.ts";
 export { parseFlags } from "./parse-posix.ts";
 export { processIo, startChild } from "./process-io.ts";

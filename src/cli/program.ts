@@ -72,4 +72,6 @@ export interface Program<Context = Invocation> extends ProgramOptions {
   readonly acceptsPrefixes?: boolean;
   /** The verb of `holdfast` that runs the same program; shells complete that spelling too. */
   readonly verb?: string;
+  /** Whether shells complete arguments as file names. */
+  readonly takesPaths?: boolean;
 }

@@ -1,6 +1,7 @@
 /**
  * Where a member keeps what, and whether this version may touch it.
  *
+ *   <data>/lock/holder     the file that a running process locks (host/directory-lock.ts)
  *   <data>/member/format   "holdfast 1", sealed (sealed-file.ts): the version of this layout
  *   <data>/member/wal/     the log, in etcd's segment format
  *   <data>/member/store/   the store
@@ -120,8 +121,8 @@ export async function isRestoreUnfinished(disk: Disk, root: string): Promise<boo
 async function refuseUnfinished(disk: Disk, root: string): Promise<void> {
   if (!(await isRestoreUnfinished(disk, root))) return;
   throw new DataDirectoryError(
-    `a restore into data directory ${root} was ended on its way, and what is there is a part of the ` +
-      "snapshot; remove the directory and restore again",
+    `a restore into data directory ${root} was interrupted, so it holds only part of the snapshot; ` +
+      "move its contents away, or choose another --data-dir, and restore again",
   );
 }
 
@@ -164,8 +165,8 @@ async function checkFormat(
   if (found === undefined) {
     const text = JSON.stringify(bytes?.toString("utf8").slice(0, 40));
     throw new DataDirectoryError(
-      `${path} says ${text}, wanted "${wanted}"; the file is not ` +
-        "Holdfast's or is damaged: put back a copy of the data directory, or start with an empty one",
+      `${path} says ${text}, wanted "${wanted}"; the file is damaged ` +
+        "or not Holdfast's: put back a copy of the file, or move the directory aside and restore a backup",
     );
   }
   const number = Number(found.slice(FORMAT_PREFIX.length));

@@ -19,6 +19,8 @@ import { SnapshotRefused } from "./errors.ts";
 const MARK = Buffer.from("imported", "latin1");
 /** Sealed when this much waits: few syncs, and two batches in memory that is used again. */
 const BATCH_BYTES = 15 * 1024 * 1024;
+/** LMDB's lock file and meta pages, with a margin. */
+const NEW_STORE_BYTES = 128 * 1024;
 /** Rows between two turns of the loop. */
 const SLICE_ROWS = 512;
 
@@ -52,6 +54,7 @@ export async function importStore(options: ImportOptions): Promise<AppliedPoint>
   try {
     const image = await BboltFile.open(file, { reusesBuffers: true });
     await disk.makeDirectory(directory, 0o700);
+    await requireSpaceForStore(disk, directory);
     const backend = await options.openBackend(directory);
     let point: AppliedPoint;
     try {
@@ -66,6 +69,13 @@ export async function importStore(options: ImportOptions): Promise<AppliedPoint>
   } finally {
     await file.close();
   }
+}
+
+/** Call before creating a store: LMDB crashes the process when its first pages do not fit. */
+export async function requireSpaceForStore(disk: Disk, directory: string): Promise<void> {
+  if ((await disk.space(directory)).freeBytes >= NEW_STORE_BYTES) return;
+  const error = new Error(`no space left on device (${directory})`);
+  throw Object.assign(error, { code: "ENOSPC", path: directory });
 }
 
 /**

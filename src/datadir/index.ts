@@ -25,7 +25,12 @@ export {
 } from "./boot-epoch.ts";
 export { type Rejoin, REJOIN_NOTE, removeRejoin, resumeRejoin, writeRejoin } from "./rejoin.ts";
 export { type ImageOptions, openImage } from "./image.ts";
-export { importedPoint, importStore, type ImportOptions } from "./import-store.ts";
+export {
+  importedPoint,
+  importStore,
+  type ImportOptions,
+  requireSpaceForStore,
+} from "./import-store.ts";
 export {
   finishInstall,
   type FinishOptions,
@@ -51,4 +56,5 @@ export { openStoreImage, type StoreImageOptions } from "./store-image.ts";
 export { takeStore, type TakeStoreOptions } from "./take-store.ts";
 export { type ForcedLog, forceSingle, type ForceSingleOptions } from "./force-single.ts";
 export { changeMembers, type MemberRows, Replay, requestOf } from "./replay.ts";
+export { isOutsideWal } from "./vacancy.ts";
 export { readWhole, writeWhole } from "./whole-file.ts";

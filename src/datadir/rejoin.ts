@@ -12,6 +12,7 @@
 import type { Disk, PeerMember } from "../io/index.ts";
 import { DataDirectoryError } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
+import { isOutsideWal } from "./vacancy.ts";
 import { readWhole } from "./whole-file.ts";
 
 /** Copies of data that were moved aside. Beyond: the oldest go. */
@@ -57,7 +58,7 @@ export async function resumeRejoin(
   await moveAside(disk, root, { name: "member", label: found.label });
   if (walDirectory !== undefined && (await disk.exists(walDirectory))) {
     for (const name of await disk.list(walDirectory)) {
-      if (name.includes(MARK)) continue;
+      if (name.includes(MARK) || isOutsideWal(name)) continue;
       await moveAside(disk, walDirectory, { name, label: found.label });
     }
     await dropOld(disk, walDirectory, isSegment);

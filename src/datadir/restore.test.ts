@@ -87,8 +87,8 @@ test("restore: power lost on the way → a member with everything, or a director
     );
     left = 0;
     if (await disk.exists(`/data/${RESTORE_UNFINISHED}`)) {
-      await assert.rejects(openDataDirectory(disk, "/data"), /was ended on its way/);
-      await assert.rejects(findDataDirectory(disk, "/data"), /was ended on its way/);
+      await assert.rejects(openDataDirectory(disk, "/data"), /was interrupted/);
+      await assert.rejects(findDataDirectory(disk, "/data"), /was interrupted/);
       continue;
     }
     if (!(await disk.exists("/data/member"))) continue;

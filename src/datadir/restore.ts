@@ -14,13 +14,13 @@
 import { encodeConfStateRow, encodeMemberRecord, META_CONF_STATE } from "../apply/index.ts";
 import { type Backend, META_DIGEST } from "../backend/index.ts";
 import type { Clock, Digests, Disk, Timers } from "../io/index.ts";
+import { openStore } from "../mvcc/index.ts";
 import { CHECKSUM_BYTES, SnapshotCorrupt, verifySnapshotFile } from "../snapshot/index.ts";
 import { createWal } from "../wal/index.ts";
 import { emptyConfState, encodeStateDigest } from "../wire/index.ts";
 import { bumpRevision } from "./bump-revision.ts";
 import {
   DataDirectoryError,
-  LOST_AND_FOUND,
   parentOf,
   pathsOf,
   prepareDataDirectory,
@@ -29,6 +29,7 @@ import {
 } from "./data-directory.ts";
 import { deriveClusterId, deriveMemberId, formatId } from "./ids.ts";
 import { importStore } from "./import-store.ts";
+import { isVacant, removeAroundMounts } from "./vacancy.ts";
 import { writeWhole } from "./whole-file.ts";
 
 export interface RestoreMember {
@@ -46,7 +47,7 @@ export interface RestoreOptions {
   readonly snapshotPath: string;
   /** Missing or empty. */
   readonly dataDirectory: string;
-  /** Missing; undefined = within the data directory. */
+  /** Missing or empty; undefined = within the data directory. */
   readonly walDirectory: string | undefined;
   readonly name: string;
   /** Each member of the new cluster, this one among them. */
@@ -70,6 +71,8 @@ export interface RestoredMember {
   readonly members: readonly (RestoreMember & { readonly id: bigint })[];
   /** Of the restored store, the bump included. */
   readonly revision: number;
+  /** Live keys in the restored store. */
+  readonly keys: number;
 }
 
 /**
@@ -91,10 +94,11 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     await writeWhole(disk, mark, Buffer.from("see docs/operating/restore.md\n"));
     await prepareDataDirectory(disk, root, walDirectory);
     const revision = await restoreStore(options, paths.store, members);
+    const keys = await countKeys(options, paths.store);
     await makeLog(options, paths.wal, { members, clusterId, nodeId: own.id });
     await removeAll(disk, [mark]);
     await disk.syncDirectory(root);
-    return { id: own.id, clusterId, members, revision };
+    return { id: own.id, clusterId, members, revision, keys };
   } catch (error) {
     await discardRestore(options);
     throw error;
@@ -109,7 +113,28 @@ export async function discardRestore(place: RestorePlace): Promise<void> {
   const { wal } = pathsOf(root, walDirectory);
   const mark = `${root}/${RESTORE_UNFINISHED}`;
   const scratch = `${root}/${RESTORE_SCRATCH}`;
-  await removeAll(disk, [wal, `${wal}.tmp`, `${root}/member`, `${mark}.tmp`, scratch, mark]);
+  if (walDirectory !== undefined && (await disk.exists(wal))) {
+    const segments = (await disk.list(wal)).filter((name) => /\.(wal|tmp)$/.test(name));
+    await removeAll(
+      disk,
+      segments.map((name) => `${wal}/${name}`),
+    );
+  }
+  await removeAroundMounts(disk, `${root}/member`);
+  await removeAll(disk, [`${wal}.tmp`, `${mark}.tmp`, scratch, mark]);
+}
+
+async function countKeys(
+  { openBackend, timers }: RestoreOptions,
+  directory: string,
+): Promise<number> {
+  const backend = await openBackend(directory);
+  try {
+    const yieldToLoop = () => new Promise<void>((resolve) => timers.soon(resolve));
+    return (await openStore(backend, { yieldToLoop })).keyCount;
+  } finally {
+    await backend.close();
+  }
 }
 
 async function removeAll(disk: Disk, paths: readonly string[]): Promise<void> {
@@ -142,17 +167,13 @@ function identify(options: RestoreOptions): {
   return { members, clusterId: deriveClusterId(ids, digests), own };
 }
 
-/** The lock of who is about to start here, and what is no member's data. */
-const HARMLESS: readonly string[] = ["lock", LOST_AND_FOUND, RESTORE_SCRATCH];
-
-/** Rejects with DataDirectoryError when something is there already. */
+/** Rejects with DataDirectoryError, in etcdutl's words, when either directory holds anything. */
 export async function checkRestorePlace(place: RestorePlace): Promise<void> {
   const { disk, dataDirectory, walDirectory } = place;
-  const names = (await disk.exists(dataDirectory)) ? await disk.list(dataDirectory) : [];
-  if (!names.every((name) => HARMLESS.includes(name))) {
+  if (!(await isVacant(disk, dataDirectory, [RESTORE_SCRATCH]))) {
     throw new DataDirectoryError(`data-dir "${dataDirectory}" not empty or could not be read`);
   }
-  if (walDirectory !== undefined && (await disk.exists(walDirectory))) {
+  if (walDirectory !== undefined && !(await isVacant(disk, walDirectory))) {
     throw new DataDirectoryError(`wal-dir "${walDirectory}" exists`);
   }
 }

@@ -1,6 +1,7 @@
 /** What cannot be used makes room for another, and is kept for who looks into it. */
 import type { Disk } from "../io/index.ts";
 import { type DataDirectory, parentOf } from "./data-directory.ts";
+import { isOutsideWal } from "./vacancy.ts";
 
 /** Stores, and logs, kept beside the one in use; the oldest is removed for a new one. */
 export const STORES_ASIDE_MAX = 2;
@@ -37,7 +38,7 @@ export async function keepStore(
 /** The same for the log: segment by segment, since its directory may be a volume of its own. */
 export async function setLogAside(disk: Disk, { wal }: DataDirectory): Promise<void> {
   if (!(await disk.exists(wal))) return;
-  const names = await disk.list(wal);
+  const names = (await disk.list(wal)).filter((name) => !isOutsideWal(name));
   const numberOf = (name: string): number => Number(name.slice(name.indexOf(LOG_MARK) + 9));
   const asides = names.filter((name) => name.includes(LOG_MARK));
   const next = Math.max(0, ...asides.map(numberOf)) + 1;

@@ -1,10 +1,11 @@
 /** `holdfast dev`: a cluster of child processes on this machine, until it is told to stop. */
 import { rmSync } from "node:fs";
 import { createServer } from "node:net";
+import { processIo } from "../cli/index.ts";
 import { ChildMember } from "./child-member.ts";
 import { KEYS_HELP, KeyReader, type Command } from "./keys.ts";
 import { type MemberStatus, StatusClient } from "./member-status.ts";
-import { type DevOptions, readDevOptions, Told } from "./options.ts";
+import { readDevOptions } from "./options.ts";
 import { keepPlan, makePlan, type Plan, PlanError } from "./plan.ts";
 import { leaderOf, type Row, Screen } from "./screen.ts";
 
@@ -14,13 +15,12 @@ const READY_MS_MAX = 30_000;
 
 /** Runs until Ctrl-C or SIGTERM. Resolves with the exit code. */
 export async function runDev(parts: readonly string[]): Promise<number> {
-  let options: DevOptions;
+  const options = await readDevOptions(parts, processIo());
+  if (typeof options === "number") return options;
   let plan: Plan;
   try {
-    options = readDevOptions(parts, (text) => void process.stdout.write(text));
     plan = makePlan(options);
   } catch (error) {
-    if (error instanceof Told) return error.exitCode;
     if (!(error instanceof PlanError)) throw error;
     process.stderr.write(`holdfast dev: ${error.message}\n`);
     return 1;

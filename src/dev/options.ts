@@ -1,5 +1,12 @@
 /** The command line of `holdfast dev`. */
-import { Command, CommanderError, InvalidArgumentError } from "commander";
+import {
+  type CliOutput,
+  FlagError,
+  type Flags,
+  pathFlag,
+  runCommand,
+  textFlag,
+} from "../cli/index.ts";
 
 export interface DevOptions {
   /** Undefined: as the data directory says, or 3. */
@@ -16,85 +23,84 @@ export interface DevOptions {
 
 const MEMBERS_MAX = 9;
 const PORTS_PER_MEMBER = 2;
+const BASE_PORT_MAX = 65_535 - MEMBERS_MAX * PORTS_PER_MEMBER;
 
-const EXAMPLES = `
-Examples:
-
-  holdfast dev
-    Three members on ports 2379 to 2384, their data in a temporary directory.
-
-  holdfast dev --members 5 --data-dir ./cluster
-    Five members whose data stays; the same command starts the same cluster again.
-
-  holdfast dev --kill-leader-every 10
-    Kills the leader (kill -9) every ten seconds and starts it again, for as long as it runs.
-
-  holdfast dev --base-port 20000 -- --snapshot-count 1000 --log-level debug
-    Other ports; what follows -- are flags of every member.
-
-On a terminal, keys kill, freeze and start members; a line says which.
-`;
-
-/** A number of help or usage text was printed; `exitCode` is what the program ends with. */
-export class Told extends Error {
-  readonly exitCode: number;
-
-  constructor(exitCode: number) {
-    super("told");
-    this.exitCode = exitCode;
-  }
+/** The options, or the exit code when help or a usage error was printed instead. */
+export async function readDevOptions(
+  words: readonly string[],
+  io: CliOutput,
+): Promise<DevOptions | number> {
+  let options: DevOptions | undefined;
+  const exitCode = await runCommand(
+    {
+      name: "holdfast dev",
+      summary: "Runs a local cluster for development and testing",
+      usage: "[options] [-- member flags]",
+      usageExitCode: 2,
+      description:
+        "Ctrl-C stops the cluster. On a terminal, keys kill, freeze and restart members; the screen\nlists them.",
+      examples: [
+        { line: "holdfast dev", says: "three members on ports 2379 to 2384, with temporary data" },
+        {
+          line: "holdfast dev --members 5 --data-dir ./cluster",
+          says: "five members with persistent data; the same command restarts them",
+        },
+        {
+          line: "holdfast dev --kill-leader-every 10",
+          says: "kill the leader with SIGKILL every ten seconds, and restart it",
+        },
+        {
+          line: "holdfast dev --base-port 20000 -- --snapshot-count 1000 --log-level debug",
+          says: "use other ports, and pass the flags after -- to every member",
+        },
+      ],
+      flags: [
+        { ...textFlag("members", "", "number of members (default 3)"), valueName: "count" },
+        pathFlag("data-dir", "", "where to keep the data (default a temporary directory)"),
+        {
+          ...textFlag(
+            "base-port",
+            "",
+            "first port; each member takes a client and a peer port (default 2379)",
+          ),
+          valueName: "port",
+        },
+        {
+          ...textFlag("kill-leader-every", "", "kill the leader at this interval"),
+          valueName: "seconds",
+        },
+      ],
+      run: async (_invocation, memberFlags, flags) => {
+        options = {
+          members: readInteger(flags, "members", MEMBERS_MAX),
+          dataDirectory: flags.isGiven("data-dir") ? flags.text("data-dir") : undefined,
+          basePort: readInteger(flags, "base-port", BASE_PORT_MAX),
+          killLeaderEveryMs: readSeconds(flags, "kill-leader-every") * 1000,
+          memberFlags,
+        };
+      },
+    },
+    words,
+    io,
+  );
+  return options ?? exitCode;
 }
 
-/** Throws Told when there is nothing to run: help, or a mistake (exit code 2). */
-export function readDevOptions(
-  parts: readonly string[],
-  print: (text: string) => void,
-): DevOptions {
-  const command = new Command("holdfast dev")
-    .description("Runs a cluster on this machine for trying things out. Ctrl-C stops it.")
-    .option("--members <count>", "how many members (default: 3)", integer(1, MEMBERS_MAX))
-    .option("--data-dir <directory>", "keep the data here (default: a temporary directory)")
-    .option(
-      "--base-port <port>",
-      "first of two ports for each member: clients, peers (default: 2379)",
-      integer(1, 65_535 - MEMBERS_MAX * PORTS_PER_MEMBER),
-    )
-    .option("--kill-leader-every <seconds>", "kill the leader again and again", seconds)
-    .argument("[flags...]", "flags of every member, after --")
-    .addHelpText("after", EXAMPLES)
-    .exitOverride()
-    .configureOutput({ writeOut: print, writeErr: print });
-  try {
-    command.parse([...parts], { from: "user" });
-  } catch (error) {
-    if (!(error instanceof CommanderError)) throw error;
-    throw new Told(error.exitCode === 0 ? 0 : 2);
-  }
-  const given = command.opts<{
-    members?: number;
-    dataDir?: string;
-    basePort?: number;
-    killLeaderEvery?: number;
-  }>();
-  return {
-    members: given.members,
-    dataDirectory: given.dataDir,
-    basePort: given.basePort,
-    killLeaderEveryMs: (given.killLeaderEvery ?? 0) * 1000,
-    memberFlags: command.args,
-  };
+function readInteger(flags: Flags, name: string, max: number): number | undefined {
+  if (!flags.isGiven(name)) return undefined;
+  const text = flags.text(name);
+  if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= max) return Number(text);
+  throw invalid(name, text, `an integer from 1 to ${max}`);
 }
 
-function integer(min: number, max: number): (text: string) => number {
-  return (text) => {
-    const value = Number(text);
-    if (/^\d+$/.test(text) && value >= min && value <= max) return value;
-    throw new InvalidArgumentError(`A whole number from ${min} to ${max} is wanted.`);
-  };
+/** 0 when the flag is not given. */
+function readSeconds(flags: Flags, name: string): number {
+  if (!flags.isGiven(name)) return 0;
+  const text = flags.text(name);
+  if (/^\d+(\.\d+)?$/.test(text) && Number(text) >= 1) return Number(text);
+  throw invalid(name, text, "a number of seconds, at least 1");
 }
 
-function seconds(text: string): number {
-  const value = Number(text);
-  if (/^\d+(\.\d+)?$/.test(text) && value >= 1) return value;
-  throw new InvalidArgumentError("Seconds, 1 or more, are wanted.");
+function invalid(name: string, text: string, expected: string): FlagError {
+  return new FlagError(`invalid argument "${text}" for "--${name}" flag: expected ${expected}`);
 }

@@ -110,5 +110,5 @@ test("disaster: a majority of the members, a command line that makes no sense â†
   assert.equal(uneven.code, 1);
   assert.match(uneven.stderr, /--wal-dir was given 1 times for 2 directories/);
   assert.match((await disaster(`${root}/m1`, `${root}/m1`)).stderr, /given twice/);
-  assert.match((await disaster("recover", `${root}/m9`, "--yes")).stderr, /there is no directory/);
+  assert.match((await disaster("recover", `${root}/m9`, "--yes")).stderr, /m9 does not exist/);
 });

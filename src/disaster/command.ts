@@ -4,105 +4,118 @@
  * next; it keeps the locks of the directories for as long as it works on them.
  */
 import { resolve } from "node:path";
-import { Command, CommanderError } from "commander";
-import { type DirectoryLock, hostDisk } from "../host/index.ts";
+import {
+  CliExit,
+  type CliOutput,
+  type Command,
+  type Flags,
+  type FlagSpec,
+  type Invocation,
+  type Program,
+  runProgram,
+  switchFlag,
+} from "../cli/index.ts";
+import { type DirectoryLock, explainFileError, hostDisk } from "../host/index.ts";
 import { compareHashes } from "./compare-hashes.ts";
 import { finishRecovery, recover } from "./recover.ts";
 import { quote, rejoinText } from "./rejoin.ts";
 import { recoveredText, survivorText, verdictText } from "./report.ts";
-import {
-  inspectSurvivor,
-  messageOf,
-  type Place,
-  readSurvivor,
-  type Survivor,
-  takeLock,
-} from "./survivor.ts";
+import { inspectSurvivor, type Place, readSurvivor, type Survivor, takeLock } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, judge, type Verdict } from "./verdict.ts";
 
-export interface DisasterIo {
-  stdout(text: string): void;
-  stderr(text: string): void;
-  /** Of stderr: progress is shown there. */
+export interface DisasterIo extends CliOutput {
+  /** Whether stderr, where progress is shown, is a terminal. */
   readonly isTerminal: boolean;
 }
 
+type DisasterCommand = Command<Invocation<DisasterIo>>;
+
 const Exit = { SUCCESS: 0, REFUSED: 1, USAGE: 2 } as const;
 
-const EXAMPLES = `
-Examples:
+const WAL_DIR_FLAG: FlagSpec = {
+  name: "wal-dir",
+  kind: "repeated",
+  initial: "",
+  isPath: true,
+  help: "the member's --wal-dir, if it had one; give it once per data directory, in the same order",
+};
 
+const INSPECT: DisasterCommand = {
+  usage: "[options] <data-dir>...",
+  arity: [1, Infinity],
+  examples: [
+    {
+      line: "holdfast disaster /var/lib/etcd",
+      says: "show what this member has and what may be missing",
+    },
+    {
+      line: "holdfast disaster m1.data m3.data",
+      says: "compare several survivors, or copies of their data directories",
+    },
+  ],
+  flags: [WAL_DIR_FLAG],
+  run: ({ io }, directories, flags) => exitWith(inspect(readPlaces(directories, flags), io)),
+};
+
+const RECOVER: DisasterCommand = {
+  usage: "[options] <data-dir>...",
+  arity: [1, Infinity],
+  description:
+    "The previous data is kept in a subdirectory. If the command is interrupted, run it again.",
+  examples: [
+    {
+      line: "holdfast disaster recover /var/lib/etcd --yes",
+      says: "turn this member into a single-member cluster with all its data",
+    },
+  ],
+  flags: [WAL_DIR_FLAG, switchFlag("yes", "perform the recovery; without it, only inspect")],
+  run: ({ io }, directories, flags) => {
+    const places = readPlaces(directories, flags);
+    if (flags.on("yes")) return exitWith(withLocks(places, io, recoverOne));
+    return exitWith(inspect(places, io).then(() => Exit.REFUSED));
+  },
+};
+
+const DISASTER: Program<Invocation<DisasterIo>> = {
+  name: "holdfast disaster",
+  summary: "recovers a cluster that has permanently lost a majority of its members",
+  description: `Examples:
   holdfast disaster /var/lib/etcd
-    What this member has, and what may be missing. Nothing is changed.
-
-  holdfast disaster m1.data m3.data
-    Several survivors, or copies of their data directories, on any machine: which one is the most
-    advanced.
-
   holdfast disaster recover /var/lib/etcd --yes
-    Makes it a cluster of its own, with all that it has. What was there before is kept beside it.
-    Killed at any moment: the same command again goes on.
 
-The members must not run on these directories. Before: is the majority really lost? If its disks
-can be brought back, on these hosts or on others with the same addresses, start them instead.
-`;
+Stop the members that use these directories first. If the disks of the lost majority can be brought
+back, on the same hosts or on others with the same addresses, start those members instead.`,
+  usageExitCode: Exit.USAGE,
+  leadingFlags: [WAL_DIR_FLAG],
+  commands: [
+    {
+      name: "inspect",
+      summary: "Reports what the survivors have and which is the most advanced (the default)",
+      isDefault: true,
+      load: async () => INSPECT,
+    },
+    {
+      name: "recover",
+      summary: "Turns the most advanced survivor into a single-member cluster",
+      load: async () => RECOVER,
+    },
+  ],
+};
 
-/** `args` come after the verb. Settles with the exit code. */
-export async function runDisaster(args: readonly string[], io: DisasterIo): Promise<number> {
-  let code: number = Exit.SUCCESS;
-  const command = commandOf(io, (result) => void (code = result));
-  try {
-    await command.parseAsync([...args], { from: "user" });
-  } catch (error) {
-    if (error instanceof CommanderError) return error.exitCode === 0 ? Exit.SUCCESS : Exit.USAGE;
-    io.stderr(`holdfast disaster: ${messageOf(error)}\n`);
-    return Exit.REFUSED;
-  }
-  return code;
+/** `words` follow the verb. Resolves with the exit code. */
+export function runDisaster(words: readonly string[], io: DisasterIo): Promise<number> {
+  return runProgram(DISASTER, words, io);
 }
 
-interface Given {
-  readonly walDir?: readonly string[];
-  readonly yes?: boolean;
+async function exitWith(work: Promise<number>): Promise<void> {
+  const exitCode = await work.catch((error: unknown) => {
+    throw explainFileError(error);
+  });
+  if (exitCode !== Exit.SUCCESS) throw new CliExit(exitCode);
 }
 
-function commandOf(io: DisasterIo, done: (code: number) => void): Command {
-  const program = new Command("holdfast disaster")
-    .description("Brings the service back when a majority of the members is lost for good.")
-    .helpCommand(false)
-    .addHelpText("after", EXAMPLES)
-    .exitOverride()
-    .configureOutput({ writeOut: (text) => io.stdout(text), writeErr: (text) => io.stderr(text) });
-  places(program.command("inspect", { isDefault: true }))
-    .description("say what the survivors have and which one is the most advanced")
-    .action(async (directories: string[], given: Given) => {
-      done(await inspect(readPlaces(directories, given), io));
-    });
-  places(program.command("recover"))
-    .description("make the most advanced survivor a cluster of its own")
-    .option("--yes", "do it; without this it only says what would be done")
-    .action(async (directories: string[], given: Given) => {
-      const wanted = readPlaces(directories, given);
-      done(
-        given.yes === true ? await withLocks(wanted, io, recoverOne) : await inspect(wanted, io),
-      );
-      if (given.yes !== true) done(Exit.REFUSED);
-    });
-  return program;
-}
-
-function places(command: Command): Command {
-  return command
-    .helpOption("-h, --help", "show this")
-    .argument("<dir...>", "data directories (--data-dir) of members that survived")
-    .option(
-      "--wal-dir <dir>",
-      "a member's --wal-dir, if it had one; for several, once for each directory, in their order",
-      (path: string, before: string[] | undefined) => [...(before ?? []), path],
-    );
-}
-
-function readPlaces(directories: readonly string[], { walDir = [] }: Given): Place[] {
+function readPlaces(directories: readonly string[], flags: Flags): Place[] {
+  const walDir = flags.repeated("wal-dir");
   if (walDir.length > 0 && walDir.length !== directories.length) {
     throw new Error(
       `--wal-dir was given ${walDir.length} times for ${directories.length} directories: give it ` +
@@ -148,11 +161,7 @@ async function withLocks(
 ): Promise<number> {
   const locks: DirectoryLock[] = [];
   try {
-    for (const { directory } of wanted) {
-      if (!(await hostDisk.exists(directory)))
-        throw new Error(`there is no directory ${directory}`);
-      locks.push(await takeLock(directory));
-    }
+    for (const place of wanted) locks.push(await takeLock(place));
     return await work(wanted, io);
   } finally {
     for (const lock of locks.toReversed()) await lock.release();

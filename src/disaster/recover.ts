@@ -16,7 +16,7 @@
  *
  * What was there before is kept, as a data directory of its own.
  */
-import { readFileSync, statSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { dirname, relative } from "node:path";
 import {
   CLUSTER_INCARNATION,
@@ -32,13 +32,20 @@ import {
   deriveMemberId,
   finishInstall,
   formatId,
+  isOutsideWal,
   openDataDirectory,
   pathsOf,
   RECOVERY_READY,
   REJOIN_NOTE,
   Replay,
 } from "../datadir/index.ts";
-import { giveOwner, systemClock, systemDigests, systemEntropy } from "../host/index.ts";
+import {
+  giveOwner,
+  isMountPoint,
+  systemClock,
+  systemDigests,
+  systemEntropy,
+} from "../host/index.ts";
 import { CHECKPOINT_KEY } from "../mvcc/index.ts";
 import type { Disk } from "../io/index.ts";
 import { createWal, readWal, SEGMENT_BYTES } from "../wal/index.ts";
@@ -62,8 +69,14 @@ const DRAFT = "disaster.draft";
 /** What the renames need to know, in `disaster.ready/plan.json`. */
 interface Plan {
   readonly keptDirectory: string;
-  /** Of a log outside the data directory: its place, the new one's, and where the old one goes. */
-  readonly log?: { readonly place: string; readonly made: string; readonly kept: string };
+  readonly log?: WalPlan;
+}
+
+/** For a WAL outside the data directory: its path, the new WAL's, and where the old one goes. */
+interface WalPlan {
+  readonly place: string;
+  readonly made: string;
+  readonly kept: string;
 }
 
 export interface RecoverOptions {
@@ -94,15 +107,8 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
     keptDirectory: `${directory}/before-disaster-${stamp}`,
     ...(walDirectory === undefined || innerPath(survivor) !== undefined
       ? {}
-      : {
-          log: {
-            place: walDirectory,
-            made: `${walDirectory}.disaster`,
-            kept: `${walDirectory}.before-disaster-${stamp}`,
-          },
-        }),
+      : { log: planWal(walDirectory, stamp) }),
   };
-  if (plan.log !== undefined) checkMovable(plan.log.place);
   await discardDraft(disk, draft, plan);
   try {
     await makeDraft(survivor, { disk, draft, plan, onStep });
@@ -111,7 +117,7 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
     throw error;
   }
   const member = `${directory}/member`;
-  for (const made of [draft, plan.log?.made, `${directory}/lock`]) {
+  for (const made of [draft, plan.log?.made]) {
     if (made !== undefined) giveOwner(member, made);
   }
   onStep("putting it in its place");
@@ -132,13 +138,10 @@ async function discardDraft(disk: Disk, draft: string, plan: Plan): Promise<void
   }
 }
 
-/** A directory that a file system is mounted on cannot be renamed. */
-function checkMovable(walDirectory: string): void {
-  if (statSync(walDirectory).dev === statSync(dirname(walDirectory)).dev) return;
-  throw new Error(
-    `${walDirectory} is where a file system is mounted, and cannot be renamed: copy the log to a ` +
-      "directory, name that one with --wal-dir, and start the member with it",
-  );
+/** A mount point cannot be renamed, so there both the old and the new WAL are subdirectories. */
+function planWal(place: string, stamp: string): WalPlan {
+  const prefix = isMountPoint(place) ? `${place}/` : `${place}.`;
+  return { place, made: `${prefix}disaster`, kept: `${prefix}before-disaster-${stamp}` };
 }
 
 interface DraftOptions {
@@ -272,14 +275,34 @@ async function swap(disk: Disk, directory: string, plan: Plan): Promise<void> {
   await disk.makeDirectory(keptDirectory);
   // First: it would have the member's data moved away, the new one's too.
   await renameOnce(disk, `${directory}/${REJOIN_NOTE}`, `${keptDirectory}/${REJOIN_NOTE}`);
-  if (log !== undefined && (await disk.exists(log.made))) {
-    await renameOnce(disk, log.place, log.kept);
-    await renameOnce(disk, log.made, log.place);
-  }
+  if (log !== undefined && (await disk.exists(log.made))) await swapWal(disk, log);
   if (await disk.exists(made)) {
     await renameOnce(disk, member, `${keptDirectory}/member`);
     await renameOnce(disk, made, member);
   }
+}
+
+async function swapWal(disk: Disk, { place, made, kept }: WalPlan): Promise<void> {
+  if (dirname(made) !== place) {
+    await renameOnce(disk, place, kept);
+    await renameOnce(disk, made, place);
+    return;
+  }
+  // `kept` gets its name only when it has all old files: after that, the files in `place` are new.
+  if (!(await disk.exists(kept))) {
+    const partial = `${kept}.partial`;
+    await disk.makeDirectory(partial);
+    for (const name of await disk.list(place)) {
+      if (isOutsideWal(name) || `${place}/${name}` === made) continue;
+      await renameOnce(disk, `${place}/${name}`, `${partial}/${name}`);
+    }
+    await renameOnce(disk, partial, kept);
+  }
+  for (const name of await disk.list(made)) {
+    await renameOnce(disk, `${made}/${name}`, `${place}/${name}`);
+  }
+  await disk.remove(made);
+  await disk.syncDirectory(place);
 }
 
 /** Nothing happens when it was done before. */

@@ -16,7 +16,8 @@ function filesOf(directory: string): Map<string, string> {
   const files = new Map<string, string>();
   for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
-    if (entry.isFile() && !path.endsWith("-lock")) files.set(path, readFileSync(path, "hex"));
+    if (entry.isFile() && !/-lock$|\/lock\/holder$/.test(path))
+      files.set(path, readFileSync(path, "hex"));
   }
   return files;
 }
@@ -132,7 +133,7 @@ test("survivor: a torn end of the log → intact, and said", async (t) => {
 
 test("survivor: no directory, an empty one, etcd's, one without its log → each said", async (t) => {
   const directory = temporary(t);
-  assert.match((await inspect(`${directory}/none`)).faults.join(), /there is no directory/);
+  assert.match((await inspect(`${directory}/none`)).faults.join(), /none does not exist/);
   assert.match((await inspect(directory)).faults.join(), /no member's data in/);
   const walDirectory = `${directory}/wal`;
   await makeMember(`${directory}/m`, { walDirectory });

@@ -21,10 +21,12 @@ import {
   requestOf,
 } from "../datadir/index.ts";
 import {
+  DirectoryInUse,
   type DirectoryLock,
+  explainFileError,
   giveOwner,
   hostDisk,
-  lockDirectory,
+  lockMemberDirectories,
   systemTimers,
 } from "../host/index.ts";
 import { openStore } from "../mvcc/index.ts";
@@ -109,28 +111,23 @@ export async function turn(): Promise<void> {
 
 /** As readSurvivor, with the directory's lock while it reads. */
 export async function inspectSurvivor(place: Place): Promise<Survivor> {
-  const { directory } = place;
-  if (!(await hostDisk.exists(directory)))
-    return unread(place, `there is no directory ${directory}`);
   let lock: DirectoryLock;
   try {
-    lock = await lockDirectory(directory);
+    lock = await takeLock(place);
   } catch (error) {
-    return { ...unread(place, messageOf(error)), isLocked: true };
+    return { ...unread(place, messageOf(error)), isLocked: error instanceof DirectoryInUse };
   }
   try {
     return await readSurvivor(place);
   } finally {
     await lock.release();
-    // Made by the lock, if it was not there: the member needs it.
-    giveOwner(`${directory}/member`, `${directory}/lock`);
   }
 }
 
-/** Rejects when there is no such directory, or a process works on it: that one is named. */
-export async function takeLock(directory: string): Promise<DirectoryLock> {
-  if (!(await hostDisk.exists(directory))) throw new Error(`there is no directory ${directory}`);
-  return await lockDirectory(directory);
+/** Locks the data and WAL directories. Rejects when the former is missing, or either is in use. */
+export async function takeLock({ directory, walDirectory }: Place): Promise<DirectoryLock> {
+  if (!(await hostDisk.exists(directory))) throw new Error(`directory ${directory} does not exist`);
+  return await lockMemberDirectories({ dataDirectory: directory, walDirectory });
 }
 
 /** Never rejects: what goes wrong is a fault. No process may work on the directory meanwhile. */
@@ -328,6 +325,6 @@ class Inspection {
 /** Far beyond what a cluster can have. */
 const MEMBERS_MAX = 10_000;
 
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+function messageOf(error: unknown): string {
+  return explainFileError(error).message;
 }

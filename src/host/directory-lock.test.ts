@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -53,7 +54,7 @@ test("directory lock: held → a second process is refused and told the pid; rel
       "stop it first, or choose another --data-dir",
   );
   await lock.release();
-  assert.deepEqual(readdirSync(join(directory, "lock")), []);
+  assert.deepEqual(readdirSync(join(directory, "lock")), ["holder"]);
   assert.equal(await starter(t).start(directory), "held");
 });
 
@@ -65,7 +66,7 @@ test("directory lock: within one process it excludes too", async (t) => {
   await (await lockDirectory(directory)).release();
 });
 
-test("directory lock: kill -9 of the holder → free at once, its file removed", async (t) => {
+test("directory lock: kill -9 of the holder → free at once, no files pile up", async (t) => {
   const directory = temporary(t);
   for (let round = 0; round < 3; round += 1) {
     const holder = starter(t);
@@ -83,8 +84,6 @@ test("directory lock: a stopped holder still holds", async (t) => {
   const holder = starter(t);
   assert.equal(await holder.start(directory), "held");
   holder.process.kill("SIGSTOP");
-  await assert.rejects(lockDirectory(directory), /in use by a process that does not answer/);
-  holder.process.kill("SIGCONT");
   await assert.rejects(lockDirectory(directory), new RegExp(`process ${holder.process.pid}`));
 });
 
@@ -108,6 +107,32 @@ test("directory lock: a long path is no obstacle; an unwritable one is told", as
   await lock.release();
   await assert.rejects(
     lockDirectory("/proc/none"),
-    /data directory \/proc\/none cannot be locked: ENOENT/,
+    /cannot lock data directory \/proc\/none: .*ENOENT/,
   );
+});
+
+test("directory lock: a locked directory → can be copied, and the copy is not locked", async (t) => {
+  const [directory, copy] = [temporary(t), temporary(t)];
+  const lock = await lockDirectory(directory);
+  const entries = readdirSync(directory, { recursive: true, withFileTypes: true });
+  assert.ok(entries.every((entry) => entry.isFile() || entry.isDirectory()));
+  cpSync(directory, copy, { recursive: true });
+  assert.equal(await starter(t).start(copy), "held");
+  // Closing another descriptor of the file, as the copy did, would have released a POSIX lock.
+  assert.match(await starter(t).start(directory), /in use by process/);
+  await lock.release();
+});
+
+test("directory lock: the socket of Holdfast 0.1 → refuses while it listens, then removed", async (t) => {
+  const directory = temporary(t);
+  const place = join(directory, "lock");
+  mkdirSync(place);
+  const released = createServer((socket) => socket.end("holding 4242\n")).unref();
+  await once(released.listen(join(place, "a.sock.tmp")), "listening");
+  // Renamed as that version does, so closing the server leaves the file, like a crash.
+  renameSync(join(place, "a.sock.tmp"), join(place, "a.sock"));
+  await assert.rejects(lockDirectory(directory), /in use by process 4242: stop it first/);
+  await once(released.close(), "close");
+  await (await lockDirectory(directory)).release();
+  assert.deepEqual(readdirSync(place), ["holder"]);
 });

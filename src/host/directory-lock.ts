@@ -1,190 +1,109 @@
 /**
- * Locks a data directory against a second process, without flock, which Node does not offer.
+ * Excludes other processes from a directory with an open file description (OFD) lock on
+ * `<directory>/lock/holder`. The kernel releases the lock when the process exits, however it exits.
+ * It works across containers, and across hosts on a file system that supports fcntl locks.
  *
- * A process holds the directory while it listens on a unix socket in `<directory>/lock/`. The
- * kernel ends the listening when the process dies, however it dies, and only then. A stopped
- * process still holds: its socket accepts, it only does not answer.
- *
- * Each starter publishes a socket of its own first and looks at the others second. Of two starters
- * the one that looked later has therefore seen the other, so two can never both hold; when both
- * have seen each other, the larger name gives way (decision 0012). A name appears by rename, after
- * the socket listens, so a socket that refuses is one whose process is gone, and its file is
- * removed.
- *
- * The sockets are reached through /proc/self/fd/N, so that a long path does not matter.
+ * The file names the last holder, for error messages only. It is never removed: two processes could
+ * otherwise lock different files of the same name.
  */
-import { randomBytes } from "node:crypto";
 import {
   closeSync,
   constants,
+  ftruncateSync,
   mkdirSync,
   openSync,
-  readdirSync,
-  renameSync,
-  rmSync,
+  readFileSync,
+  writeSync,
 } from "node:fs";
-import { connect, createServer, type Server } from "node:net";
+import { hostname } from "node:os";
 import { join } from "node:path";
-import { failureOf, HostError } from "./host-error.ts";
+import { tryLock } from "fs-native-extensions";
+import { explainFileError } from "./file-error.ts";
+import { HostError } from "./host-error.ts";
+import { giveOwner } from "./owner.ts";
+import { findSocketHolder, findWalWriter } from "./released-lock.ts";
 
-/** How long a process may take to say who it is before it counts as a holder that is stopped. */
-const ANSWER_WAIT_MS = 500;
-/** How long another starter may take to give way or to become the holder. */
-const DECISION_WAIT_MS = 3_000;
-const POLL_MS = 10;
+export const LOCK_DIRECTORY = "lock";
 
 export interface DirectoryLock {
   release(): Promise<void>;
 }
 
-interface Found {
-  /** "leaving": it closed while it was asked. "silent": it accepts and does not answer. */
-  readonly state: "gone" | "starting" | "holding" | "leaving" | "silent";
-  readonly pid: string;
+export class DirectoryInUse extends HostError {}
+
+/** Each kind of directory, with the flag that selects it. */
+const FLAGS = { data: "--data-dir", WAL: "--wal-dir", backup: "--backup-location" } as const;
+
+export interface LockOptions {
+  readonly kind?: keyof typeof FLAGS;
+  /** When root takes the lock, its files get this path's owner. Default: `<directory>/member`. */
+  readonly ownerModel?: string;
 }
 
-/** Rejects with HostError when another process holds `directory`, or it cannot be written. */
-export async function lockDirectory(directory: string): Promise<DirectoryLock> {
-  const place = openPlace(directory);
-  const own = new OwnSocket(place);
+/** Rejects with DirectoryInUse, or with HostError when the lock file cannot be used. */
+export async function lockDirectory(
+  directory: string,
+  options: LockOptions = {},
+): Promise<DirectoryLock> {
+  const { kind = "data", ownerModel = join(directory, "member") } = options;
+  const place = join(directory, LOCK_DIRECTORY);
+  const path = join(place, "holder");
+  let descriptor: number | undefined;
+  const release = async (): Promise<void> => {
+    if (descriptor !== undefined) closeSync(descriptor);
+    descriptor = undefined;
+  };
   try {
-    await own.publish();
-    await settle(own, directory);
-    own.holds = true;
-    return { release: () => own.close() };
+    makeIfMissing(place);
+    descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
+    giveOwner(ownerModel, place);
+    const holder = await acquire(descriptor, directory, kind);
+    if (holder !== undefined) {
+      throw new DirectoryInUse(
+        `${kind} directory ${directory} is in use by ${holder}: stop it first, or choose another ${FLAGS[kind]}`,
+      );
+    }
+    recordHolder(descriptor);
+    return { release };
   } catch (error) {
-    await own.close();
-    if (error instanceof HostError) throw error;
-    throw notLocked(directory, error);
+    await release();
+    if (error instanceof DirectoryInUse) throw error;
+    const reason = explainFileError(error, path).message;
+    throw new HostError(`cannot lock ${kind} directory ${directory}: ${reason}`, error);
   }
 }
 
-function notLocked(directory: string, error: unknown): HostError {
-  const code = failureOf(error);
-  const isForeign = code === "EACCES" || code === "EPERM";
-  const advice = isForeign ? "; make it belong to this user, or choose another --data-dir" : "";
-  return new HostError(`data directory ${directory} cannot be locked: ${code}${advice}`, error);
+/** Undefined when the lock is ours; otherwise a description of who has the directory. */
+async function acquire(
+  descriptor: number,
+  directory: string,
+  kind: string,
+): Promise<string | undefined> {
+  const isLocked = tryLock(descriptor);
+  const [, pid, host] = /^(\d+) (\S*)\n/.exec(readFileSync(descriptor, "utf8")) ?? [];
+  if (!isLocked) {
+    if (pid === undefined) return "another process";
+    return host === hostname() ? `process ${pid}` : `process ${pid} on host ${host}`;
+  }
+  // Searching all processes is slow on a busy host, so it is done only before the first holder.
+  if (kind === "WAL" && pid === undefined) return findWalWriter(directory);
+  return await findSocketHolder(join(directory, LOCK_DIRECTORY));
 }
 
-interface Place {
-  readonly descriptor: number;
-  /** A short path of the directory that holds the sockets. */
-  readonly path: string;
-}
-
-function openPlace(directory: string): Place {
-  const path = join(directory, "lock");
+function recordHolder(descriptor: number): void {
   try {
-    makeOne(path);
-    const descriptor = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);
-    return { descriptor, path: `/proc/self/fd/${descriptor}` };
+    ftruncateSync(descriptor, writeSync(descriptor, `${process.pid} ${hostname()}\n`, 0));
   } catch (error) {
-    throw notLocked(directory, error);
+    // The lock is valid without the record, and a member must be able to start on a full disk.
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== "ENOSPC" && code !== "EDQUOT") throw error;
   }
 }
 
-function makeOne(path: string): void {
+function makeIfMissing(path: string): void {
   try {
     mkdirSync(path, 0o700);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
   }
 }
-
-class OwnSocket {
-  readonly name = `${randomBytes(8).toString("hex")}.sock`;
-  readonly place: Place;
-  holds = false;
-  readonly #server: Server;
-
-  constructor(place: Place) {
-    this.place = place;
-    this.#server = createServer((socket) => {
-      socket.on("error", () => {});
-      socket.resume();
-      socket.end(`${this.holds ? "holding" : "starting"} ${process.pid}\n`);
-    });
-    this.#server.unref();
-  }
-
-  async publish(): Promise<void> {
-    const hidden = `${this.place.path}/${this.name}.tmp`;
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once("error", reject);
-      this.#server.listen(hidden, resolve);
-    });
-    renameSync(hidden, `${this.place.path}/${this.name}`);
-  }
-
-  async close(): Promise<void> {
-    const { descriptor, path } = this.place;
-    rmSync(`${path}/${this.name}`, { force: true });
-    if (this.#server.listening) {
-      this.#server.ref();
-      await new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    }
-    // Last: closing the server removes the path that it was bound to, which goes through this.
-    closeSync(descriptor);
-  }
-}
-
-/** Returns when no other process holds the directory or will; throws when one does. */
-async function settle(own: OwnSocket, directory: string): Promise<void> {
-  const deadline = performance.now() + DECISION_WAIT_MS;
-  for (;;) {
-    let isAlone = true;
-    for (const name of readdirSync(own.place.path)) {
-      if (name === own.name || !name.endsWith(".sock")) continue;
-      const found = await probe(`${own.place.path}/${name}`);
-      if (found.state === "gone") {
-        rmSync(`${own.place.path}/${name}`, { force: true });
-        continue;
-      }
-      isAlone = false;
-      if (mustGiveWay(own, name, found) || performance.now() > deadline) {
-        throw new HostError(inUse(directory, found));
-      }
-    }
-    if (isAlone) return;
-    // Another starter with a larger name: it gives way, or it looked before we came and holds.
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
-}
-
-function mustGiveWay(own: OwnSocket, name: string, found: Found): boolean {
-  if (found.state === "leaving") return false;
-  return found.state !== "starting" || name < own.name;
-}
-
-function inUse(directory: string, found: Found): string {
-  const who = found.pid === "" ? "a process that does not answer" : `process ${found.pid}`;
-  return `data directory ${directory} is in use by ${who}: stop it first, or choose another --data-dir`;
-}
-
-function probe(path: string): Promise<Found> {
-  return new Promise((resolve) => {
-    let text = "";
-    const socket = connect({ path });
-    const done = (found: Found): void => {
-      clearTimeout(limit);
-      socket.destroy();
-      resolve(found);
-    };
-    const limit = setTimeout(() => done({ state: "silent", pid: "" }), ANSWER_WAIT_MS);
-    socket.on("data", (chunk: Buffer) => (text += chunk.toString("latin1")));
-    socket.on("end", () => {
-      const [state, pid = ""] = text.trim().split(" ");
-      done({ state: state === "holding" || state === "starting" ? state : "leaving", pid });
-    });
-    socket.on("error", (error: NodeJS.ErrnoException) => {
-      done({ state: STATE_BY_ERROR[error.code ?? ""] ?? "silent", pid: "" });
-    });
-  });
-}
-
-const STATE_BY_ERROR: Readonly<Record<string, Found["state"]>> = {
-  ECONNREFUSED: "gone",
-  ENOENT: "gone",
-  ECONNRESET: "leaving",
-  EPIPE: "leaving",
-};

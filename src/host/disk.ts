@@ -15,9 +15,12 @@ const DURABLE = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
 
 type Done = (error: Error | null) => void;
 
-function settle(run: (done: Done) => void): Promise<void> {
+/** A failure names `path`. */
+function settle(path: string, run: (done: Done) => void): Promise<void> {
   return new Promise((resolve, reject) => {
-    run((error) => (error === null || error === undefined ? resolve() : reject(error)));
+    run((error) =>
+      error === null || error === undefined ? resolve() : reject(placed(error, path)),
+    );
   });
 }
 
@@ -68,7 +71,8 @@ class Reopened {
   async close(): Promise<void> {
     // Whoever wanted to write was told of a failure.
     await this.#opening?.catch(() => undefined);
-    if (this.descriptor >= 0) await settle((done) => fs.close(this.descriptor, done));
+    if (this.descriptor >= 0)
+      await settle(this.#paths[1], (done) => fs.close(this.descriptor, done));
   }
 }
 
@@ -88,14 +92,14 @@ class HostFile implements OpenFile {
 
   write(bytes: Uint8Array, offset: number): Promise<void> {
     if (bytes.length === 0) return Promise.resolve();
-    return settle((done) => writeAll(this.#descriptor, bytes, 0, offset, done));
+    return settle(this.path, (done) => writeAll(this.#descriptor, bytes, 0, offset, done));
   }
 
   writeDurable(bytes: Uint8Array, offset: number): Promise<void> {
     if (bytes.length === 0) return this.sync();
     const { descriptor } = this.#durable;
     if (descriptor < 0) return this.#durable.open().then(() => this.writeDurable(bytes, offset));
-    return settle((done) => writeAll(descriptor, bytes, 0, offset, done));
+    return settle(this.path, (done) => writeAll(descriptor, bytes, 0, offset, done));
   }
 
   writeUncached(bytes: Uint8Array, offset: number): Promise<void> {
@@ -116,7 +120,7 @@ class HostFile implements OpenFile {
 
   /** Not on this file system, or not aligned as it wants: through the cache from here on. */
   #writeRefused(error: NodeJS.ErrnoException, bytes: Uint8Array, offset: number): Promise<void> {
-    if (error.code !== "EINVAL") return Promise.reject(error);
+    if (error.code !== "EINVAL") return Promise.reject(placed(error, this.path));
     this.#isUncachedRefused = true;
     return this.writeDurable(bytes, offset);
   }
@@ -134,7 +138,7 @@ class HostFile implements OpenFile {
   #readOnce(into: Uint8Array, filled: number, offset: number): Promise<number> {
     return new Promise((resolve, reject) => {
       fs.read(this.#descriptor, into, filled, into.length - filled, offset, (error, count) =>
-        error ? reject(error) : resolve(count),
+        error ? reject(placed(error, this.path)) : resolve(count),
       );
     });
   }
@@ -146,17 +150,17 @@ class HostFile implements OpenFile {
   }
 
   truncate(sizeBytes: number): Promise<void> {
-    return settle((done) => fs.ftruncate(this.#descriptor, sizeBytes, done));
+    return settle(this.path, (done) => fs.ftruncate(this.#descriptor, sizeBytes, done));
   }
 
   sync(): Promise<void> {
-    return settle((done) => fs.fdatasync(this.#descriptor, done));
+    return settle(this.path, (done) => fs.fdatasync(this.#descriptor, done));
   }
 
   async close(): Promise<void> {
     await this.#durable.close();
     await this.#uncached.close();
-    await settle((done) => fs.close(this.#descriptor, done));
+    await settle(this.path, (done) => fs.close(this.#descriptor, done));
   }
 }
 
@@ -177,9 +181,11 @@ async function makeDirectories(path: string, mode: number): Promise<void> {
   }
 }
 
-/** Node names the file when it cannot be opened, and not when it cannot be read. */
+/** Node names the file only in errors of calls that take a path, not a descriptor. */
 function placed(error: NodeJS.ErrnoException, path: string): Error {
-  if (error.path === undefined) error.message += ` '${path}'`;
+  if (error.path !== undefined) return error;
+  error.message += ` '${path}'`;
+  error.path = path;
   return error;
 }
 
@@ -212,9 +218,9 @@ export const hostDisk: Disk = {
   async syncDirectory(directory) {
     const descriptor = await openDescriptor(directory, fs.constants.O_RDONLY);
     try {
-      await settle((done) => fs.fsync(descriptor, done));
+      await settle(directory, (done) => fs.fsync(descriptor, done));
     } finally {
-      await settle((done) => fs.close(descriptor, done));
+      await settle(directory, (done) => fs.close(descriptor, done));
     }
   },
   async readFile(path) {

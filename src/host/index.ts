@@ -1,13 +1,26 @@
 export * from "./outbound.ts";
 export { ConnectionGate, connectionsMaxOf, descriptorLimit } from "./connection-gate.ts";
-export { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
+export {
+  DirectoryInUse,
+  type DirectoryLock,
+  LOCK_DIRECTORY,
+  lockDirectory,
+} from "./directory-lock.ts";
 export { systemDigests } from "./digests.ts";
 export { hostDisk, withoutSync } from "./disk.ts";
+export { explainFileError } from "./file-error.ts";
 export { failureOf, HostError } from "./host-error.ts";
 export { type HttpClientOptions, openHttpClient } from "./http-stream-client.ts";
 export { listen, type ListenOptions } from "./listen.ts";
 export { type ListenAddress, parseListenUrl } from "./listen-url.ts";
 export { type HostLogger, LOG_LEVELS, type LogOptions, openLog } from "./log.ts";
+export {
+  checkMemberAccess,
+  lockMemberDirectories,
+  makeMemberDirectories,
+  type MemberDirectories,
+} from "./member-directories.ts";
+export { isMountPoint } from "./mounts.ts";
 export { giveOwner } from "./owner.ts";
 export { type CertificateFiles, keepSelfSigned, makeSelfSigned } from "./self-signed.ts";
 export { TlsMaterial, type TlsOptions } from "./tls-material.ts";

@@ -16,7 +16,9 @@ export function giveOwner(model: string, target: string): void {
 function giveTo(path: string, uid: number, gid: number): void {
   const found = lstatSync(path);
   if (found.isDirectory()) {
-    for (const name of readdirSync(path)) giveTo(join(path, name), uid, gid);
+    for (const name of readdirSync(path)) {
+      if (name !== "lost+found") giveTo(join(path, name), uid, gid);
+    }
   }
   if (found.isSymbolicLink() || (found.uid === uid && found.gid === gid)) return;
   chownSync(path, uid, gid);

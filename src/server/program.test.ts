@@ -343,19 +343,13 @@ test("program: a newer data version, a file in the way, no directory to write �
   for (const bad of ["/proc/none/data", MAIN]) {
     const [code, line] = await failing(new Program(t, ["--data-dir", bad]));
     assert.equal(code, 1);
-    assert.match(
-      line,
-      new RegExp(`^data directory ${bad} cannot be made: E[A-Z]+; .+ --data-dir$`),
-    );
+    assert.match(line, new RegExp(`^cannot create data directory ${bad}: .*E[A-Z]+.*; .+$`));
   }
 });
 
 test("program: a full disk → one line that says so, exit 1", async (t) => {
   // Too small for an empty store, and too small for what comes after it.
-  for (const [size, wanted] of [
-    ["64k", /store.*no space left on device/],
-    ["128k", /No space left on device|ENOSPC/],
-  ] as const) {
+  for (const size of ["32k", "136k"]) {
     const directory = temporary(t);
     const mount = `mount -t tmpfs -o size=${size} tmpfs ${directory}`;
     if (spawnSync("unshare", ["-rm", "sh", "-c", mount]).status !== 0) {
@@ -365,7 +359,7 @@ test("program: a full disk → one line that says so, exit 1", async (t) => {
     const command = ["unshare", "-rm", "sh", "-c", script, "sh", process.execPath, MAIN];
     const [code, line] = await failing(start(t, directory, [], { command }));
     assert.equal(code, 1);
-    assert.match(line, wanted);
+    assert.match(line, /data.* \(ENOSPC\): no space left on .*; free up space/);
   }
 });
 

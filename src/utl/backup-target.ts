@@ -1,26 +1,36 @@
-/** `--from`, `--to-revision` and `--to-time`: which state of which backups. */
+/** The flags of `snapshot restore` that select a state from scheduled backups. */
 import type { RestoreTarget } from "../backup/index.ts";
-import { Exit, UtlError } from "./io.ts";
-import { type Given, readCount, readTime, wasGiven } from "./values.ts";
+import { CliError, Exit, type Flags, type FlagSpec, pathFlag, textFlag } from "../cli/index.ts";
+import { decimalFlag, readDecimal, readTime } from "./values.ts";
+
+export const BACKUP_FLAGS: readonly FlagSpec[] = [
+  pathFlag("from", "", "backup location to restore from, instead of a snapshot file"),
+  textFlag("incarnation", "", "with --from: the cluster incarnation whose backups to use"),
+  decimalFlag("to-revision", "with --from: restore the state at this revision"),
+  textFlag("to-time", "", "with --from: restore the last state at or before this RFC 3339 time"),
+];
 
 export interface BackupTarget {
   readonly location: string;
   readonly target: RestoreTarget;
 }
 
-/** Undefined without `--from`. Throws UtlError. */
-export function readTarget(given: Given): BackupTarget | undefined {
-  const hasRevision = wasGiven(given, "toRevision");
-  const hasTime = wasGiven(given, "toTime");
-  if (!wasGiven(given, "from")) {
-    if (!hasRevision && !hasTime) return undefined;
-    throw new UtlError("--to-revision and --to-time need --from", Exit.BAD_ARGS);
+/** Undefined without `--from`. Throws CliError or FlagError. */
+export function readTarget(flags: Flags): BackupTarget | undefined {
+  const hasRevision = flags.isGiven("to-revision");
+  const hasTime = flags.isGiven("to-time");
+  const hasIncarnation = flags.isGiven("incarnation");
+  if (!flags.isGiven("from")) {
+    if (!hasRevision && !hasTime && !hasIncarnation) return undefined;
+    throw new CliError("--incarnation, --to-revision and --to-time need --from", Exit.BAD_ARGS);
   }
   if (hasRevision && hasTime) {
-    throw new UtlError("give --to-revision or --to-time, not both", Exit.BAD_ARGS);
+    throw new CliError("give --to-revision or --to-time, not both", Exit.BAD_ARGS);
   }
-  const location = String(given["from"]);
-  if (hasTime) return { location, target: { timeMs: readTime(given, "toTime", "--to-time") } };
-  if (!hasRevision) return { location, target: {} };
-  return { location, target: { revision: readCount(given, "toRevision", "--to-revision") } };
+  const target = {
+    ...(hasIncarnation ? { incarnation: flags.text("incarnation") } : {}),
+    ...(hasRevision ? { revision: readDecimal(flags, "to-revision") } : {}),
+    ...(hasTime ? { timeMs: readTime(flags, "to-time") } : {}),
+  };
+  return { location: flags.text("from"), target };
 }

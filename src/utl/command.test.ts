@@ -19,7 +19,7 @@ import { formatId } from "../datadir/index.ts";
 import { hostDisk } from "../host/index.ts";
 import { readWal } from "../wal/index.ts";
 import { marshalKeyValue } from "../wire/index.ts";
-import { runUtl } from "./command.ts";
+import { runUtl } from "./registry.ts";
 
 async function utl(...args: string[]) {
   let stdout = "";
@@ -111,7 +111,11 @@ test("utl: wrong use → etcdutl's words and exit codes (UT-00, UT-03)", async (
       "--initial-cluster has default=http://localhost:2380 but missing from " +
         "--initial-advertise-peer-urls=http://h:1",
     ],
-    [restore("--initial-cluster", "x"), 1, "URL scheme must be http, https, unix, or unixs: "],
+    [
+      restore("--initial-cluster", "x"),
+      1,
+      "URL scheme must be http, https, unix, or unixs: x is not name=url",
+    ],
     [
       restore("--initial-cluster", "default=http://h"),
       1,
@@ -134,13 +138,14 @@ test("utl: wrong use → etcdutl's words and exit codes (UT-00, UT-03)", async (
     assert.equal(answer.code, code, message);
   }
   assert.equal(existsSync(out), false);
-  assert.match((await restore("--wrong")).stderr, /unknown option '--wrong'/);
+  assert.match((await restore("--wrong")).stderr, /unknown flag: --wrong/);
   assert.equal((await utl("snapshot", "save", "x")).code, 128);
   mkdirSync(out);
   writeFileSync(join(out, "f"), "");
   assert.match((await restore()).stderr, /data-dir ".*out" not empty or could not be read/);
   rmSync(out, { recursive: true });
   mkdirSync(join(directory, "wal"));
+  writeFileSync(join(directory, "wal", "0.wal"), "");
   const used = await restore("--wal-dir", join(directory, "wal"));
   assert.match(used.stderr, /Error: wal-dir ".*wal" exists/);
 });

@@ -1,14 +1,34 @@
-/** `defrag`: the store of a member that does not run, written anew without its holes (UT-01). */
-import { UtlError, type UtlIo } from "./io.ts";
+/** `defrag`: rewrites the store of a stopped member without its free pages (UT-01). */
+import { CliError, type CliOutput } from "../cli/index.ts";
+import { explainFileError } from "../host/index.ts";
 import { lineWriter } from "./log-lines.ts";
 import { withStore } from "./offline.ts";
+import type { UtlCommand } from "./types.ts";
+import { DATA_DIR_FLAG } from "./values.ts";
 
-export interface DefragOptions {
+export const defrag: UtlCommand = {
+  usage: "--data-dir <path>",
+  arity: [0, 0],
+  examples: [
+    {
+      line: "etcdutl defrag --data-dir /var/lib/holdfast/m1",
+      says: "return free space to the file system",
+    },
+  ],
+  flags: [DATA_DIR_FLAG],
+  run: ({ io }, _args, flags) =>
+    defragment(
+      { dataDirectory: flags.text("data-dir"), timeoutMs: flags.durationMs("timeout") },
+      io,
+    ),
+};
+
+interface DefragOptions {
   readonly dataDirectory: string;
   readonly timeoutMs: number;
 }
 
-export async function defragCommand(options: DefragOptions, io: UtlIo): Promise<void> {
+async function defragment(options: DefragOptions, io: CliOutput): Promise<void> {
   const { dataDirectory } = options;
   const log = lineWriter(io);
   try {
@@ -24,7 +44,7 @@ export async function defragCommand(options: DefragOptions, io: UtlIo): Promise<
       });
     });
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new UtlError(`Failed to defragment etcd data[${dataDirectory}] (${reason})`);
+    const reason = explainFileError(error, dataDirectory).message;
+    throw new CliError(`Failed to defragment etcd data[${dataDirectory}] (${reason})`);
   }
 }

@@ -1,38 +1,62 @@
 /**
  * `hashkv`: the hash that members compare (UT-05), of a snapshot, of etcd's `member/snap/db`, or of
- * the data directory of a member that does not run.
+ * the data directory of a stopped member.
  */
 import { statSync } from "node:fs";
 import { readMeta } from "../backup/index.ts";
 import { hostDisk, systemDigests } from "../host/index.ts";
 import { type HashOutcome, hashRows, openStore } from "../mvcc/index.ts";
 import { BboltFile, verifySnapshotFile } from "../snapshot/index.ts";
-import { Exit, UtlError, type UtlIo } from "./io.ts";
+import { Exit, CliError, type CliOutput } from "../cli/index.ts";
 import { withStore } from "./offline.ts";
 import { type Field, printerOf } from "./print.ts";
+import type { UtlCommand } from "./types.ts";
+import { decimalFlag, readDecimal } from "./values.ts";
 
-export interface HashKvOptions {
+export const hashKv: UtlCommand = {
+  usage: "[options] <file | data-dir>",
+  examples: [
+    { line: "etcdutl hashkv snap.db --rev 300000", says: "hash a snapshot up to a revision" },
+    {
+      line: "etcdutl hashkv /var/lib/holdfast/m1 -w json",
+      says: "hash the store of a stopped member",
+    },
+  ],
+  flags: [decimalFlag("rev", "maximum revision to hash; default the latest")],
+  run: ({ io }, files, flags) =>
+    printHash(
+      files,
+      {
+        revision: readDecimal(flags, "rev"),
+        format: flags.text("write-out"),
+        timeoutMs: flags.durationMs("timeout"),
+      },
+      io,
+    ),
+};
+
+interface HashKvOptions {
   /** 0 = the newest. */
   readonly revision: number;
   readonly format: string;
   readonly timeoutMs: number;
 }
 
-export async function hashKvCommand(
+async function printHash(
   files: readonly string[],
   options: HashKvOptions,
-  io: UtlIo,
+  io: CliOutput,
 ): Promise<void> {
   const [path, ...others] = files;
   if (path === undefined || others.length > 0) {
-    throw new UtlError(`accepts 1 arg(s), received ${files.length}`, Exit.ERROR);
+    throw new CliError(`accepts 1 arg(s), received ${files.length}`, Exit.ERROR);
   }
   const print = printerOf(options.format);
   const outcome = statSync(path).isDirectory()
     ? await ofDirectory(path, options, io)
     : await ofFile(path, options.revision);
-  if (outcome === "compacted") throw new UtlError("mvcc: required revision has been compacted");
-  if (outcome === "future") throw new UtlError("mvcc: required revision is a future revision");
+  if (outcome === "compacted") throw new CliError("mvcc: required revision has been compacted");
+  if (outcome === "future") throw new CliError("mvcc: required revision is a future revision");
   io.stdout(print(fieldsOf(outcome)));
 }
 
@@ -50,14 +74,11 @@ async function ofFile(path: string, revision: number): Promise<Outcome> {
   }
 }
 
-/**
- * What the store holds: a running member may have applied more, which is in its log, and gets it
- * back from there.
- */
+/** Hashes the store only. The WAL may hold later entries, which the member replays at start. */
 function ofDirectory(
   dataDirectory: string,
   { revision, timeoutMs }: HashKvOptions,
-  io: UtlIo,
+  io: CliOutput,
 ): Promise<Outcome> {
   return withStore({ dataDirectory, timeoutMs, isReadOnly: true }, io, async (backend) => {
     const yieldToLoop = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

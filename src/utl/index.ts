@@ -1,2 +1,1 @@
-export { runUtl } from "./command.ts";
-export type { UtlIo } from "./io.ts";
+export { runUtl } from "./registry.ts";

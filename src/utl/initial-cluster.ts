@@ -1,43 +1,8 @@
-/** The members of the new cluster, as the flags name them, and etcd's refusals. */
+/** Checks the restored member against `--initial-cluster`, with etcd's error texts. */
+import { CliError, formatInitialCluster } from "../cli/index.ts";
 import type { RestoreMember } from "../datadir/index.ts";
-import { UtlError } from "./io.ts";
 
-const SCHEMES = new Set(["http:", "https:", "unix:", "unixs:"]);
-
-/** `name=url,name=url`; a name given again has one more URL. Throws UtlError. */
-export function readInitialCluster(text: string): RestoreMember[] {
-  const urls = new Map<string, string[]>();
-  for (const part of text.split(",")) {
-    // As etcd, which takes a comma at the end.
-    if (part === "") continue;
-    const at = part.indexOf("=");
-    const name = at < 0 ? part : part.slice(0, at);
-    const url = at < 0 ? "" : part.slice(at + 1);
-    urls.set(name, [...(urls.get(name) ?? []), checkUrl(url)]);
-  }
-  return [...urls].map(([name, peerUrls]) => ({ name, peerUrls: peerUrls.sort() }));
-}
-
-/** Sorted. Throws UtlError. */
-export function readUrls(text: string): string[] {
-  return text.split(",").map(checkUrl).sort();
-}
-
-function checkUrl(given: string): string {
-  const url = given.trim();
-  const refused = (reason: string): UtlError => new UtlError(`${reason}: ${url}`);
-  const scheme = /^[a-z]+:/.exec(url)?.[0] ?? "";
-  if (!SCHEMES.has(scheme)) throw refused("URL scheme must be http, https, unix, or unixs");
-  const rest = /^\w+:\/\/([^/]*)(\/.*)?$/.exec(url);
-  if (scheme.startsWith("unix")) return url;
-  if (!/^(\[[^\]]*\]|[^:]*):\d*$/.test(rest?.[1] ?? "")) {
-    throw refused('URL address does not have the form "host:port"');
-  }
-  if (rest?.[2] !== undefined) throw refused("URL must not contain a path");
-  return url;
-}
-
-/** That `name` is one of the members, with the URLs that it advertises. Throws UtlError. */
+/** Throws CliError unless `name` is a member with exactly the advertised URLs. */
 export function checkMembers(
   members: readonly RestoreMember[],
   name: string,
@@ -45,31 +10,24 @@ export function checkMembers(
 ): void {
   const own = members.find((member) => member.name === name);
   if (own === undefined) {
-    throw new UtlError(`couldn't find local name "${name}" in the initial cluster configuration`);
+    throw new CliError(`couldn't find local name "${name}" in the initial cluster configuration`);
   }
   const all = members.flatMap(({ peerUrls }) => peerUrls);
   if (new Set(all).size !== all.length) {
-    throw new UtlError(`initial cluster ${shown(members)} has duplicate url`);
+    throw new CliError(`initial cluster ${formatInitialCluster(members)} has duplicate url`);
   }
   const missing = own.peerUrls.filter((url) => !advertised.includes(url));
   if (missing.length > 0) {
-    throw new UtlError(
-      `--initial-cluster has ${shown([{ name, peerUrls: missing }])} but missing from ` +
+    throw new CliError(
+      `--initial-cluster has ${formatInitialCluster([{ name, peerUrls: missing }])} but missing from ` +
         `--initial-advertise-peer-urls=${advertised.join(",")}`,
     );
   }
   const extra = advertised.filter((url) => !own.peerUrls.includes(url));
   if (extra.length > 0) {
-    throw new UtlError(
+    throw new CliError(
       `--initial-advertise-peer-urls has ${extra.join(",")} but missing from ` +
-        `--initial-cluster=${shown([own])}`,
+        `--initial-cluster=${formatInitialCluster([own])}`,
     );
   }
-}
-
-function shown(members: readonly RestoreMember[]): string {
-  return members
-    .flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`))
-    .sort()
-    .join(",");
 }

@@ -4,11 +4,38 @@
  * there is nothing to rewrite, and changing the cluster's version on one member alone would make
  * it differ from the others. So this says what is the case, and who changes it.
  */
-import { Exit, UtlError, type UtlIo } from "./io.ts";
+import { Exit, CliError, type CliOutput, switchFlag, textFlag } from "../cli/index.ts";
 import { lineWriter } from "./log-lines.ts";
 import { withStore } from "./offline.ts";
+import type { UtlCommand } from "./types.ts";
+import { DATA_DIR_FLAG } from "./values.ts";
 
-export interface MigrateOptions {
+export const migrate: UtlCommand = {
+  usage: "--data-dir <path> --target-version <X.Y>",
+  arity: [0, 0],
+  examples: [
+    {
+      line: "etcdutl migrate --data-dir /var/lib/holdfast/m1 --target-version 3.6",
+      says: "check that the storage version is 3.6",
+    },
+  ],
+  flags: [
+    DATA_DIR_FLAG,
+    { ...textFlag("target-version", "", "etcd version as X.Y, at least 3.5"), isRequired: true },
+    switchFlag("force", "accepted for compatibility and ignored"),
+  ],
+  run: ({ io }, _args, flags) =>
+    checkVersion(
+      {
+        dataDirectory: flags.text("data-dir"),
+        targetVersion: flags.text("target-version"),
+        timeoutMs: flags.durationMs("timeout"),
+      },
+      io,
+    ),
+};
+
+interface MigrateOptions {
   readonly dataDirectory: string;
   readonly targetVersion: string;
   readonly timeoutMs: number;
@@ -21,14 +48,14 @@ interface Minor {
 
 const MINIMAL: Minor = { major: 3, minor: 5 };
 
-export async function migrateCommand(options: MigrateOptions, io: UtlIo): Promise<void> {
+async function checkVersion(options: MigrateOptions, io: CliOutput): Promise<void> {
   const target = readTarget(options.targetVersion);
   const version = await withStore({ ...options, isReadOnly: true }, io, (backend) =>
     Promise.resolve(backend.get("cluster", Buffer.from("clusterVersion"))?.toString()),
   );
   const current = readMinor(version ?? "");
   if (current === undefined) {
-    throw new UtlError("the cluster of this member has not decided its version yet: start it once");
+    throw new CliError("the cluster version is not set yet: start the member once");
   }
   if (compare(current, target) === 0) {
     lineWriter(io)("storage version up-to-date", { "storage-version": textOf(current) });
@@ -37,29 +64,29 @@ export async function migrateCommand(options: MigrateOptions, io: UtlIo): Promis
   const how =
     compare(target, current) < 0
       ? `run etcdctl downgrade enable ${textOf(target)} on the running cluster`
-      : "it rises by itself when all members run the newer version";
-  throw new UtlError(
-    `storage version is ${textOf(current)}, wanted ${textOf(target)}: nothing in a Holdfast data ` +
-      `directory depends on it, and it follows the version of the cluster; ${how}`,
+      : "it rises automatically once all members run the newer version";
+  throw new CliError(
+    `storage version is ${textOf(current)}, wanted ${textOf(target)}: Holdfast needs no data ` +
+      `migration, and the storage version follows the cluster version; ${how}`,
   );
 }
 
-/** Throws UtlError with etcdutl's words. */
+/** Throws CliError with etcdutl's words. */
 function readTarget(text: string): Minor {
   const parts = text.split(".");
   if (parts.length !== 2) {
     const shown = JSON.stringify(text);
-    throw new UtlError(`wrong target version format, expected "X.Y", got ${shown}`, Exit.BAD_ARGS);
+    throw new CliError(`wrong target version format, expected "X.Y", got ${shown}`, Exit.BAD_ARGS);
   }
   for (const part of parts) {
     if (/^\d{1,9}$/.test(part)) continue;
     const reason = `strconv.ParseInt: parsing ${JSON.stringify(part)}: invalid syntax`;
-    throw new UtlError(`failed to parse target version: ${reason}`, Exit.BAD_ARGS);
+    throw new CliError(`failed to parse target version: ${reason}`, Exit.BAD_ARGS);
   }
   const target = { major: Number(parts[0]), minor: Number(parts[1]) };
   if (compare(target, MINIMAL) >= 0) return target;
   const shown = textOf(target);
-  throw new UtlError(`target version "${shown}" not supported. Minimal "3.5"`, Exit.BAD_ARGS);
+  throw new CliError(`target version "${shown}" not supported. Minimal "3.5"`, Exit.BAD_ARGS);
 }
 
 function readMinor(version: string): Minor | undefined {

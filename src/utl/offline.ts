@@ -1,39 +1,40 @@
-/** The data directory of a member that does not run. */
+/** The data directory of a stopped member. */
 import { type Backend, openLmdbBackend, openStoreReadOnly } from "../backend/index.ts";
 import { type DataDirectory, findDataDirectory } from "../datadir/index.ts";
 import {
+  DirectoryInUse,
   type DirectoryLock,
   giveOwner,
   hostDisk,
   lockDirectory,
   systemClock,
 } from "../host/index.ts";
-import { UtlError, type UtlIo } from "./io.ts";
+import { CliError, type CliOutput } from "../cli/index.ts";
 
 const POLL_MS = 100;
 const TOLD_AFTER_MS = 1_000;
 
 export interface OfflineOptions {
   readonly dataDirectory: string;
-  /** How long a member that is ending may take to let go of it. */
+  /** How long to wait for a member that is shutting down to release the lock. */
   readonly timeoutMs: number;
-  /** For reading only nothing in the store is changed. */
+  /** Opens the store read-only. */
   readonly isReadOnly: boolean;
 }
 
 /**
- * Runs `work` on the store while no member can start on it. Throws UtlError when there is none, or
+ * Runs `work` on the store while no member can start on it. Throws CliError when there is none, or
  * when a member holds it for longer than the timeout.
  */
 export async function withStore<T>(
   options: OfflineOptions,
-  io: UtlIo,
+  io: CliOutput,
   work: (backend: Backend, paths: DataDirectory) => Promise<T>,
 ): Promise<T> {
   const { dataDirectory, isReadOnly } = options;
   const member = `${dataDirectory}/member`;
   if (!(await hostDisk.exists(member))) {
-    throw new UtlError(`data-dir "${dataDirectory}" has no member: no such directory`);
+    throw new CliError(`data-dir "${dataDirectory}" has no member: no such directory`);
   }
   const lock = await takeLock(options, io);
   try {
@@ -47,16 +48,15 @@ export async function withStore<T>(
       await backend.close();
     }
   } finally {
-    // Also a look at a store makes files that the member must be able to write.
+    // Even a read-only open creates files that the member must be able to write.
     giveOwner(member, `${member}/store`);
     await lock.release();
-    giveOwner(member, `${dataDirectory}/lock`);
   }
 }
 
 async function takeLock(
   { dataDirectory, timeoutMs }: OfflineOptions,
-  io: UtlIo,
+  io: CliOutput,
 ): Promise<DirectoryLock> {
   const startMs = systemClock.monotonicMs();
   let isTold = false;
@@ -65,7 +65,7 @@ async function takeLock(
       return await lockDirectory(dataDirectory);
     } catch (error) {
       const waitedMs = systemClock.monotonicMs() - startMs;
-      if (waitedMs >= timeoutMs) throw error;
+      if (!(error instanceof DirectoryInUse) || waitedMs >= timeoutMs) throw error;
       if (!isTold && waitedMs >= TOLD_AFTER_MS) {
         isTold = true;
         io.stderr(`waiting for the member to close and release its lock on "${dataDirectory}"\n`);

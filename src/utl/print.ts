@@ -1,6 +1,8 @@
 /** One result in the formats of etcdutl (UT-00). */
-import { Exit, UtlError } from "./io.ts";
-import { table } from "./table.ts";
+import { CliError, table } from "../cli/index.ts";
+
+/** The exit code for an output format that is not supported. */
+const BAD_FORMAT_EXIT = 3;
 
 /** A field of a result, under the names that the formats have for it. */
 export interface Field {
@@ -17,7 +19,7 @@ export interface Field {
 
 export type Printer = (fields: readonly Field[]) => string;
 
-/** Throws UtlError for a format that is none. */
+/** Throws CliError for an unknown format. */
 export function printerOf(format: string): Printer {
   switch (format) {
     case "simple":
@@ -34,9 +36,9 @@ export function printerOf(format: string): Printer {
           [fields.map(shownOf)],
         );
     case "protobuf":
-      throw new UtlError("protobuf not supported as output format", Exit.BAD_FEATURE);
+      throw new CliError("protobuf not supported as output format", BAD_FORMAT_EXIT);
     default:
-      throw new UtlError("unsupported output format", Exit.BAD_FEATURE);
+      throw new CliError("unsupported output format", BAD_FORMAT_EXIT);
   }
 }
 

@@ -1,23 +1,119 @@
-/** `snapshot restore`: the data directory of a member of a new cluster (UT-03, UT-04). */
-import { existsSync } from "node:fs";
-import { dirname } from "node:path";
+/** `snapshot restore`: creates the data directory of a member of a new cluster (UT-03, UT-04). */
 import { openLmdbBackend } from "../backend/index.ts";
 import { restoreBackups } from "../backup/index.ts";
+import {
+  CliError,
+  Exit,
+  type Flags,
+  parseInitialCluster,
+  parsePeerUrls,
+  pathFlag,
+  switchFlag,
+  textFlag,
+} from "../cli/index.ts";
 import { formatId, pathsOf, type RestoredMember, restoreSnapshot } from "../datadir/index.ts";
-import { giveOwner, hostDisk, systemClock, systemDigests, systemTimers } from "../host/index.ts";
+import { hostDisk, systemClock, systemDigests, systemTimers } from "../host/index.ts";
 import { checksumIn } from "../snapshot/index.ts";
-import { type BackupTarget, readTarget } from "./backup-target.ts";
-import { checkMembers, readInitialCluster, readUrls } from "./initial-cluster.ts";
-import { Exit, UtlError, type UtlIo } from "./io.ts";
+import { BACKUP_FLAGS, type BackupTarget, readTarget } from "./backup-target.ts";
+import { checkMembers } from "./initial-cluster.ts";
 import { type LogLine, lineWriter } from "./log-lines.ts";
-import { type Given, readCount, wasGiven } from "./values.ts";
+import { withRestoreTarget } from "./restore-target.ts";
+import type { UtlCommand } from "./types.ts";
+import { decimalFlag, readDecimal } from "./values.ts";
 
-/** etcd's. */
+/** etcd's default. */
 const TOKEN_DEFAULT = "etcd-cluster";
 
+export const restore: UtlCommand = {
+  usage: "[options] <file> | --from <location>",
+  examples: [
+    {
+      line: "etcdutl snapshot restore snap.db --data-dir /var/lib/holdfast/m1",
+      says: "restore a snapshot file",
+    },
+    {
+      line: "etcdutl snapshot restore --from /backups --data-dir /var/lib/holdfast/m1",
+      says: "restore the latest state in the scheduled backups",
+    },
+    {
+      line: "etcdutl snapshot restore --from /backups --to-revision 300450 --data-dir m1",
+      says: "restore the state at a revision",
+    },
+    {
+      line: "etcdutl snapshot restore --from /backups --to-time 2026-11-21T15:04:00Z --data-dir m1",
+      says: "restore the state at a point in time",
+    },
+  ],
+  flags: [
+    pathFlag("data-dir", "", "data directory to create; default <name>.etcd"),
+    pathFlag("wal-dir", "", "WAL directory to create; default inside --data-dir"),
+    textFlag("name", "default", "name of this member"),
+    textFlag("initial-cluster", "default=http://localhost:2380", "members of the new cluster"),
+    textFlag(
+      "initial-cluster-token",
+      "",
+      "token of the new cluster; by default derived from the snapshot's checksum",
+    ),
+    textFlag("initial-advertise-peer-urls", "http://localhost:2380", "peer URLs of this member"),
+    ...BACKUP_FLAGS,
+    switchFlag(
+      "without-auth",
+      "restore a snapshot that has authentication enabled, and disable it",
+    ),
+    switchFlag(
+      "skip-hash-check",
+      "skip the integrity check; required for a copy of etcd's db file",
+    ),
+    decimalFlag("initial-memory-map-size", "accepted for compatibility and ignored"),
+    decimalFlag(
+      "bump-revision",
+      "amount to add to the revision; default 0, and with --from a safe margin",
+    ),
+    switchFlag(
+      "mark-compacted",
+      "mark the new revision as compacted; required if, and only if, --bump-revision > 0",
+    ),
+  ],
+  run: async ({ io }, files, flags) => {
+    const backups = readTarget(flags);
+    const [snapshotPath = ""] = files;
+    if (files.length !== (backups === undefined ? 1 : 0)) {
+      const problem =
+        backups === undefined ? "requires exactly one argument" : "takes no file with --from";
+      throw new CliError(`snapshot restore ${problem}`, Exit.BAD_ARGS);
+    }
+    const revisionBump = readBump(flags);
+    const skipHashCheck = flags.on("skip-hash-check");
+    readDecimal(flags, "initial-memory-map-size");
+    const token = backups === undefined ? await tokenOf(snapshotPath) : TOKEN_DEFAULT;
+    const member = newMemberOf(flags, token);
+    const paths = pathsOf(member.dataDirectory, member.walDirectory);
+    const fields = {
+      path: backups?.location ?? snapshotPath,
+      "wal-dir": paths.wal,
+      "data-dir": member.dataDirectory,
+      "snap-dir": paths.snapshots,
+    };
+    const log = lineWriter(io);
+    log("restoring snapshot", fields);
+    const restored = await withRestoreTarget(member, () =>
+      backups === undefined
+        ? restoreSnapshot({
+            ...member,
+            snapshotPath,
+            skipHashCheck,
+            revisionBump: revisionBump ?? 0,
+          })
+        : restoreFrom(member, backups, { revisionBump, skipDigests: skipHashCheck }, log),
+    );
+    logMembers(restored, log);
+    log("restored snapshot", { ...fields, revision: restored.revision, keys: restored.keys });
+  },
+};
+
 /**
- * The same on every host, and another one than the lost cluster's: with its ids a member of it that
- * comes back would be taken for one of the new. A file without a checksum has no token of its own.
+ * The same on every host, and different from the lost cluster's token: with the old IDs, a
+ * returning member would pass for one of the new cluster. Needs the file's checksum.
  */
 async function tokenOf(snapshotPath: string): Promise<string> {
   if (!(await hostDisk.exists(snapshotPath))) return TOKEN_DEFAULT;
@@ -30,18 +126,19 @@ async function tokenOf(snapshotPath: string): Promise<string> {
   }
 }
 
-/** Of the member that is made, whatever it is made from. */
-function placeOf(given: Given, clusterToken: string) {
-  const name = String(given["name"]);
-  const members = readInitialCluster(String(given["initialCluster"]));
-  checkMembers(members, name, readUrls(String(given["initialAdvertisePeerUrls"])));
+/** The restore options that do not depend on the source. */
+function newMemberOf(flags: Flags, defaultToken: string) {
+  const name = flags.text("name");
+  const members = parseInitialCluster(flags.text("initial-cluster"));
+  checkMembers(members, name, parsePeerUrls(flags.text("initial-advertise-peer-urls")));
+  const hasToken = flags.isGiven("initial-cluster-token");
   return {
     name,
     members,
-    dataDirectory: String(given["dataDir"]) || `${name}.etcd`,
-    walDirectory: String(given["walDir"]) || undefined,
-    clusterToken,
-    acceptsOpenAccess: given["withoutAuth"] === true,
+    dataDirectory: flags.text("data-dir") || `${name}.etcd`,
+    walDirectory: flags.text("wal-dir") || undefined,
+    clusterToken: hasToken ? flags.text("initial-cluster-token") : defaultToken,
+    acceptsOpenAccess: flags.on("without-auth"),
     disk: hostDisk,
     clock: systemClock,
     timers: systemTimers,
@@ -50,67 +147,23 @@ function placeOf(given: Given, clusterToken: string) {
   };
 }
 
-type Place = ReturnType<typeof placeOf>;
-
-export async function restoreCommand(
-  files: readonly string[],
-  given: Given,
-  io: UtlIo,
-): Promise<void> {
-  const backups = readTarget(given);
-  const [snapshotPath = ""] = files;
-  if (files.length !== (backups === undefined ? 1 : 0)) {
-    const wanted = backups === undefined ? "exactly one argument" : "no file beside --from";
-    throw new UtlError(`snapshot restore requires ${wanted}`, Exit.BAD_ARGS);
+/** Undefined when it is not given. */
+function readBump(flags: Flags): number | undefined {
+  const bump = readDecimal(flags, "bump-revision");
+  if (bump > 0 !== flags.on("mark-compacted")) {
+    throw new CliError("--mark-compacted required if --revision-bump > 0", Exit.BAD_ARGS);
   }
-  const revisionBump = readBump(given);
-  const skipHashCheck = given["skipHashCheck"] === true;
-  readCount(given, "initialMemoryMapSize", "--initial-memory-map-size");
-  const token = backups === undefined ? await tokenOf(snapshotPath) : TOKEN_DEFAULT;
-  const place = placeOf(given, String(given["initialClusterToken"] ?? token));
-  const paths = pathsOf(place.dataDirectory, place.walDirectory);
-  const places = {
-    path: backups?.location ?? snapshotPath,
-    "wal-dir": paths.wal,
-    "data-dir": place.dataDirectory,
-    "snap-dir": paths.snapshots,
-  };
-  const { dataDirectory } = place;
-  const owned = existsSync(dataDirectory) ? dataDirectory : dirname(dataDirectory);
-  const log = lineWriter(io);
-  log("restoring snapshot", places);
-  const restored =
-    backups === undefined
-      ? await restoreSnapshot({
-          ...place,
-          snapshotPath,
-          skipHashCheck,
-          revisionBump: revisionBump ?? 0,
-        })
-      : await restoreFrom(place, backups, { revisionBump, skipDigests: skipHashCheck }, log);
-  for (const made of [dataDirectory, paths.wal]) giveOwner(owned, made);
-  tellMembers(restored, log);
-  log("restored snapshot", { ...places, revision: restored.revision });
-}
-
-/** Undefined = not given. */
-function readBump(given: Given): number | undefined {
-  const bump = readCount(given, "bumpRevision", "--bump-revision");
-  const isMarked = given["markCompacted"] === true;
-  if (bump > 0 !== isMarked) {
-    throw new UtlError("--mark-compacted required if --revision-bump > 0", Exit.BAD_ARGS);
-  }
-  return wasGiven(given, "bumpRevision") ? bump : undefined;
+  return flags.isGiven("bump-revision") ? bump : undefined;
 }
 
 function restoreFrom(
-  place: Place,
+  member: ReturnType<typeof newMemberOf>,
   backups: BackupTarget,
   how: { readonly revisionBump: number | undefined; readonly skipDigests: boolean },
   log: LogLine,
 ): Promise<RestoredMember> {
   return restoreBackups({
-    ...place,
+    ...member,
     ...backups,
     ...how,
     onPlan: ({ directory, image, pieces }) =>
@@ -121,13 +174,13 @@ function restoreFrom(
         "last-file": (pieces.at(-1) ?? image).name,
       }),
     onState: ({ revision, entries, digestsCompared, revisionBump }) => {
-      log("the backups lead to", {
+      log("replayed backups", {
         revision,
         "entries-applied": entries,
         "digests-compared": digestsCompared,
       });
       if (how.revisionBump !== undefined) return;
-      log("raising the revision, so that no client is ever shown one twice", {
+      log("bumping the revision so that clients never see a revision reused", {
         "bump-revision": revisionBump,
         "mark-compacted": true,
       });
@@ -135,7 +188,7 @@ function restoreFrom(
   });
 }
 
-function tellMembers(restored: RestoredMember, log: LogLine): void {
+function logMembers(restored: RestoredMember, log: LogLine): void {
   for (const member of restored.members) {
     log("added member", {
       "cluster-id": formatId(restored.clusterId),

@@ -7,25 +7,34 @@ import {
   snapshotStatus,
   verifySnapshotFile,
 } from "../snapshot/index.ts";
-import { Exit, UtlError, type UtlIo } from "./io.ts";
+import { Exit, CliError, type CliOutput } from "../cli/index.ts";
 import { type Field, printerOf } from "./print.ts";
+import type { UtlCommand } from "./types.ts";
 
-export async function statusCommand(
-  files: readonly string[],
-  format: string,
-  io: UtlIo,
-): Promise<void> {
+export const status: UtlCommand = {
+  usage: "[options] <file>",
+  examples: [
+    {
+      line: "etcdutl snapshot status snap.db -w table",
+      says: "verify a snapshot and summarize it",
+    },
+  ],
+  flags: [],
+  run: ({ io }, files, flags) => printStatus(files, flags.text("write-out"), io),
+};
+
+async function printStatus(files: readonly string[], format: string, io: CliOutput): Promise<void> {
   const [path, ...others] = files;
   if (path === undefined || others.length > 0) {
-    throw new UtlError("snapshot status requires exactly one argument", Exit.BAD_ARGS);
+    throw new CliError("snapshot status requires exactly one argument", Exit.BAD_ARGS);
   }
   const print = printerOf(format);
   if (!(await hostDisk.exists(path))) {
-    throw new UtlError(`stat ${path}: no such file or directory`);
+    throw new CliError(`stat ${path}: no such file or directory`);
   }
   const file = await hostDisk.open(path, "read");
   try {
-    // Opened first, so that a file that is none is named as such.
+    // Opened first, so that a file that is not a snapshot is reported as such.
     await BboltFile.open(file);
     await verifySnapshotFile(file, systemDigests.sha256());
     io.stdout(print(fieldsOf(await snapshotStatus(file))));

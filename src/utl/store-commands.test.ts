@@ -8,7 +8,7 @@ import { imageOfView, openLmdbBackend } from "../backend/index.ts";
 import { openDataDirectory } from "../datadir/index.ts";
 import { hostDisk, lockDirectory } from "../host/index.ts";
 import { openStore } from "../mvcc/index.ts";
-import { runUtl } from "./command.ts";
+import { runUtl } from "./registry.ts";
 
 async function utl(...args: string[]) {
   let stdout = "";
@@ -83,7 +83,10 @@ test("utl: hashkv of what cannot be had → the reason, and no result (UT-05)", 
     [[snapshot, "--rev", "14"], "mvcc: required revision has been compacted"],
     [[data, "--rev", "41"], "mvcc: required revision is a future revision"],
     [[], "accepts 1 arg(s), received 0"],
-    [[snapshot, "--rev", "-1"], 'invalid argument "-1" for "--rev" flag: a whole number is wanted'],
+    [
+      [snapshot, "--rev", "-1"],
+      'invalid argument "-1" for "--rev" flag: expected a non-negative integer',
+    ],
   ];
   for (const [args, message] of cases) {
     const { code, stdout, stderr } = await utl("hashkv", ...args);
@@ -134,8 +137,8 @@ test("utl: a data directory in use, missing or empty → refused, nothing is cha
   assert.match((await utl("hashkv", empty)).stderr, /no member's data in/);
   const missing = await utl("defrag");
   assert.deepEqual(
-    [missing.code, missing.stderr],
-    [1, 'Error: required flag(s) "data-dir" not set\n'],
+    [missing.code, missing.stderr.split("\n")[0]],
+    [1, 'Error: required flag(s) "data-dir" not set'],
   );
 });
 
@@ -156,7 +159,7 @@ test("utl: migrate → etcdutl's refusals, and who changes the version (UT-06)",
     ],
     ["3.4", 128, /^Error: target version "3\.4" not supported\. Minimal "3\.5"\n$/],
     ["3.6", 1, /storage version is 3\.7, wanted 3\.6: .* etcdctl downgrade enable 3\.6/],
-    ["3.8", 1, /storage version is 3\.7, wanted 3\.8: .* rises by itself/],
+    ["3.8", 1, /storage version is 3\.7, wanted 3\.8: .* rises automatically/],
   ];
   for (const [version, code, message] of cases) {
     const answer = await migrate(version);
@@ -170,7 +173,7 @@ test("utl: version, help with examples, completion for each shell (UT-07)", asyn
   for (const command of ["snapshot status", "snapshot restore", "defrag", "hashkv", "migrate"]) {
     const help = await utl(...command.split(" "), "--help");
     assert.equal(help.code, 0);
-    assert.match(help.stdout, new RegExp(`Examples:\n  etcdutl ${command} `));
+    assert.match(help.stdout, new RegExp(`Examples:\n  # .*\n  etcdutl ${command} `));
   }
   for (const shell of ["bash", "zsh", "fish", "powershell"]) {
     const { code, stdout } = await utl("completion", shell);
@@ -179,7 +182,7 @@ test("utl: version, help with examples, completion for each shell (UT-07)", asyn
       assert.ok(stdout.includes(word), `${shell}: ${word}`);
     }
   }
-  assert.equal((await utl("completion", "csh")).code, 128);
+  assert.equal((await utl("completion", "csh")).code, 1);
 });
 
 test("utl: restore from backups, used wrongly → refused before anything is made", async () => {
@@ -187,10 +190,10 @@ test("utl: restore from backups, used wrongly → refused before anything is mad
   const cases: [string[], number, RegExp][] = [
     [["--to-revision", "5"], 128, /--to-revision and --to-time need --from/],
     [["--from", "/b", "--to-revision", "5", "--to-time", "x"], 128, /not both/],
-    [["--from", "/b", "snap.db"], 128, /requires no file beside --from/],
+    [["--from", "/b", "snap.db"], 128, /takes no file with --from/],
     [["--from", "/b", "--to-time", "yesterday"], 1, /a time such as 2026-11-21T15:04:05Z/],
-    [["--from", "/no/such"], 1, /there is no backup location \/no\/such/],
-    [["--from", tmpdir(), "--to-revision", "x"], 1, /a whole number is wanted/],
+    [["--from", "/no/such"], 1, /backup location \/no\/such does not exist/],
+    [["--from", tmpdir(), "--to-revision", "x"], 1, /expected a non-negative integer/],
   ];
   for (const [args, code, message] of cases) {
     const answer = await restore(...args);

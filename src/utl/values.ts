@@ -1,48 +1,33 @@
-/** Values of options, as commander hands them over. Each reader throws UtlError. */
-import { UtlError } from "./io.ts";
+/** Flags of utl that the kit has no kind for. Each reader throws FlagError. */
+import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "../cli/index.ts";
 
-export type Given = Readonly<Record<string, string | boolean | undefined>>;
+export const DATA_DIR_FLAG: FlagSpec = {
+  ...pathFlag("data-dir", "", "data directory of a stopped member"),
+  isRequired: true,
+};
 
-/** Whether an option without a default is there. */
-export function wasGiven(given: Given, option: string): boolean {
-  return given[option] !== undefined;
+/** A non-negative decimal number; read it with readDecimal. */
+export function decimalFlag(name: string, help: string): FlagSpec {
+  return { ...textFlag(name, "", help), valueName: "number" };
 }
 
-/** 0 when it is not given. */
-export function readCount(given: Given, option: string, flag: string): number {
-  const text = String(given[option] ?? "0");
+/** 0 when the flag is not given. */
+export function readDecimal(flags: Flags, name: string): number {
+  const text = flags.isGiven(name) ? flags.text(name) : "0";
   const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (Number.isSafeInteger(value)) return value;
-  throw new UtlError(`invalid argument "${text}" for "${flag}" flag: a whole number is wanted`);
+  throw invalid(name, text, "a non-negative integer");
 }
 
-/** What stands behind `--flag=`. */
-export function readSwitch(flag: string, value: string): boolean {
-  if (value === "true" || value === "1") return true;
-  if (value === "false" || value === "0") return false;
-  throw new UtlError(`invalid argument "${value}" for "${flag}" flag: true or false is wanted`);
-}
-
-/** RFC 3339 with a zone, such as 2026-11-21T15:04:05Z; in ms since the epoch. */
-export function readTime(given: Given, option: string, flag: string): number {
-  const text = String(given[option]);
+/** RFC 3339 with a time zone, in milliseconds since the epoch. */
+export function readTime(flags: Flags, name: string): number {
+  const text = flags.text(name);
   const isTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/.test(text);
   const timeMs = isTime ? Date.parse(text) : Number.NaN;
   if (!Number.isNaN(timeMs)) return timeMs;
-  throw new UtlError(
-    `invalid argument "${text}" for "${flag}" flag: a time such as 2026-11-21T15:04:05Z is wanted`,
-  );
+  throw invalid(name, text, "a time such as 2026-11-21T15:04:05Z");
 }
 
-/** "10s", "500ms", "1m30s"; in ms. */
-export function readDuration(given: Given, option: string, flag: string): number {
-  const text = String(given[option]);
-  const parts = [...text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)/g)];
-  const isWhole = parts.length > 0 && parts.map(([part]) => part).join("") === text;
-  if (text === "0") return 0;
-  if (!isWhole) {
-    throw new UtlError(`invalid argument "${text}" for "${flag}" flag: a duration such as 10s`);
-  }
-  const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 60e3, h: 3600e3 };
-  return parts.reduce((sum, [, count, unit]) => sum + Number(count) * (unitMs[unit ?? ""] ?? 0), 0);
+function invalid(name: string, text: string, expected: string): FlagError {
+  return new FlagError(`invalid argument "${text}" for "--${name}" flag: expected ${expected}`);
 }

@@ -78,7 +78,9 @@ async function hashOf(address: string, revision: number): Promise<Hash> {
 function filesIn(location: string): string[] {
   if (!existsSync(location)) return [];
   return readdirSync(location).flatMap((name) =>
-    readdirSync(join(location, name)).map((file) => join(location, name, file)),
+    readdirSync(join(location, name))
+      .filter((file) => file !== "lock")
+      .map((file) => join(location, name, file)),
   );
 }
 
@@ -332,7 +334,7 @@ describe("backups", () => {
     assert.match(refused.log, /--initial-restore-from needs a cluster of this member alone/);
     const fresh = ["--initial-restore-from", join(root, "nothing there")];
     const empty = await begin("holdfast", { flags: fresh });
-    assert.match(empty.log, /there are no backups to begin with/);
+    assert.match(empty.log, /no backups found/);
   });
 
   test("backups: real etcdctl takes an image as any snapshot (UT-02, UT-03)", async () => {

@@ -12,18 +12,22 @@ import {
 } from "./table.ts";
 
 export function bashCompletion(table: CompletionTable): string {
-  return `# bash completion for ${table.name}; load it with: source <(${table.name} completion bash)
-${functions(table)}
-_${table.name}() {
-  local cur=\${COMP_WORDS[COMP_CWORD]} place= flag= word i first=1
-  COMPREPLY=()
-  case \${COMP_WORDS[0]##*/} in
+  const skipVerb =
+    table.verb === undefined
+      ? ""
+      : `  case \${COMP_WORDS[0]##*/} in
     holdfast)
       if [ "$COMP_CWORD" = 1 ]; then COMPREPLY=($(compgen -W ${table.verb} -- "$cur")); return; fi
       [ "\${COMP_WORDS[1]}" = ${table.verb} ] || return
       first=2 ;;
   esac
-  for ((i = first; i < COMP_CWORD; i++)); do
+`;
+  return `# bash completion for ${table.name}; load it with: source <(${table.name} completion bash)
+${functions(table)}
+_${table.name}() {
+  local cur=\${COMP_WORDS[COMP_CWORD]} place= flag= word i first=1
+  COMPREPLY=()
+${skipVerb}  for ((i = first; i < COMP_CWORD; i++)); do
     word=\${COMP_WORDS[i]}
     if [ -n "$flag" ]; then
       [ "$word" = = ] || flag=
@@ -45,22 +49,26 @@ _${table.name}() {
     COMPREPLY=($(compgen -W "$(_${table.name}_parts "$place")" -- "$cur"))
   fi
 }
-complete -o bashdefault -F _${table.name} ${table.name} holdfast
+complete -o bashdefault${table.takesPaths ? " -o default" : ""} -F _${table.name} ${commandNames(table)}
 `;
 }
 
 export function zshCompletion(table: CompletionTable): string {
-  return `#compdef ${table.name} holdfast
-# zsh completion for ${table.name}; load it with: source <(${table.name} completion zsh)
-${functions(table)}
-_${table.name}() {
-  local cur=\${words[CURRENT]} place= flag= word i first=2
-  if [[ \${words[1]:t} == holdfast ]]; then
+  const skipVerb =
+    table.verb === undefined
+      ? ""
+      : `  if [[ \${words[1]:t} == holdfast ]]; then
     if (( CURRENT == 2 )); then compadd ${table.verb}; return; fi
     [[ \${words[2]} == ${table.verb} ]] || return 1
     first=3
   fi
-  for (( i = first; i < CURRENT; i++ )); do
+`;
+  return `#compdef ${commandNames(table)}
+# zsh completion for ${table.name}; load it with: source <(${table.name} completion zsh)
+${functions(table)}
+_${table.name}() {
+  local cur=\${words[CURRENT]} place= flag= word i first=2
+${skipVerb}  for (( i = first; i < CURRENT; i++ )); do
     word=\${words[i]}
     if [[ -n $flag ]]; then flag=; continue; fi
     case $word in
@@ -80,11 +88,15 @@ _${table.name}() {
   elif [[ $cur == -* ]]; then
     compadd -- $(_${table.name}_flags "$place")
   else
-    compadd -- $(_${table.name}_parts "$place")
+    compadd -- $(_${table.name}_parts "$place")${table.takesPaths ? " || _files" : ""}
   fi
 }
-compdef _${table.name} ${table.name} holdfast
+compdef _${table.name} ${commandNames(table)}
 `;
+}
+
+function commandNames({ name, verb }: CompletionTable): string {
+  return verb === undefined ? name : `${name} holdfast`;
 }
 
 /** Functions that both shells understand. No variable may be called path: it is zsh's own PATH. */

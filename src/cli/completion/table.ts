@@ -11,7 +11,8 @@ interface Completed {
 export interface CompletionTable {
   /** The program's name, and the verb of `holdfast` that runs it too. */
   readonly name: string;
-  readonly verb: string;
+  readonly verb: string | undefined;
+  readonly takesPaths: boolean;
   readonly commands: readonly Completed[];
   readonly globals: readonly FlagSpec[];
 }
@@ -21,8 +22,8 @@ export async function completionTable(program: Program<never>): Promise<Completi
   const commands = await Promise.all(
     entries.map(async (entry) => ({ entry, flags: (await entry.load()).flags })),
   );
-  const { name, verb = name, globalFlags = [] } = program;
-  return { name, verb, commands, globals: [...globalFlags, HELP_FLAG] };
+  const { name, verb, takesPaths = false, globalFlags = [] } = program;
+  return { name, verb, takesPaths, commands, globals: [...globalFlags, HELP_FLAG] };
 }
 
 /** What may follow each beginning of a command's name: "" -> get, lease; "lease" -> grant. */

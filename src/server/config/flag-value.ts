@@ -1,38 +1,22 @@
-/**
- * Values of flags as Go's flag package reads them. Each reader gives undefined for what is none.
- */
-
-const NANOSECONDS_PER_UNIT: Readonly<Record<string, number>> = {
-  ns: 1,
-  us: 1e3,
-  µs: 1e3,
-  μs: 1e3,
-  ms: 1e6,
-  s: 1e9,
-  m: 60e9,
-  h: 3600e9,
-};
+/** Flag values as Go's flag package reads them. Each reader returns undefined for invalid text. */
+import { parseBool, parseDuration } from "../../cli/index.ts";
 
 /** "1h30m", "5s", "-1.5ms", "0" in milliseconds. */
 export function readDurationMs(text: string): number | undefined {
-  const sign = text.startsWith("-") ? -1 : 1;
-  const body = text.replace(/^[+-]/, "");
-  if (body === "0") return 0;
-  if (!/^(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+$/.test(body)) return undefined;
-  let nanoseconds = 0;
-  for (const [, amount, unit] of body.matchAll(/(\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h)/g)) {
-    nanoseconds += Number(amount) * (NANOSECONDS_PER_UNIT[unit as string] as number);
-  }
-  // Go counts nanoseconds in 64 bits.
-  return nanoseconds > 2 ** 63 ? undefined : (sign * nanoseconds) / 1e6;
+  return ifValid(parseDuration, text);
 }
 
-const TRUE = new Set(["1", "t", "T", "true", "TRUE", "True"]);
-const FALSE = new Set(["0", "f", "F", "false", "FALSE", "False"]);
-
 export function readBool(text: string): boolean | undefined {
-  if (TRUE.has(text)) return true;
-  return FALSE.has(text) ? false : undefined;
+  return ifValid(parseBool, text);
+}
+
+/** The caller reports an invalid value, with the name of its flag. */
+function ifValid<T>(parse: (text: string) => T, text: string): T | undefined {
+  try {
+    return parse(text);
+  } catch {
+    return undefined;
+  }
 }
 
 /**

@@ -103,9 +103,9 @@ test("initial restore: a volume, what a killed restore left → begins all the s
     rmSync(`${data}/member/wal`, { recursive: true });
     mkdirSync(`${data}/${mark}`);
     assert.deepEqual(await start(data, `${root}/none`), []);
-    await assert.rejects(openDataDirectory(hostDisk, data), /was ended on its way/);
+    await assert.rejects(openDataDirectory(hostDisk, data), /was interrupted/);
     const lines = await start(data, `${root}/backups`);
-    assert.equal(lines[0], "a restore was ended on its way; beginning it again");
+    assert.equal(lines[0], "restarting an interrupted restore");
     assert.notEqual((await idsOf(data)).nodeId, nodeId);
     await openDataDirectory(hostDisk, data);
   }

@@ -35,7 +35,7 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   if (!(await hasBackups(hostDisk, location))) {
     // A part of the lost cluster is no new one: the start refuses it.
     if (isUnfinished) return;
-    logger.info("there are no backups to begin with; the cluster is new", { location });
+    logger.info("no backups found; bootstrapping a new cluster", { location });
     return;
   }
   if (initialCluster.length > 1) {
@@ -46,7 +46,7 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   }
   const place = { ...config, disk: hostDisk };
   if (isUnfinished) {
-    logger.info("a restore was ended on its way; beginning it again", { directory: dataDirectory });
+    logger.info("restarting an interrupted restore", { directory: dataDirectory });
     await discardRestore(place);
   }
   const restored = await restoreBackups({
@@ -70,11 +70,11 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
         "last-file": (pieces.at(-1) ?? image).name,
       }),
     onState: ({ revision, entries, digestsCompared }) =>
-      logger.info("the backups lead to", {
+      logger.info("replayed backups", {
         revision,
         "entries-applied": entries,
         "digests-compared": digestsCompared,
       }),
   });
-  logger.info("began with the state of the backups", { revision: restored.revision });
+  logger.info("restored from backups", { revision: restored.revision, keys: restored.keys });
 }

@@ -4,13 +4,17 @@
  */
 import { BackupService, ThreadImageReader } from "../../backup/index.ts";
 import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
-import { formatId } from "../../datadir/index.ts";
+import { formatId, requireSpaceForStore } from "../../datadir/index.ts";
 import { openGateway, peerMetrics } from "../../monitoring/index.ts";
 import { GrpcServer } from "../../grpc/index.ts";
 import { HTTP2_LIMITS_DEFAULT } from "../../http2/index.ts";
 import {
+  checkMemberAccess,
+  explainFileError,
   hostDisk,
   lockDirectory,
+  lockMemberDirectories,
+  makeMemberDirectories,
   systemClock,
   systemDigests,
   systemTimers,
@@ -23,7 +27,6 @@ import { announce, announceVersion } from "./announcement.ts";
 import { backupMetrics } from "../metrics/backup-metrics.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
-import { makeDataDirectory } from "./data-path.ts";
 import {
   checkInitialCluster,
   isFounded,
@@ -92,7 +95,7 @@ export async function startOnce(config: ServerConfig, logger: Logger): Promise<R
     return await start(config, logger, undo);
   } catch (error) {
     for (const step of undo.reverse()) await step();
-    throw error;
+    throw explainFileError(error, config.dataDirectory);
   }
 }
 
@@ -101,13 +104,16 @@ async function start(
   logger: Logger,
   undo: (() => Promise<void>)[],
 ): Promise<RunningMember> {
-  if (!isFounded(config.dataDirectory)) {
+  const isFresh = !isFounded(config.dataDirectory);
+  if (isFresh) {
     refuseDiscoveryService(config);
     await checkInitialCluster(config, systemResolve);
   }
-  await makeDataDirectory(config.dataDirectory);
-  const lock = await lockDirectory(config.dataDirectory);
+  await makeMemberDirectories(config);
+  const lock = await lockMemberDirectories(config);
   undo.push(() => lock.release());
+  checkMemberAccess(config);
+  if (isFresh) await requireSpaceForStore(hostDisk, config.dataDirectory);
   await restoreInitially(config, logger);
   const peerPorts = await bindPeerPorts(config, logger);
   undo.push(() => peerPorts.close());
@@ -126,7 +132,7 @@ async function start(
     logger,
     { clients: ports, peers: peerPorts },
     {
-      onFatal: failure.resolve,
+      onFatal: (error) => failure.resolve(explainFileError(error, config.dataDirectory)),
       onReplaced: () => failure.resolve(new MemberReplaced()),
       onRemoved: () => failure.resolve(new MemberRemoved()),
     },
@@ -180,6 +186,7 @@ function startBackups(
     clock: systemClock,
     timers: systemTimers,
     logger: logger.child("backup"),
+    lock: (directory) => lockDirectory(directory, { kind: "backup" }),
     openReader: (path) => Promise.resolve(new ThreadImageReader(path)),
   });
 }

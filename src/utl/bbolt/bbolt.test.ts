@@ -7,7 +7,7 @@ import { after, before, describe, test } from "node:test";
 import { imageOfView, MemoryBackend } from "../../backend/index.ts";
 import { Prng } from "../../base/index.ts";
 import { PAGE_BYTES, PAGE_HEADER_BYTES } from "../../snapshot/index.ts";
-import { runUtl } from "../command.ts";
+import { runUtl } from "../registry.ts";
 
 const RUNS =
   Number(process.env["FUZZ_RUNS"] ?? "60") / (process.env["LONG_SUITE"] === "1" ? 40 : 1);
@@ -187,10 +187,14 @@ describe("utl bbolt", () => {
       [["check", "/no/file"], 1, /no such file or directory/],
       [["keys", path, "nope"], 1, /bucket not found: "nope"; there are alarm, /],
       [["get", path, "lease", "nope"], 1, /key not found: nope, hex 6e6f7065/],
-      [["get", "--parse-format", "hex", path, "lease", "0"], 128, /no key in format hex/],
+      [
+        ["get", "--parse-format", "hex", path, "lease", "0"],
+        128,
+        /invalid key "0" for --parse-format hex/,
+      ],
       [["keys", "--format", "x", path, "lease"], 128, /unsupported format "x"/],
       [["page", path], 128, /give page ids, or --all/],
-      [["page", path, "x"], 128, /"x" is no page id/],
+      [["page", path, "x"], 128, /invalid page id "x"/],
       [["check", import.meta.filename], 1, /without a valid meta page.*wanted a bbolt file/],
       [["check", root], 1, /is a directory; bbolt files are/],
     ];

@@ -10,7 +10,7 @@ import {
   SnapshotCorrupt,
   verifySnapshotFile,
 } from "../../snapshot/index.ts";
-import { UtlError, type UtlIo } from "../io.ts";
+import { CliError, type CliOutput } from "../../cli/index.ts";
 import { formatterOf, pageText, typeText } from "./print-page.ts";
 import { statsText } from "./print-stats.ts";
 
@@ -18,7 +18,7 @@ type OpenFile = Awaited<ReturnType<typeof hostDisk.open>>;
 
 async function withFile<T>(path: string, work: (file: OpenFile) => Promise<T>): Promise<T> {
   if (statSync(path).isDirectory()) {
-    throw new UtlError(
+    throw new CliError(
       `${path} is a directory; bbolt files are snapshots, images of backups and etcd's ` +
         "member/snap/db; of Holdfast's own store, holdfast utl hashkv reads every record",
     );
@@ -31,8 +31,8 @@ async function withFile<T>(path: string, work: (file: OpenFile) => Promise<T>): 
   }
 }
 
-/** Throws UtlError when something is wrong, after it was printed. */
-export async function checkBbolt(path: string, io: UtlIo): Promise<void> {
+/** Throws CliError when something is wrong, after it was printed. */
+export async function checkBbolt(path: string, io: CliOutput): Promise<void> {
   const { faults } = await withFile(path, async (file) => {
     const found = await (await BboltPages.open(file)).survey();
     if (found.faults.length === 0) await verifySnapshotFile(file, systemDigests.sha256());
@@ -40,29 +40,29 @@ export async function checkBbolt(path: string, io: UtlIo): Promise<void> {
   });
   if (faults.length === 0) return io.stdout("OK\n");
   io.stdout(`${faults.join("\n")}\n${faults.length} errors found\n`);
-  throw new UtlError(`${path} is damaged: take another snapshot, or restore an older backup`);
+  throw new CliError(`${path} is damaged: take another snapshot, or restore an older backup`);
 }
 
-export async function infoBbolt(path: string, io: UtlIo): Promise<void> {
+export async function infoBbolt(path: string, io: CliOutput): Promise<void> {
   await withFile(path, async (file) => {
     io.stdout(`Page Size: ${(await BboltPages.open(file)).pageBytes}\n`);
   });
 }
 
-export async function bucketsBbolt(path: string, io: UtlIo): Promise<void> {
+export async function bucketsBbolt(path: string, io: CliOutput): Promise<void> {
   await withFile(path, async (file) => {
     for (const name of (await BboltFile.open(file)).bucketNames) io.stdout(`${name}\n`);
   });
 }
 
-export async function statsBbolt(path: string, prefix: string, io: UtlIo): Promise<void> {
+export async function statsBbolt(path: string, prefix: string, io: CliOutput): Promise<void> {
   await withFile(path, async (file) => {
     const pages = await BboltPages.open(file);
     const { buckets, faults } = await pages.survey();
     const chosen = buckets.filter(({ name }) => name.startsWith(prefix));
     io.stdout(statsText(chosen, pages.pageBytes));
     if (faults.length > 0) {
-      throw new UtlError(`${path} is damaged, and the sums leave out what cannot be read`);
+      throw new CliError(`${path} is damaged, and the sums leave out what cannot be read`);
     }
   });
 }
@@ -71,7 +71,7 @@ export async function keysBbolt(
   path: string,
   bucket: string,
   format: string,
-  io: UtlIo,
+  io: CliOutput,
 ): Promise<void> {
   const formatter = formatterOf(format);
   await withFile(path, async (file) => {
@@ -87,7 +87,11 @@ export interface GetBboltOptions {
   readonly format: string;
 }
 
-export async function getBbolt(path: string, options: GetBboltOptions, io: UtlIo): Promise<void> {
+export async function getBbolt(
+  path: string,
+  options: GetBboltOptions,
+  io: CliOutput,
+): Promise<void> {
   const { bucket, key, format } = options;
   const formatter = formatterOf(format);
   await withFile(path, async (file) => {
@@ -95,17 +99,17 @@ export async function getBbolt(path: string, options: GetBboltOptions, io: UtlIo
       const found = rows.find((row) => row.key.equals(key));
       if (found !== undefined) return io.stdout(`${formatter(found.value).toString()}\n`);
     }
-    throw new UtlError(`key not found: ${key.toString("utf8")}, hex ${key.toString("hex")}`);
+    throw new CliError(`key not found: ${key.toString("utf8")}, hex ${key.toString("hex")}`);
   });
 }
 
 async function bucketOf(file: OpenFile, name: string): Promise<BboltFile> {
   const db = await BboltFile.open(file);
   if (db.bucketNames.includes(name)) return db;
-  throw new UtlError(`bucket not found: "${name}"; there are ${db.bucketNames.join(", ")}`);
+  throw new CliError(`bucket not found: "${name}"; there are ${db.bucketNames.join(", ")}`);
 }
 
-export async function pagesBbolt(path: string, io: UtlIo): Promise<void> {
+export async function pagesBbolt(path: string, io: CliOutput): Promise<void> {
   await withFile(path, async (file) => {
     const pages = await BboltPages.open(file);
     const isFree = await pages.freePages();
@@ -127,7 +131,7 @@ export async function pageBbolt(
   path: string,
   ids: readonly number[],
   format: string,
-  io: UtlIo,
+  io: CliOutput,
 ): Promise<void> {
   const formatter = formatterOf(format);
   await withFile(path, async (file) => {

@@ -2,12 +2,12 @@
 import { createHash } from "node:crypto";
 import { quote, runeLength } from "../../base/index.ts";
 import type { BboltPages, RawPage } from "../../snapshot/index.ts";
-import { Exit, UtlError } from "../io.ts";
+import { Exit, CliError } from "../../cli/index.ts";
 
 export const FORMATS = "auto|ascii-encoded|hex|bytes|redacted";
 export type Formatter = (bytes: Buffer) => string | Buffer;
 
-/** Throws UtlError for a format that is none. */
+/** Throws CliError for a format that is none. */
 export function formatterOf(format: string): Formatter {
   switch (format) {
     case "auto":
@@ -24,7 +24,7 @@ export function formatterOf(format: string): Formatter {
         return `<redacted len:${bytes.length} sha256:${digest}>`;
       };
     default:
-      throw new UtlError(`unsupported format "${format}": one of ${FORMATS}`, Exit.BAD_ARGS);
+      throw new CliError(`unsupported format "${format}": one of ${FORMATS}`, Exit.BAD_ARGS);
   }
 }
 

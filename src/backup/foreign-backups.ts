@@ -1,0 +1,35 @@
+/** Warns when a cluster starts empty beside the backups of an earlier one that had data. */
+import { incarnationOf } from "./incarnations.ts";
+import { listIncarnations } from "./locate.ts";
+import type { BackupParts } from "./types.ts";
+
+/**
+ * To be called before the member's own `directory` is created, with the revision that it started
+ * at. A restored cluster starts above the revisions of its predecessor. Never rejects.
+ */
+export async function warnOfForeignBackups(
+  { disk, logger, settings: { location } }: BackupParts,
+  directory: string,
+  revision: number,
+): Promise<void> {
+  try {
+    if (await disk.exists(directory)) return;
+    for (const { id, lastRevision, lastMs } of await listIncarnations(disk, location)) {
+      if (id === incarnationOf(directory) || lastRevision <= revision) continue;
+      logger.warn(
+        "this cluster started without the data in its backup location; if it lost its data, stop it and restore",
+        {
+          location,
+          revision,
+          "backup-incarnation": id,
+          "backup-revision": lastRevision,
+          "backup-time": new Date(lastMs).toISOString(),
+          "restore-command": `holdfast utl snapshot restore --from ${location} --incarnation ${id} --data-dir NEW`,
+        },
+      );
+    }
+  } catch (error) {
+    const fields = { location, error: (error as Error).message };
+    logger.warn("cannot check the backup location for backups of other clusters", fields);
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * The cluster incarnations that have backups in one location, and whether they form one history.
+ *
+ * A restore or a disaster recovery starts a new incarnation with a revision far above the old one.
+ * A cluster that lost its data and bootstrapped again starts at revision 1. So an incarnation
+ * continues another one if it began later and with such a jump; any other pair is unrelated.
+ */
+import type { Disk } from "../io/index.ts";
+import { snapshotStatus } from "../snapshot/index.ts";
+import type { Chain } from "./chain.ts";
+import { SAFE_BUMP } from "./limits.ts";
+
+export interface Incarnation {
+  readonly id: string;
+  /** One for each member, the highest revision first. */
+  readonly chains: readonly Chain[];
+  readonly firstMs: number;
+  readonly lastMs: number;
+  readonly firstRevision: number;
+  readonly lastRevision: number;
+}
+
+/** Oldest first. Each chain must hold a file. */
+export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
+  const groups = [...Map.groupBy(chains, ({ directory }) => incarnationOf(directory))];
+  const incarnations = groups.map(([id, own]): Incarnation => {
+    const files = own.flatMap(({ images, pieces }) => [...images, ...pieces]);
+    const times = files.map(({ timeMs }) => timeMs).sort((a, b) => a - b);
+    const revisions = files.map(({ revision }) => revision).sort((a, b) => a - b);
+    return {
+      id,
+      chains: own.toSorted((a, b) => lastRevisionOf(b) - lastRevisionOf(a)),
+      firstMs: times[0] as number,
+      lastMs: times.at(-1) as number,
+      firstRevision: revisions[0] as number,
+      lastRevision: revisions.at(-1) as number,
+    };
+  });
+  return incarnations.sort((a, b) => a.firstMs - b.firstMs);
+}
+
+/** A member's directory is named `<incarnation>-<member>` or `<incarnation>.<n>-<member>`. */
+export function incarnationOf(directory: string): string {
+  const name = directory.split("/").findLast((part) => part !== "") ?? "";
+  return name.replace(/(\.\d+)?-[^-]*$/, "");
+}
+
+export function lastRevisionOf({ images, pieces }: Chain): number {
+  return [...images, ...pieces].reduce((most, { revision }) => Math.max(most, revision), 0);
+}
+
+/** Whether each incarnation continues the one before it. */
+export function isOneHistory(oldestFirst: readonly Incarnation[]): boolean {
+  return oldestFirst.every((incarnation, at) => {
+    const before = oldestFirst[at - 1];
+    return before === undefined || incarnation.firstRevision > before.lastRevision + SAFE_BUMP / 2;
+  });
+}
+
+/** Two lines for each incarnation, for an operator to choose from. */
+export async function describeIncarnations(
+  disk: Disk,
+  incarnations: readonly Incarnation[],
+): Promise<string> {
+  const lines: string[] = [];
+  for (const { id, chains, firstMs, lastMs, lastRevision } of incarnations) {
+    const chain = chains[0] as Chain;
+    const [first, last] = [firstMs, lastMs].map((ms) => new Date(ms).toISOString());
+    lines.push(
+      `  incarnation ${id}: backed up from ${first} to ${last}, revision ${lastRevision},`,
+      `    ${await describeKeys(disk, chain)}, in ${chain.directory}`,
+    );
+  }
+  return lines.join("\n");
+}
+
+/** Counted in the newest snapshot: replaying the archived WAL would cost as much as a restore. */
+async function describeKeys(disk: Disk, chain: Chain): Promise<string> {
+  const image = chain.images.at(-1);
+  if (image === undefined) return "no snapshot";
+  try {
+    const totalKey = await countKeys(disk, `${chain.directory}/${image.name}`);
+    const later = lastRevisionOf(chain) - image.revision;
+    const keys = `${totalKey} ${totalKey === 1 ? "key" : "keys"}`;
+    return later === 0
+      ? keys
+      : `${keys} at revision ${image.revision} and ${later} later revisions`;
+  } catch (error) {
+    return `unknown number of keys (${(error as Error).message})`;
+  }
+}
+
+async function countKeys(disk: Disk, path: string): Promise<number> {
+  const file = await disk.open(path, "read");
+  try {
+    return (await snapshotStatus(file)).totalKey;
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * Which directories count as empty. A data or WAL directory is often a mount point, so it cannot be
+ * removed or renamed, and it may hold the file system's `lost+found`.
+ */
+import type { Disk } from "../io/index.ts";
+import { LOST_AND_FOUND } from "./data-directory.ts";
+
+/** Entries that are not a member's data and always stay in place: the lock, and `lost+found`. */
+export function isPermanentEntry(name: string): boolean {
+  return name === "lock" || name === LOST_AND_FOUND;
+}
+
+/** In a WAL directory, additionally what a disaster recovery keeps there. */
+export function isOutsideWal(name: string): boolean {
+  return isPermanentEntry(name) || name.startsWith("before-disaster-");
+}
+
+/** Whether `path` is missing, or holds only permanent entries and directories that are vacant. */
+export async function isVacant(
+  disk: Disk,
+  path: string,
+  ignored: readonly string[] = [],
+): Promise<boolean> {
+  if (!(await disk.exists(path))) return true;
+  const names = await listIfDirectory(disk, path);
+  if (names === undefined) return false;
+  for (const name of names) {
+    if (isPermanentEntry(name) || ignored.includes(name)) continue;
+    if (!(await isVacant(disk, `${path}/${name}`))) return false;
+  }
+  return true;
+}
+
+/** Removes `path` and all below it, except for mount points and their permanent entries. */
+export async function removeAroundMounts(disk: Disk, path: string): Promise<void> {
+  if (!(await disk.exists(path))) return;
+  for (const name of (await listIfDirectory(disk, path)) ?? []) {
+    if (!isPermanentEntry(name)) await removeAroundMounts(disk, `${path}/${name}`);
+  }
+  if (((await listIfDirectory(disk, path)) ?? []).length > 0) return;
+  await disk.remove(path).catch((error: unknown) => {
+    if (codeOf(error) !== "EBUSY") throw error;
+  });
+}
+
+function listIfDirectory(disk: Disk, path: string): Promise<string[] | undefined> {
+  return disk.list(path).catch((error: unknown) => {
+    if (codeOf(error) !== "ENOTDIR") throw error;
+    return undefined;
+  });
+}
+
+function codeOf(error: unknown): string | undefined {
+  return (error as { readonly code?: string }).code;
+}

@@ -1,0 +1,107 @@
+/**
+ * `holdfast utl`, also called etcdutl: works on snapshots, backups and the files of a stopped
+ * member. Each command is loaded when it is called.
+ */
+import {
+  CliError,
+  type CliOutput,
+  completionCommands,
+  durationFlag,
+  Exit,
+  runProgram,
+  textFlag,
+} from "../cli/index.ts";
+import { BBOLT_COMMANDS } from "./bbolt/registry.ts";
+import type { UtlCommand, UtlEntry } from "./types.ts";
+
+const FORMATS = ["fields", "json", "simple", "table"];
+
+const version: UtlCommand = {
+  usage: "",
+  examples: [],
+  flags: [],
+  run: async ({ io }) => io.stdout("etcdutl version: 3.7.1\nAPI version: 3.7\n"),
+};
+
+const save: UtlCommand = {
+  usage: "<file>",
+  examples: [],
+  flags: [],
+  run: () => {
+    const hint = "In order to download snapshot use: `etcdctl snapshot save ...`";
+    throw new CliError(hint, Exit.BAD_ARGS);
+  },
+};
+
+const COMMANDS: readonly UtlEntry[] = [
+  {
+    name: "snapshot status",
+    summary: "Prints the hash, revision, key count and size of a snapshot file",
+    load: async () => (await import("./status-command.ts")).status,
+  },
+  {
+    name: "snapshot restore",
+    summary: "Restores a snapshot or scheduled backups to a new data directory",
+    load: async () => (await import("./restore-command.ts")).restore,
+  },
+  { name: "snapshot save", summary: "Belongs to etcdctl", isHidden: true, load: async () => save },
+  {
+    name: "defrag",
+    summary: "Defragments the store of a stopped member",
+    load: async () => (await import("./defrag-command.ts")).defrag,
+  },
+  {
+    name: "hashkv",
+    summary: "Prints the KV history hash of a snapshot file or data directory",
+    load: async () => (await import("./hashkv-command.ts")).hashKv,
+  },
+  {
+    name: "migrate",
+    summary: "Checks the storage version of a data directory against a target version",
+    load: async () => (await import("./migrate-command.ts")).migrate,
+  },
+  ...BBOLT_COMMANDS,
+  { name: "version", summary: "Prints the version of etcdutl", load: async () => version },
+  ...completionCommands("etcdutl"),
+];
+
+/** `words` follow the program's name. Resolves with the exit code. */
+export function runUtl(words: readonly string[], io: CliOutput): Promise<number> {
+  return runProgram(
+    {
+      name: "etcdutl",
+      summary: "administration tool for snapshots, backups and the data of stopped members",
+      commands: COMMANDS.map(explainingFileErrors),
+      globalFlags: [
+        {
+          ...textFlag("write-out", "simple", `output format: ${FORMATS.join(", ")}`, FORMATS),
+          short: "w",
+        },
+        durationFlag("timeout", "10s", "how long to wait for the data directory's lock"),
+      ],
+      acceptsPrefixes: true,
+      takesPaths: true,
+    },
+    words,
+    io,
+  );
+}
+
+function explainingFileErrors(entry: UtlEntry): UtlEntry {
+  const load = async (): Promise<UtlCommand> => {
+    const command = await entry.load();
+    const run: UtlCommand["run"] = (...call) => command.run(...call).catch(rethrowExplained);
+    return { ...command, run };
+  };
+  return { ...entry, load };
+}
+
+/** A missing file is reported in Go's words, as etcdutl does. */
+async function rethrowExplained(error: NodeJS.ErrnoException): Promise<never> {
+  const { code, syscall, path } = error;
+  if (code === "ENOENT" && syscall !== "mkdir" && path !== undefined) {
+    throw new CliError(`${syscall ?? "open"} ${path}: no such file or directory`);
+  }
+  const { explainFileError } = await import("../host/index.ts");
+  throw explainFileError(error);
+}
