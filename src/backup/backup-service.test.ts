@@ -18,7 +18,7 @@ async function hashOf(fixture: Fixture, path: string) {
   return hashRows({ open: () => db.rows("key"), revision: 0, compactRevision });
 }
 
-test("backups: started → an image at once, checked, and then the log in pieces (EQ-c5)", async () => {
+test("backups: started → an image at once, checked, and then the log in pieces", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(40);
   await fixture.pass(2_000);
@@ -38,7 +38,7 @@ test("backups: started → an image at once, checked, and then the log in pieces
   assert.ok((await fixture.disk.list(DIRECTORY)).every((name) => !name.endsWith(".part")));
 });
 
-test("backups: every revision of a chain → the HashKV that the cluster had at it (BT-g5)", async () => {
+test("backups: every revision of a chain → the HashKV that the cluster had at it", async () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const fixture = await Fixture.open({ periodMs: 60_000 }, seed);
     for (let round = 0; round < 12; round += 1) {
@@ -64,7 +64,7 @@ test("backups: every revision of a chain → the HashKV that the cluster had at 
   }
 });
 
-test("backups: the newest image is damaged, and moved away → the one before it leads as far (BT-g5)", async () => {
+test("backups: the newest image is damaged, and moved away → the one before it leads as far", async () => {
   const fixture = await Fixture.open();
   for (let round = 0; round < 3; round += 1) {
     await fixture.member.write(20);
@@ -130,7 +130,7 @@ test("backups: the member is started again → the chain goes on without a hole,
   assert.equal((await fixture.chain()).images.length, 2);
 });
 
-test("backups: the log has let go of entries → a new image closes the gap (BT-g5)", async () => {
+test("backups: the log has let go of entries → a new image closes the gap", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -149,7 +149,7 @@ test("backups: the log has let go of entries → a new image closes the gap (BT-
   await assert.rejects(fixture.restore({ revision: lost }), /reach revision|are in no file of/);
 });
 
-test("backups: killed after an image and before a piece → the log goes on from the image (BT-g5)", async () => {
+test("backups: killed after an image and before a piece → the log goes on from the image", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(2_000);
@@ -163,7 +163,7 @@ test("backups: killed after an image and before a piece → the log goes on from
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
-test("backups: killed before the image that was to close a gap → an image soon after the start (BT-g5)", async () => {
+test("backups: killed before the image that was to close a gap → an image soon after the start", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -201,7 +201,7 @@ test("backups: killed while an image is written → what is there of it goes wit
   assert.equal((await fixture.chain()).images.length, 1);
 });
 
-test("backups: older than the retention → removed, with the log that only they need; never the newest (EQ-c5)", async () => {
+test("backups: older than the retention → removed, with the log that only they need; never the newest", async () => {
   const fixture = await Fixture.open({ periodMs: 60_000, retentionMs: 150_000 });
   for (let round = 0; round < 10; round += 1) {
     await fixture.member.write(5);
@@ -251,7 +251,7 @@ test("backups: the store says something else than the image → the image gets n
   assert.equal((await fixture.chain()).images.length, 1);
 });
 
-test("backups: the member is quarantined → nothing of it is kept, and the chain goes on afterwards (BT-g5)", async () => {
+test("backups: the member is quarantined → nothing of it is kept, and the chain goes on afterwards", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -323,7 +323,7 @@ test("backups: the location takes nothing any more → the store is let go of af
  * minutes, and where somebody compacts every few minutes not one image was taken: each time the
  * revision was compacted by then.
  */
-test("backups: compacted all the time, with a large store → images are taken all the same (EQ-c5)", async () => {
+test("backups: compacted all the time, with a large store → images are taken all the same", async () => {
   const fixture = await Fixture.open({ periodMs: 60_000 });
   const { member, time } = fixture;
   const put = (key: string, bytes: number): Promise<void> =>
@@ -340,7 +340,7 @@ test("backups: compacted all the time, with a large store → images are taken a
 });
 
 /** Its directory was made once, at the start: nothing was backed up until the next. */
-test("backups: the disk is replaced by an empty one → backups go on (EQ-c5)", async () => {
+test("backups: the disk is replaced by an empty one → backups go on", async () => {
   for (const isWritten of [true, false]) {
     const fixture = await Fixture.open();
     await fixture.member.write(20);
@@ -359,7 +359,7 @@ test("backups: the disk is replaced by an empty one → backups go on (EQ-c5)", 
   }
 });
 
-test("backups: the disk is gone for a while → the chain goes on where it was (BT-g5)", async () => {
+test("backups: the disk is gone for a while → the chain goes on where it was", async () => {
   const fixture = await Fixture.open();
   const { disk, member } = fixture;
   await member.write(20);
@@ -377,7 +377,7 @@ test("backups: the disk is gone for a while → the chain goes on where it was (
 });
 
 /** Somebody had made it immutable: it was tried before each new image, and none was made. */
-test("backups: an old one cannot be removed → told, and new ones are made (EQ-c5)", async () => {
+test("backups: an old one cannot be removed → told, and new ones are made", async () => {
   const fixture = await Fixture.open({ periodMs: 60_000, retentionMs: 100_000 });
   const { disk } = fixture;
   await fixture.member.write(20);

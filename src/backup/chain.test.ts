@@ -57,7 +57,7 @@ test("plan: before the oldest image, beyond the newest piece → refused, with h
   assert.throws(() => plan({}, empty), /\/backups\/b holds no backup of a store/);
 });
 
-test("plan: a piece is missing → refused by name, unless the target lies before it (BT-g5)", () => {
+test("plan: a piece is missing → refused by name, unless the target lies before it", () => {
   const holed = { ...CHAIN, images: [image(100)], pieces: CHAIN.pieces.toSpliced(3, 1) };
   const message =
     /entries 151 to 190 are in no file of \/backups\/a: .*_i191-230\.wal .*--to-revision 140/;

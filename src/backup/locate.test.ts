@@ -108,7 +108,7 @@ test("locate: a time, and a member whose clock is behind → nothing that others
 });
 
 /** Three members with a week of backups: "Maximum call stack size exceeded", and no restore. */
-test("locate: a time from before most of what several members archived → found (BT-g5)", async () => {
+test("locate: a time from before most of what several members archived → found", async () => {
   const later = Array.from({ length: 50_000 }, (_, at) => piece(101 + at, 101 + at));
   const names = [image(100), ...later];
   const disk = await locationWith({ "/b/life-1": [], "/b/life-2": [], "/b/life-3": [] });

@@ -35,7 +35,7 @@ function named(path: string): (error: Error) => boolean {
   };
 }
 
-test("materialize: any file of the chain cut or flipped → refused, that file named (BT-g5)", async () => {
+test("materialize: any file of the chain cut or flipped → refused, that file named", async () => {
   const fixture = await backedUp();
   const prng = new Prng(5);
   const paths = await pathsOf(fixture);
@@ -56,7 +56,7 @@ test("materialize: any file of the chain cut or flipped → refused, that file n
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
-test("materialize: a file under another's name → refused, that file named (BT-g5)", async () => {
+test("materialize: a file under another's name → refused, that file named", async () => {
   const fixture = await backedUp();
   const { pieces } = await fixture.chain();
   const path = ({ name }: PieceName): string => `${DIRECTORY}/${name}`;
@@ -66,7 +66,7 @@ test("materialize: a file under another's name → refused, that file named (BT-
   await assert.rejects(fixture.restore({}), named(path(second)));
 });
 
-test("materialize: a piece of another cluster, another life or another log → refused, that file named (BT-g5)", async () => {
+test("materialize: a piece of another cluster, another life or another log → refused, that file named", async () => {
   const changes: ((member: FakeMember) => void)[] = [
     (member) => {
       member.incarnation = "ffffffffffffffff";
@@ -112,7 +112,7 @@ async function rewriteLast(
   return path;
 }
 
-test("materialize: whole files that do not go together → refused, that file named (BT-g5)", async () => {
+test("materialize: whole files that do not go together → refused, that file named", async () => {
   const otherTerm = await backedUp();
   const older = await rewriteLast(otherTerm, (head) => ({
     ...head,
@@ -138,7 +138,7 @@ test("materialize: whole files that do not go together → refused, that file na
   await assert.rejects(shorter.restore({}), /ends at entry \d+, its name says \d+/);
 });
 
-test("materialize: the digests in the log → compared on the way, one that differs names the file (BT-g5)", async () => {
+test("materialize: the digests in the log → compared on the way, one that differs names the file", async () => {
   const fixture = await backedUp();
   const { digestsCompared, entries } = await fixture.restore({});
   assert.ok(digestsCompared >= Math.floor(entries / 3) - 1, `${digestsCompared} of ${entries}`);
@@ -149,7 +149,7 @@ test("materialize: the digests in the log → compared on the way, one that diff
   await assert.rejects(fixture.restore({}), named(`${DIRECTORY}/${pieces.at(-1)?.name}`));
 });
 
-test("materialize: the power goes at any step of a backup → every named file is whole (BT-g5)", async () => {
+test("materialize: the power goes at any step of a backup → every named file is whole", async () => {
   const prng = new Prng(9);
   for (let run = 0; run < 25; run += 1) {
     const fixture = await Fixture.open({ periodMs: 20_000 });

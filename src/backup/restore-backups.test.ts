@@ -50,7 +50,7 @@ async function restore(fixture: Fixture, target: RestoreTarget, revisionBump?: n
   return { restored, told, store };
 }
 
-test("restore of backups: no bump given → beyond all that the backups know of, and compacted (BT-g6)", async () => {
+test("restore of backups: no bump given → beyond all that the backups know of, and compacted", async () => {
   const fixture = await backedUp();
   const newest = fixture.member.position.revision;
   const { restored, told, store } = await restore(fixture, { revision: newest - 7 });
@@ -62,7 +62,7 @@ test("restore of backups: no bump given → beyond all that the backups know of,
   assert.equal(await fixture.disk.exists("/new/member/wal"), true);
 });
 
-test("restore of backups: a bump of none → the state as it was, HashKV and all (BT-g5)", async () => {
+test("restore of backups: a bump of none → the state as it was, HashKV and all", async () => {
   const fixture = await backedUp();
   const { store } = await restore(fixture, {}, 0);
   assert.deepEqual(await store.hashKv(0), await fixture.member.maintenance.hashKv(0));

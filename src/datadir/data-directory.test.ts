@@ -25,7 +25,7 @@ test("data directory: a fresh one is laid out and marked with its format", async
   await openDataDirectory(hostDisk, root);
 });
 
-test("data directory: any byte of its mark rots → the mark is known, and mended (BT-f3)", async (t) => {
+test("data directory: any byte of its mark rots → the mark is known, and mended", async (t) => {
   const root = temporary(t);
   await openDataDirectory(hostDisk, root);
   const path = `${root}/member/format`;
@@ -84,7 +84,7 @@ test("data directory: looked for and not there → said, and nothing is made", a
   assert.equal(paths.wal, "/elsewhere/wal");
 });
 
-test("data directory: a recovery was begun and not finished → no member starts on it (BT-c5)", async (t) => {
+test("data directory: a recovery was begun and not finished → no member starts on it", async (t) => {
   const root = temporary(t);
   await openDataDirectory(hostDisk, root);
   mkdirSync(join(root, RECOVERY_READY));

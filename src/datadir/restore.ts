@@ -91,7 +91,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   try {
     await disk.makeDirectory(root, 0o700);
     await disk.syncDirectory(parentOf(root));
-    await writeWhole(disk, mark, Buffer.from("see docs/operating/restore.md\n"));
+    await writeWhole(disk, mark, Buffer.from("see docs/operating/backup.md\n"));
     await prepareDataDirectory(disk, root, walDirectory);
     const revision = await restoreStore(options, paths.store, members);
     const keys = await countKeys(options, paths.store);

@@ -17,7 +17,7 @@ async function disaster(...args: string[]) {
   return { code, stdout, stderr };
 }
 
-test("disaster: only directories → what each has, which is the most advanced, what to type next (BT-c5)", async (t) => {
+test("disaster: only directories → what each has, which is the most advanced, what to type next", async (t) => {
   const root = temporary(t);
   await makeMember(`${root}/m1`, { members: [1n, 2n, 3n, 4n, 5n], puts: 4 });
   await makeMember(`${root}/m 2`, { members: [1n, 2n, 3n, 4n, 5n], puts: 6, id: 2n });
@@ -36,7 +36,7 @@ test("disaster: only directories → what each has, which is the most advanced, 
   }
 });
 
-test("disaster: recover without --yes → says what it would do, and does not (BT-c5)", async (t) => {
+test("disaster: recover without --yes → says what it would do, and does not", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const { code, stdout } = await disaster("recover", directory);
@@ -45,7 +45,7 @@ test("disaster: recover without --yes → says what it would do, and does not (B
   assert.deepEqual(readdirSync(directory).sort(), ["lock", "member"]);
 });
 
-test("disaster: recover --yes → done, kept, commands to go on; asked for again → said again, done once (BT-c5, EQ-c3)", async (t) => {
+test("disaster: recover --yes → done, kept, commands to go on; asked for again → said again, done once", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const first = await disaster("recover", directory, "--yes");

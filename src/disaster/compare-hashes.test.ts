@@ -25,7 +25,7 @@ async function survivorOf(
 }
 
 /** They were not compared at all, and the wrong one could be the one that was recovered. */
-test("compare: one has compacted more than the other → compared all the same (BT-c5)", async (t) => {
+test("compare: one has compacted more than the other → compared all the same", async (t) => {
   const root = temporary(t);
   const first = await survivorOf(`${root}/1`, [put("right")]);
   const second = await survivorOf(`${root}/2`, [put("right"), COMPACTION, put("later")], 2n);

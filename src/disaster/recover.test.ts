@@ -51,7 +51,7 @@ async function checkRecovered(place: Place): Promise<IntactSurvivor> {
   return found;
 }
 
-test("recover: one of three → a cluster of its own with all of its log, other ids, a raised revision (EQ-c3)", async (t) => {
+test("recover: one of three → a cluster of its own with all of its log, other ids, a raised revision", async (t) => {
   const place = { directory: temporary(t), walDirectory: undefined };
   await makeMember(place.directory, { puts: PUTS, unapplied: 7, uncommitted: 3 });
   const before = await intact(place);
@@ -246,10 +246,10 @@ async function killEverywhere(t: { after(run: () => void): void }, options: Memb
   assert.ok(refused >= 4, "the kills hit the renames too");
 }
 
-test("recover: killed after each change of the disk → no member starts on half of it, and the same again ends it (BT-c5)", async (t) => {
+test("recover: killed after each change of the disk → no member starts on half of it, and the same again ends it", async (t) => {
   await killEverywhere(t, {});
 });
 
-test("recover: the same with a log in a directory of its own (BT-c5)", async (t) => {
+test("recover: the same with a log in a directory of its own", async (t) => {
   await killEverywhere(t, { walDirectory: "yes" });
 });

@@ -13,7 +13,7 @@ function member(id: bigint, name = `m${id}`): MemberRecord {
   };
 }
 
-test("rejoin: each lost member by name, one after the other, each with the list as it is then (EQ-c3)", () => {
+test("rejoin: each lost member by name, one after the other, each with the list as it is then", () => {
   const own = { ...member(2n), id: 77n };
   const text = rejoinText({
     directory: "/var/lib/my data",
@@ -43,7 +43,7 @@ test("rejoin: each lost member by name, one after the other, each with the list 
 });
 
 /** The commands named what was advertised, and no member listens on a name: none started. */
-test("rejoin: members known by names → told to listen on all addresses, at their ports (EQ-c3)", () => {
+test("rejoin: members known by names → told to listen on all addresses, at their ports", () => {
   const own = {
     ...member(1n),
     peerUrls: ["https://m1.example.com:2380", "https://[fd00::1]:2380"],

@@ -22,7 +22,7 @@ function filesOf(directory: string): Map<string, string> {
   return files;
 }
 
-test("survivor: a member that was killed → what store and log tell, and not a byte is changed (BT-c5)", async (t) => {
+test("survivor: a member that was killed → what store and log tell, and not a byte is changed", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const before = filesOf(directory);
@@ -54,7 +54,7 @@ test("survivor: a member that was killed → what store and log tell, and not a 
   assert.deepEqual(filesOf(directory), before);
 });
 
-test("survivor: members that only the log knows yet are known (BT-c5)", async (t) => {
+test("survivor: members that only the log knows yet are known", async (t) => {
   const directory = temporary(t);
   await makeMember(directory, { puts: 1, unapplied: 7 });
   const { faults, members, store } = await inspect(directory);
@@ -143,7 +143,7 @@ test("survivor: no directory, an empty one, etcd's, one without its log → each
   assert.match((await inspect(`${directory}/m`, walDirectory)).faults.join(), /there is no store/);
 });
 
-test("survivor: what it knew of the others' disks, and why it was kept out → told (BT-c5, E3)", async (t) => {
+test("survivor: what it knew of the others' disks, and why it was kept out → told", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   assert.deepEqual((await inspect(directory)).care, {

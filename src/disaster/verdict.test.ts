@@ -71,7 +71,7 @@ function directoryOf({ chosen }: Verdict): string | undefined {
   return chosen?.directory;
 }
 
-test("verdict: the last term decides, then the last index, then what is known as committed (BT-c5)", () => {
+test("verdict: the last term decides, then the last index, then what is known as committed", () => {
   const five = { members: 5 };
   const of = (...given: Given[]) => directoryOf(judge(given.map(survivor), undefined));
   assert.equal(
@@ -88,7 +88,7 @@ test("verdict: the last term decides, then the last index, then what is known as
   );
 });
 
-test("verdict: what may be missing at most, by how many voters are lost of how many (BT-c5)", () => {
+test("verdict: what may be missing at most, by how many voters are lost of how many", () => {
   const one = missingOf({ id: 2n, index: 100, commit: 96 });
   assert.deepEqual(one, {
     voters: 3,
@@ -111,7 +111,7 @@ test("verdict: what may be missing at most, by how many voters are lost of how m
   assert.deepEqual([learner.voters, learner.present, learner.mayBeMissing], [3, 1, true]);
 });
 
-test("verdict: a survivor knows of committed entries that none has → so many are missing at least (BT-c5, E3)", () => {
+test("verdict: a survivor knows of committed entries that none has → so many are missing at least", () => {
   const [first, second] = [
     { id: 1n, members: 4 },
     { id: 2n, members: 4, index: 90, committed: 130 },
@@ -154,7 +154,7 @@ test("verdict: a damaged survivor that is further is left behind, and that is sa
   assert.match(none.refusals.join(), /none of the directories can be used/);
 });
 
-test("verdict: shown with index, names of the lost and time (BT-c5)", () => {
+test("verdict: shown with index, names of the lost and time", () => {
   const text = verdictText(judge([survivor({ id: 2n, commit: 97 })], undefined));
   assert.match(text, /Most advanced: \/data\/m2 \(last term 3, index 100\)/);
   assert.match(text, /every acknowledged write after index 100: 2 of 3 .* are lost \(m1, m3\)/);
@@ -166,7 +166,7 @@ test("verdict: shown with index, names of the lost and time (BT-c5)", () => {
  * A member whose state its cluster had found wrong goes on with its log, and was often the most
  * advanced: it was recovered, with the wrong data, in place of a sound one.
  */
-test("verdict: one had been found wrong by its cluster → any other before it; alone → told (BT-c5)", () => {
+test("verdict: one had been found wrong by its cluster → any other before it; alone → told", () => {
   const wrong = { id: 1n, members: 5, index: 104, commit: 103, accused: [1n] };
   const sound = { id: 2n, members: 5 };
   const both = judge([survivor(wrong), survivor(sound)], undefined);
@@ -185,7 +185,7 @@ test("verdict: one had been found wrong by its cluster → any other before it; 
 });
 
 /** It counted as one that has all that it had acknowledged, and nothing seemed to be missing. */
-test("verdict: a survivor had lost what it acknowledged → counts as lost, and that is told (BT-c5)", () => {
+test("verdict: a survivor had lost what it acknowledged → counts as lost, and that is told", () => {
   const given: Given[] = [
     {
       id: 1n,

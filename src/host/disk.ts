@@ -5,7 +5,7 @@
  * through a second descriptor opened with O_DSYNC, so that the kernel does the write and the
  * fdatasync in one system call. Measured on this project's machine, 512 B at a time into a
  * preallocated file: 0.14 to 0.16 ms against 0.15 to 0.23 ms for write and fdatasync as two hops
- * (decision 0011).
+ * (docs/design/transport.md).
  */
 import * as fs from "node:fs";
 import { dirname } from "node:path";

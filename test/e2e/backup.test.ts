@@ -153,7 +153,7 @@ describe("backups", () => {
     return server;
   }
 
-  test("backups: taken by three members under load → states equal to the cluster's, at any revision (BT-g5, EQ-c5)", async () => {
+  test("backups: taken by three members under load → states equal to the cluster's, at any revision", async () => {
     const location = join(root, "three");
     const cluster = await Cluster.start("holdfast", { members: 3, flags: flags(location) });
     disposals.push(() => cluster.dispose());
@@ -194,7 +194,7 @@ describe("backups", () => {
     }
   });
 
-  test("backups: the member is killed while it backs up → every named file is whole, nothing half stays, and the chain goes on (BT-g5)", async (t) => {
+  test("backups: the member is killed while it backs up → every named file is whole, nothing half stays, and the chain goes on", async (t) => {
     const location = join(root, "killed");
     const options = { flags: flags(location, "200ms", "100ms") };
     let server = await begin("holdfast", options);
@@ -233,7 +233,7 @@ describe("backups", () => {
     assert.deepEqual(found, await hashOf(server.address, 0));
   });
 
-  test("backups: a location that is full → no half file, told, and the member goes on (EQ-c5)", {
+  test("backups: a location that is full → no half file, told, and the member goes on", {
     skip: process.getuid?.() === 0 ? false : "mounting needs root",
   }, async () => {
     const location = join(root, "full");
@@ -267,7 +267,7 @@ describe("backups", () => {
     assert.deepEqual(found, await hashOf(server.address, 0));
   });
 
-  test("backups: a location that hangs → no write waits for it (EQ-c5)", {
+  test("backups: a location that hangs → no write waits for it", {
     skip: FrozenDisk.missing(),
   }, async () => {
     const disk = FrozenDisk.make();
@@ -284,7 +284,7 @@ describe("backups", () => {
     assert.ok(longestMs < 2_000, `a write took ${longestMs} ms`);
   });
 
-  test("restore: from backups, with the safe default → a new life of the cluster, no revision twice (BT-g6)", async () => {
+  test("restore: from backups, with the safe default → a new life of the cluster, no revision twice", async () => {
     const location = join(root, "life");
     const server = await begin("holdfast", { flags: flags(location) });
     const loaded = load(server.address);
@@ -316,7 +316,7 @@ describe("backups", () => {
     assert.notEqual(await incarnation(again), before);
   });
 
-  test("start: an empty data directory and backups → begins with their state; a second member is refused (EQ-c5)", async () => {
+  test("start: an empty data directory and backups → begins with their state; a second member is refused", async () => {
     const location = join(root, "life");
     const dataDirectory = join(root, "next host");
     const from = ["--initial-restore-from", location];

@@ -74,7 +74,7 @@ async function idsOf(dataDirectory: string) {
  * lost one that came back was taken for one of its own, and the restored member for a liar: it
  * answered `corrupt cluster` from then on.
  */
-test("initial restore: the flags of the lost cluster → other ids than it had; kept at later starts (EQ-c5)", async (t) => {
+test("initial restore: the flags of the lost cluster → other ids than it had; kept at later starts", async (t) => {
   const root = temporary(t);
   await backUp(`${root}/backups`);
   const [first, second] = [`${root}/first`, `${root}/second`];
@@ -92,7 +92,7 @@ test("initial restore: the flags of the lost cluster → other ids than it had; 
  * Nobody was at hand, and the member stayed down: its data directory was a volume with lost+found,
  * or the directory above belonged to root, or a restore had been killed there.
  */
-test("initial restore: a volume, what a killed restore left → begins all the same (EQ-c5)", async (t) => {
+test("initial restore: a volume, what a killed restore left → begins all the same", async (t) => {
   const root = temporary(t);
   await backUp(`${root}/backups`);
   const data = `${root}/data`;

@@ -1,6 +1,7 @@
 /**
  * A member for as long as its owner wants it: one whose disk went back in time is closed and
- * started again in the same process, as whom the cluster has made a place for (decision 0029).
+ * started again in the same process, as whom the cluster has made a place for
+ * (docs/design/integrity.md).
  */
 import type { Logger } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";
