@@ -93,8 +93,9 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     await disk.syncDirectory(parentOf(root));
     await writeWhole(disk, mark, Buffer.from("see docs/operating/backup.md\n"));
     await prepareDataDirectory(disk, root, walDirectory);
-    const revision = await restoreStore(options, paths.store, members);
-    const keys = await countKeys(options, paths.store);
+    const { revision, hasBumpRecord } = await restoreStore(options, paths.store, members);
+    // The index counts the record of a revision bump as a key with an empty name.
+    const keys = (await countKeys(options, paths.store)) - (hasBumpRecord ? 1 : 0);
     await makeLog(options, paths.wal, { members, clusterId, nodeId: own.id });
     await removeAll(disk, [mark]);
     await disk.syncDirectory(root);
@@ -207,8 +208,9 @@ async function restoreStore(
   options: RestoreOptions,
   directory: string,
   members: readonly Identified[],
-): Promise<number> {
+): Promise<{ revision: number; hasBumpRecord: boolean }> {
   const { revisionBump } = options;
+  let hasBumpRecord = revisionBump > 0;
   let revision = 0;
   await importStore({
     ...options,
@@ -217,6 +219,7 @@ async function restoreStore(
     newPoint: { index: members.length, term: 1 },
     keeps: (table, { key, value }) => {
       if (table === "key") revision = Math.max(revision, Number(key.readBigUInt64BE(0)));
+      if (table === "key" && value.length === 0) hasBumpRecord = true;
       // The newest revisions may have been deletions, of which a compaction leaves nothing.
       if (table === "meta" && isCompactRevision(key)) {
         revision = Math.max(revision, Number(value.readBigUInt64BE(0)));
@@ -244,7 +247,7 @@ async function restoreStore(
       bumpRevision(backend, revision);
     },
   });
-  return revision;
+  return { revision, hasBumpRecord };
 }
 
 const NO_AUTH =
