@@ -53,6 +53,6 @@ for (let round = 0; round < 2; round += 1) {
   timed("promote", COUNT, () => lessor.promote(0, 1_000));
   timed("list", COUNT, () => void lessor.list());
   timed("revoke", COUNT, () => {
-    for (const id of ids) lessor.revoke(id);
+    for (const id of ids) if (lessor.startRevoke(id)) lessor.finishRevoke(id);
   });
 }

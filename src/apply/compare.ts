@@ -2,58 +2,48 @@
  * The comparisons of a transaction (surface TX-05 to TX-08). Unknown targets compare as equal,
  * unknown results hold (DV-12): no client sends them, and every etcd member takes them so.
  */
-import type { Key } from "../base/index.ts";
+import type { Sliced, WorkBudget } from "../base/index.ts";
 import {
   type Compare,
   CompareResult,
   CompareTarget,
   type EncodedKeyValue,
   keyValueCreateRevision,
-  keyValueKey,
   keyValueLease,
   keyValueModRevision,
   keyValueValue,
   keyValueVersion,
 } from "../wire/index.ts";
-import type { RangeView } from "./range.ts";
+import { type PagedView, RangePages, unitsToRead } from "./range-pages.ts";
 
 const EMPTY = Buffer.alloc(0);
-/** Records taken at a time for a comparison over a range. */
-const PAGE_RECORDS = 256;
 
-/** Whether all hold on the current state of `view`. */
-export function holdAll(view: RangeView, compares: readonly Compare[]): boolean {
+/** Whether all hold at the revision of `view`. */
+export function* holdAll(
+  view: PagedView,
+  compares: readonly Compare[],
+  budget: WorkBudget,
+): Sliced<boolean> {
   for (const compare of compares) {
-    if (!holds(view, compare)) return false;
+    const { key, rangeEnd, target } = compare;
+    // Revisions and versions are in the key index: no record is read for them.
+    const keysOnly = target !== CompareTarget.VALUE && target !== CompareTarget.LEASE;
+    const query = { key, rangeEnd, revision: view.revision, limit: 0, countOnly: false, keysOnly };
+    const pages = new RangePages(view, query);
+    let page = pages.next();
+    if (page.length === 0) {
+      if (!holdsForMissing(compare)) return false;
+      if (budget.spend(1)) yield;
+    }
+    for (; page.length > 0; page = pages.next()) {
+      for (const ref of page) {
+        const kv = ref.read();
+        if (budget.spend(unitsToRead(kv))) yield;
+        if (!holdsFor(compare, kv)) return false;
+      }
+    }
   }
   return true;
-}
-
-function holds(view: RangeView, compare: Compare): boolean {
-  const isPoint = compare.rangeEnd === "";
-  // Revisions and versions stand in the key index: no record is read for them.
-  const keysOnly = compare.target !== CompareTarget.VALUE && compare.target !== CompareTarget.LEASE;
-  const limit = isPoint ? 1 : PAGE_RECORDS;
-  let key: Key = compare.key;
-  for (let isFirst = true; ; isFirst = false) {
-    const outcome = view.range({
-      key,
-      rangeEnd: compare.rangeEnd,
-      revision: 0,
-      limit,
-      countOnly: false,
-      keysOnly,
-    });
-    if (outcome.kind !== "ok") return false;
-    const kvs = outcome.kvs;
-    if (kvs.length === 0) return isFirst ? holdsForMissing(compare) : true;
-    for (const kv of kvs) {
-      if (!holdsFor(compare, kv)) return false;
-    }
-    if (isPoint || kvs.length < limit) return true;
-    key = `${keyValueKey(kvs[kvs.length - 1] as EncodedKeyValue)}\0`;
-    if (compare.rangeEnd !== "\0" && key >= compare.rangeEnd) return true;
-  }
 }
 
 /** A key that does not exist has no value to compare, and zero for everything else (TX-06). */

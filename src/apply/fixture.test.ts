@@ -17,6 +17,7 @@ import {
   type TxnRequest,
 } from "../wire/index.ts";
 import { createMachine } from "./machine.ts";
+import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 import type { ApplyOutcome, ApplyResponse, Machine } from "./types.ts";
 
 export class Fixture {
@@ -27,12 +28,12 @@ export class Fixture {
   readonly machine: Machine;
   readonly changes: RevisionChanges[] = [];
 
-  constructor(backend: MemoryBackend, store: Store, lessor: Lessor) {
+  constructor(backend: MemoryBackend, store: Store, lessor: Lessor, settings: ApplySettings) {
     this.backend = backend;
     this.store = store;
     this.lessor = lessor;
     this.alarms = openAlarms(backend);
-    this.machine = createMachine({ backend, store, lessor, alarms: this.alarms });
+    this.machine = createMachine({ backend, store, lessor, alarms: this.alarms, settings });
     this.machine.onChanges = (changes) => this.changes.push(changes);
   }
 
@@ -91,13 +92,13 @@ export class Fixture {
   }
 }
 
-export async function openFixture(backend = new MemoryBackend()): Promise<Fixture> {
+export async function openFixture(
+  backend = new MemoryBackend(),
+  settings = DEFAULT_APPLY_SETTINGS,
+): Promise<Fixture> {
   const lessor = openLessor(backend);
-  const store = await openStore(backend, {
-    yieldToLoop: () => Promise.resolve(),
-    onLease: (key, lease) => lessor.attach(lease, key),
-  });
-  return new Fixture(backend, store, lessor);
+  const store = await openStore(backend, { yieldToLoop: () => Promise.resolve() });
+  return new Fixture(backend, store, lessor, settings);
 }
 
 export function putOf(key: string, value: string, more: Partial<PutRequest> = {}): RaftOperation {

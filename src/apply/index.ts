@@ -9,10 +9,13 @@ export { decodeMemberRecord, encodeMemberRecord } from "./member-table.ts";
 export {
   executeRange,
   hasKnownSort,
+  hasRevisionFilter,
   isWanted,
   type RangeView,
   withoutValue,
 } from "./range.ts";
-export { executeReadTxn, isReadOnlyTxn } from "./txn.ts";
+export { Ranking } from "./ranking.ts";
+export { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn } from "./read-txn.ts";
+export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 export type * from "./types.ts";
 export { decodeConfStateRow, encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";

@@ -214,7 +214,11 @@ test("apply: any log gives the same state and answers at any pace, time and role
     assert.deepEqual(dump(follower.backend), dump(leader.backend), `seed ${seed}`);
     const reopened = await follower.reopen();
     for (const lease of LEASES) {
-      assert.deepEqual(reopened.lessor.keysOf(lease), leader.lessor.keysOf(lease), `seed ${seed}`);
+      assert.deepEqual(
+        reopened.store.leasedKeys(lease),
+        leader.store.leasedKeys(lease),
+        `seed ${seed}`,
+      );
     }
   }
 });

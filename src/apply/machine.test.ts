@@ -40,13 +40,13 @@ test("put: an unknown lease is refused, a known one takes the key over (PU-02, L
   fixture.grant(7n);
   fixture.grant(8n);
   fixture.put("a", "1", { lease: 7n });
-  assert.deepEqual(fixture.lessor.keysOf(7n), ["a"]);
+  assert.deepEqual(fixture.store.leasedKeys(7n), ["a"]);
   fixture.put("a", "2", { lease: 8n });
-  assert.deepEqual(fixture.lessor.keysOf(7n), []);
-  assert.deepEqual(fixture.lessor.keysOf(8n), ["a"]);
+  assert.deepEqual(fixture.store.leasedKeys(7n), []);
+  assert.deepEqual(fixture.store.leasedKeys(8n), ["a"]);
   fixture.put("a", "3");
-  assert.deepEqual(fixture.lessor.keysOf(8n), []);
-  assert.equal(fixture.lessor.leaseOf("a"), 0n);
+  assert.deepEqual(fixture.store.leasedKeys(8n), []);
+  assert.equal(fixture.lease("a"), 0n);
 });
 
 test("put: prev_kv holds the pair before, if there was one (PU-03)", async () => {
@@ -77,7 +77,7 @@ test("put: ignore_lease keeps the lease and needs the key (PU-05)", async () => 
   fixture.put("a", "1", { lease: 7n });
   fixture.put("a", "2", { ignoreLease: true });
   assert.equal(fixture.lease("a"), 7n);
-  assert.deepEqual(fixture.lessor.keysOf(7n), ["a"]);
+  assert.deepEqual(fixture.store.leasedKeys(7n), ["a"]);
 });
 
 test("put: the same value again makes a new revision (PU-06)", async () => {
@@ -110,7 +110,7 @@ test("delete: a key leaves its lease; NOSPACE lets it pass, CORRUPT does not (DL
   fixture.put("b", "1", { lease: 7n });
   fixture.done("alarm", alarmOf(AlarmAction.ACTIVATE, AlarmType.NOSPACE));
   fixture.done("deleteRange", deleteOf("a"));
-  assert.deepEqual(fixture.lessor.keysOf(7n), ["b"]);
+  assert.deepEqual(fixture.store.leasedKeys(7n), ["b"]);
   fixture.done("alarm", alarmOf(AlarmAction.ACTIVATE, AlarmType.CORRUPT));
   assert.equal(fixture.refused(deleteOf("b")), "Corrupt");
 });
@@ -221,8 +221,8 @@ test("lease: leases, TTLs and attached keys survive a restart (LE-11)", async ()
   const after = await before.reopen();
   assert.equal(after.lessor.size, 2);
   assert.equal(after.lessor.grantedTtlSeconds(-3n), 90);
-  assert.deepEqual(after.lessor.keysOf(7n), ["a"]);
-  assert.deepEqual(after.lessor.keysOf(-3n), []);
+  assert.deepEqual(after.store.leasedKeys(7n), ["a"]);
+  assert.deepEqual(after.store.leasedKeys(-3n), []);
 });
 
 test("compact: below, at and beyond what there is (CP-01, CP-07)", async () => {

@@ -10,9 +10,10 @@
  */
 import type { AlarmSet } from "../alarm/index.ts";
 import type { Backend } from "../backend/index.ts";
+import { type Sliced, SlicedTask, WorkBudget } from "../base/index.ts";
 import { Code, EtcdError, errors } from "../errors/index.ts";
 import type { Lessor } from "../lease/index.ts";
-import type { RevisionChanges, Store } from "../mvcc/index.ts";
+import type { RevisionChanges, Store, WriteTransaction } from "../mvcc/index.ts";
 import type {
   AlarmRequest,
   CompactionRequest,
@@ -28,9 +29,18 @@ import type {
 import { decodeConfStateRow, encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
 import { costOfTxn } from "./cost.ts";
 import { MemberTable } from "./member-table.ts";
-import { executeRange, hasKnownSort } from "./range.ts";
-import { decide, executeDelete, executePut, TxnRun } from "./txn.ts";
-import type { ApplyOutcome, DowngradeInfo, Machine, MemberRecord } from "./types.ts";
+import { hasKnownSort } from "./range.ts";
+import { ResponseRecords } from "./response-records.ts";
+import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
+import { checkRange, decide, executeDelete, executePut, TxnRun, viewOf } from "./txn.ts";
+import type {
+  Applying,
+  ApplyOutcome,
+  ApplyResponse,
+  DowngradeInfo,
+  Machine,
+  MemberRecord,
+} from "./types.ts";
 
 /** The answer to an entry that was applied before (AP-01); nobody waits for it. */
 export const ALREADY_APPLIED = new EtcdError(
@@ -52,8 +62,7 @@ export interface MachineParts {
   readonly store: Store;
   readonly lessor: Lessor;
   readonly alarms: AlarmSet;
-  /** As in `executeRange`. Concerns answers alone, never the state. */
-  readonly keysOnlyWithLease?: boolean;
+  readonly settings?: ApplySettings;
 }
 
 export function createMachine(parts: MachineParts): Machine {
@@ -66,7 +75,8 @@ class StateMachine implements Machine {
   readonly #lessor: Lessor;
   readonly #alarms: AlarmSet;
   readonly #members: MemberTable;
-  readonly #keysOnlyWithLease: boolean;
+  readonly #settings: ApplySettings;
+  readonly #budget: WorkBudget;
   #clusterVersion: string | undefined;
   #downgrade: DowngradeInfo;
   #incarnation: string | undefined;
@@ -77,7 +87,8 @@ class StateMachine implements Machine {
     this.#store = parts.store;
     this.#lessor = parts.lessor;
     this.#alarms = parts.alarms;
-    this.#keysOnlyWithLease = parts.keysOnlyWithLease ?? false;
+    this.#settings = parts.settings ?? DEFAULT_APPLY_SETTINGS;
+    this.#budget = new WorkBudget(this.#settings.sliceUnits);
     this.#members = new MemberTable(parts.backend);
     this.#clusterVersion = parts.backend.get("cluster", CLUSTER_VERSION)?.toString();
     this.#incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
@@ -85,9 +96,29 @@ class StateMachine implements Machine {
   }
 
   apply(index: number, term: number, request: RaftRequest, isWaited: boolean): ApplyOutcome {
+    return SlicedTask.finish(this.#start(index, term, request, isWaited));
+  }
+
+  applyInSlices(index: number, term: number, request: RaftRequest, isWaited: boolean): Applying {
+    return this.#start(index, term, request, isWaited);
+  }
+
+  get lastWork(): number {
+    return this.#budget.spent;
+  }
+
+  #start(index: number, term: number, request: RaftRequest, isWaited: boolean): Applying {
+    this.#budget.reset();
     if (index <= this.#backend.applied.index) return ALREADY_APPLIED;
     const outcome = this.#dispatch(request, isWaited);
+    if (Symbol.iterator in outcome) return SlicedTask.start(this.#complete(index, term, outcome));
     this.#backend.setApplied({ index, term });
+    return outcome;
+  }
+
+  *#complete(index: number, term: number, work: Sliced<ApplyOutcome>): Sliced<ApplyOutcome> {
+    const outcome = yield* work;
+    this.advance(index, term);
     return outcome;
   }
 
@@ -137,7 +168,7 @@ class StateMachine implements Machine {
   }
 
   /** No `default`: an operation without a case must not compile. `header` names the caller. */
-  #dispatch({ operation }: RaftRequest, isWaited: boolean): ApplyOutcome {
+  #dispatch({ operation }: RaftRequest, isWaited: boolean): ApplyOutcome | Sliced<ApplyOutcome> {
     switch (operation.kind) {
       case "put":
         return this.#put(operation.put, isWaited);
@@ -178,53 +209,66 @@ class StateMachine implements Machine {
       if (this.#store.get(put.key, 0) === undefined) return errors.KeyNotFound;
     }
     const tx = this.#store.begin();
-    const response = executePut(tx, this.#lessor, put, isWaited);
-    const changes = tx.end();
-    if (changes !== undefined) this.onChanges(changes);
+    const response = executePut(tx, put, isWaited);
+    this.#publish(tx);
     return { kind: "put", put: response };
   }
 
-  #deleteRange(request: DeleteRangeRequest, isWaited: boolean): ApplyOutcome {
+  *#deleteRange(request: DeleteRangeRequest, isWaited: boolean): Sliced<ApplyOutcome> {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
     if (request.key === "") return errors.EmptyKey;
+    const records = this.#recordsFor(isWaited);
     const tx = this.#store.begin();
-    const deleteRange = executeDelete(tx, this.#lessor, request, isWaited);
-    const changes = tx.end();
-    if (changes !== undefined) this.onChanges(changes);
-    return { kind: "deleteRange", deleteRange };
+    const deleteRange = yield* executeDelete(tx, request, records, this.#budget);
+    if (records !== undefined) yield* records.read();
+    this.#publish(tx);
+    return withinLimits({ kind: "deleteRange", deleteRange }, records);
   }
 
-  #txn(request: TxnRequest, isWaited: boolean): ApplyOutcome {
+  *#txn(request: TxnRequest, isWaited: boolean): Sliced<ApplyOutcome> {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
-    const path = decide(this.#store, request);
-    if (path === undefined) return errors.TooManyOps;
+    const store = this.#store;
+    const budget = this.#budget;
+    const path: boolean[] = [];
+    if (!(yield* decide(path, viewOf(store), request, budget))) return errors.TooManyOps;
     // Only now, since the cost goes as deep into the request as it nests.
     if (this.#alarms.isCapped && costOfTxn(request) > 0) return errors.NoSpace;
-    const run = new TxnRun({
-      store: this.#store,
-      leases: this.#lessor,
-      path,
-      isWaited,
-      keysOnlyWithLease: this.#keysOnlyWithLease,
-    });
+    const records = this.#recordsFor(isWaited);
+    const run = new TxnRun({ store, leases: this.#lessor, path, records, budget });
     const refusal = run.check(request);
     if (refusal !== undefined) return refusal;
-    const tx = this.#store.begin();
-    const txn = run.execute(tx, request);
+    const tx = store.begin();
+    const txn = yield* run.execute(tx, request);
     txn.revision = tx.revision;
-    const changes = tx.end();
-    if (changes !== undefined) this.onChanges(changes);
-    return { kind: "txn", txn };
+    if (records !== undefined) yield* records.read();
+    this.#publish(tx);
+    return withinLimits({ kind: "txn", txn }, records);
   }
 
-  #range(request: RangeRequest, isWaited: boolean): ApplyOutcome {
+  *#range(request: RangeRequest, isWaited: boolean): Sliced<ApplyOutcome> {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
     if (request.key === "") return errors.EmptyKey;
     if (!hasKnownSort(request)) return errors.InvalidSortOption;
-    const revision = this.#store.currentRevision;
-    if (!isWaited) return { kind: "range", range: { revision, kvs: [], more: false, count: 0 } };
-    const range = executeRange(this.#store, request, revision, this.#keysOnlyWithLease);
-    return range instanceof EtcdError ? range : { kind: "range", range };
+    const view = viewOf(this.#store);
+    const records = this.#recordsFor(isWaited);
+    if (records === undefined) {
+      return { kind: "range", range: { revision: view.revision, kvs: [], more: false, count: 0 } };
+    }
+    const refusal = request.revision > 0 ? checkRange(this.#store, request) : undefined;
+    if (refusal !== undefined) return refusal;
+    const range = yield* records.range(view, request);
+    yield* records.read();
+    return withinLimits({ kind: "range", range }, records);
+  }
+
+  #recordsFor(isWaited: boolean): ResponseRecords | undefined {
+    return isWaited ? new ResponseRecords(this.#settings, this.#budget) : undefined;
+  }
+
+  /** Readers and watchers see the writes from here on, so the entry must end in this slice. */
+  #publish(tx: WriteTransaction): void {
+    const changes = tx.end();
+    if (changes !== undefined) this.onChanges(changes);
   }
 
   #compact(request: CompactionRequest): ApplyOutcome {
@@ -248,16 +292,13 @@ class StateMachine implements Machine {
     };
   }
 
-  #revoke(id: bigint): ApplyOutcome {
+  *#revoke(id: bigint): Sliced<ApplyOutcome> {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
-    const keys = this.#lessor.revoke(id);
-    if (keys === undefined) return errors.LeaseNotFound;
-    if (keys.length > 0) {
-      const tx = this.#store.begin();
-      for (const key of keys) tx.deleteRange(key, "");
-      const changes = tx.end();
-      if (changes !== undefined) this.onChanges(changes);
-    }
+    if (!this.#lessor.startRevoke(id)) return errors.LeaseNotFound;
+    const tx = this.#store.begin();
+    yield* tx.deleteLeased(id, this.#budget);
+    this.#lessor.finishRevoke(id);
+    this.#publish(tx);
     return { kind: "leaseRevoke", revision: this.#store.currentRevision };
   }
 
@@ -293,6 +334,14 @@ class StateMachine implements Machine {
     this.#members.put({ ...member, name, clientUrls });
     return { kind: "memberAttributesSet" };
   }
+}
+
+function withinLimits(
+  response: ApplyResponse,
+  records: ResponseRecords | undefined,
+): ApplyResponse {
+  const error = records?.tooLarge;
+  return error === undefined ? response : { kind: "responseTooLarge", error };
 }
 
 /** The row as etcd writes it (surface 19). */

@@ -1,9 +1,8 @@
 /**
  * A Range request on a view of the store: limits, filters and sorting as etcd does them.
  *
- * One function for all three users: plain reads, ranges that came through the log, and ranges
- * inside a transaction, which see its own writes. In key order without filters (what nearly every
- * request is) the store's answer passes through untouched.
+ * All at once, for points and counts; response-records.ts gives the same answers in slices. In key
+ * order without filters (what nearly every request is) the store's answer passes through untouched.
  *
  * Source: surface 2.1 (KV-02, KV-04, KV-06 to KV-09).
  */
@@ -42,11 +41,7 @@ export function executeRange(
   revision: number,
   keysOnlyWithLease = false,
 ): RangeResponse | EtcdError {
-  const isFiltered =
-    request.minModRevision !== 0 ||
-    request.maxModRevision !== 0 ||
-    request.minCreateRevision !== 0 ||
-    request.maxCreateRevision !== 0;
+  const isFiltered = hasRevisionFilter(request);
   // Only an explicit order makes etcd read everything: with order NONE and another target than the
   // key, it sorts the first `limit` + 1 records.
   const readsAll =
@@ -73,6 +68,15 @@ export function executeRange(
   if (more) kvs.length = request.limit;
   if (request.keysOnly && sortsByValue) kvs = kvs.map(withoutValue);
   return { revision, kvs, more, count: outcome.count };
+}
+
+export function hasRevisionFilter(request: RangeRequest): boolean {
+  return (
+    request.minModRevision !== 0 ||
+    request.maxModRevision !== 0 ||
+    request.minCreateRevision !== 0 ||
+    request.maxCreateRevision !== 0
+  );
 }
 
 /** Whether a record passes the request's filters (KV-08). */

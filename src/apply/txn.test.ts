@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SlicedTask } from "../base/index.ts";
 import { EtcdError } from "../errors/index.ts";
 import { AlarmAction, AlarmType, CompareResult, CompareTarget } from "../wire/index.ts";
 import {
@@ -13,7 +14,7 @@ import {
   txnOf,
   txnRequest,
 } from "./fixture.test.ts";
-import { executeReadTxn, isReadOnlyTxn } from "./txn.ts";
+import { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn } from "./read-txn.ts";
 
 const { EQUAL, GREATER, LESS, NOT_EQUAL } = CompareResult;
 const { VERSION, CREATE, MOD, VALUE, LEASE } = CompareTarget;
@@ -27,6 +28,9 @@ const modRevision = (value: number) => ({ kind: "modRevision", value }) as const
 const createRevision = (value: number) => ({ kind: "createRevision", value }) as const;
 const lease = (value: bigint) => ({ kind: "lease", value }) as const;
 const text = (value: string) => ({ kind: "value", value: Buffer.from(value) }) as const;
+
+const executeReadTxn: (...given: Parameters<typeof startReadTxn>) => ReadTxnOutcome = (...given) =>
+  SlicedTask.finish(startReadTxn(...given));
 
 test("txn: the branch taken is answered op by op, nested ones by a nested answer (TX-01)", async () => {
   const fixture = await openFixture();
@@ -349,6 +353,6 @@ test("txn: puts and deletes move keys between leases (PU-02, DL-03)", async () =
   fixture.grant(8n);
   fixture.txn({ success: [putOp("a", "1", { lease: 7n }), putOp("b", "1", { lease: 7n })] });
   fixture.txn({ success: [putOp("a", "1", { lease: 8n }), deleteOp("b")] });
-  assert.deepEqual(fixture.lessor.keysOf(7n), []);
-  assert.deepEqual(fixture.lessor.keysOf(8n), ["a"]);
+  assert.deepEqual(fixture.store.leasedKeys(7n), []);
+  assert.deepEqual(fixture.store.leasedKeys(8n), ["a"]);
 });

@@ -1,112 +1,89 @@
 /**
- * Transactions: decide, check, then do.
+ * Transactions: decide, check, then execute.
  *
  * All comparisons, those of nested transactions too, are decided on the state before the first
- * operation (TX-09); then everything that could refuse is checked on that same state (TX-13); only
- * then is the first byte written, so nothing is ever half done.
+ * operation (TX-09). Then everything that could refuse is checked on that same state (TX-13). Only
+ * then is the first byte written, so nothing is ever half done. Comparisons, deletes and reads
+ * cover ranges of any size, so they run in slices.
  */
-import { TXN_OPS_MAX } from "../base/index.ts";
-import { EtcdError, errors } from "../errors/index.ts";
+import { type Sliced, TXN_OPS_MAX, type WorkBudget } from "../base/index.ts";
+import { type EtcdError, errors } from "../errors/index.ts";
 import type { LeaseTable } from "../lease/index.ts";
-import type { RangeOutcome, RangeQuery, Store, WriteTransaction } from "../mvcc/index.ts";
+import type { Store, WriteTransaction } from "../mvcc/index.ts";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
+  emptyRangeRequest,
   keyValueLease,
   keyValueValue,
   type PutRequest,
   type PutResponse,
   type RangeRequest,
-  type RangeResponse,
   type RequestOp,
   type ResponseOp,
   type TxnRequest,
   type TxnResponse,
 } from "../wire/index.ts";
 import { holdAll } from "./compare.ts";
-import { executeRange, hasKnownSort, pointQuery } from "./range.ts";
+import type { PagedView } from "./range-pages.ts";
+import { hasKnownSort, pointQuery } from "./range.ts";
+import type { ResponseRecords } from "./response-records.ts";
 
-/** What operations run on: a write transaction, or the store when there is nothing to write. */
-interface TxnView {
-  readonly revision: number;
-  range(query: RangeQuery): RangeOutcome;
+/** The store at its current revision, which stays the view's revision when the store moves on. */
+export function viewOf(store: Store): PagedView {
+  return {
+    revision: store.currentRevision,
+    locate: (query) => store.locate(query),
+    count: (query) => store.count(query),
+  };
 }
 
 /**
- * The branches that a transaction takes: its own decision, then those of the transactions nested in
- * the branch taken, depth first. Undefined when it nests deeper than any client's may (TX-02).
+ * Adds to `path` the branches that a transaction takes: its own decision, then those of the
+ * transactions nested in the branch taken, depth first. False when it nests too deep (TX-02).
  */
-export function decide(store: Store, txn: TxnRequest): boolean[] | undefined {
-  const path: boolean[] = [];
-  return decideInto(path, store, txn, 1) ? path : undefined;
-}
-
-function decideInto(path: boolean[], store: Store, txn: TxnRequest, depth: number): boolean {
+export function* decide(
+  path: boolean[],
+  view: PagedView,
+  txn: TxnRequest,
+  budget: WorkBudget,
+  depth = 1,
+): Sliced<boolean> {
   if (depth > TXN_OPS_MAX) return false;
-  const isSuccess = holdAll(store, txn.compare);
+  const isSuccess = yield* holdAll(view, txn.compare, budget);
   path.push(isSuccess);
   for (const operation of isSuccess ? txn.success : txn.failure) {
-    if (operation.kind === "txn" && !decideInto(path, store, operation.txn, depth + 1)) {
-      return false;
-    }
+    if (operation.kind !== "txn") continue;
+    if (!(yield* decide(path, view, operation.txn, budget, depth + 1))) return false;
   }
   return true;
 }
 
-/** Whether a transaction reads only: no operation but ranges at its top level (TX-12). */
-export function isReadOnlyTxn(txn: TxnRequest): boolean {
-  return txn.success.every(isRange) && txn.failure.every(isRange);
-}
-
-function isRange(operation: RequestOp): boolean {
-  return operation.kind === "range";
-}
-
-/** Runs a read-only transaction on the store. `keysOnlyWithLease` as in `executeRange`. */
-export function executeReadTxn(
-  store: Store,
-  txn: TxnRequest,
-  keysOnlyWithLease = false,
-): TxnResponse | EtcdError {
-  const path = decide(store, txn);
-  if (path === undefined) return errors.TooManyOps;
-  const run = new TxnRun({ store, leases: undefined, path, isWaited: true, keysOnlyWithLease });
-  const refusal = run.check(txn);
-  if (refusal !== undefined) return refusal;
-  const view: TxnView = {
-    revision: store.currentRevision,
-    range: (query) => store.range(query),
-  };
-  const response = run.read(view, txn);
-  if (!(response instanceof EtcdError)) response.revision = view.revision;
-  return response;
-}
-
 export interface TxnRunOptions {
   readonly store: Store;
-  /** Undefined when nothing is written. */
-  readonly leases: LeaseTable | undefined;
+  readonly leases: LeaseTable;
   /** From `decide`. */
   readonly path: readonly boolean[];
-  readonly isWaited: boolean;
-  readonly keysOnlyWithLease: boolean;
+  /** Undefined when nobody waits for the response. */
+  readonly records: ResponseRecords | undefined;
+  readonly budget: WorkBudget;
 }
 
-/** One transaction on its way along its path. `check` comes before `execute` or `read`. */
+/** One transaction on its way along its path. `check` comes before `execute`. */
 export class TxnRun {
   readonly #store: Store;
-  readonly #leases: LeaseTable | undefined;
+  readonly #leases: LeaseTable;
   readonly #path: readonly boolean[];
-  readonly #isWaited: boolean;
-  readonly #keysOnlyWithLease: boolean;
+  readonly #records: ResponseRecords | undefined;
+  readonly #budget: WorkBudget;
   #at = 0;
 
   constructor(options: TxnRunOptions) {
     this.#store = options.store;
     this.#leases = options.leases;
     this.#path = options.path;
-    this.#isWaited = options.isWaited;
-    this.#keysOnlyWithLease = options.keysOnlyWithLease;
+    this.#records = options.records;
+    this.#budget = options.budget;
   }
 
   /** Whatever could refuse, in the order of the operations. */
@@ -128,9 +105,7 @@ export class TxnRun {
       case "range":
         return checkRange(this.#store, operation.range);
       case "put":
-        return this.#leases === undefined
-          ? undefined
-          : checkPut(this.#store, this.#leases, operation.put);
+        return checkPut(this.#store, this.#leases, operation.put);
       case "deleteRange":
         return operation.deleteRange.key === "" ? errors.EmptyKey : undefined;
       case "txn":
@@ -141,60 +116,43 @@ export class TxnRun {
   }
 
   /** Runs the operations in order; reads see the writes before them (TX-09). */
-  execute(tx: WriteTransaction, txn: TxnRequest): TxnResponse {
+  execute(tx: WriteTransaction, txn: TxnRequest): Sliced<TxnResponse> {
     this.#at = 0;
     return this.#execute(tx, txn);
   }
 
-  #execute(tx: WriteTransaction, txn: TxnRequest): TxnResponse {
+  *#execute(tx: WriteTransaction, txn: TxnRequest): Sliced<TxnResponse> {
+    const records = this.#records;
+    const budget = this.#budget;
     const succeeded = this.#path[this.#at] as boolean;
-    const operations = this.#branch(txn);
     const responses: ResponseOp[] = [];
-    for (const operation of operations) {
-      const response = this.#executeOperation(tx, operation);
-      if (this.#isWaited && response !== undefined) responses.push(response);
+    for (const operation of this.#branch(txn)) {
+      let response: ResponseOp | undefined;
+      if (operation.kind === "put") {
+        response = { kind: "put", put: this.#put(tx, operation.put) };
+        if (budget.spend(1)) yield;
+      } else if (operation.kind === "deleteRange") {
+        const deleteRange = yield* executeDelete(tx, operation.deleteRange, records, budget);
+        response = { kind: "deleteRange", deleteRange };
+      } else if (operation.kind === "txn") {
+        response = { kind: "txn", txn: yield* this.#execute(tx, operation.txn) };
+      } else if (operation.kind === "range" && records !== undefined) {
+        // A range changes nothing, so it is skipped where nobody reads the response (TX-16).
+        response = { kind: "range", range: yield* records.range(tx, operation.range) };
+      }
+      if (records !== undefined && response !== undefined) responses.push(response);
     }
     return { revision: 0, succeeded, responses };
   }
 
-  #executeOperation(tx: WriteTransaction, operation: RequestOp): ResponseOp | undefined {
-    const leases = this.#leases as LeaseTable;
-    switch (operation.kind) {
-      case "put":
-        return { kind: "put", put: executePut(tx, leases, operation.put, this.#isWaited) };
-      case "deleteRange": {
-        const request = operation.deleteRange;
-        const response = executeDelete(tx, leases, request, this.#isWaited);
-        return { kind: "deleteRange", deleteRange: response };
-      }
-      case "txn":
-        return { kind: "txn", txn: this.#execute(tx, operation.txn) };
-      case "range": {
-        // Nobody reads the answer here, and a range changes nothing (TX-16).
-        if (!this.#isWaited) return undefined;
-        const range = this.#range(tx, operation.range);
-        return { kind: "range", range: range instanceof EtcdError ? emptyRange(tx) : range };
-      }
-      default:
-        return undefined;
+  #put(tx: WriteTransaction, put: PutRequest): PutResponse {
+    if (put.prevKv) {
+      this.#records?.point(tx, put.key, (kv) => {
+        response.prevKv = kv;
+      });
     }
-  }
-
-  /** The same for a transaction of ranges only, where a refusal is still harmless. */
-  read(view: TxnView, txn: TxnRequest): TxnResponse | EtcdError {
-    const succeeded = this.#path[0] as boolean;
-    const responses: ResponseOp[] = [];
-    for (const operation of succeeded ? txn.success : txn.failure) {
-      if (operation.kind !== "range") return errors.KeyNotFound;
-      const range = this.#range(view, operation.range);
-      if (range instanceof EtcdError) return range;
-      responses.push({ kind: "range", range });
-    }
-    return { revision: 0, succeeded, responses };
-  }
-
-  #range(view: TxnView, request: RangeRequest): RangeResponse | EtcdError {
-    return executeRange(view, request, view.revision, this.#keysOnlyWithLease);
+    const response = executePut(tx, put, false);
+    return response;
   }
 
   /** The branch taken; moves along the path. */
@@ -205,13 +163,11 @@ export class TxnRun {
   }
 }
 
-/** Compaction does not run between check and execution, so a checked range is never refused. */
-function emptyRange(tx: WriteTransaction): RangeResponse {
-  return { revision: tx.revision, kvs: [], more: false, count: 0 };
-}
-
 /** TX-11. */
-function checkRange(store: Store, request: RangeRequest): EtcdError | undefined {
+export function checkRange(
+  store: Pick<Store, "currentRevision" | "compactRevision">,
+  request: RangeRequest,
+): EtcdError | undefined {
   if (request.key === "") return errors.EmptyKey;
   if (!hasKnownSort(request)) return errors.InvalidSortOption;
   if (request.revision === 0) return undefined;
@@ -223,19 +179,14 @@ function checkRange(store: Store, request: RangeRequest): EtcdError | undefined 
 function checkPut(store: Store, leases: LeaseTable, put: PutRequest): EtcdError | undefined {
   if (put.key === "") return errors.EmptyKey;
   if (put.ignoreValue || put.ignoreLease) {
-    if (store.get(put.key, 0) === undefined) return errors.KeyNotFound;
+    if (store.count(pointQuery(put.key)) === 0) return errors.KeyNotFound;
   }
   if (put.lease !== 0n && !leases.has(put.lease)) return errors.LeaseNotFound;
   return undefined;
 }
 
 /** A put that was checked. The key of one with `ignoreValue` or `ignoreLease` exists. */
-export function executePut(
-  tx: WriteTransaction,
-  leases: LeaseTable,
-  put: PutRequest,
-  isWaited: boolean,
-): PutResponse {
+export function executePut(tx: WriteTransaction, put: PutRequest, isWaited: boolean): PutResponse {
   let value = put.value;
   let lease = put.lease;
   let prevKv: Buffer | undefined;
@@ -245,33 +196,32 @@ export function executePut(
     if (before !== undefined) {
       if (put.ignoreValue) value = keyValueValue(before);
       if (put.ignoreLease) lease = keyValueLease(before);
-      if (put.prevKv) prevKv = before;
+      if (put.prevKv && isWaited) prevKv = before;
     }
   }
   tx.put(put.key, value, lease);
-  leases.attach(lease, put.key);
   return { revision: tx.revision, prevKv };
 }
 
-export function executeDelete(
+/** `prevKvs` of the response is filled by `records.read`. */
+export function* executeDelete(
   tx: WriteTransaction,
-  leases: LeaseTable,
-  request: DeleteRangeRequest,
-  isWaited: boolean,
-): DeleteRangeResponse {
+  { key, rangeEnd, prevKv }: DeleteRangeRequest,
+  records: ResponseRecords | undefined,
+  budget: WorkBudget,
+): Sliced<DeleteRangeResponse> {
   let prevKvs: Buffer[] = [];
-  if (request.prevKv && isWaited) {
-    const outcome = tx.range({
-      key: request.key,
-      rangeEnd: request.rangeEnd,
-      revision: 0,
-      limit: 0,
-      countOnly: false,
-      keysOnly: false,
-    });
-    if (outcome.kind === "ok") prevKvs = outcome.kvs;
+  if (prevKv && records !== undefined) {
+    prevKvs = (yield* records.range(tx, { ...emptyRangeRequest(), key, rangeEnd })).kvs;
   }
-  const keys = tx.deleteRange(request.key, request.rangeEnd);
-  for (const key of keys) leases.detach(key);
-  return { revision: tx.revision, deleted: keys.length, prevKvs };
+  let deleted = 0;
+  for (let from = key; ; ) {
+    const keysMax = budget.left;
+    const keys = tx.deleteRange(from, rangeEnd, keysMax);
+    deleted += keys.length;
+    if (budget.spend(Math.max(1, keys.length))) yield;
+    if (rangeEnd === "" || keys.length < keysMax) break;
+    from = `${keys[keys.length - 1]}\0`;
+  }
+  return { revision: tx.revision, deleted, prevKvs };
 }

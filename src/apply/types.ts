@@ -2,6 +2,7 @@
  * Committed entry -> effects and result. Pure: no clock, randomness, flag, file size or leadership
  * may change the result (decision 7).
  */
+import type { SlicedTask } from "../base/index.ts";
 import type { EtcdError } from "../errors/index.ts";
 import type { RevisionChanges } from "../mvcc/index.ts";
 import type {
@@ -19,6 +20,8 @@ export type ApplyResponse =
   | { readonly kind: "deleteRange"; readonly deleteRange: DeleteRangeResponse }
   | { readonly kind: "txn"; readonly txn: TxnResponse }
   | { readonly kind: "range"; readonly range: RangeResponse }
+  /** The entry had its effects, but the response to it is over a limit and was not built. */
+  | { readonly kind: "responseTooLarge"; readonly error: EtcdError }
   | { readonly kind: "compaction"; readonly revision: number }
   | {
       readonly kind: "leaseGrant";
@@ -35,6 +38,9 @@ export type ApplyResponse =
 
 /** An EtcdError is a refusal: the entry had no effect, on every member alike. */
 export type ApplyOutcome = ApplyResponse | EtcdError;
+
+/** The outcome of an entry, or the rest of the work if it needs more than one slice. */
+export type Applying = ApplyOutcome | SlicedTask<ApplyOutcome>;
 
 /** Whether the cluster is being taken to the minor version before (MA-09). */
 export interface DowngradeInfo {
@@ -61,6 +67,14 @@ export interface Machine {
    * (AP-01).
    */
   apply(index: number, term: number, request: RaftRequest, isWaited: boolean): ApplyOutcome;
+  /**
+   * As `apply`, but a large entry returns a task after its first slice. Until that has finished,
+   * readers see the state before the entry, and the caller must neither apply another entry nor
+   * commit the backend. If the task is canceled, the backend must be abandoned.
+   */
+  applyInSlices(index: number, term: number, request: RaftRequest, isWaited: boolean): Applying;
+  /** Keys that the last entry deleted, compared or read, in units of a WorkBudget. */
+  readonly lastWork: number;
   /** Of the last entry that had its effects. */
   readonly appliedIndex: number;
   /** Passes over an entry without a request: an empty one, or a change of the configuration. */

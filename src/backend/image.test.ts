@@ -5,7 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { CorruptRecord } from "./errors.ts";
-import { imageOfView, type StoreImage } from "./image.ts";
+import { imageOfView } from "./image.ts";
+import type { StoreImage } from "./types.ts";
 import { openLmdbBackend } from "./lmdb-backend.ts";
 import type { Backend } from "./types.ts";
 

@@ -4,25 +4,12 @@
  * `imageOfView` makes it on the loop in slices, for any backend; lmdb-image.ts has a thread for it.
  */
 import { BboltPlanner, BboltWriter, type BboltPlan } from "../snapshot/index.ts";
-import { type AppliedPoint, type ReadView, TABLES, type Table } from "./types.ts";
+import { type ReadView, type StoreImage, TABLES, type Table } from "./types.ts";
 
 /** etcd's buckets in the byte order of their names. What is a member's own is not among them. */
 export const BUCKETS: readonly Table[] = [...TABLES].sort((a, b) => (a < b ? -1 : 1));
 /** Pieces in which an image is handed over. */
 export const IMAGE_PIECE_BYTES = 1024 * 1024;
-
-export interface StoreImage {
-  /** What the image holds; nothing later. */
-  readonly applied: AppliedPoint;
-  readonly sizeBytes: number;
-  /**
-   * The file from `offset` on, the same bytes each time, in pieces of any size that belong to the
-   * caller. Rejects with CorruptRecord or DamagedTable when a row is not as it was written.
-   */
-  read(offset: number): AsyncIterable<Buffer>;
-  /** Ends what still reads and lets go of the view. May be called again. */
-  close(): void;
-}
 
 const SLICE_ROWS = 512;
 const SLICE_BYTES = 256 * 1024;

@@ -11,7 +11,6 @@ import { join } from "node:path";
 import { assert, AssertionError } from "../base/index.ts";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import { giveBack } from "./give-back.ts";
-import type { StoreImage } from "./image.ts";
 import { openEnvironment } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
 import { type StartedImage, startImage } from "./lmdb-image.ts";
@@ -37,6 +36,7 @@ import {
   type ReadView,
   type Row,
   type StoreFile,
+  type StoreImage,
   type Table,
   type VerifiedSlice,
 } from "./types.ts";
@@ -144,8 +144,8 @@ class LmdbBackend implements Backend {
   }
 
   sizeOf(table: Table, key: Buffer): number | undefined {
-    const found = this.#overlay.get(table, key);
-    if (found !== undefined) return found?.length;
+    const found = this.#overlay.sizeOf(table, key);
+    if (found !== undefined) return found ?? undefined;
     try {
       return recordSize(this.#database(table), key);
     } catch (error) {

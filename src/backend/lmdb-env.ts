@@ -51,7 +51,8 @@ export interface Environment {
 
 /**
  * No read-ahead: point reads would pull 128 KiB into the map for one page, and the map counts as
- * resident memory. No overlapping sync: a commit returns when it is durable.
+ * resident memory. No overlapping sync: a commit returns when it is durable. Unused parts of pages
+ * are zeroed: they would hold freed heap memory otherwise, and the file is sent to peers.
  */
 export function openEnvironment(path: string, isReadOnly = false): Environment {
   checkHeader(path);
@@ -64,7 +65,7 @@ export function openEnvironment(path: string, isReadOnly = false): Environment {
     maxDbs: TABLE_NAMES.length + 1,
     maxReaders: 512,
     overlappingSync: false,
-    noMemInit: true,
+    noMemInit: false,
     cache: false,
     readOnly: isReadOnly,
     ...{ noReadAhead: true, permissionsMode: FILE_MODE },

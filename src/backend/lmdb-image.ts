@@ -4,14 +4,13 @@
  */
 import { Worker } from "node:worker_threads";
 import { BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
-import type { StoreImage } from "./image.ts";
 import type {
   ImageReply,
   ImageRequest,
   ImageThreadOptions,
   ThreadFault,
 } from "./lmdb-image-thread.ts";
-import type { AppliedPoint } from "./types.ts";
+import type { StoreImage, AppliedPoint } from "./types.ts";
 
 /** Pieces under way at once: the thread makes one while another is sent. */
 const PIECES_AHEAD = 3;

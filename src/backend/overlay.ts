@@ -8,7 +8,7 @@
  * Shape: operation = value length u32 LE (0xffffffff = delete) | key length u16 LE | table u8 |
  *   flags u8 | key | value | its checksum u32 LE.
  */
-import { assert, compareShort, copyShort } from "../base/index.ts";
+import { assert, compareShort, copyShort, NumberList } from "../base/index.ts";
 import { CHECKSUM_BYTES, rowChecksum } from "./record-checksum.ts";
 import { SEGMENT_BYTES, type Segment, SegmentPool, type SentSegment } from "./segment-pool.ts";
 import { type AppliedPoint, KEY_BYTES_MAX, TABLES, type Table } from "./types.ts";
@@ -22,8 +22,6 @@ export const FLAG_APPEND = 1;
 export const APPEND_TABLE: Table = "key";
 
 const OFFSET_MASK = SEGMENT_BYTES - 1;
-/** Segments of a batch: keeps a location within 31 bits. */
-const SEGMENTS_MAX = 2 ** 31 / SEGMENT_BYTES;
 
 /** The operations of one batch on one table, but for appended rows. */
 export class TableBatch {
@@ -57,7 +55,7 @@ export class Batch {
    * Locations of the rows appended to APPEND_TABLE. Their keys ascend, so a search finds them and
    * they need neither a string nor a place in a map: most of what is written is of this kind.
    */
-  readonly appended: number[] = [];
+  readonly appended = new NumberList();
   operations = 0;
   bytes = 0;
   applied: AppliedPoint = { index: 0, term: 0 };
@@ -115,6 +113,12 @@ export class Batch {
     return value;
   }
 
+  /** Bytes of the value at a location; undefined = a delete. */
+  sizeAt(location: number): number | undefined {
+    const valueBytes = this.#bytesAt(location).readUInt32LE(location & OFFSET_MASK);
+    return valueBytes === DELETE_MARK ? undefined : valueBytes;
+  }
+
   keyAt(location: number): string {
     const bytes = this.#bytesAt(location);
     const start = location & OFFSET_MASK;
@@ -127,10 +131,10 @@ export class Batch {
     const { appended } = this;
     const count = appended.length;
     // What is asked for is nearly always older than the whole batch.
-    if (count === 0 || this.#compare(appended[0] as number, key) > 0) return undefined;
-    const location = appended[this.appendedFrom(key)];
-    if (location === undefined || this.#compare(location, key) !== 0) return undefined;
-    return location;
+    if (count === 0 || this.#compare(appended.at(0), key) > 0) return undefined;
+    const position = this.appendedFrom(key);
+    if (position === count || this.#compare(appended.at(position), key) !== 0) return undefined;
+    return appended.at(position);
   }
 
   /** The position in `appended` of the first key >= `key`. */
@@ -139,7 +143,7 @@ export class Batch {
     let high = this.appended.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.#compare(this.appended[middle] as number, key) < 0) low = middle + 1;
+      if (this.#compare(this.appended.at(middle), key) < 0) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -149,7 +153,7 @@ export class Batch {
   recycle(): void {
     for (const segment of this.segments) this.#pool.give(segment);
     this.segments.length = 0;
-    this.appended.length = 0;
+    this.appended.clear();
     this.tables.clear();
   }
 
@@ -175,7 +179,6 @@ export class Batch {
   }
 
   #grow(size: number): Segment {
-    assert(this.segments.length < SEGMENTS_MAX, "a batch has room for another segment");
     const segment = this.#pool.take(size);
     this.segments.push(segment);
     this.#segment = segment;
@@ -214,6 +217,19 @@ export class Overlay {
 
   /** The value, null for a delete, undefined when no batch knows the key. */
   get(table: Table, key: Buffer): Buffer | null | undefined {
+    return this.#find(table, key, valueIn);
+  }
+
+  /** As `get`, for the size of the value, which is not copied. */
+  sizeOf(table: Table, key: Buffer): number | null | undefined {
+    return this.#find(table, key, sizeIn);
+  }
+
+  #find<T>(
+    table: Table,
+    key: Buffer,
+    take: (batch: Batch, location: number) => T | undefined,
+  ): T | null | undefined {
     let text: string | undefined;
     for (let at = this.sealed.length; at >= 0; at -= 1) {
       const batch = at === this.sealed.length ? this.current : (this.sealed[at] as Batch);
@@ -224,7 +240,7 @@ export class Overlay {
         location = tableBatch.locations.get(text);
       }
       if (location === undefined && table === APPEND_TABLE) location = batch.findAppended(key);
-      if (location !== undefined) return batch.read(location) ?? null;
+      if (location !== undefined) return take(batch, location) ?? null;
     }
     return undefined;
   }
@@ -273,6 +289,14 @@ export class Overlay {
     }
     return cursors.filter((cursor) => cursor.key !== undefined);
   }
+}
+
+function valueIn(batch: Batch, location: number): Buffer | undefined {
+  return batch.read(location);
+}
+
+function sizeIn(batch: Batch, location: number): number | undefined {
+  return batch.sizeAt(location);
 }
 
 /** A place among the operations of a batch. */
@@ -330,7 +354,7 @@ class AppendedCursor implements OverlayCursor {
   }
 
   value(): Buffer | undefined {
-    return this.#batch.read(this.#batch.appended[this.#at] as number);
+    return this.#batch.read(this.#batch.appended.at(this.#at));
   }
 
   advance(): void {
@@ -339,8 +363,8 @@ class AppendedCursor implements OverlayCursor {
   }
 
   #keyHere(): string | undefined {
-    const location = this.#batch.appended[this.#at];
-    return location === undefined ? undefined : this.#batch.keyAt(location);
+    const { appended } = this.#batch;
+    return this.#at < appended.length ? this.#batch.keyAt(appended.at(this.#at)) : undefined;
   }
 }
 

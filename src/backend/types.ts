@@ -7,7 +7,6 @@
  * Errors: a failed commit or sync is fatal to the backend; it is never tried again. From then on
  *   `failure` is set, `commit` rejects with it and the store must be opened anew.
  */
-import type { StoreImage } from "./image.ts";
 
 export const TABLES = [
   "alarm",
@@ -80,6 +79,20 @@ export interface StoreFile {
   /** Fills `into` from `offset`; settles with the bytes read, fewer only at the end. */
   read(into: Uint8Array, offset: number): Promise<number>;
   /** What is still being read is let finish. May be called again. */
+  close(): void;
+}
+
+/** The whole store as a bbolt file. */
+export interface StoreImage {
+  /** What the image holds; nothing later. */
+  readonly applied: AppliedPoint;
+  readonly sizeBytes: number;
+  /**
+   * The file from `offset` on, the same bytes each time, in pieces of any size that belong to the
+   * caller. Rejects with CorruptRecord or DamagedTable when a row is not as it was written.
+   */
+  read(offset: number): AsyncIterable<Buffer>;
+  /** Ends what still reads and lets go of the view. May be called again. */
   close(): void;
 }
 

@@ -9,8 +9,8 @@ export const REQUEST_BYTES_MAX = 1_572_864;
 export const GRPC_OVERHEAD_BYTES = 512 * 1024;
 /** Operations in one level of a transaction (FR-09). Beyond: `too many operations`. */
 export const TXN_OPS_MAX = 128;
-/** Log entries committed but not yet applied (FR-10). Beyond: `too many requests`. */
-export const APPLY_GAP_MAX = 5_000;
+/** Largest response. Beyond: ResourceExhausted; a write is done all the same. */
+export const RESPONSE_BYTES_MAX = 0x7fff_ffff;
 /** Seconds a lease may live (LE-01). Beyond: `too large lease TTL`. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
 /** Bytes that the store may hold unless told otherwise (QU-01). Beyond: NOSPACE. */

@@ -38,10 +38,7 @@ export class Replay {
   /** Reads the whole store. Throws what openStore does for a damaged one. */
   static async open(backend: Backend, turn: () => Promise<void>): Promise<Replay> {
     const lessor = openLessor(backend);
-    const store = await openStore(backend, {
-      yieldToLoop: turn,
-      onLease: (key, lease) => lessor.attach(lease, key),
-    });
+    const store = await openStore(backend, { yieldToLoop: turn });
     const machine = createMachine({ backend, store, lessor, alarms: openAlarms(backend) });
     return new Replay(backend, store, machine, turn);
   }

@@ -1,14 +1,12 @@
 /**
  * One lease: its replicated part and its deadlines. Only `StoredLessor` touches it.
  */
-import type { Key } from "../base/index.ts";
 
 export interface Lease {
   readonly id: bigint;
   readonly ttlSeconds: number;
   /** As stored by the last checkpoint; 0 = none, the full TTL counts. */
   remainingTtlSeconds: number;
-  readonly keys: Set<Key>;
 
   /** When the lease is over; Infinity on a member that is not primary. */
   expiryMs: number;
@@ -33,7 +31,6 @@ export function newLease(id: bigint, ttlSeconds: number, remainingTtlSeconds: nu
     id,
     ttlSeconds,
     remainingTtlSeconds,
-    keys: new Set(),
     expiryMs: Number.POSITIVE_INFINITY,
     expiryWakeMs: Number.POSITIVE_INFINITY,
     expiryPosition: -1,

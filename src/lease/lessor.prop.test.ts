@@ -155,7 +155,8 @@ class Cluster {
       case "revoke": {
         const told = this.told.get(entry.id);
         this.#checkNotEarly(entry.id);
-        if (this.#lessor.revoke(entry.id) === undefined) return;
+        if (!this.#lessor.startRevoke(entry.id)) return;
+        this.#lessor.finishRevoke(entry.id);
         this.told.delete(entry.id);
         if (told !== undefined) {
           this.lateMs.push({ id: entry.id, lateMs: this.nowMs - told.deadlineMs, told });

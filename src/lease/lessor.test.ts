@@ -37,26 +37,16 @@ test("lease: a grant is refused as etcd refuses it, and leaves nothing (LE-01)",
   );
 });
 
-test("lease: keys belong to one lease at a time, in sorted order (LE-03, LE-11)", () => {
-  const lessor = openLessor(new MemoryBackend());
+test("lease: a revocation deletes the row first, and readers see the lease until it is finished", () => {
+  const backend = new MemoryBackend();
+  const lessor = openLessor(backend);
   grant(lessor, 1n, 60);
-  grant(lessor, 2n, 60);
-  for (const key of ["c", "a", "b"]) lessor.attach(1n, key);
-  lessor.attach(2n, "a");
-  lessor.attach(2n, "a");
-  assert.deepEqual([lessor.keysOf(1n), lessor.keysOf(2n)], [["b", "c"], ["a"]]);
-  assert.equal(lessor.leaseOf("a"), 2n);
-  lessor.detach("a");
-  lessor.detach("a");
-  lessor.attach(0n, "b");
-  assert.equal(lessor.leaseOf("a"), 0n);
-  assert.deepEqual(lessor.revoke(1n), ["c"]);
-  assert.equal(lessor.leaseOf("c"), 0n);
-  assert.equal(lessor.revoke(1n), undefined);
-  assert.deepEqual(lessor.keysOf(1n), []);
-  lessor.attach(2n, "d");
-  lessor.attach(99n, "d");
-  assert.equal(lessor.leaseOf("d"), 0n, "an unknown lease holds nothing");
+  assert.equal(lessor.startRevoke(1n), true);
+  assert.deepEqual(backend.scan("lease", Buffer.alloc(0), undefined, 10), []);
+  assert.deepEqual(lessor.list(), [1n]);
+  lessor.finishRevoke(1n);
+  assert.deepEqual(lessor.list(), []);
+  assert.equal(lessor.startRevoke(1n), false);
 });
 
 test("lease: renewal answers the TTL, 0 for what is unknown or over (LE-04)", () => {
@@ -118,7 +108,7 @@ test("lease: expired ones come in batches, and again when they were not revoked 
   assert.equal(first.length, 3);
   assert.deepEqual(sorted([...first, ...second]), [1n, 2n, 3n, 4n, 5n]);
   assert.deepEqual(lessor.expired(10_001, 10), []);
-  for (const id of first) lessor.revoke(id);
+  for (const id of first) if (lessor.startRevoke(id)) lessor.finishRevoke(id);
   assert.deepEqual(lessor.expired(10_000 + REVOKE_RETRY_MS - 1, 10), []);
   assert.deepEqual(sorted(lessor.expired(10_000 + REVOKE_RETRY_MS, 10)), sorted(second));
   assert.deepEqual(lessor.expired(20_000, 10), [9n]);
@@ -155,7 +145,7 @@ test("lease: with 1 000 leases or more, no second sees over 750 of their ends (L
     const ids = lessor.expired(nowMs, count);
     for (const id of ids) {
       endsMs.push(nowMs);
-      lessor.revoke(id);
+      if (lessor.startRevoke(id)) lessor.finishRevoke(id);
     }
   }
   assert.equal(endsMs.length, count);
@@ -313,7 +303,7 @@ test("lease: 100 000 leases cost a renewal no write and a scan of few of them", 
   for (let nowMs = 60_000; revoked < count && nowMs < 600_000; nowMs += 500) {
     for (const id of lessor.expired(nowMs, 1_000)) {
       assert.ok(nowMs >= 80_000);
-      lessor.revoke(id);
+      if (lessor.startRevoke(id)) lessor.finishRevoke(id);
       revoked += 1n;
     }
   }

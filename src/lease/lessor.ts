@@ -1,11 +1,11 @@
 /**
- * Leases and their table: which exist, which keys they hold, and, on the primary, how long they
- * live (deadlines.ts).
+ * Leases and their table: which exist and, on the primary, how long they live (deadlines.ts). The
+ * key index knows which keys they hold (mvcc/lease-lists.ts).
  *
  * Source: surface 4 and 19 (bucket `lease`: 8 bytes big-endian id -> leasepb.Lease).
  */
 import type { Backend } from "../backend/index.ts";
-import { assert, type Key, LEASE_TTL_SECONDS_MAX, MalformedError } from "../base/index.ts";
+import { assert, LEASE_TTL_SECONDS_MAX, MalformedError } from "../base/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
 import type { LeaseCheckpoint } from "../wire/index.ts";
 import { LeaseDeadlines } from "./deadlines.ts";
@@ -14,12 +14,8 @@ import { decodeLeaseRow, encodeLeaseRow, leaseRowKey } from "./row.ts";
 import type { Lessor, LeaseTimeToLive } from "./types.ts";
 
 const SCAN_ROWS = 10_000;
-const NO_KEYS: Key[] = [];
 
-/**
- * Reads the table of leases. The keys that they hold are not in it: the store calls `attach` for
- * each live key with a lease while it rebuilds its index (LE-11).
- */
+/** Reads the table of leases. */
 export function openLessor(backend: Backend): Lessor {
   const lessor = new StoredLessor(backend);
   let lo: Buffer = Buffer.alloc(0);
@@ -35,8 +31,6 @@ export function openLessor(backend: Backend): Lessor {
 class StoredLessor implements Lessor {
   readonly #backend: Backend;
   readonly #leases = new Map<bigint, Lease>();
-  /** Invariant: `#leaseByKey.get(key) === lease` exactly if `lease.keys.has(key)`. */
-  readonly #leaseByKey = new Map<Key, Lease>();
   readonly #deadlines = new LeaseDeadlines();
   isPrimary = false;
 
@@ -66,15 +60,6 @@ class StoredLessor implements Lessor {
     return this.#leases.get(id)?.ttlSeconds ?? 0;
   }
 
-  leaseOf(key: Key): bigint {
-    return this.#leaseByKey.get(key)?.id ?? 0n;
-  }
-
-  keysOf(id: bigint): Key[] {
-    const lease = this.#leases.get(id);
-    return lease === undefined ? NO_KEYS : [...lease.keys].sort();
-  }
-
   grant(id: bigint, ttlSeconds: number): EtcdError | undefined {
     if (id === 0n) return errors.LeaseNotFound;
     if (!(ttlSeconds <= LEASE_TTL_SECONDS_MAX)) return errors.LeaseTTLTooLarge;
@@ -87,39 +72,17 @@ class StoredLessor implements Lessor {
     return undefined;
   }
 
-  revoke(id: bigint): Key[] | undefined {
-    const lease = this.#leases.get(id);
-    if (lease === undefined) return undefined;
-    this.#leases.delete(id);
-    for (const key of lease.keys) this.#leaseByKey.delete(key);
-    this.#deadlines.drop(lease);
+  startRevoke(id: bigint): boolean {
+    if (!this.#leases.has(id)) return false;
     this.#backend.delete("lease", leaseRowKey(id));
-    return [...lease.keys].sort();
+    return true;
   }
 
-  attach(id: bigint, key: Key): void {
-    if (id === 0n) {
-      this.detach(key);
-      return;
-    }
+  finishRevoke(id: bigint): void {
     const lease = this.#leases.get(id);
-    const before = this.#leaseByKey.get(key);
-    if (before === lease) return;
-    if (before !== undefined) before.keys.delete(key);
-    if (lease === undefined) {
-      this.#leaseByKey.delete(key);
-      return;
-    }
-    lease.keys.add(key);
-    this.#leaseByKey.set(key, lease);
-  }
-
-  detach(key: Key): void {
-    if (this.#leaseByKey.size === 0) return;
-    const lease = this.#leaseByKey.get(key);
     if (lease === undefined) return;
-    lease.keys.delete(key);
-    this.#leaseByKey.delete(key);
+    this.#leases.delete(id);
+    this.#deadlines.drop(lease);
   }
 
   checkpoint(checkpoints: readonly LeaseCheckpoint[]): void {

@@ -1,9 +1,8 @@
 /**
- * Leases. What is replicated (ids, TTLs, stored remaining times, attached keys) changes only by
+ * Leases. What is replicated (ids, TTLs, stored remaining times) changes only by
  * apply; deadlines exist on the leader alone, in memory, in the milliseconds of a monotonic clock
- * that the caller hands in. See docs/internals/lease.md and decision 0010.
+ * that the caller hands in.
  */
-import type { Key } from "../base/index.ts";
 import type { EtcdError } from "../errors/index.ts";
 import type { LeaseCheckpoint } from "../wire/index.ts";
 
@@ -19,22 +18,15 @@ export interface LeaseTable {
   readonly size: number;
   /** 0 when there is no such lease. */
   grantedTtlSeconds(id: bigint): number;
-  /** The lease that holds `key`; 0n when none does. */
-  leaseOf(key: Key): bigint;
-  /** Keys attached to a lease, sorted; empty when there is no such lease. */
-  keysOf(id: bigint): Key[];
 
   /** Undefined when granted; a refusal leaves everything as it was. The TTL is taken as it is. */
   grant(id: bigint, ttlSeconds: number): EtcdError | undefined;
   /**
-   * Drops the lease and its row and returns the keys that were attached, sorted, for the caller to
-   * delete in the same transaction (AP-06); undefined when there is no such lease.
+   * Deletes the lease's row; false when there is no such lease. The caller then deletes its keys,
+   * and readers see the lease until `finishRevoke`.
    */
-  revoke(id: bigint): Key[] | undefined;
-  /** A key that was put with lease `id` (0n = none), taken from the lease that held it before. */
-  attach(id: bigint, key: Key): void;
-  /** A key that was deleted. */
-  detach(key: Key): void;
+  startRevoke(id: bigint): boolean;
+  finishRevoke(id: bigint): void;
   /** Stores remaining times; unknown leases are passed over (LE-07). */
   checkpoint(checkpoints: readonly LeaseCheckpoint[]): void;
 }

@@ -1,5 +1,6 @@
 /** Applies committed entries to the state machine, then triggers what follows from them locally. */
-import type { ApplyOutcome } from "../apply/index.ts";
+import type { Applying, ApplyOutcome } from "../apply/index.ts";
+import { type Sliced, SlicedTask } from "../base/index.ts";
 import { EtcdError, errors } from "../errors/index.ts";
 import type { Consistency } from "../integrity/index.ts";
 import type { Clock, Timers } from "../io/index.ts";
@@ -62,14 +63,27 @@ export class EntryApplier implements Applier {
       if (type === "put") this.operations.puts += 1;
       else this.operations.deletes += 1;
     }
+    this.operations.puts += changes.unlisted?.puts ?? 0;
+    this.operations.deletes += changes.unlisted?.deletes ?? 0;
     this.#options.watch.hub.notify(changes);
   }
 
-  applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): ApplyOutcome {
+  get lastWork(): number {
+    return this.#options.state.current.machine.lastWork;
+  }
+
+  applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): Applying {
     const { consistency, state } = this.#options;
     consistency.entry(entry.data);
-    const outcome = state.current.machine.apply(entry.index, entry.term, request, isWaited);
-    if (request.operation.kind !== "put") this.#applied(request, outcome);
+    const started = state.current.machine.applyInSlices(entry.index, entry.term, request, isWaited);
+    if (started instanceof SlicedTask) return SlicedTask.start(this.#finish(request, started));
+    if (request.operation.kind !== "put") this.#applied(request, started);
+    return started;
+  }
+
+  *#finish(request: RaftRequest, task: SlicedTask<ApplyOutcome>): Sliced<ApplyOutcome> {
+    const outcome = yield* this.#options.state.current.atomically(task);
+    this.#applied(request, outcome);
     return outcome;
   }
 

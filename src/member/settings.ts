@@ -25,6 +25,10 @@ export interface MemberSettings {
   readonly logMemoryBytes?: number;
   /** From the start to the first pass over store and log; the scrubber's default when missing. */
   readonly verifyAfterMs?: number;
+  /** Of V8. It limits the number of leases and of keys in one response; no limit when missing. */
+  readonly heapLimitBytes?: number;
+  /** Keys that a large request deletes or reads in one slice; the machine's own when missing. */
+  readonly applySliceUnits?: number;
   readonly electionTimeoutMs: number;
   /** One Raft tick (RA-01). */
   readonly heartbeatMs: number;

@@ -2,8 +2,8 @@
  * A member as the API layer (rpc/, monitoring/) sees it. Results arrive through callbacks rather
  * than promises, which keeps the write path free of per-request allocations.
  */
-import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
-import type { Counter, Histogram } from "../base/index.ts";
+import type { ApplyResponse, DowngradeInfo, ReadTxnOutcome } from "../apply/index.ts";
+import type { Counter, Histogram, SlicedTask } from "../base/index.ts";
 import type { RepairEventKind, RepairEventRow } from "../integrity/index.ts";
 import type { EtcdError } from "../errors/index.ts";
 import type { HashOutcome, RangeCursor, RangeQuery } from "../mvcc/index.ts";
@@ -16,7 +16,6 @@ import type {
   RaftOperation,
   StateDigest,
   TxnRequest,
-  TxnResponse,
 } from "../wire/index.ts";
 
 /** Exactly one of the two is called, once. */
@@ -158,8 +157,8 @@ export interface MemberDiagnostics {
 export interface MemberKv {
   range(request: RangeRequest): RangeResponse | EtcdError;
   openRange(query: RangeQuery): RangeCursor | EtcdError;
-  /** A transaction that only reads (TX-12). */
-  readTxn(request: TxnRequest): TxnResponse | EtcdError;
+  /** A transaction that only reads (TX-12). A large one returns a task to finish or cancel. */
+  readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome>;
   openWatchStream(sink: WatchSink): WatchStream;
 }
 

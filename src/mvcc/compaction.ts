@@ -10,6 +10,7 @@ import type { Key } from "../base/index.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { READERS_STEPS_MAX, SLICE_KEYS, STEPS_PER_RECORD } from "./limits.ts";
 import { lowestKey, mainOf, revisionKey } from "./revision.ts";
+import type { RevisionPin } from "./types.ts";
 
 const SCHEDULED = Buffer.from("scheduledCompactRev", "latin1");
 const FINISHED = Buffer.from("finishedCompactRev", "latin1");
@@ -72,6 +73,18 @@ export class Compaction {
     this.#isWalked = false;
     this.#isIndexDone = false;
     this.#backend.put("meta", SCHEDULED, lowestKey(revision));
+  }
+
+  pin(revision: number): RevisionPin {
+    const reader = { revision };
+    const isCompacted = (): boolean => revision < this.scrubbedRevision;
+    this.readers.add(reader);
+    return {
+      get isCompacted() {
+        return isCompacted();
+      },
+      release: () => void this.readers.delete(reader),
+    };
   }
 
   hold(): void {

@@ -7,12 +7,13 @@
  *
  * Shape: main revision 53 bits, or the place of the rest 32 bits | length of the key 10 bits | 1 if
  *   there is a rest; then the key, and padding to 8 bytes. A rest is main revision f64 | create
- *   revision f64 | version f64 | lease i64 | sub u32 | older u32. Version 0 = the newest revision
- *   is a tombstone. `older` is a list in RevisionHistory. A slot is the place of a run, in units of
- *   8 bytes.
+ *   revision f64 | version f64 | lease u32 | unused u32 | sub u32 | older u32. Version 0 = the
+ *   newest revision is a tombstone. `lease` is a node in LeaseLists, `older` a list in
+ *   RevisionHistory. A slot is the place of a run, in units of 8 bytes.
  * Limits: released runs serve others of the same size. Very long keys stand apart as strings.
  */
-import { assert, type ByteWriter, type Key } from "../base/index.ts";
+import { assert, type ByteWriter, compareShort, type Key, NumberList } from "../base/index.ts";
+import { LeaseLists } from "./lease-lists.ts";
 
 const CHUNK_BITS = 17;
 const CHUNK_UNITS = 1 << CHUNK_BITS;
@@ -31,7 +32,7 @@ const LONG = LENGTH_MASK;
 /** Places in a rest: of its floats, and of its words. */
 const CREATE = 1;
 const VERSION = 2;
-const LEASE = 3;
+const LEASE = 6;
 const SUB = 8;
 const OLDER = 9;
 const REST_UNITS = 5;
@@ -41,16 +42,17 @@ const CHUNKS_MAX = 2 ** (31 - CHUNK_BITS);
 interface Chunk {
   readonly floats: Float64Array;
   readonly words: Int32Array;
-  readonly bigs: BigInt64Array;
   readonly bytes: Buffer;
 }
 
 export class KeySlots {
+  /** The slots of each lease, kept up to date by `setLease`. */
+  readonly leases = new LeaseLists();
   readonly #chunks: Chunk[] = [];
   /** First unused unit of the last chunk. */
   #unused = CHUNK_UNITS;
   /** Released runs by their units. */
-  readonly #free: (number[] | undefined)[] = [];
+  readonly #free: (NumberList | undefined)[] = [];
   readonly #long = new Map<number, Key>();
 
   allocate(key: Key): number {
@@ -72,6 +74,7 @@ export class KeySlots {
   }
 
   release(slot: number): void {
+    this.setLease(slot, 0n);
     const { words } = this.#chunk(slot);
     const at = slot & CHUNK_MASK;
     const head = words[2 * at + 1] as number;
@@ -138,6 +141,18 @@ export class KeySlots {
     return length - key.length;
   }
 
+  /** < 0, 0 or > 0: how the keys of two slots sort. */
+  compareSlots(one: number, other: number): number {
+    const first = this.#chunk(one);
+    const second = this.#chunk(other);
+    const firstLength = lengthIn(first.words[2 * (one & CHUNK_MASK) + 1] as number);
+    const secondLength = lengthIn(second.words[2 * (other & CHUNK_MASK) + 1] as number);
+    if (firstLength === LONG || secondLength === LONG) return order(this.key(one), this.key(other));
+    const a = keyStart(one);
+    const b = keyStart(other);
+    return compareShort(first.bytes, a, a + firstLength, second.bytes, b, b + secondLength);
+  }
+
   /** `fourBytesOf` the slot's key. */
   fourBytes(slot: number, skip: number): number {
     const { words, bytes } = this.#chunk(slot);
@@ -188,21 +203,20 @@ export class KeySlots {
 
   lease(slot: number): bigint {
     const rest = this.#rest(slot);
-    if (rest < 0) return 0n;
-    const { words, bigs } = this.#chunk(rest);
-    const at = (rest & CHUNK_MASK) + LEASE;
-    // Most keys have none, and a new number from memory is an object.
-    const isNone = words[2 * at] === 0 && words[2 * at + 1] === 0;
-    return isNone ? 0n : (bigs[at] as bigint);
+    const node = rest < 0 ? 0 : this.#word(rest, LEASE);
+    return node === 0 ? 0n : this.leases.leaseOf(node);
   }
 
   setLease(slot: number, lease: bigint): void {
     const rest = lease === 0n ? this.#rest(slot) : this.#extended(slot);
     if (rest < 0) return;
-    const { floats, bigs } = this.#chunk(rest);
-    const at = (rest & CHUNK_MASK) + LEASE;
-    if (lease === 0n) floats[at] = 0;
-    else bigs[at] = lease;
+    const before = this.#word(rest, LEASE);
+    if (before !== 0) {
+      if (this.leases.leaseOf(before) === lease) return;
+      this.leases.remove(before);
+    }
+    const node = lease === 0n ? 0 : this.leases.add(lease, slot);
+    this.#chunk(rest).words[2 * (rest & CHUNK_MASK) + LEASE] = node;
   }
 
   /** The run with the rest; -1 when there is none. */
@@ -222,7 +236,7 @@ export class KeySlots {
     const { floats } = this.#chunk(rest);
     const restAt = rest & CHUNK_MASK;
     // `fill` is a call of the runtime, which costs more than all the rest here.
-    for (let unit = LEASE; unit < REST_UNITS; unit += 1) floats[restAt + unit] = 0;
+    for (let unit = VERSION + 1; unit < REST_UNITS; unit += 1) floats[restAt + unit] = 0;
     floats[restAt] = main;
     floats[restAt + CREATE] = main;
     floats[restAt + VERSION] = version;
@@ -246,7 +260,7 @@ export class KeySlots {
   }
 
   #giveRun(run: number, units: number): void {
-    const free = this.#free[units] ?? [];
+    const free = this.#free[units] ?? new NumberList();
     free.push(run);
     this.#free[units] = free;
   }
@@ -270,7 +284,6 @@ export class KeySlots {
       this.#chunks.push({
         floats: new Float64Array(memory),
         words: new Int32Array(memory),
-        bigs: new BigInt64Array(memory),
         bytes: Buffer.from(memory),
       });
       this.#unused = 0;

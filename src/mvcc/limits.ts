@@ -1,5 +1,9 @@
 /** Bytes of records that one `changesFrom` returns beyond a whole revision. */
 export const CHANGES_BYTES_MAX = 4 * 1024 * 1024;
+/** Changes of one revision that are held as a list. Beyond: watchers read them in slices. */
+export const LISTED_CHANGES_MAX = 5_000;
+/** Keys of a lease that are sorted when a client asks for them. Beyond: in no order, as in etcd. */
+export const SORTED_LEASE_KEYS_MAX = 10_000;
 /** Rows that restore, hash and checkpoint take before they let the loop turn. */
 export const SLICE_ROWS = 500;
 /** Keys visited, or revisions sorted, for one record in a compaction step: they cost less. */

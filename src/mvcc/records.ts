@@ -9,7 +9,7 @@ import {
 } from "../wire/index.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { isTombstoneKey, revisionKey } from "./revision.ts";
-import type { Change } from "./types.ts";
+import type { Change, RecordRef } from "./types.ts";
 
 const EMPTY = Buffer.alloc(0);
 
@@ -38,6 +38,48 @@ export function recordSize(backend: Backend, main: number, sub: number): number 
   const bytes = backend.sizeOf("key", revisionKey(main, sub, false));
   if (bytes === undefined) throw new LostRecord(main, sub);
   return bytes;
+}
+
+/** A record in the store, by its revision. */
+export class StoredRecord implements RecordRef {
+  readonly key: Key;
+  readonly #backend: Backend;
+  readonly #main: number;
+  readonly #sub: number;
+
+  constructor(backend: Backend, key: Key, main: number, sub: number) {
+    this.key = key;
+    this.#backend = backend;
+    this.#main = main;
+    this.#sub = sub;
+  }
+
+  sizeBytes(): number {
+    return recordSize(this.#backend, this.#main, this.#sub);
+  }
+
+  read(): EncodedKeyValue {
+    return readRecord(this.#backend, this.#main, this.#sub);
+  }
+}
+
+/** A record that is in memory already. */
+export class LoadedRecord implements RecordRef {
+  readonly key: Key;
+  readonly #record: EncodedKeyValue;
+
+  constructor(key: Key, record: EncodedKeyValue) {
+    this.key = key;
+    this.#record = record;
+  }
+
+  sizeBytes(): number {
+    return this.#record.length;
+  }
+
+  read(): EncodedKeyValue {
+    return this.#record;
+  }
 }
 
 /** The record without its value, from the index where it knows enough (KV-06). */

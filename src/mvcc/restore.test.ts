@@ -50,7 +50,7 @@ test("restore: sub-revisions of one transaction → all keys at one revision (DB
   const store = await open(await mediumWith((fresh) => put(fresh, "a", "b", "c")));
   assert.equal(store.currentRevision, 2);
   const found = store.changesFrom(1, 10);
-  assert.ok(found !== "compacted");
+  assert.ok(Array.isArray(found));
   assert.deepEqual(
     found.map(({ revision, changes }) => [revision, ...changes.map(({ key, sub }) => key + sub)]),
     [[2, "a0", "b1", "c2"]],
@@ -88,7 +88,7 @@ test("restore: a compaction was scheduled and not finished → it goes on (DB-04
   assert.equal((await open(medium)).isCompacting, false);
 });
 
-test("restore: more leased keys than one slice → each is told once, in order (DB-01)", async () => {
+test("restore: leased keys → each is attached to its lease again (DB-01)", async () => {
   const count = 12_345;
   const names = Array.from({ length: count }, (_, at) => String(at).padStart(6, "0"));
   const medium = await mediumWith((store) => {
@@ -96,13 +96,11 @@ test("restore: more leased keys than one slice → each is told once, in order (
     for (const [at, name] of names.entries()) tx.put(name, Buffer.alloc(0), BigInt(at % 3));
     tx.end();
   });
-  const told: string[] = [];
-  await openStore(new MemoryBackend({ medium }), {
-    yieldToLoop,
-    onLease: (key, lease) => told.push(`${key} ${lease}`),
-  });
-  const wanted = names.map((name, at) => `${name} ${at % 3}`).filter((_, at) => at % 3 !== 0);
-  assert.deepEqual(told, wanted);
+  const store = await openStore(new MemoryBackend({ medium }), { yieldToLoop });
+  for (const lease of [1, 2]) {
+    const wanted = names.filter((_, at) => at % 3 === lease);
+    assert.deepEqual(store.leasedKeys(BigInt(lease)), wanted);
+  }
 });
 
 test("restore: fewer records than the store counts → it is refused, with both numbers", async () => {

@@ -1,12 +1,11 @@
 /** Opening a store: revision counters and index from what the backend holds (DB-01, DB-04). */
 import type { Backend } from "../backend/index.ts";
-import type { Key } from "../base/index.ts";
 import { decodeKeyValue } from "../wire/index.ts";
 import type { Logger } from "../io/index.ts";
 import { CheckpointFile, type CheckpointPlace, type LoadedIndex } from "./checkpoint.ts";
 import { Compaction } from "./compaction.ts";
 import { KeyIndex } from "./key-index.ts";
-import { SLICE_KEYS, SLICE_ROWS } from "./limits.ts";
+import { SLICE_ROWS } from "./limits.ts";
 import { isTombstoneKey, lowestKey, mainOf, subOf } from "./revision.ts";
 import { MvccStore } from "./store.ts";
 
@@ -15,8 +14,6 @@ const SLICE_BYTES = 4 * 1024 * 1024;
 export interface OpenStoreOptions {
   /** Lets other work of the process run between slices. */
   yieldToLoop(): Promise<void>;
-  /** Told of each live key that has a lease, in key order, before the store is given out. */
-  readonly onLease?: (key: Key, lease: bigint) => void;
   /** Where checkpoints of the key index are kept; without it every start reads every record. */
   readonly checkpoint?: CheckpointPlace;
   readonly logger?: Logger;
@@ -52,7 +49,6 @@ export async function openStore(backend: Backend, options: OpenStoreOptions): Pr
   const { restored, reason } = await restore(backend, file, yieldToLoop);
   await file?.removeOthers();
   const { index, compaction } = restored;
-  if (options.onLease !== undefined) await reportLeases(index, options.onLease, yieldToLoop);
   logger?.info("restored the key index", {
     "checkpoint-revision": file?.revision ?? -1,
     ...(reason === undefined ? {} : { "no-checkpoint-because": reason }),
@@ -152,22 +148,4 @@ export function indexRecord(index: KeyIndex, key: Buffer, value: Buffer): number
     lease: isTombstone ? 0n : pair.lease,
   });
   return main;
-}
-
-async function reportLeases(
-  index: KeyIndex,
-  onLease: (key: Key, lease: bigint) => void,
-  yieldToLoop: () => Promise<void>,
-): Promise<void> {
-  const report = (slot: number): boolean => {
-    // A key that was deleted has none.
-    const lease = index.lease(slot);
-    if (lease !== 0n) onLease(index.slots.key(slot), lease);
-    return true;
-  };
-  let after: Key | undefined;
-  do {
-    after = index.visitAfter(after, SLICE_KEYS, report);
-    await yieldToLoop();
-  } while (after !== undefined);
 }

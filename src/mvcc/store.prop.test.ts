@@ -121,7 +121,7 @@ function writeRandomly(prng: Prng, store: MvccStore, model: Model): RevisionChan
       if (touched.has(key)) continue;
       touched.add(key);
       const value = `v${main}.${sub}`;
-      const lease = prng.chance(0.2) ? BigInt(prng.below(1000)) : 0n;
+      const lease = prng.chance(0.2) ? BigInt(prng.below(8)) : 0n;
       tx.put(key, bytes(value), lease);
       model.facts.push({ main, sub: sub++, key, value, lease });
     }
@@ -235,7 +235,7 @@ function readHistory(prng: Prng, store: MvccStore, model: Model): void {
   const lo = prng.below(model.revision + 2);
   const found = store.changesFrom(lo, 1 + prng.below(30));
   if (lo < model.compacted) return assert.equal(found, "compacted");
-  assert.ok(found !== "compacted");
+  assert.ok(Array.isArray(found));
   const wanted = model.facts.filter((fact) => fact.main >= Math.max(lo, model.compacted + 1));
   const end = found.at(-1)?.revision ?? 0;
   const seen = found
@@ -312,17 +312,16 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
       } else {
         const medium = (store.backend as MemoryBackend).medium;
         await store.backend.close();
-        const leases = new Map<string, bigint>();
-        store = await openStore(new MemoryBackend({ medium }), {
-          yieldToLoop: noYield,
-          onLease: (key, lease) => leases.set(key, lease),
-        });
+        store = await openStore(new MemoryBackend({ medium }), { yieldToLoop: noYield });
         assert.equal(store.currentRevision, model.revision);
         assert.equal(store.compactRevision, model.compacted);
-        const leased = [...model.at(model.revision).values()].filter((pair) => pair.lease !== 0n);
+      }
+      const pairs = [...model.at(model.revision).values()];
+      for (const lease of new Set(model.facts.map((fact) => fact.lease))) {
+        const keys = pairs.filter((pair) => lease !== 0n && pair.lease === lease);
         assert.deepEqual(
-          [...leases],
-          leased.map(({ key, lease }) => [key, lease]),
+          store.leasedKeys(lease),
+          keys.map(({ key }) => key),
         );
       }
       store.index.verify();

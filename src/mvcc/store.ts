@@ -4,33 +4,35 @@
  * Reads go from the index to the record; the write path is synchronous and touches neither clocks
  * nor promises. Read next: key-index.ts, write-transaction.ts, compaction.ts, restore.ts.
  */
-import type { Backend } from "../backend/index.ts";
+import { type Backend, BackendFailed } from "../backend/index.ts";
 import { assert, type Key } from "../base/index.ts";
 import type { EncodedKeyValue } from "../wire/index.ts";
 import type { CheckpointFile } from "./checkpoint.ts";
 import type { Compaction } from "./compaction.ts";
 import { hashRecords } from "./hash-kv.ts";
-import { type KeyIndex, LATEST } from "./key-index.ts";
+import type { KeyIndex } from "./key-index.ts";
 import {
-  CHANGES_BYTES_MAX,
   CHECKPOINT_LAST_SHARE,
   CHECKPOINT_RECORDS,
   CHECKPOINT_SHARE,
   NEXT_CHANGE_KEYS,
+  SORTED_LEASE_KEYS_MAX,
 } from "./limits.ts";
 import { isEmptySpan, refusalOf, spanOf, type Span } from "./range.ts";
-import { changeOf, keyOnlyRecord, readRecord, recordSize } from "./records.ts";
+import { keyOnlyRecord, LoadedRecord, readRecord, recordSize, StoredRecord } from "./records.ts";
 import { StoreCursor } from "./range-cursor.ts";
-import { lowestKey, mainOf, revisionKey, subOf } from "./revision.ts";
+import { readChanges, readRevisions } from "./stored-changes.ts";
 import type {
-  Change,
+  ChangeCursor,
   CheckpointingStore,
   CompactOutcome,
   HashOutcome,
   RangeCursor,
   RangeOutcome,
   RangeQuery,
+  RecordRef,
   RevisionChanges,
+  RevisionPin,
   WriteTransaction,
 } from "./types.ts";
 import { StoreTransaction, type TransactionHost } from "./write-transaction.ts";
@@ -50,6 +52,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   readonly backend: Backend;
   readonly index: KeyIndex;
   currentRevision: number;
+  keyCount: number;
   readonly compaction: Compaction;
   readonly #checkpoint: CheckpointFile | undefined;
   readonly #yieldToLoop: () => Promise<void>;
@@ -64,6 +67,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     this.backend = parts.backend;
     this.index = parts.index;
     this.currentRevision = parts.currentRevision;
+    this.keyCount = parts.index.liveKeys;
     this.#tailRecords = parts.tailRecords;
     this.compaction = parts.compaction;
     this.#checkpoint = parts.checkpoint;
@@ -78,10 +82,6 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     return this.compaction.revision;
   }
 
-  get keyCount(): number {
-    return this.index.liveKeys;
-  }
-
   get isCompacting(): boolean {
     return this.compaction.isRunning;
   }
@@ -93,7 +93,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   rangeAt(query: RangeQuery, currentRevision: number): RangeOutcome {
     const refusal = refusalOf(query, currentRevision, this.compactRevision);
     if (refusal !== undefined) return { kind: refusal };
-    const revision = query.revision <= 0 ? LATEST : query.revision;
+    const revision = query.revision <= 0 ? currentRevision : query.revision;
     const span = spanOf(query.key, query.rangeEnd);
     if (span.isPoint) return this.#point(query, revision);
     if (isEmptySpan(span)) return { kind: "ok", kvs: [], count: 0 };
@@ -101,6 +101,58 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     const isWhole = !query.countOnly && (query.limit <= 0 || kvs.length < query.limit);
     const count = isWhole ? kvs.length : this.index.count(span.lo, span.hi, revision);
     return { kind: "ok", kvs, count };
+  }
+
+  locate(query: RangeQuery): RecordRef[] {
+    return this.locateAt(query, this.currentRevision);
+  }
+
+  locateAt(query: RangeQuery, currentRevision: number): RecordRef[] {
+    const { index } = this;
+    const revision = query.revision <= 0 ? currentRevision : query.revision;
+    const span = spanOf(query.key, query.rangeEnd);
+    if (span.isPoint) {
+      const slot = index.slotOf(query.key);
+      if (slot === -1 || !index.locateSlot(slot, revision)) return [];
+      return [this.#ref(query, query.key, slot)];
+    }
+    const refs: RecordRef[] = [];
+    if (isEmptySpan(span)) return refs;
+    const visit = (key: Key, slot: number): boolean =>
+      refs.push(this.#ref(query, key, slot)) !== query.limit;
+    if (query.isDescending === true) index.walkBack(span.lo, span.hi, revision, visit);
+    else index.walk(span.lo, span.hi, revision, visit);
+    return refs;
+  }
+
+  /** Of the record that the index has just located. */
+  #ref(query: RangeQuery, key: Key, slot: number): RecordRef {
+    if (query.keysOnly) return new LoadedRecord(key, this.record(query, key, slot));
+    return new StoredRecord(this.backend, key, this.index.main, this.index.sub);
+  }
+
+  count(query: RangeQuery): number {
+    return this.countAt(query, this.currentRevision);
+  }
+
+  countAt(query: RangeQuery, currentRevision: number): number {
+    const revision = query.revision <= 0 ? currentRevision : query.revision;
+    const span = spanOf(query.key, query.rangeEnd);
+    if (span.isPoint) return this.index.locate(query.key, revision) ? 1 : 0;
+    return isEmptySpan(span) ? 0 : this.index.count(span.lo, span.hi, revision);
+  }
+
+  pin(revision: number): RevisionPin {
+    return this.compaction.pin(revision);
+  }
+
+  leasedKeys(lease: bigint, keysMax = Number.POSITIVE_INFINITY): Key[] | undefined {
+    const { slots } = this.index;
+    const keys: Key[] = [];
+    for (const slot of slots.leases.slotsOf(lease)) {
+      if (keys.push(slots.key(slot)) > keysMax) return undefined;
+    }
+    return keys.length <= SORTED_LEASE_KEYS_MAX ? keys.sort() : keys;
   }
 
   openRange(query: RangeQuery): RangeCursor | "compacted" | "future" {
@@ -112,7 +164,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
 
   get(key: Key, revision: number): EncodedKeyValue | undefined {
     if (revision > 0 && revision < this.compactRevision) return undefined;
-    if (!this.index.locate(key, revision <= 0 ? LATEST : revision)) return undefined;
+    if (!this.index.locate(key, revision <= 0 ? this.currentRevision : revision)) return undefined;
     return readRecord(this.backend, this.index.main, this.index.sub);
   }
 
@@ -122,11 +174,12 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     return new StoreTransaction(this);
   }
 
-  endTransaction(changes: RevisionChanges | undefined): void {
+  endTransaction(changeCount: number): void {
     this.#isWriting = false;
-    if (changes === undefined) return;
-    this.currentRevision = changes.revision;
-    this.#tailRecords += changes.changes.length;
+    if (changeCount === 0) return;
+    this.currentRevision += 1;
+    this.keyCount = this.index.liveKeys;
+    this.#tailRecords += changeCount;
   }
 
   compact(revision: number): CompactOutcome {
@@ -137,37 +190,14 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   }
 
   compactStep(maxRecords: number): boolean {
-    assert(!this.#isWriting, "no scrubbing inside a transaction");
+    // An open transaction holds slots of the index between its slices.
+    if (this.#isWriting) return this.isCompacting;
     return this.compaction.step(maxRecords);
   }
 
-  changesFrom(lo: number, maxChanges: number): RevisionChanges[] | "compacted" {
+  changesFrom(lo: number, maxChanges: number): RevisionChanges[] | "compacted" | "large" {
     if (lo < this.compactRevision) return "compacted";
-    const found: RevisionChanges[] = [];
-    let changes: Change[] = [];
-    let main = 0;
-    let count = 0;
-    let bytes = 0;
-    let from: Buffer = lowestKey(Math.max(0, lo));
-    while (lo <= this.currentRevision) {
-      const rows = this.backend.scan("key", from, undefined, maxChanges + 1, CHANGES_BYTES_MAX);
-      for (const row of rows) {
-        const next = mainOf(row.key);
-        if (next !== main) {
-          if (count >= maxChanges || bytes >= CHANGES_BYTES_MAX) return found;
-          changes = [];
-          main = next;
-          found.push({ revision: main, changes });
-        }
-        changes.push(changeOf(row, main, subOf(row.key)));
-        count += 1;
-        bytes += row.value.length;
-      }
-      const last = rows.at(-1);
-      if (last === undefined) break;
-      from = Buffer.concat([last.key, Buffer.of(0)]);
-    }
-    return found;
+    return readRevisions(this.backend, { lo, last: this.currentRevision }, maxChanges);
   }
 
   nextChange(key: Key, end: Key, lo: number): number {
@@ -177,14 +207,18 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
 
   changesWithin(main: number, sub: number, maxChanges: number): RevisionChanges[] | "compacted" {
     if (main < this.compactRevision) return "compacted";
-    const from = revisionKey(main, sub, false);
-    const found: { readonly revision: number; readonly changes: Change[] }[] = [];
-    for (const row of this.backend.scan("key", from, undefined, maxChanges, CHANGES_BYTES_MAX)) {
-      const revision = mainOf(row.key);
-      if (found.at(-1)?.revision !== revision) found.push({ revision, changes: [] });
-      found.at(-1)?.changes.push(changeOf(row, revision, subOf(row.key)));
-    }
-    return found;
+    return readChanges(this.backend, { main, sub, last: this.currentRevision }, maxChanges);
+  }
+
+  openChanges(main: number): ChangeCursor {
+    const pin = this.pin(main);
+    return {
+      read: (sub, maxChanges) => {
+        if (pin.isCompacted) return "compacted";
+        return readChanges(this.backend, { main, sub, last: main }, maxChanges)[0]?.changes ?? [];
+      },
+      close: () => pin.release(),
+    };
   }
 
   async hashKv(
@@ -197,9 +231,13 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     const hashRevision = revision <= 0 ? this.currentRevision : revision;
     this.compaction.hold();
     try {
+      const { index: appliedIndex } = this.backend.applied;
       await this.backend.commit();
       const view = this.backend.openReadView();
       try {
+        if (view.applied.index < appliedIndex) {
+          throw new BackendFailed("cannot hash the store: it is being closed", "CLOSED");
+        }
         const hash = await hashRecords({
           view,
           index: this.index,

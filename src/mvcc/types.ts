@@ -1,10 +1,11 @@
 /**
- * The multi-version store: what the floors above rely on.
+ * The multi-version store: what the layers above rely on.
  *
  * Everything is synchronous. `range` over many keys is meant for bounded work; a large read goes
- * through a `RangeCursor`, which is pinned to a revision and taken in slices by its caller.
+ * through a `RangeCursor`, which is pinned to a revision and taken in slices by its caller. A write
+ * transaction may stay open while the event loop runs: readers see nothing of it until it ends.
  */
-import type { Key } from "../base/index.ts";
+import type { Key, Sliced, WorkBudget } from "../base/index.ts";
 import type { EncodedKeyValue } from "../wire/index.ts";
 
 export interface RangeQuery {
@@ -21,7 +22,7 @@ export interface RangeQuery {
   readonly keysOnly: boolean;
   /** With `keysOnly`: records hold their lease, as etcd answers up to 3.6. */
   readonly keysOnlyWithLease?: boolean;
-  /** From the last key to the first. Only for cursors. */
+  /** From the last key to the first. Only for cursors and `locate`. */
   readonly isDescending?: boolean;
 }
 
@@ -36,6 +37,21 @@ export type RangeOutcome =
   | { readonly kind: "compacted" }
   | { readonly kind: "future" };
 
+/** A record that was found in the index and is not read yet. Valid until it is compacted. */
+export interface RecordRef {
+  readonly key: Key;
+  /** Size of what `read` returns. */
+  sizeBytes(): number;
+  read(): EncodedKeyValue;
+}
+
+/** Makes compaction wait, for about ten seconds at most, before it removes a revision. */
+export interface RevisionPin {
+  /** The wait is over and the revision can no longer be read. */
+  readonly isCompacted: boolean;
+  release(): void;
+}
+
 /** One key's change. `record` is what a watcher sees as `kv`. */
 export interface Change {
   readonly type: "put" | "delete";
@@ -48,7 +64,24 @@ export interface Change {
 /** All changes of one main revision, in order. */
 export interface RevisionChanges {
   readonly revision: number;
+  /** Empty when `unlisted` is set. */
   readonly changes: readonly Change[];
+  /** Set when the changes are too many to hold in memory. */
+  readonly unlisted?: UnlistedChanges;
+}
+
+/** The changes of a large revision, which are only in the store. */
+export interface UnlistedChanges {
+  readonly puts: number;
+  readonly deletes: number;
+  /** Pins the revision until the cursor is closed. */
+  open(): ChangeCursor;
+}
+
+export interface ChangeCursor {
+  /** At most `maxChanges` from position `sub` on; an empty array at the end of the revision. */
+  read(sub: number, maxChanges: number): readonly Change[] | "compacted";
+  close(): void;
 }
 
 /** One mutating request: at most one main revision, sub-revisions in order (AP-05). */
@@ -56,10 +89,14 @@ export interface WriteTransaction {
   /** The revision that reads inside see as current: the new one once something changed. */
   readonly revision: number;
   range(query: RangeQuery): RangeOutcome;
-  /** `prev` is asked for only when needed: reading it costs a store access. */
+  /** As `Store.locate` and `Store.count`, with this transaction's writes. */
+  locate(query: RangeQuery): RecordRef[];
+  count(query: RangeQuery): number;
   put(key: Key, value: Buffer, lease: bigint): void;
-  /** Deletes and returns the keys, in order; empty = no new revision. */
-  deleteRange(key: Key, rangeEnd: Key): Key[];
+  /** Deletes the first `keysMax` keys of the range, or all, and returns them in order. */
+  deleteRange(key: Key, rangeEnd: Key, keysMax?: number): Key[];
+  /** Deletes the keys attached to a lease, in key order. */
+  deleteLeased(lease: bigint, budget: WorkBudget): Sliced<void>;
   /** Publishes; returns the changes, undefined when nothing changed. */
   end(): RevisionChanges | undefined;
 }
@@ -100,6 +137,16 @@ export interface Store {
   /** Keys that are not deleted at the current revision. */
   readonly keyCount: number;
   range(query: RangeQuery): RangeOutcome;
+  /**
+   * The first `query.limit` records of a range, unread and uncounted. The caller makes sure that
+   * the revision exists and is not compacted, or is pinned.
+   */
+  locate(query: RangeQuery): RecordRef[];
+  /** Keys in a range, under the same conditions as `locate`. */
+  count(query: RangeQuery): number;
+  pin(revision: number): RevisionPin;
+  /** The keys attached to a lease; undefined when they are more than `keysMax`. */
+  leasedKeys(lease: bigint, keysMax?: number): Key[] | undefined;
   openRange(query: RangeQuery): RangeCursor | "compacted" | "future";
   /** The live record of one key at a revision (0 = current); undefined when there is none. */
   get(key: Key, revision: number): EncodedKeyValue | undefined;
@@ -114,9 +161,10 @@ export interface Store {
   readonly isCompacting: boolean;
   /**
    * History for watchers: changes with lo <= revision, whole revisions, at most about `maxChanges`
-   * and CHANGES_BYTES_MAX. "compacted" when `lo` is below the compact revision.
+   * and CHANGES_BYTES_MAX. "compacted" when `lo` is below the compact revision. The list ends
+   * before a revision of more than LISTED_CHANGES_MAX changes; "large" when that comes first.
    */
-  changesFrom(lo: number, maxChanges: number): RevisionChanges[] | "compacted";
+  changesFrom(lo: number, maxChanges: number): RevisionChanges[] | "compacted" | "large";
   /** The same from change `sub` of revision `main` on, ending anywhere, inside a revision too. */
   changesWithin(main: number, sub: number, maxChanges: number): RevisionChanges[] | "compacted";
   /**

@@ -1,6 +1,8 @@
 import type { Backend } from "../backend/index.ts";
-import { assert, type Key } from "../base/index.ts";
+import { assert, type Key, type Sliced, type WorkBudget } from "../base/index.ts";
 import { borrowKeyValue } from "../wire/index.ts";
+import { sortedSlotsOf } from "./leased-slots.ts";
+import { LISTED_CHANGES_MAX } from "./limits.ts";
 import { PutChange } from "./put-change.ts";
 import { isEmptySpan, spanOf } from "./range.ts";
 import { deletedRecord, tombstoneRecord } from "./records.ts";
@@ -8,8 +10,10 @@ import { revisionKey } from "./revision.ts";
 import { type KeyIndex, LATEST } from "./key-index.ts";
 import type {
   Change,
+  ChangeCursor,
   RangeOutcome,
   RangeQuery,
+  RecordRef,
   RevisionChanges,
   WriteTransaction,
 } from "./types.ts";
@@ -23,7 +27,11 @@ export interface TransactionHost {
   readonly index: KeyIndex;
   readonly currentRevision: number;
   rangeAt(query: RangeQuery, currentRevision: number): RangeOutcome;
-  endTransaction(changes: RevisionChanges | undefined): void;
+  locateAt(query: RangeQuery, currentRevision: number): RecordRef[];
+  countAt(query: RangeQuery, currentRevision: number): number;
+  openChanges(revision: number): ChangeCursor;
+  /** `changeCount` 0: the transaction made no revision. */
+  endTransaction(changeCount: number): void;
 }
 
 /** Writes go to index and backend at once: what could refuse a request was checked before. */
@@ -31,7 +39,10 @@ export class StoreTransaction implements WriteTransaction {
   readonly #host: TransactionHost;
   /** The revision that this transaction makes, if it changes anything. */
   readonly #main: number;
+  /** Empty again once there are more than LISTED_CHANGES_MAX. */
   #changes: Change[] = NO_CHANGES;
+  #count = 0;
+  #puts = 0;
   #isOpen = true;
 
   constructor(host: TransactionHost) {
@@ -40,18 +51,26 @@ export class StoreTransaction implements WriteTransaction {
   }
 
   get revision(): number {
-    return this.#changes.length === 0 ? this.#main - 1 : this.#main;
+    return this.#count === 0 ? this.#main - 1 : this.#main;
   }
 
   range(query: RangeQuery): RangeOutcome {
     return this.#host.rangeAt(query, this.revision);
   }
 
+  locate(query: RangeQuery): RecordRef[] {
+    return this.#host.locateAt(query, this.revision);
+  }
+
+  count(query: RangeQuery): number {
+    return this.#host.countAt(query, this.revision);
+  }
+
   put(key: Key, value: Buffer, lease: bigint): void {
     assert(this.#isOpen, "a transaction is open while it writes");
     const { index, backend } = this.#host;
     const main = this.#main;
-    const sub = this.#changes.length;
+    const sub = this.#count;
     index.put(key, main, sub, lease);
     const pair = {
       key,
@@ -62,10 +81,11 @@ export class StoreTransaction implements WriteTransaction {
       lease,
     };
     backend.put("key", revisionKey(main, sub, false), borrowKeyValue(pair));
-    this.#add(new PutChange(pair, sub));
+    this.#puts += 1;
+    if (this.#counted()) this.#list(new PutChange(pair, sub));
   }
 
-  deleteRange(key: Key, rangeEnd: Key): Key[] {
+  deleteRange(key: Key, rangeEnd: Key, keysMax = Number.POSITIVE_INFINITY): Key[] {
     assert(this.#isOpen, "a transaction is open while it writes");
     const { index } = this.#host;
     const span = spanOf(key, rangeEnd);
@@ -77,33 +97,54 @@ export class StoreTransaction implements WriteTransaction {
     if (isEmptySpan(span)) return keys;
     index.walk(span.lo, span.hi, LATEST, (found) => {
       keys.push(found);
-      return true;
+      return keys.length < keysMax;
     });
     for (const found of keys) this.#delete(found);
     return keys;
   }
 
+  *deleteLeased(lease: bigint, budget: WorkBudget): Sliced<void> {
+    assert(this.#isOpen, "a transaction is open while it writes");
+    const { slots } = this.#host.index;
+    for (const slot of yield* sortedSlotsOf(slots, lease, budget)) {
+      this.#delete(slots.key(slot));
+      if (budget.spend(1)) yield;
+    }
+  }
+
   end(): RevisionChanges | undefined {
     assert(this.#isOpen, "a transaction ends once");
     this.#isOpen = false;
-    const isChanged = this.#changes.length > 0;
-    const changes = isChanged ? { revision: this.#main, changes: this.#changes } : undefined;
-    this.#host.endTransaction(changes);
-    return changes;
+    const host = this.#host;
+    const revision = this.#main;
+    host.endTransaction(this.#count);
+    if (this.#count === 0) return undefined;
+    if (this.#count <= LISTED_CHANGES_MAX) return { revision, changes: this.#changes };
+    const counts = { puts: this.#puts, deletes: this.#count - this.#puts };
+    const unlisted = { ...counts, open: () => host.openChanges(revision) };
+    return { revision, changes: NO_CHANGES, unlisted };
   }
 
   #delete(key: Key): boolean {
     const { index, backend } = this.#host;
     const main = this.#main;
-    const sub = this.#changes.length;
+    const sub = this.#count;
     if (!index.tombstone(key, main, sub)) return false;
     backend.put("key", revisionKey(main, sub, true), tombstoneRecord(key));
-    this.#add({ type: "delete", key, record: deletedRecord(key, main), sub });
+    if (this.#counted()) this.#list({ type: "delete", key, record: deletedRecord(key, main), sub });
     return true;
   }
 
+  /** Counts a change; false when the revision is too large for its changes to be listed. */
+  #counted(): boolean {
+    this.#count += 1;
+    if (this.#count <= LISTED_CHANGES_MAX) return true;
+    this.#changes = NO_CHANGES;
+    return false;
+  }
+
   /** A list that grows takes room for 17 at once, and most transactions change one key. */
-  #add(change: Change): void {
+  #list(change: Change): void {
     if (this.#changes === NO_CHANGES) this.#changes = [change];
     else this.#changes.push(change);
   }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { executeRange, executeReadTxn } from "../apply/index.ts";
+import { DEFAULT_APPLY_SETTINGS, executeRange, startReadTxn } from "../apply/index.ts";
 import { MemoryBackend } from "../backend/index.ts";
-import { Prng } from "../base/index.ts";
+import { Prng, SlicedTask } from "../base/index.ts";
 import { Code, errors } from "../errors/index.ts";
 import { openStore, type RangeQuery } from "../mvcc/index.ts";
 import {
@@ -18,6 +18,8 @@ import {
   type TxnResponse,
 } from "../wire/index.ts";
 import { Desk, seen } from "./fixture.test.ts";
+
+const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };
 
 /** A desk before a store with `keys` keys, which notes what is read of it in one go. */
 async function openDesk(keys: number) {
@@ -40,7 +42,7 @@ async function openDesk(keys: number) {
   };
   Object.assign(member, {
     openRange: store.openRange.bind(store),
-    readTxn: (request: TxnRequest) => executeReadTxn(store, request),
+    readTxn: (request: TxnRequest) => startReadTxn(store, request, SMALL_SLICES),
   });
   return { desk, store, whole, prng };
 }
@@ -90,7 +92,7 @@ test("txn: ranges of many keys → read in slices, all of one moment (TX-12)", a
   const ranges = Array.from({ length: 5 }, () => randomRequest(prng, store.currentRevision));
   const success = ranges.map((range) => ({ kind: "range" as const, range }));
   const request = { compare: [], success, failure: [] };
-  const wanted = executeReadTxn(store, request);
+  const wanted = SlicedTask.finish(startReadTxn(store, request));
   assert.ok(!("code" in wanted));
   const answers: Buffer[] = [];
   // While they are read, a write a turn.
@@ -151,30 +153,24 @@ test("range: the member comes into doubt half way → the rest is refused (BT-f3
   }
 });
 
-// A small read-only transaction could ask for the whole store 128 times over: its answer was put
-// together, however large, before it was refused for its size.
-test("txn: ranges of more than an answer may hold → refused before all is read (FR-02)", async () => {
-  const desk = new Desk();
-  const value = Buffer.alloc(100 * 1024 * 1024);
-  let reads = 0;
-  const openRange = () => {
-    let left = 10;
-    const next = () => {
-      if (left === 0) return [];
-      left -= 1;
-      reads += 1;
-      return [value];
-    };
-    return { next, count: () => 10, close: () => undefined };
-  };
-  const readTxn = () => ({ revision: 42, succeeded: true, responses: [] });
-  Object.assign(desk.member, { openRange, readTxn });
-  const range = { ...emptyRangeRequest(), key: "k", rangeEnd: "l" };
-  const success = Array.from({ length: 10 }, () => ({ kind: "range" as const, range }));
-  const request = marshal(encodeTxnRequest, { compare: [], success, failure: [] });
-  const codes: number[] = [];
-  desk.client.unary("/etcdserverpb.KV/Txn", request, (code) => void codes.push(code));
-  for (let turns = 0; codes.length === 0 && turns < 50; turns += 1) await desk.settle();
-  assert.deepEqual(codes, [Code.RESOURCE_EXHAUSTED]);
-  assert.equal(reads, 21);
+// A small read-only transaction could ask for the same large value thousands of times: its answer
+// was put together, however large, before it was refused for its size.
+test("txn: more than a response may hold → refused before any record is read (FR-02)", async () => {
+  const { desk, store } = await openDesk(0);
+  const tx = store.begin();
+  tx.put("large", Buffer.alloc(20 * 1024 * 1024), 0n);
+  tx.end();
+  store.backend.get = () => assert.fail("a record was read");
+  for (const rangeEnd of ["", "m"]) {
+    const range = { ...emptyRangeRequest(), key: "large", rangeEnd };
+    const success = Array.from({ length: 128 }, () => ({ kind: "range" as const, range }));
+    const request = marshal(encodeTxnRequest, { compare: [], success, failure: [] });
+    const ends: string[] = [];
+    desk.client.unary("/etcdserverpb.KV/Txn", request, (code, message) => {
+      ends.push(`${code} ${message.replace(/\(\d+/, "(N")}`);
+    });
+    for (let turns = 0; ends.length === 0 && turns < 50; turns += 1) await desk.settle();
+    const text = "grpc: trying to send message larger than max (N vs. 2147483647)";
+    assert.deepEqual(ends, [`${Code.RESOURCE_EXHAUSTED} ${text}`]);
+  }
 });

@@ -1,9 +1,9 @@
 /**
- * Ranges that need their whole result before the first record: sorted, filtered, or in a
- * transaction. They are read at one revision in slices between which the loop runs, and only the
- * records that the answers will hold are kept. The answers are those of apply's `executeRange`.
+ * Ranges that need their whole result before the first record: sorted or filtered ones. They are
+ * read at one revision in slices between which the loop runs, and only the records that the answers
+ * will hold are kept. The answers are those of apply's `executeRange`.
  */
-import { isWanted, withoutValue } from "../apply/index.ts";
+import { hasRevisionFilter, isWanted, Ranking, withoutValue } from "../apply/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
 import type { ServerStream } from "../grpc/index.ts";
 import type { RangeCursor } from "../mvcc/index.ts";
@@ -15,43 +15,27 @@ import {
   SortTarget,
 } from "../wire/index.ts";
 import { attemptNext, failCall, refuseCall, type RpcContext } from "./context.ts";
-import { Ranking } from "./ranking.ts";
-import { hasRevisionFilter } from "./validate.ts";
 
 /** Of one turn: about 0.5 ms, so that many such ranges at once still leave room for others. */
 const SLICE_RECORDS = 128;
 const SLICE_BYTES = 256 * 1024;
 
-/** `done` gets the answers in the order of `requests`, all of one moment. */
-export function gatherRanges(
+export function gatherRange(
   context: RpcContext,
   call: ServerStream,
-  requests: readonly RangeRequest[],
-  done: (responses: RangeResponse[]) => void,
+  request: RangeRequest,
+  done: (response: RangeResponse) => void,
 ): void {
   if (call.isOver) return;
-  const gatherings: Gathering[] = [];
-  call.atEnd(() => {
-    for (const gathering of gatherings) gathering.close();
-  });
-  const revision = context.member.currentRevision;
-  for (const request of requests) {
-    const gathering = openGathering(context, request, revision);
-    if ("code" in gathering) return refuseCall(context, call, gathering);
-    gatherings.push(gathering);
-  }
-  let at = 0;
+  const gathering = openGathering(context, request, context.member.currentRevision);
+  if ("code" in gathering) return refuseCall(context, call, gathering);
+  call.atEnd(() => gathering.close());
   const step = (): void => {
     if (call.isOver) return;
-    const gathering = gatherings[at];
-    if (gathering === undefined) return done(gatherings.map(({ response }) => response));
     const state = gathering.step();
     if (state === "compacted") return failCall(call, errors.Compacted);
-    // Each may hold the whole store.
-    if (!call.canSend(gatherings.reduce((sum, { keptBytes }) => sum + keptBytes, 0))) return;
-    if (state === "more") return context.timers.soon(() => attemptNext(context, call, step));
-    at += 1;
-    if (at === gatherings.length) return step();
+    if (!call.canSend(gathering.keptBytes)) return;
+    if (state === "done") return done(gathering.response);
     context.timers.soon(() => attemptNext(context, call, step));
   };
   step();
@@ -90,7 +74,7 @@ class Gathering {
   readonly #limit: number;
   readonly #isFiltered: boolean;
   /** Undefined when records come in the order of the answer. */
-  readonly #ranking: Ranking | undefined;
+  readonly #ranking: Ranking<EncodedKeyValue> | undefined;
   #isCounted = false;
   #isRead = false;
   #found = 0;
@@ -139,7 +123,7 @@ class Gathering {
     this.#found += 1;
     this.response.more = this.#found > this.#limit;
     if (this.#ranking !== undefined) {
-      this.keptBytes += kv.length - (this.#ranking.add(kv)?.length ?? 0);
+      this.keptBytes += kv.length - (this.#ranking.add(kv, kv)?.length ?? 0);
     } else if (!this.response.more) {
       this.keptBytes += kv.length;
       this.response.kvs.push(kv);

@@ -3,7 +3,8 @@
  * small object each and nothing else; a large range is streamed (large-range.ts).
  */
 import { type EtcdError, errors } from "../errors/index.ts";
-import type { ApplyResponse } from "../apply/index.ts";
+import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome } from "../apply/index.ts";
+import { SlicedTask } from "../base/index.ts";
 import type { Method, ServerStream } from "../grpc/index.ts";
 import type { Waiter } from "../member/index.ts";
 import {
@@ -28,13 +29,14 @@ import {
 import {
   answering,
   attempt,
+  attemptNext,
   failCall,
   failThrown,
   headerOf,
   refuseCall,
   type RpcContext,
 } from "./context.ts";
-import { gatherRanges } from "./gather-range.ts";
+import { gatherRange } from "./gather-range.ts";
 import { isStreamable, serveLargeRange } from "./large-range.ts";
 import { serveRangeStream } from "./range-stream.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validate.ts";
@@ -95,6 +97,8 @@ class WriteCall implements Waiter<ApplyResponse> {
       }
       case "txn":
         return respondTxn(this.#context, call, response.txn);
+      case "responseTooLarge":
+        return failCall(call, response.error);
       default:
         return failCall(call, errors.Stopped);
     }
@@ -154,7 +158,7 @@ function serveRange(context: RpcContext, call: ServerStream, request: RangeReque
   const isOfMany = request.rangeEnd.length > 0 && !request.countOnly;
   if (isOfMany && isStreamable(request)) return serveLargeRange(context, call, request);
   if (isOfMany) {
-    return gatherRanges(context, call, [request], ([gathered]) =>
+    return gatherRange(context, call, request, (gathered) =>
       serveLargeRange(context, call, request, gathered),
     );
   }
@@ -171,7 +175,7 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeTxnRequest(bytes);
   const refusal = checkTxn(request, context.txnOpsMax);
   if (refusal !== undefined) return failCall(call, refusal);
-  if (!isReadOnly(request)) {
+  if (!isReadOnlyTxn(request)) {
     context.member.propose({ kind: "txn", txn: request }, new WriteCall(context, call));
     return;
   }
@@ -181,39 +185,22 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 }
 
 function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
-  const isBrief = isBriefBranch(request.success) && isBriefBranch(request.failure);
-  // Otherwise its comparisons, which say what is to be read, and whether that may be.
-  const asked = isBrief
-    ? request
-    : {
-        compare: request.compare,
-        success: request.success.map(firstKeyOf),
-        failure: request.failure.map(firstKeyOf),
-      };
-  const response = context.member.kv.readTxn(asked);
-  if ("code" in response) return refuseCall(context, call, response);
-  if (isBrief) return respondTxn(context, call, response);
-  const branch = response.succeeded ? request.success : request.failure;
-  const ranges = branch.flatMap((op) => (op.kind === "range" ? [op.range] : []));
-  gatherRanges(context, call, ranges, (gathered) => {
-    response.responses = gathered.map((range) => ({ kind: "range", range }));
-    respondTxn(context, call, response);
-  });
+  if (call.isOver) return;
+  const answer = (outcome: ReadTxnOutcome): void =>
+    "code" in outcome ? refuseCall(context, call, outcome) : respondTxn(context, call, outcome);
+  const started = context.member.kv.readTxn(request);
+  if (!(started instanceof SlicedTask)) return answer(started);
+  call.atEnd(() => started.cancel());
+  const step = (): void => {
+    if (call.isOver) return;
+    const outcome = started.step();
+    if (outcome === undefined) later();
+    else answer(outcome);
+  };
+  const later = (): void => context.timers.soon(() => attemptNext(context, call, step));
+  later();
 }
 
-/** Points, and counts of the present: the past is counted key by key. */
-function isBriefBranch(ops: readonly RequestOp[]): boolean {
-  const isBrief = ({ rangeEnd, countOnly, revision }: RangeRequest): boolean =>
-    rangeEnd === "" || (countOnly && revision <= 0);
-  return ops.every((op) => op.kind === "range" && isBrief(op.range));
-}
-
-function firstKeyOf(op: RequestOp): RequestOp {
-  if (op.kind !== "range") return op;
-  return { kind: "range", range: { ...op.range, rangeEnd: "", countOnly: true } };
-}
-
-/** A small request may ask for the same large value thousands of times. */
 function respondTxn(context: RpcContext, call: ServerStream, response: TxnResponse): void {
   const { member, writer } = context;
   const header = headerOf(member, response.revision);
@@ -229,12 +216,6 @@ function mustWait(context: RpcContext, call: ServerStream, again: () => void): b
   if (call.hasRoom()) return false;
   call.onDrain = () => attempt(context, call, again);
   return true;
-}
-
-/** Only top-level ranges; a nested transaction goes through the log (TX-12). */
-function isReadOnly(request: TxnRequest): boolean {
-  const isRange = (op: RequestOp) => op.kind === "range";
-  return request.success.every(isRange) && request.failure.every(isRange);
 }
 
 function isSerializable(request: TxnRequest): boolean {

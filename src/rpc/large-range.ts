@@ -4,6 +4,7 @@
  * the sizes, once to send. Each walk goes in slices and lets the event loop run between them, so
  * neither memory nor anybody else's latency follows the size of the answer.
  */
+import { hasRevisionFilter } from "../apply/index.ts";
 import type { ServerStream } from "../grpc/index.ts";
 import type { RangeCursor } from "../mvcc/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
@@ -21,7 +22,6 @@ import {
 } from "../wire/index.ts";
 import { attemptNext, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
 import { ListCursor } from "./list-cursor.ts";
-import { hasRevisionFilter } from "./validate.ts";
 
 /** An answer up to this size is built at once. */
 const RANGE_BYTES_WHOLE = 512 * 1024;

@@ -2,6 +2,7 @@
  * KV.RangeStream (surface 2.2): one range in many messages, each sent as it is read. Merging all
  * messages gives the answer that a unary Range would have given.
  */
+import { hasRevisionFilter } from "../apply/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
 import type { ServerStream } from "../grpc/index.ts";
 import type { RangeCursor } from "../mvcc/index.ts";
@@ -16,7 +17,7 @@ import {
   sizeFramedPair,
 } from "../wire/index.ts";
 import { answering, attempt, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
-import { checkRange, hasRevisionFilter } from "./validate.ts";
+import { checkRange } from "./validate.ts";
 
 /** Records in the first message; doubled and halved after it by size (RS-03). */
 const FIRST_CHUNK_RECORDS = 10;

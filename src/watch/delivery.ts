@@ -5,6 +5,8 @@
  * whose cursor lies inside the batch.
  */
 import {
+  type ChangeRef,
+  type CollectedEvents,
   encodeAll,
   type EventList,
   type EventPart,
@@ -17,13 +19,13 @@ import type { WatchedStore } from "./types.ts";
 
 export class Delivery {
   readonly #store: WatchedStore;
-  /** Of events that are looked at more closely by who sends fragments. */
-  readonly #largeBytes: number;
+  /** From this size on, events go out in fragments to a watch that accepts them. */
+  readonly fragmentedBytes: number;
   eventsSent = 0;
 
   constructor(store: WatchedStore, fragmentBytesMax: number) {
     this.#store = store;
-    this.#largeBytes = Math.min(fragmentBytesMax - OVERHEAD_BYTES, RESPONSE_BYTES_TARGET);
+    this.fragmentedBytes = Math.min(fragmentBytesMax - OVERHEAD_BYTES, RESPONSE_BYTES_TARGET);
   }
 
   /**
@@ -43,28 +45,45 @@ export class Delivery {
     }
     const { stream } = watch;
     const { parts } = rest;
-    watch.wasActive = true;
-    watch.isProgressDue = false;
     const last = parts.length - 1;
     for (let at = 0; at <= last; at += 1) {
       const part = parts[at] as EventPart;
       const partRevision = at === last ? revision : part.lastRevision;
       // Before the cursor moves: the store may throw.
       const whole = this.#whole(watch, part, rest);
-      watch.nextRevision = partRevision + 1;
-      if (stream.sentRevision < partRevision) stream.sentRevision = partRevision;
-      this.eventsSent += part.refs.length;
-      if (whole === undefined) stream.beginFragments(watch, part.refs, partRevision);
-      else if (!stream.sink.events(watch.id, partRevision, whole, false)) stream.hasRoom = false;
+      this.#respond(watch, part.refs[0] as ChangeRef, part.refs.length, whole, partRevision);
       if (watch.isClosed) return true;
       if (stream.isBlocked) return at === last;
     }
     return true;
   }
 
+  /** Sends what `watch` sees of a large revision, under the same conditions as `send`. */
+  sendCollected(watch: Watch, { first, count, whole }: CollectedEvents): void {
+    this.#respond(watch, first, count, whole, first.revision);
+  }
+
+  /** One response of `count` events, after which all up to `revision` is sent. */
+  #respond(
+    watch: Watch,
+    first: ChangeRef,
+    count: number,
+    whole: Buffer | undefined,
+    revision: number,
+  ): void {
+    const { stream } = watch;
+    watch.wasActive = true;
+    watch.isProgressDue = false;
+    watch.nextRevision = revision + 1;
+    if (stream.sentRevision < revision) stream.sentRevision = revision;
+    this.eventsSent += count;
+    if (whole === undefined) stream.beginFragments(watch, first, count, revision);
+    else if (!stream.sink.events(watch.id, revision, whole, false)) stream.hasRoom = false;
+  }
+
   /** The events of `part` in one piece; undefined when they are to go out in fragments. */
   #whole(watch: Watch, part: EventPart, list: EventList): Buffer | undefined {
-    const isLarge = part.refs.length > 1 && part.bytes >= this.#largeBytes;
+    const isLarge = part.refs.length > 1 && part.bytes >= this.fragmentedBytes;
     if (isLarge && watch.isFragmenting) return undefined;
     return (part.encoded ??= encodeAll(part.refs, this.#store, list.hasPrevKv));
   }

@@ -67,6 +67,14 @@ export interface EventList {
   readonly parts: readonly EventPart[];
 }
 
+/** What a watch sees of one large revision. */
+export interface CollectedEvents {
+  readonly first: ChangeRef;
+  readonly count: number;
+  /** Undefined when they are to be sent in fragments. */
+  readonly whole: Buffer | undefined;
+}
+
 /** `refs` is not empty and in order. */
 export function listEvents(
   refs: readonly ChangeRef[],

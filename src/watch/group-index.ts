@@ -43,6 +43,14 @@ export class GroupIndex {
     return shape.end === "" ? this.#points.get(shape.key) : this.#ranges.get(shape.key, shape.end);
   }
 
+  /** Calls `visit` for each group whose range holds `key`. */
+  visit(key: Key, visit: (group: WatchGroup) => void): void {
+    const found: WatchGroup[][] = [];
+    this.#ranges.stab(key, found);
+    this.#points.get(key)?.forEach(visit);
+    for (const groups of found) groups.forEach(visit);
+  }
+
   /** Gives `ref` to each group that sees it; groups that had collected nothing go to `touched`. */
   collect(ref: ChangeRef, touched: WatchGroup[]): void {
     const key = ref.change.key;

@@ -4,7 +4,7 @@
  * everything up to now is compacted, which is no more than housekeeping to its client.
  */
 import type { Key } from "../base/index.ts";
-import type { RevisionChanges } from "../mvcc/index.ts";
+import type { ChangeCursor, RevisionChanges } from "../mvcc/index.ts";
 import type { EncodedKeyValue } from "../wire/index.ts";
 import type { WatchedStore } from "./types.ts";
 
@@ -18,6 +18,8 @@ export class History implements WatchedStore {
   readonly #store: WatchedStore;
   /** By revision, the oldest first. */
   readonly #kept = new Map<number, RevisionChanges>();
+  /** Of the kept revisions whose changes are only in the store: they delay its compaction. */
+  readonly #cursors = new Map<number, ChangeCursor>();
   #bytes = 0;
   /** Watches that are behind, and responses of which fragments are still to come. */
   #readers = 0;
@@ -50,6 +52,8 @@ export class History implements WatchedStore {
   }
 
   clear(): void {
+    for (const cursor of this.#cursors.values()) cursor.close();
+    this.#cursors.clear();
     this.#kept.clear();
     this.#bytes = 0;
   }
@@ -59,13 +63,14 @@ export class History implements WatchedStore {
     return revision >= this.#store.compactRevision || this.#kept.has(revision);
   }
 
-  changesFrom(lo: number, maxChanges: number): RevisionChanges[] | "compacted" {
+  changesFrom(lo: number, maxChanges: number): RevisionChanges[] | "compacted" | "large" {
     let changes = this.#kept.get(lo);
     if (changes === undefined) return this.#store.changesFrom(lo, maxChanges);
     const found: RevisionChanges[] = [];
     let count = 0;
     let bytes = 0;
     while (changes !== undefined && count < maxChanges && bytes < SLICE_BYTES) {
+      if (changes.unlisted !== undefined) return found.length === 0 ? "large" : found;
       found.push(changes);
       count += changes.changes.length;
       bytes += bytesOf(changes);
@@ -88,18 +93,32 @@ export class History implements WatchedStore {
     const kept = this.#kept.get(main);
     if (kept === undefined) return this.#store.changesWithin(main, sub, maxChanges);
     // The `sub` of a change is its position: a revision is kept whole.
-    if (sub >= kept.changes.length) return this.changesWithin(main + 1, 0, maxChanges);
-    return [{ revision: main, changes: kept.changes.slice(sub, sub + maxChanges) }];
+    const changes =
+      this.#cursors.get(main)?.read(sub, maxChanges) ?? kept.changes.slice(sub, sub + maxChanges);
+    if (changes === "compacted") {
+      this.#drop(kept);
+      return changes;
+    }
+    if (changes.length > 0) return [{ revision: main, changes }];
+    return this.changesWithin(main + 1, 0, maxChanges);
   }
 
   #keep(changes: RevisionChanges): void {
     this.#kept.set(changes.revision, changes);
     this.#bytes += bytesOf(changes);
-    for (const [revision, oldest] of this.#kept) {
+    if (changes.unlisted !== undefined)
+      this.#cursors.set(changes.revision, changes.unlisted.open());
+    for (const oldest of this.#kept.values()) {
       if (this.#bytes <= KEPT_BYTES_MAX && this.#kept.size <= KEPT_REVISIONS_MAX) return;
-      this.#kept.delete(revision);
-      this.#bytes -= bytesOf(oldest);
+      this.#drop(oldest);
     }
+  }
+
+  #drop(changes: RevisionChanges): void {
+    this.#cursors.get(changes.revision)?.close();
+    this.#cursors.delete(changes.revision);
+    this.#kept.delete(changes.revision);
+    this.#bytes -= bytesOf(changes);
   }
 }
 

@@ -57,6 +57,7 @@ class Hub implements WatchHub, StreamHost {
     );
     this.#laggards = new Laggards({
       history: this.#history,
+      index: this.#index,
       delivery: this.#delivery,
       fragments: new Fragments(this.#history, options.fragmentBytesMax),
       handedRevision: () => this.#live.handedRevision,

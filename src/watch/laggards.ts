@@ -11,7 +11,9 @@ import type { RevisionChanges } from "../mvcc/index.ts";
 import type { Delivery } from "./delivery.ts";
 import { type ChangeRef, EventLists, refsOf } from "./events.ts";
 import type { FragmentedResponse, Fragments } from "./fragments.ts";
+import type { GroupIndex } from "./group-index.ts";
 import type { History } from "./history.ts";
+import { LargeRevision } from "./large-revision.ts";
 import type { HubStream } from "./stream.ts";
 import type { Watch, WatchGroup } from "./watch.ts";
 
@@ -30,12 +32,15 @@ interface Round {
   readonly refsByKey: Map<Key, ChangeRef[]>;
   readonly refsByGroup: Map<WatchGroup, readonly ChangeRef[]>;
   readonly shared: EventLists;
+  /** Set instead of `refs` when revision `hi` is too large to read at once. */
+  readonly large: LargeRevision | undefined;
   /** Streams still to be served in this round, the next one last. */
   readonly streams: HubStream[];
 }
 
 export interface LaggardsOptions {
   readonly history: History;
+  readonly index: GroupIndex;
   readonly delivery: Delivery;
   readonly fragments: Fragments;
   /** A watch whose cursor is beyond this sees all that is still to come through the live queue. */
@@ -44,6 +49,7 @@ export interface LaggardsOptions {
 
 export class Laggards {
   readonly #history: History;
+  readonly #index: GroupIndex;
   readonly #delivery: Delivery;
   readonly #fragments: Fragments;
   readonly #handedRevision: () => number;
@@ -54,6 +60,7 @@ export class Laggards {
 
   constructor(options: LaggardsOptions) {
     this.#history = options.history;
+    this.#index = options.index;
     this.#delivery = options.delivery;
     this.#fragments = options.fragments;
     this.#handedRevision = options.handedRevision;
@@ -84,6 +91,10 @@ export class Laggards {
         const opened = this.#open();
         if (opened === 0) return work;
         work += opened;
+        continue;
+      }
+      if (this.#round.large?.isRead === false) {
+        work += this.#readLarge(this.#round, this.#round.large);
         continue;
       }
       const stream = this.#round.streams[this.#round.streams.length - 1];
@@ -122,26 +133,56 @@ export class Laggards {
       }
       return work;
     }
+    if (slice === "large") return work + this.#openLarge(stream, lo);
     const refs = refsOf(slice);
-    this.#round = {
-      lo,
-      hi: slice[slice.length - 1]?.revision ?? this.#history.currentRevision,
-      refs,
-      refsByKey: new Map(),
-      refsByGroup: new Map(),
-      shared: new EventLists(this.#history),
-      streams: [...this.#queue],
-    };
-    for (const ref of refs) addTo(this.#round.refsByKey, ref);
+    const hi = slice[slice.length - 1]?.revision ?? this.#history.currentRevision;
+    this.#round = this.#newRound(lo, hi, refs, undefined);
     this.#adaptSlice(slice);
     return work + refs.length;
+  }
+
+  #newRound(lo: number, hi: number, refs: ChangeRef[], large: LargeRevision | undefined): Round {
+    const refsByKey = new Map<Key, ChangeRef[]>();
+    for (const ref of refs) addTo(refsByKey, ref);
+    const shared = new EventLists(this.#history);
+    const streams = [...this.#queue];
+    return { lo, hi, refs, refsByKey, refsByGroup: new Map(), shared, large, streams };
+  }
+
+  /** Starts a round for the first revision from `lo` on, which is large. */
+  #openLarge(first: HubStream, lo: number): number {
+    const slice = this.#history.changesWithin(lo, 0, 1);
+    const revision = slice === "compacted" ? undefined : slice[0]?.revision;
+    // The stream's next turn cancels the watches that have lost their history.
+    if (revision === undefined) return 1;
+    const watches = [first, ...this.#queue]
+      .flatMap(({ behind }) => behind)
+      .filter(({ nextRevision }) => nextRevision >= lo && nextRevision <= revision);
+    const large = new LargeRevision({
+      store: this.#history,
+      index: this.#index,
+      revision,
+      watches,
+      fragmentedBytes: this.#delivery.fragmentedBytes,
+    });
+    this.#round = this.#newRound(lo, revision, [], large);
+    return 1 + watches.length / 16;
+  }
+
+  #readLarge(round: Round, large: LargeRevision): number {
+    // If the store throws, the round starts again from its beginning.
+    this.#round = undefined;
+    const work = large.read();
+    if (work === "compacted") return 1;
+    this.#round = round;
+    return work;
   }
 
   #goOn(stream: HubStream, response: FragmentedResponse): number {
     if (!stream.hasRoom) return 1;
     // As above.
     this.enqueue(stream);
-    return 1 + this.#fragments.send(response) / 16;
+    return 1 + this.#fragments.send(response);
   }
 
   #adaptSlice(slice: readonly RevisionChanges[]): void {
@@ -165,6 +206,7 @@ export class Laggards {
       const watch = behind[at];
       if (watch === undefined) continue;
       if (watch.nextRevision < round.lo || watch.nextRevision > round.hi) continue;
+      if (round.large?.covers(watch) === false) continue;
       // What is served is out of the round's reach, so a stream left here is taken up again.
       if (work >= workMax) return work;
       work += this.#serveWatch(watch, round);
@@ -177,8 +219,10 @@ export class Laggards {
   #serveWatch(watch: Watch, round: Round): number {
     const { group } = watch;
     const refs = this.#refsFor(group, round);
+    const collected = round.large?.eventsOf(watch);
     let isDone = true;
-    if (refs.length === 0) watch.nextRevision = round.hi + 1;
+    if (collected !== undefined) this.#delivery.sendCollected(watch, collected);
+    else if (refs.length === 0) watch.nextRevision = round.hi + 1;
     else {
       const list = round.shared.of(refs, group.shape.hasPrevKv);
       isDone = this.#delivery.send(watch, list, round.hi);
@@ -188,7 +232,7 @@ export class Laggards {
       watch.nextRevision = this.#history.nextChange(key, end, watch.nextRevision);
       this.#settleWatch(watch);
     }
-    return 1 + refs.length / 16;
+    return 1 + (collected?.count ?? refs.length) / 16;
   }
 
   #refsFor(group: WatchGroup, round: Round): readonly ChangeRef[] {

@@ -64,6 +64,7 @@ export class LiveQueue {
   /** Whether there is room; without it the caller must `reset`. */
   push(changes: RevisionChanges): boolean {
     this.#pending.push(changes);
+    if (changes.unlisted !== undefined) return false;
     this.pendingChanges += changes.changes.length;
     for (const change of changes.changes) this.#pendingBytes += change.record.length;
     return this.pendingChanges <= PENDING_CHANGES_MAX && this.#pendingBytes <= PENDING_BYTES_MAX;

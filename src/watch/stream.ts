@@ -174,10 +174,10 @@ export class HubStream implements WatchStream {
     this.#host.wake(this);
   }
 
-  /** The events `refs` are one response; its fragments leave with the next steps of the hub. */
-  beginFragments(watch: Watch, refs: readonly ChangeRef[], revision: number): void {
-    const { revision: main, change } = refs[0] as ChangeRef;
-    this.fragmented = { watch, revision, eventsLeft: refs.length, main, sub: change.sub };
+  /** Starts a response of `count` events; its fragments leave with the next steps of the hub. */
+  beginFragments(watch: Watch, first: ChangeRef, count: number, revision: number): void {
+    const { revision: main, change } = first;
+    this.fragmented = { watch, revision, eventsLeft: count, main, sub: change.sub };
     this.#host.wake(this);
   }
 

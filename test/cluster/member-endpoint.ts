@@ -1,4 +1,5 @@
 /** Traffic's way to the members of a simulated cluster: requests become operations and reads. */
+import { SlicedTask } from "../../src/base/index.ts";
 import { EtcdError, errors } from "../../src/errors/index.ts";
 import type { ApplyResponse } from "../../src/apply/index.ts";
 import {
@@ -167,7 +168,7 @@ export class MemberEndpoint implements Endpoint {
     if (!operations.every(({ kind }) => kind === "range"))
       return this.#propose({ kind: "txn", txn });
     return this.#read(member, request, () => {
-      const answer = member.kv.readTxn(txn);
+      const answer = SlicedTask.finish(member.kv.readTxn(txn));
       return answer instanceof EtcdError ? answer : txnAnswer(answer);
     });
   }

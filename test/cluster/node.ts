@@ -270,14 +270,15 @@ export class ClusterNode {
     const { machine } = local;
     const medium = this.#serving as MemoryMedium;
     const apply = machine.apply.bind(machine);
+    const applyInSlices = machine.applyInSlices.bind(machine);
     const over = (): void => {
-      machine.apply = apply;
+      machine.applyInSlices = applyInSlices;
       this.isArmed = false;
     };
     this.isArmed = true;
-    machine.apply = (index, term, request, isWaited) => {
+    machine.applyInSlices = (index, term, request, isWaited) => {
       const isOld = index <= machine.appliedIndex;
-      if (isOld || !canGoWrong(request)) return apply(index, term, request, isWaited);
+      if (isOld || !canGoWrong(request)) return applyInSlices(index, term, request, isWaited);
       over();
       this.#strikes.set(medium, { index, effects: undefined });
       this.wasMisled = true;

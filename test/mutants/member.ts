@@ -167,8 +167,8 @@ export const MEMBER: readonly Mutant[] = [
     patches: [
       {
         file: "src/mvcc/restore.ts",
-        search: "if (lease !== 0n) onLease(index.slots.key(slot), lease);",
-        replace: "if (lease === -1n) onLease(index.slots.key(slot), lease);",
+        search: "lease: isTombstone ? 0n : pair.lease,",
+        replace: "lease: 0n,",
       },
     ],
     trial: { kind: "simulate", members: 3, traffic: { profile: "put-delete-lease" } },

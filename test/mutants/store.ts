@@ -158,7 +158,7 @@ export const STORE: readonly Mutant[] = [
       {
         file: "src/apply/txn.ts",
         search: "return checkRange(this.#store, operation.range);",
-        replace: "return this.#isWaited ? checkRange(this.#store, operation.range) : undefined;",
+        replace: "return this.#records && checkRange(this.#store, operation.range);",
       },
     ],
     trial: { kind: "simulate", members: 3, traffic: { profile: "txn" } },

@@ -98,11 +98,11 @@ export const WATCH: readonly Mutant[] = [
     story: "History is read in slices that end in the middle of a transaction.",
     patches: [
       {
-        file: "src/mvcc/store.ts",
-        search: `        if (next !== main) {
-          if (count >= maxChanges || bytes >= CHANGES_BYTES_MAX) return found;`,
-        replace: `        if (count >= maxChanges || bytes >= CHANGES_BYTES_MAX) return found;
-        if (next !== main) {`,
+        file: "src/mvcc/stored-changes.ts",
+        search: `      if (next !== main) {
+        if (count >= maxChanges || bytes >= CHANGES_BYTES_MAX) return found;`,
+        replace: `      if (count >= maxChanges || bytes >= CHANGES_BYTES_MAX) return found;
+      if (next !== main) {`,
       },
     ],
     trial: {

@@ -33,7 +33,7 @@ async function newMachine(): Promise<Machine> {
   const lessor = openLessor(backend);
   const store = await openStore(backend, { yieldToLoop: () => Promise.resolve() });
   const alarms = openAlarms(backend);
-  const machine = createMachine({ backend, store, lessor, alarms, keysOnlyWithLease: false });
+  const machine = createMachine({ backend, store, lessor, alarms });
   for (const id of [1n, 2n, LEARNER]) {
     const peerUrls = [`http://m${id}:2380`];
     machine.putMember({ id, peerUrls, isLearner: id === LEARNER, name: `m${id}`, clientUrls: [] });

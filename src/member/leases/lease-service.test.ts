@@ -28,7 +28,7 @@ function setUp() {
   const answers: unknown[] = [];
   const times: LeaseAnswer = { ttlSeconds: 5, grantedTtlSeconds: 60, keys: [] };
   const service = new LeaseService({
-    state: { current: { lessor } },
+    state: { current: { lessor, leasedKeys: (id) => (id === LEASE ? ["a", "b"] : []) } },
     barrier: {
       get isPrimary() {
         return world.leader === 1n && lessor.isPrimary;
@@ -173,9 +173,7 @@ test("leases: a new leader → every lease has its full time and more (LE-09)", 
 });
 
 test("leases: times → a round of reads first, with the keys when asked for; unknown → -1 (LE-05)", () => {
-  const { service, lessor, answers, rounds, time, waiter } = setUp();
-  lessor.attach(LEASE, "b");
-  lessor.attach(LEASE, "a");
+  const { service, answers, rounds, time, waiter } = setUp();
   time.advance(10_000);
   service.times(LEASE, true, waiter);
   service.times(LEASE, false, waiter);

@@ -1,5 +1,5 @@
 /** Serves lease requests from clients and peers. The leader answers; followers forward to it. */
-import { errors } from "../../errors/index.ts";
+import { Code, EtcdError, errors } from "../../errors/index.ts";
 import type { Clock, Entropy, LeaseAnswer, PeerNetwork, Timers } from "../../io/index.ts";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
@@ -8,8 +8,14 @@ import type { ReadBarrier } from "../replication/read-barrier.ts";
 import type { CurrentState } from "../state/state-ref.ts";
 import type { MemberLeases, Waiter } from "../types.ts";
 
+const TOO_MANY_KEYS = new EtcdError(
+  "TooManyLeaseKeys",
+  Code.RESOURCE_EXHAUSTED,
+  "holdfast: the lease has too many keys to list within the leader's heap; ask without keys",
+);
+
 export interface LeaseServiceOptions {
-  readonly state: CurrentState<"lessor">;
+  readonly state: CurrentState<"lessor" | "leasedKeys">;
   readonly barrier: Pick<ReadBarrier, "isPrimary" | "readIndex">;
   /** After a stall another member may lead, and may have expired the lease (LE-04). */
   readonly stalls: { readonly isLeadershipUnconfirmed: boolean };
@@ -119,10 +125,12 @@ export class LeaseService implements MemberLeases {
     barrier.readIndex({
       done: () => {
         if (!barrier.isPrimary) return waiter.refused(errors.NotPrimaryLessor);
-        const { lessor } = this.#options.state.current;
-        const times = lessor.timeToLive(leaseId, clock.monotonicMs());
+        const { current } = this.#options.state;
+        const keys = withKeys ? current.leasedKeys(leaseId) : [];
+        if (keys === undefined) return waiter.refused(TOO_MANY_KEYS);
+        const times = current.lessor.timeToLive(leaseId, clock.monotonicMs());
         if (times === undefined) waiter.done({ ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] });
-        else waiter.done({ ...times, keys: withKeys ? lessor.keysOf(leaseId) : [] });
+        else waiter.done({ ...times, keys });
       },
       refused: (error) => waiter.refused(error),
     });

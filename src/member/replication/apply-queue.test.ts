@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ApplyOutcome } from "../../apply/index.ts";
+import type { Applying, ApplyOutcome } from "../../apply/index.ts";
+import { type Sliced, SlicedTask } from "../../base/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import { ManualTime } from "../../testing/index.ts";
 import { type Entry, EntryType, marshalRaftRequest, type RaftRequest } from "../../wire/index.ts";
@@ -26,7 +27,7 @@ function entriesOf(count: number, from = 1): Entry[] {
 }
 
 function setUp(
-  apply: (index: number) => ApplyOutcome = () => ({ kind: "leaseCheckpoint" }),
+  apply: (index: number) => Applying = () => ({ kind: "leaseCheckpoint" }),
   isHealable = () => false,
 ) {
   const time = new ManualTime();
@@ -44,6 +45,7 @@ function setUp(
         steps.push(isWaited ? `${index} waited` : `${index}`);
         return apply(index);
       },
+      lastWork: 0,
       applyConfChange: ({ index }) => void steps.push(`conf ${index}`),
       pass: ({ index }) => void steps.push(`pass ${index}`),
       appliedTo: (index) => void steps.push(`to ${index}`),
@@ -256,4 +258,51 @@ test("apply queue: large transactions → a slice ends by what they do, not by t
   const entries = Array.from({ length: 256 }, (_, at) => entryOf(at + 1, data));
   queue.push(entries, () => undefined);
   assert.deepEqual(steps, ["1", "2", "to 2"]);
+});
+
+/** An entry of three slices; `log` gets how it ended. */
+function* largeEntry(log: string[], error?: Error): Sliced<ApplyOutcome> {
+  try {
+    yield;
+    yield;
+    if (error !== undefined) throw error;
+    return { kind: "leaseCheckpoint" };
+  } finally {
+    log.push("ended");
+  }
+}
+
+function withLargeSecond(error?: Error) {
+  const log: string[] = [];
+  const all = setUp((index) =>
+    index === 2 ? SlicedTask.start(largeEntry(log, error)) : { kind: "leaseCheckpoint" },
+  );
+  all.propose(2);
+  all.queue.push(entriesOf(3), () => log.push("done"));
+  return { ...all, log };
+}
+
+test("apply queue: a large entry → finished even if the store is behind, and only then the next", () => {
+  const { queue, steps, answers, store, time } = withLargeSecond();
+  assert.deepEqual([steps, answers], [["1", "2 waited", "to 1"], []]);
+  store.isBehind = true;
+  time.turn();
+  assert.deepEqual([steps.slice(3), answers], [["to 2"], ["2"]]);
+  store.isBehind = false;
+  queue.wake();
+  time.turn();
+  assert.deepEqual(steps.slice(4), ["3", "to 3"]);
+});
+
+test("apply queue: stopped within a large entry → it is canceled, and its waiter is answered", () => {
+  const { queue, answers, log, time, steps } = withLargeSecond();
+  queue.stop();
+  time.turn();
+  assert.deepEqual([answers, log, steps.at(-1)], [["2: Stopped"], ["ended"], "to 1"]);
+});
+
+test("apply queue: a later slice throws → its waiter is answered once, and all stops", () => {
+  const { answers, broken, time } = withLargeSecond(new Error("bad checksum"));
+  time.turn();
+  assert.deepEqual([answers, broken.length], [["2: Stopped"], 1]);
 });

@@ -2,24 +2,35 @@
  * Applies committed entries in order, in bounded slices. The event loop runs between slices, so
  * that heartbeats and clients are not delayed.
  */
-import { ALREADY_APPLIED, type ApplyOutcome } from "../../apply/index.ts";
-import { assert, MalformedError } from "../../base/index.ts";
+import { ALREADY_APPLIED, type Applying, type ApplyOutcome } from "../../apply/index.ts";
+import { assert, MalformedError, SlicedTask } from "../../base/index.ts";
 import { EtcdError, errors } from "../../errors/index.ts";
 import type { Timers } from "../../io/index.ts";
 import { decodeRaftRequest, type Entry, EntryType, type RaftRequest } from "../../wire/index.ts";
 import { APPLY_SLICE_ENTRIES } from "../limits.ts";
-import type { Proposals } from "./proposals.ts";
+import type { Proposal, Proposals } from "./proposals.ts";
 
 /** What becomes of a committed entry. Throws only when the store is broken: then all stops. */
 export interface Applier {
   /** `isWaited`: a client of this member waits for the outcome. */
-  applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): ApplyOutcome;
+  applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): Applying;
+  /** Keys that the last request deleted, compared or read. */
+  readonly lastWork: number;
   /** A change of the configuration: handed over when no crash takes it back. */
   applyConfChange(entry: Entry): void;
   /** An empty entry, or one that cannot be read: it only moves the applied index. */
   pass(entry: Entry): void;
   /** A slice was applied, up to `index`. */
   appliedTo(index: number): void;
+}
+
+/** Keys that cost as much to delete or read as one entry costs to apply. */
+const KEYS_PER_ENTRY = 4;
+
+/** An entry that takes more than one slice. */
+interface LargeEntry {
+  readonly task: SlicedTask<ApplyOutcome>;
+  readonly waiter: Proposal["waiter"] | undefined;
 }
 
 interface Batch {
@@ -48,6 +59,8 @@ export class ApplyQueue {
   #isStopped = false;
   /** What the present slice may still do: entries, and the operations of transactions. */
   #left = 0;
+  /** The next entry of the first batch, if it is half applied. Nothing holds it back. */
+  #large: LargeEntry | undefined;
   #lastQueuedIndex = 0;
 
   constructor(options: ApplyQueueOptions) {
@@ -56,6 +69,11 @@ export class ApplyQueue {
 
   get isEmpty(): boolean {
     return this.#batches.length === 0;
+  }
+
+  /** An entry is half applied. */
+  get isWithinEntry(): boolean {
+    return this.#large !== undefined;
   }
 
   /** `done` is called when all of them are applied. */
@@ -76,14 +94,19 @@ export class ApplyQueue {
 
   /** What waits is not applied any more: all of it is in a state that is about to be taken over. */
   passOver(): void {
+    assert(!this.isWithinEntry, "an entry that was begun is finished");
     const passed = this.#batches;
     this.#batches = [];
     for (const batch of passed) batch.done();
   }
 
   stop(): void {
+    const large = this.#large;
     this.#isStopped = true;
     this.#batches = [];
+    this.#large = undefined;
+    large?.task.cancel();
+    large?.waiter?.refused(errors.Stopped);
   }
 
   #plan(): void {
@@ -95,7 +118,9 @@ export class ApplyQueue {
   }
 
   #step(): void {
-    if (this.#isStopped || this.#options.isHeldBack() || this.#isAwaitingCommit()) return;
+    if (this.#isStopped) return;
+    // The store cannot catch up before a half-applied entry has ended.
+    if (!this.isWithinEntry && (this.#options.isHeldBack() || this.#isAwaitingCommit())) return;
     // What `done` pushes is applied in its own turn.
     this.#isPlanned = true;
     try {
@@ -139,7 +164,9 @@ export class ApplyQueue {
         const entry = batch.entries[batch.applied] as Entry;
         if (!this.#isCertain(entry)) break;
         this.#left -= 1;
-        this.#apply(entry);
+        if (this.#large === undefined) this.#apply(entry);
+        else this.#continue(this.#large);
+        if (this.isWithinEntry) break;
         batch.applied += 1;
         last = entry.index;
       }
@@ -163,7 +190,7 @@ export class ApplyQueue {
       this.#left -= Math.max(operation.txn.success.length, operation.txn.failure.length);
     }
     const waiter = proposal?.waiter;
-    let outcome: ApplyOutcome;
+    let outcome: Applying;
     try {
       outcome = applier.applyRequest(entry, request, waiter !== undefined);
     } catch (error) {
@@ -171,12 +198,33 @@ export class ApplyQueue {
       waiter?.refused(errors.Stopped);
       throw error;
     }
-    if (waiter === undefined) return;
-    // Its effect came with another member's store, and its answer is not known here.
-    if (outcome === ALREADY_APPLIED) waiter.refused(errors.Timeout);
-    else if (outcome instanceof EtcdError) waiter.refused(outcome);
-    else waiter.done(outcome);
+    this.#left -= Math.floor(applier.lastWork / KEYS_PER_ENTRY);
+    if (outcome instanceof SlicedTask) this.#large = { task: outcome, waiter };
+    else answer(waiter, outcome);
   }
+
+  /** One more slice of a large entry, and nothing else in this turn. */
+  #continue(large: LargeEntry): void {
+    this.#left = 0;
+    this.#large = undefined;
+    let outcome: ApplyOutcome | undefined;
+    try {
+      outcome = large.task.step();
+    } catch (error) {
+      large.waiter?.refused(errors.Stopped);
+      throw error;
+    }
+    if (outcome === undefined) this.#large = large;
+    else answer(large.waiter, outcome);
+  }
+}
+
+function answer(waiter: LargeEntry["waiter"], outcome: ApplyOutcome): void {
+  if (waiter === undefined) return;
+  // Its effect came with another member's store, and its answer is not known here.
+  if (outcome === ALREADY_APPLIED) waiter.refused(errors.Timeout);
+  else if (outcome instanceof EtcdError) waiter.refused(outcome);
+  else waiter.done(outcome);
 }
 
 function tryDecode(data: Buffer): RaftRequest | undefined {

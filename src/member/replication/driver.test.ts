@@ -64,6 +64,7 @@ function setUp(isStateVoid = false) {
     applier: {
       applyRequest: () => assert.fail("there are no requests"),
       pass: () => undefined,
+      lastWork: 0,
       applyConfChange: ({ index }: Entry) => void changed.push(index),
       appliedTo: (index: number) => storage.setApplied(index),
     },

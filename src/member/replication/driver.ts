@@ -408,7 +408,7 @@ export class Driver {
     this.#isSnapshotRecorded = true;
     this.#applyQueue.wake();
     while (!this.#applyQueue.isEmpty && !this.#isStopped) {
-      if (isVoid()) this.#applyQueue.passOver();
+      if (isVoid() && !this.#applyQueue.isWithinEntry) this.#applyQueue.passOver();
       else await new Promise<void>((resolve) => void this.#options.timers.after(1, resolve));
     }
     this.#isSnapshotRecorded = false;

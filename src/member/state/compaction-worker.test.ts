@@ -18,15 +18,19 @@ function setUp(steps: number) {
       return seen.left > 0;
     },
   };
+  const backend = { pendingOperations: 0, sizeBytes: () => ({ total: 640 * 1024 ** 2, inUse: 0 }) };
+  const commits: (() => void)[] = [];
   const compactionWorker = new CompactionWorker({
     store: store as unknown as Store,
+    backend,
+    flush: () => new Promise((resolve) => commits.push(resolve)),
     timers: time,
     stepRecords: 1000,
     restMs: 10,
     onFatal: (error) => seen.fatal.push(error),
     onFinished: () => (seen.finished += 1),
   });
-  return { time, seen, compactionWorker, store };
+  return { time, seen, compactionWorker, store, backend, commits };
 }
 
 test("scrubber: small steps with rests between them (CP-04)", () => {
@@ -77,4 +81,22 @@ test("scrubber: closed in the middle → those who wait are let go", async () =>
   await finished;
   time.advance(100);
   assert.equal(seen.asked.length, 1);
+});
+
+// Half a million deletes went into one commit, which copied nearly every page of the store.
+test("compaction: enough deletes are pending → they are committed before the next step", async () => {
+  const { time, seen, backend, commits, compactionWorker } = setUp(10);
+  backend.pendingOperations = 2_047;
+  time.advance(10);
+  assert.equal(commits.length, 0);
+  backend.pendingOperations = 2_048;
+  time.advance(1_000);
+  compactionWorker.wake();
+  time.advance(1_000);
+  assert.deepEqual([seen.asked.length, commits.length], [2, 1]);
+  backend.pendingOperations = 0;
+  commits[0]?.();
+  await Promise.resolve();
+  time.advance(1_000);
+  assert.equal(seen.finished, 1);
 });

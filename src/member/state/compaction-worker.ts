@@ -2,11 +2,23 @@
  * Removes what a compaction left over, in small steps with rests between them, so that it never
  * stands in the way of a write (CP-04). Goes on at once after a restart that interrupted it.
  */
+import { type Backend, PAGE_BYTES } from "../../backend/index.ts";
 import type { Store } from "../../mvcc/index.ts";
 import type { Timer, Timers } from "../../io/index.ts";
 
+/**
+ * A commit copies each page that it changes, and the old pages can be reused two commits later. At
+ * worst each deleted record is on a page of its own, so one commit deletes no more records than
+ * this share of the store's pages. The file then grows by three times this share at most.
+ */
+const PAGES_SHARE = 1 / 40;
+const COMMIT_RECORDS = { min: 1_000, max: 10_000 };
+
 export interface CompactionWorkerOptions {
   readonly store: Store;
+  readonly backend: Pick<Backend, "pendingOperations" | "sizeBytes">;
+  /** Commits the backend. Never rejects. */
+  readonly flush: () => Promise<void>;
   readonly timers: Timers;
   readonly stepRecords: number;
   readonly restMs: number;
@@ -20,6 +32,7 @@ export class CompactionWorker {
   readonly #options: CompactionWorkerOptions;
   #timer: Timer | undefined;
   #waiters: (() => void)[] = [];
+  #isFlushing = false;
   #isClosed = false;
 
   constructor(options: CompactionWorkerOptions) {
@@ -29,7 +42,7 @@ export class CompactionWorker {
 
   /** Called after a compaction was applied. */
   wake(): void {
-    if (this.#timer !== undefined || this.#isClosed) return;
+    if (this.#timer !== undefined || this.#isFlushing || this.#isClosed) return;
     if (!this.#options.store.isCompacting) return this.#finish();
     this.#timer = this.#options.timers.after(this.#options.restMs, () => this.#step());
   }
@@ -56,6 +69,23 @@ export class CompactionWorker {
       return;
     }
     if (!this.#options.store.isCompacting) this.#options.onFinished();
+    else if (this.#isCommitDue()) void this.#flush();
+    this.wake();
+  }
+
+  #isCommitDue(): boolean {
+    const { backend } = this.#options;
+    const { min, max } = COMMIT_RECORDS;
+    if (backend.pendingOperations < min) return false;
+    const pages = backend.sizeBytes().total / PAGE_BYTES;
+    return backend.pendingOperations >= Math.min(max, pages * PAGES_SHARE);
+  }
+
+  /** The next step waits for the commit, so that deletes never pile up behind a slow disk. */
+  async #flush(): Promise<void> {
+    this.#isFlushing = true;
+    await this.#options.flush();
+    this.#isFlushing = false;
     this.wake();
   }
 

@@ -1,8 +1,10 @@
 /** Clients' reads of the local state. A quarantined or corrupt store yields the CORRUPT error. */
+import type { ReadTxnOutcome } from "../../apply/index.ts";
+import type { SlicedTask } from "../../base/index.ts";
 import { isDamage } from "../../integrity/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import type { RangeCursor, RangeQuery } from "../../mvcc/index.ts";
-import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "../../wire/index.ts";
+import type { RangeRequest, RangeResponse, TxnRequest } from "../../wire/index.ts";
 import { READ_LATELY_MS } from "../limits.ts";
 import type { WatchSink, WatchStream } from "../../watch/index.ts";
 import type { MemberKv } from "../types.ts";
@@ -53,7 +55,7 @@ export class LocalReads implements MemberKv {
     }
   }
 
-  readTxn(request: TxnRequest): TxnResponse | EtcdError {
+  readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
     if (!this.#admits()) return errors.Corrupt;
     try {
       return this.#options.state.current.readTxn(request);

@@ -3,14 +3,19 @@
  * the workers that commit and compact it. One object, because a snapshot replaces all of it.
  */
 import { type AlarmSet, openAlarms } from "../../alarm/index.ts";
-import { createMachine, executeRange, executeReadTxn, type Machine } from "../../apply/index.ts";
-import type { AppliedPoint, Backend, CommitInterval } from "../../backend/index.ts";
 import {
-  DigestingBackend,
-  UnresolvedMismatches,
-  type EffectLog,
-  type StateChain,
-} from "../../integrity/index.ts";
+  type ApplyOutcome,
+  type ApplySettings,
+  createMachine,
+  DEFAULT_APPLY_SETTINGS,
+  executeRange,
+  type Machine,
+  type ReadTxnOutcome,
+  startReadTxn,
+} from "../../apply/index.ts";
+import type { AppliedPoint, Backend, CommitInterval } from "../../backend/index.ts";
+import type { Key, Sliced, SlicedTask } from "../../base/index.ts";
+import { UnresolvedMismatches, type EffectLog, type StateChain } from "../../integrity/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import { type Lessor, openLessor } from "../../lease/index.ts";
 import {
@@ -21,7 +26,8 @@ import {
   type RangeQuery,
 } from "../../mvcc/index.ts";
 import type { Clock, Disk, Logger, Timers } from "../../io/index.ts";
-import type { RangeRequest, RangeResponse, TxnRequest, TxnResponse } from "../../wire/index.ts";
+import type { RangeRequest, RangeResponse, TxnRequest } from "../../wire/index.ts";
+import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
 import { CommitPacer } from "./commit-pacer.ts";
 import { IndexCheckpointer } from "./index-checkpointer.ts";
 import { Quota } from "./quota.ts";
@@ -33,6 +39,9 @@ const AUTH_ENABLED_KEY = Buffer.from("authEnabled");
 /** Of table `local`: no member's store brings the row to another. */
 const REPLACEMENT_KEY = Buffer.from("cure");
 
+/** V8 heap set aside for each lease, and for each key in a response. */
+const HEAP_BYTES_PER_OBJECT = 768;
+
 export interface LocalStoreOptions {
   readonly directory: string;
   readonly settings: {
@@ -41,6 +50,8 @@ export interface LocalStoreOptions {
     readonly compactStepRecords: number;
     readonly compactRestMs: number;
     readonly keysOnlyWithLease: boolean;
+    readonly heapLimitBytes?: number;
+    readonly applySliceUnits?: number;
   };
   readonly disk: Disk;
   readonly clock: Clock;
@@ -71,7 +82,11 @@ export class LocalStore {
   readonly pacer: CommitPacer;
   readonly compactionWorker: CompactionWorker;
   readonly checkpointer: IndexCheckpointer;
+  /** Most leases, and most keys in one response, that the V8 heap has room for. */
+  readonly objectsMax: number;
   readonly #options: LocalStoreOptions;
+  readonly #atomic: AtomicEntryBackend;
+  readonly #applySettings: ApplySettings;
   #listener: StoreListener | undefined;
   /** A failure from before `listen` was called. */
   #earlyFailure: Error | undefined;
@@ -82,14 +97,13 @@ export class LocalStore {
 
   /** Reads what is in `inner`, which belongs to the new store from here. */
   static async open(inner: Backend, options: LocalStoreOptions): Promise<LocalStore> {
-    const backend = new DigestingBackend(inner);
+    const backend = new AtomicEntryBackend(inner);
     const lessor = openLessor(backend);
     const { timers, disk, directory, logger } = options;
     const store = await openStore(backend, {
       yieldToLoop: () => new Promise((resolve) => timers.soon(resolve)),
       checkpoint: { disk, directory },
       logger,
-      onLease: (key, lease) => lessor.attach(lease, key),
     });
     if (backend.get("auth", AUTH_ENABLED_KEY)?.[0] === 1) {
       logger.error(
@@ -101,7 +115,7 @@ export class LocalStore {
   }
 
   private constructor(
-    backend: DigestingBackend,
+    backend: AtomicEntryBackend,
     store: CheckpointingStore,
     lessor: Lessor,
     options: LocalStoreOptions,
@@ -110,6 +124,15 @@ export class LocalStore {
     const onFatal = (error: Error): void => this.#failed(error);
     this.#options = options;
     this.backend = backend;
+    this.#atomic = backend;
+    const { heapLimitBytes = Number.POSITIVE_INFINITY } = settings;
+    this.objectsMax = Math.floor(heapLimitBytes / HEAP_BYTES_PER_OBJECT);
+    this.#applySettings = {
+      ...DEFAULT_APPLY_SETTINGS,
+      sliceUnits: settings.applySliceUnits ?? DEFAULT_APPLY_SETTINGS.sliceUnits,
+      recordsMax: this.objectsMax,
+      keysOnlyWithLease: settings.keysOnlyWithLease,
+    };
     this.#isReplacementStore = backend.get("local", REPLACEMENT_KEY) !== undefined;
     this.chain = backend.chain;
     this.effects = backend.effects;
@@ -122,7 +145,7 @@ export class LocalStore {
       store,
       lessor,
       alarms: this.alarmSet,
-      keysOnlyWithLease: settings.keysOnlyWithLease,
+      settings: this.#applySettings,
     });
     this.quota = new Quota(backend, settings.quotaBytes);
     this.pacer = new CommitPacer({
@@ -135,6 +158,8 @@ export class LocalStore {
     });
     this.compactionWorker = new CompactionWorker({
       store,
+      backend,
+      flush: () => this.pacer.flush(),
       timers,
       stepRecords: settings.compactStepRecords,
       restMs: settings.compactRestMs,
@@ -181,6 +206,30 @@ export class LocalStore {
     }
   }
 
+  /**
+   * Runs the remaining slices of an entry, and commits nothing in between. If the entry does not
+   * reach its end, the store is abandoned, and a restart applies it again from the log.
+   */
+  *atomically(entry: SlicedTask<ApplyOutcome>): Sliced<ApplyOutcome> {
+    let outcome: ApplyOutcome | undefined;
+    this.#atomic.holdCommits();
+    try {
+      while (outcome === undefined) {
+        yield;
+        outcome = entry.step();
+      }
+      return outcome;
+    } finally {
+      if (outcome === undefined) this.abandon();
+      else this.#atomic.releaseCommits();
+    }
+  }
+
+  /** Undefined when they are too many for one response. */
+  leasedKeys(lease: bigint): Key[] | undefined {
+    return this.store.leasedKeys(lease, this.objectsMax);
+  }
+
   range(request: RangeRequest): RangeResponse | EtcdError {
     const { store } = this;
     const { keysOnlyWithLease } = this.#options.settings;
@@ -194,8 +243,8 @@ export class LocalStore {
     return cursor;
   }
 
-  readTxn(request: TxnRequest): TxnResponse | EtcdError {
-    return executeReadTxn(this.store, request, this.#options.settings.keysOnlyWithLease);
+  readTxn(request: TxnRequest): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
+    return startReadTxn(this.store, request, this.#applySettings);
   }
 
   /** Of all tables, as etcd's Hash (MA-05). */
@@ -268,6 +317,7 @@ export class LocalStore {
    */
   async retire(): Promise<void> {
     this.compactionWorker.close();
+    while (this.#atomic.entryEnd !== undefined) await this.#atomic.entryEnd;
     await this.checkpointer.stop();
     // How it ends, who asked for it is told.
     await this.#defragmenting?.catch(() => undefined);

@@ -13,25 +13,26 @@ import {
   SortTarget,
 } from "../wire/index.ts";
 
-interface Ranked {
-  readonly kv: EncodedKeyValue;
+interface Ranked<T> {
+  readonly item: T;
   readonly field: number | Buffer;
   /** In the order of the keys, which decides between equals, also when descending. */
   readonly number: number;
   position: number;
 }
 
-export class Ranking {
+/** `T` is what the caller keeps for each record. */
+export class Ranking<T> {
   readonly #target: number;
   readonly #limit: number;
-  readonly #heap: Heap<Ranked>;
+  readonly #heap: Heap<Ranked<T>>;
   #numbers = 0;
 
   constructor(target: number, isDescending: boolean, limit: number) {
     this.#target = target;
     this.#limit = limit;
     const sign = isDescending ? -1 : 1;
-    this.#heap = new Heap<Ranked>({
+    this.#heap = new Heap<Ranked<T>>({
       before: (a, b) => (compareFields(a.field, b.field) * sign || a.number - b.number) > 0,
       positionOf: (item) => item.position,
       place: (item, position) => {
@@ -41,16 +42,16 @@ export class Ranking {
   }
 
   /** In key order. Returns the record that has no place any more. */
-  add(kv: EncodedKeyValue): EncodedKeyValue | undefined {
+  add(kv: EncodedKeyValue, item: T): T | undefined {
     const field = fieldOf(kv, this.#target);
-    this.#heap.push({ kv, field, number: this.#numbers, position: -1 });
+    this.#heap.push({ item, field, number: this.#numbers, position: -1 });
     this.#numbers += 1;
-    return this.#heap.size > this.#limit ? this.#heap.pop()?.kv : undefined;
+    return this.#heap.size > this.#limit ? this.#heap.pop()?.item : undefined;
   }
 
   /** Takes the last record that is left. */
-  takeLast(): EncodedKeyValue | undefined {
-    return this.#heap.pop()?.kv;
+  takeLast(): T | undefined {
+    return this.#heap.pop()?.item;
   }
 }
 

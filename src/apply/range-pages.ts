@@ -1,0 +1,44 @@
+/** Walks a range of any size a page at a time, without reading or counting its records. */
+import type { RangeQuery, RecordRef } from "../mvcc/index.ts";
+
+/** The store at one revision, or a write transaction with its own writes. */
+export interface PagedView {
+  readonly revision: number;
+  locate(query: RangeQuery): RecordRef[];
+  count(query: RangeQuery): number;
+}
+
+const PAGE_RECORDS = 256;
+/** Bytes that cost as much to read as one unit of a WorkBudget. */
+const BYTES_PER_UNIT = 4_096;
+
+export function unitsToRead(record: Buffer): number {
+  return 1 + record.length / BYTES_PER_UNIT;
+}
+
+export class RangePages {
+  readonly #view: PagedView;
+  /** What is left of the range; undefined at its end. */
+  #rest: RangeQuery | undefined;
+
+  constructor(view: PagedView, query: RangeQuery) {
+    this.#view = view;
+    this.#rest = query;
+  }
+
+  /** An empty array at the end. */
+  next(): RecordRef[] {
+    const query = this.#rest;
+    if (query === undefined) return [];
+    this.#rest = undefined;
+    if (query.rangeEnd === "") return this.#view.locate(query);
+    const limit = query.limit > 0 ? Math.min(query.limit, PAGE_RECORDS) : PAGE_RECORDS;
+    const refs = this.#view.locate({ ...query, limit });
+    const last = refs[PAGE_RECORDS - 1]?.key;
+    if (last === undefined || query.limit === limit) return refs;
+    const rest = { ...query, limit: Math.max(0, query.limit - limit) };
+    if (query.isDescending !== true) this.#rest = { ...rest, key: `${last}\0` };
+    else if (last > query.key) this.#rest = { ...rest, rangeEnd: last };
+    return refs;
+  }
+}

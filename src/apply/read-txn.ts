@@ -1,0 +1,80 @@
+/** Read-only transactions: outside the log, in slices, all at the revision at which they began. */
+import { type Sliced, SlicedTask, WorkBudget } from "../base/index.ts";
+import { type EtcdError, errors } from "../errors/index.ts";
+import type { Store } from "../mvcc/index.ts";
+import type { RangeRequest, RequestOp, TxnRequest, TxnResponse } from "../wire/index.ts";
+import { holdAll } from "./compare.ts";
+import { ResponseRecords } from "./response-records.ts";
+import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
+import { checkRange, viewOf } from "./txn.ts";
+
+export type ReadTxnOutcome = TxnResponse | EtcdError;
+
+/** Whether a transaction reads only: no operation but ranges at its top level (TX-12). */
+export function isReadOnlyTxn(txn: TxnRequest): boolean {
+  return txn.success.every(isRange) && txn.failure.every(isRange);
+}
+
+function isRange(operation: RequestOp): boolean {
+  return operation.kind === "range";
+}
+
+/** A compaction waits for the task, if one is returned, until it is finished or canceled. */
+export function startReadTxn(
+  store: Store,
+  txn: TxnRequest,
+  settings: ApplySettings = DEFAULT_APPLY_SETTINGS,
+): ReadTxnOutcome | SlicedTask<ReadTxnOutcome> {
+  return SlicedTask.start(pinned(store, txn, read(store, txn, settings)));
+}
+
+function* read(store: Store, txn: TxnRequest, settings: ApplySettings): Sliced<ReadTxnOutcome> {
+  const view = viewOf(store);
+  const revisions = { currentRevision: view.revision, compactRevision: store.compactRevision };
+  const budget = new WorkBudget(settings.sliceUnits);
+  const succeeded = yield* holdAll(view, txn.compare, budget);
+  const ranges: RangeRequest[] = [];
+  for (const operation of succeeded ? txn.success : txn.failure) {
+    if (operation.kind !== "range") return errors.KeyNotFound;
+    const refusal = checkRange(revisions, operation.range);
+    if (refusal !== undefined) return refusal;
+    ranges.push(operation.range);
+  }
+  const response: TxnResponse = { revision: view.revision, succeeded, responses: [] };
+  const records = new ResponseRecords(settings, budget);
+  for (const range of ranges) {
+    response.responses.push({ kind: "range", range: yield* records.range(view, range) });
+  }
+  yield* records.read();
+  return records.tooLarge ?? response;
+}
+
+/** Keeps the revisions that `work` reads from being compacted between its slices. */
+function* pinned(
+  store: Store,
+  txn: TxnRequest,
+  work: Sliced<ReadTxnOutcome>,
+): Sliced<ReadTxnOutcome> {
+  let slice = work.next();
+  if (slice.done === true) return slice.value;
+  const pin = store.pin(oldestRevisionOf(store, txn));
+  try {
+    while (slice.done !== true) {
+      yield;
+      if (pin.isCompacted) return errors.Compacted;
+      slice = work.next();
+    }
+    return slice.value;
+  } finally {
+    pin.release();
+  }
+}
+
+function oldestRevisionOf(store: Store, txn: TxnRequest): number {
+  let oldest = store.currentRevision;
+  for (const operation of [...txn.success, ...txn.failure]) {
+    const revision = operation.kind === "range" ? operation.range.revision : 0;
+    if (revision > 0 && revision >= store.compactRevision) oldest = Math.min(oldest, revision);
+  }
+  return oldest;
+}

@@ -1,0 +1,158 @@
+/**
+ * The records that go into one response: those of ranges, and the previous pairs of writes.
+ *
+ * While the operations run, records are only located and measured. They are read at the end, and
+ * only if the whole response is within its limits, so an oversized one is never built. Nothing here
+ * changes the state: a write is done whether or not its response can be sent.
+ */
+import type { Key, Sliced, WorkBudget } from "../base/index.ts";
+import { Code, EtcdError } from "../errors/index.ts";
+import { LoadedRecord, type RangeQuery, type RecordRef } from "../mvcc/index.ts";
+import {
+  type EncodedKeyValue,
+  type RangeRequest,
+  type RangeResponse,
+  SortOrder,
+  SortTarget,
+  sizeFramedPair,
+} from "../wire/index.ts";
+import { type PagedView, RangePages, unitsToRead } from "./range-pages.ts";
+import { hasRevisionFilter, isWanted, pointQuery, withoutValue } from "./range.ts";
+import { Ranking } from "./ranking.ts";
+
+export interface ResponseSettings {
+  readonly bytesMax: number;
+  /** Each record of a response is an object on the V8 heap. */
+  readonly recordsMax: number;
+  /** As in `executeRange`. */
+  readonly keysOnlyWithLease: boolean;
+}
+
+interface Unread {
+  /** In reverse order, so that each is released as it is read. */
+  readonly refs: RecordRef[];
+  readonly take: (kv: EncodedKeyValue) => void;
+}
+
+export class ResponseRecords {
+  /** Set once the response is over a limit; nothing more is located then. */
+  tooLarge: EtcdError | undefined;
+  readonly #settings: ResponseSettings;
+  readonly #budget: WorkBudget;
+  #unread: Unread[] = [];
+  #bytes = 0;
+  #records = 0;
+
+  constructor(settings: ResponseSettings, budget: WorkBudget) {
+    this.#settings = settings;
+    this.#budget = budget;
+  }
+
+  /** Hands the current record of `key`, if there is one, to `take` during `read`. */
+  point(view: PagedView, key: Key, take: (kv: EncodedKeyValue) => void): void {
+    const refs = view.locate(pointQuery(key));
+    if (refs.every((ref) => this.#admits(ref))) this.#unread.push({ refs, take });
+  }
+
+  /** Answers as `executeRange` does a request that was checked. `kvs` is filled by `read`. */
+  *range(view: PagedView, request: RangeRequest): Sliced<RangeResponse> {
+    const response: RangeResponse = { revision: view.revision, kvs: [], more: false, count: 0 };
+    if (this.tooLarge !== undefined) return response;
+    const query = this.#queryOf(request, view.revision);
+    response.count = view.count(query);
+    // The past is counted key by key where it differs from the present.
+    const isPast = request.revision > 0 && request.rangeEnd !== "";
+    if (this.#budget.spend(isPast ? this.#budget.left : 1)) yield;
+    if (request.countOnly || response.count === 0) return response;
+    const refs = yield* this.#select(new RangePages(view, query), request, response);
+    this.#unread.push({ refs, take: (kv) => void response.kvs.push(kv) });
+    return response;
+  }
+
+  /** Reads all that was located, unless it is too much. */
+  *read(): Sliced<void> {
+    if (this.tooLarge !== undefined) return;
+    for (const { refs, take } of this.#unread) {
+      for (let ref = refs.pop(); ref !== undefined; ref = refs.pop()) {
+        const kv = ref.read();
+        take(kv);
+        if (this.#budget.spend(unitsToRead(kv))) yield;
+      }
+    }
+  }
+
+  #queryOf(request: RangeRequest, revision: number): RangeQuery {
+    const isByKey = request.sortTarget === SortTarget.KEY;
+    // With order NONE and another target than the key, etcd sorts the first `limit` + 1 records.
+    const readsAll =
+      hasRevisionFilter(request) || (!isByKey && request.sortOrder !== SortOrder.NONE);
+    return {
+      key: request.key,
+      rangeEnd: request.rangeEnd,
+      revision: request.revision > 0 ? request.revision : revision,
+      limit: readsAll || request.limit <= 0 ? 0 : request.limit + 1,
+      countOnly: false,
+      keysOnly: request.keysOnly && request.sortTarget !== SortTarget.VALUE,
+      keysOnlyWithLease: this.#settings.keysOnlyWithLease,
+      isDescending: isByKey && request.sortOrder === SortOrder.DESCEND,
+    };
+  }
+
+  /** The records of the answer, last first. Sets `response.more`. */
+  *#select(pages: RangePages, request: RangeRequest, response: RangeResponse): Sliced<RecordRef[]> {
+    const { sortTarget, sortOrder } = request;
+    const limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
+    const ranking =
+      sortTarget === SortTarget.KEY
+        ? undefined
+        : new Ranking<RecordRef>(sortTarget, sortOrder === SortOrder.DESCEND, limit);
+    const needsRecord = ranking !== undefined || hasRevisionFilter(request);
+    const dropsValue = request.keysOnly && sortTarget === SortTarget.VALUE;
+    const refs: RecordRef[] = [];
+    let found = 0;
+    for (let page = pages.next(); page.length > 0; page = pages.next()) {
+      for (const located of page) {
+        const kv = needsRecord ? located.read() : undefined;
+        if (this.#budget.spend(kv === undefined ? 1 : unitsToRead(kv))) yield;
+        if (kv !== undefined && !isWanted(kv, request)) continue;
+        found += 1;
+        response.more = found > limit;
+        let ref = located;
+        if (kv !== undefined && ranking !== undefined) {
+          if (dropsValue) ref = new LoadedRecord(located.key, withoutValue(kv));
+          const displaced = ranking.add(kv, ref);
+          if (displaced !== undefined) this.#count(displaced, -1);
+        } else if (response.more) return refs.reverse();
+        else refs.push(ref);
+        if (!this.#admits(ref)) return [];
+      }
+    }
+    if (ranking === undefined) return refs.reverse();
+    for (let ref = ranking.takeLast(); ref !== undefined; ref = ranking.takeLast()) {
+      refs.push(ref);
+      if (this.#budget.spend(1)) yield;
+    }
+    return refs;
+  }
+
+  #count(ref: RecordRef, sign: 1 | -1): void {
+    this.#bytes += sign * sizeFramedPair(ref.sizeBytes());
+    this.#records += sign;
+  }
+
+  /** Counts one more record; false when the response is over a limit. */
+  #admits(ref: RecordRef): boolean {
+    if (this.tooLarge !== undefined) return false;
+    this.#count(ref, 1);
+    const { bytesMax, recordsMax } = this.#settings;
+    if (this.#bytes <= bytesMax && this.#records <= recordsMax) return true;
+    const text =
+      this.#bytes > bytesMax
+        ? `grpc: trying to send message larger than max (${this.#bytes} vs. ${bytesMax})`
+        : `holdfast: the response has more than ${recordsMax} key-value pairs, too many for this ` +
+          "member's heap; any writes of the request were done; ask for fewer keys at a time";
+    this.tooLarge = new EtcdError("ResponseTooLarge", Code.RESOURCE_EXHAUSTED, text);
+    this.#unread = [];
+    return false;
+  }
+}

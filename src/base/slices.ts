@@ -1,0 +1,75 @@
+/**
+ * Long computations, split into slices between which the event loop runs.
+ *
+ * The computation is a generator that yields whenever its WorkBudget says that the slice is full.
+ * Slices are measured in units of work and never in time, so they are the same on every run.
+ */
+
+/** A computation that yields at the end of each slice. */
+export type Sliced<T> = Generator<void, T, void>;
+
+export class WorkBudget {
+  /** Units in one slice. One unit is about the cost of deleting one key. */
+  readonly sliceUnits: number;
+  /** Units spent since the last `reset`. */
+  spent = 0;
+  #sliceEnd: number;
+
+  constructor(sliceUnits: number) {
+    this.sliceUnits = sliceUnits;
+    this.#sliceEnd = sliceUnits;
+  }
+
+  /** Units left in the current slice; at least 1. */
+  get left(): number {
+    return Math.max(1, Math.floor(this.#sliceEnd - this.spent));
+  }
+
+  reset(): void {
+    this.spent = 0;
+    this.#sliceEnd = this.sliceUnits;
+  }
+
+  /** Records work that was done. True: the slice is full, and the caller must yield. */
+  spend(units: number): boolean {
+    this.spent += units;
+    if (this.spent < this.#sliceEnd) return false;
+    this.#sliceEnd = this.spent + this.sliceUnits;
+    return true;
+  }
+}
+
+/** A computation that did not finish in its first slice. Its owner must finish or cancel it. */
+export class SlicedTask<T extends object> {
+  readonly #work: Generator<void, T | undefined, void>;
+
+  /** Runs the first slice, and returns the result if that was all. */
+  static start<T extends object>(work: Sliced<T>): T | SlicedTask<T> {
+    const first = work.next();
+    return first.done === true ? first.value : new SlicedTask(work);
+  }
+
+  /** Runs all remaining slices at once, for callers that serve nobody meanwhile. */
+  static finish<T extends object>(started: T | SlicedTask<T>): T {
+    if (!(started instanceof SlicedTask)) return started;
+    for (;;) {
+      const result = started.step();
+      if (result !== undefined) return result;
+    }
+  }
+
+  private constructor(work: Sliced<T>) {
+    this.#work = work;
+  }
+
+  /** Runs one more slice; undefined while there is more to do. */
+  step(): T | undefined {
+    const next = this.#work.next();
+    return next.done === true ? next.value : undefined;
+  }
+
+  /** Stops the computation and runs its `finally` blocks. No effect once it has finished. */
+  cancel(): void {
+    this.#work.return(undefined);
+  }
+}

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { MemoryBackend } from "../../backend/index.ts";
+import { DigestingBackend } from "../../integrity/index.ts";
+import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
+
+function halfWritten() {
+  const memory = new MemoryBackend();
+  const backend = new AtomicEntryBackend(memory);
+  const put = (key: string) => backend.put("lease", Buffer.from(key), Buffer.from("v"));
+  put("first half");
+  backend.holdCommits();
+  return { memory, backend, put };
+}
+
+test("atomic entry: a commit between two slices → waits, then stores the entry with its digest", async () => {
+  const { memory, backend, put } = halfWritten();
+  const committed = backend.commit();
+  await setImmediate();
+  assert.equal(memory.storedRows("lease"), 0);
+  put("second half");
+  backend.setApplied({ index: 1, term: 1 });
+  backend.releaseCommits();
+  put("first half of the next");
+  backend.holdCommits();
+  await committed;
+  assert.deepEqual([memory.storedRows("lease"), memory.durable.index], [2, 1]);
+  const { chain } = new DigestingBackend(memory.crash());
+  assert.equal(chain.agrees(backend.chain.current), true);
+});
+
+test("atomic entry: closed between two slices → nothing of it is stored, and nobody waits", async () => {
+  const { memory, backend } = halfWritten();
+  await Promise.all([backend.commit(), backend.entryEnd, backend.close()]);
+  assert.equal(memory.storedRows("lease"), 0);
+});

@@ -1,0 +1,48 @@
+/** The keys of a lease in key order, which is the order in which a revocation deletes them. */
+import type { Sliced, WorkBudget } from "../base/index.ts";
+import type { KeySlots } from "./key-slots.ts";
+
+/** Visiting or comparing a key costs about this share of deleting one. */
+const VISIT_UNITS = 1 / 16;
+
+/** Sorts in slices, outside the V8 heap. No key may be written or compacted meanwhile. */
+export function* sortedSlotsOf(
+  slots: KeySlots,
+  lease: bigint,
+  budget: WorkBudget,
+): Sliced<Int32Array> {
+  let count = 0;
+  for (const _ of slots.leases.slotsOf(lease)) {
+    count += 1;
+    if (budget.spend(VISIT_UNITS)) yield;
+  }
+  const sorted = new Int32Array(count);
+  let at = 0;
+  for (const slot of slots.leases.slotsOf(lease)) {
+    sorted[at++] = slot;
+    if (budget.spend(VISIT_UNITS)) yield;
+  }
+  yield* mergeSort(sorted, slots, budget);
+  return sorted;
+}
+
+/** Bottom-up. Runs that are in order already are skipped, as all are after a restart. */
+function* mergeSort(items: Int32Array, slots: KeySlots, budget: WorkBudget): Sliced<void> {
+  const isBefore = (a: number | undefined, b: number | undefined): boolean =>
+    slots.compareSlots(a as number, b as number) < 0;
+  const left = new Int32Array(items.length);
+  for (let width = 1; width < items.length; width *= 2) {
+    for (let lo = 0; lo + width < items.length; lo += 2 * width) {
+      if (budget.spend(VISIT_UNITS)) yield;
+      const middle = lo + width;
+      if (isBefore(items[middle - 1], items[middle])) continue;
+      const hi = Math.min(middle + width, items.length);
+      left.set(items.subarray(lo, middle));
+      for (let from = 0, right = middle, to = lo; from < width; to += 1) {
+        const isRight = right < hi && isBefore(items[right], left[from]);
+        items[to] = (isRight ? items[right++] : left[from++]) as number;
+        if (budget.spend(VISIT_UNITS)) yield;
+      }
+    }
+  }
+}

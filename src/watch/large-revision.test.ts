@@ -1,0 +1,148 @@
+/** Revisions with more changes than the hub handles at once, on the real store. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryBackend } from "../backend/index.ts";
+import { openStore, type RevisionChanges, type WriteTransaction } from "../mvcc/index.ts";
+import { type Recorded, WatchRecorder } from "../testing/index.ts";
+import type { WatchCreateRequest } from "../wire/index.ts";
+import { createWatchHub } from "./hub.ts";
+import { COLLECTED_BYTES_MAX } from "./large-revision.ts";
+
+const KEYS = Array.from({ length: 12_000 }, (_, at) => `k${10_000 + at}`);
+const STEP_WORK = 500;
+
+/** A store whose revision 2 has put all KEYS. */
+async function setUp(value = "v") {
+  const backend = new MemoryBackend();
+  const store = await openStore(backend, { yieldToLoop: () => Promise.resolve() });
+  const hub = createWatchHub(store, { progressIntervalMs: 1_000, fragmentBytesMax: 50_000 });
+  const write = (run: (tx: WriteTransaction) => void): void => {
+    const tx = store.begin();
+    run(tx);
+    hub.notify(tx.end() as RevisionChanges);
+  };
+  write((tx) => KEYS.forEach((key) => tx.put(key, Buffer.from(value), 0n)));
+  const rows = { inStep: 0, most: 0, all: 0 };
+  const scan = backend.scan.bind(backend);
+  backend.scan = (...query) => {
+    const found = scan(...query);
+    rows.inStep += found.length;
+    rows.all += found.length;
+    return found;
+  };
+  const step = (): boolean => {
+    rows.inStep = 0;
+    const hasMore = hub.step(STEP_WORK);
+    rows.most = Math.max(rows.most, rows.inStep);
+    return hasMore;
+  };
+  const watch = (more: Partial<WatchCreateRequest>): WatchRecorder => {
+    const sink = new WatchRecorder();
+    const flags = { progressNotify: false, prevKv: false, fragment: false };
+    const all = { key: "k", rangeEnd: "l", startRevision: 0, filters: [], watchId: 0 };
+    hub.openStream(sink, 0).create({ ...flags, ...all, ...more });
+    sink.take();
+    return sink;
+  };
+  const deleteAll = () => write((tx) => tx.deleteRange("k", "l"));
+  const putLater = () => write((tx) => tx.put("k10005", Buffer.from("later"), 0n));
+  return { store, hub, rows, step, watch, deleteAll, putLater };
+}
+
+/** For each response: revision, number of events, and "+" for a fragment. */
+function shapeOf(log: readonly Recorded[]): string[] {
+  return log.map((response) =>
+    response.kind === "events"
+      ? `${response.revision}:${response.events.length}${response.isFragment ? "+" : ""}`
+      : response.kind,
+  );
+}
+
+function eventsOf(log: readonly Recorded[]) {
+  return log.flatMap((response) => (response.kind === "events" ? response.events : []));
+}
+
+test("large revision: a delete of many keys → read once, in slices, and sent whole", async () => {
+  const { rows, step, watch, deleteAll, putLater, hub } = await setUp();
+  const whole = watch({ prevKv: true });
+  const point = watch({ key: "k10005", rangeEnd: "", fragment: true });
+  const unrelated = watch({ key: "z", rangeEnd: "" });
+  const putsOnly = watch({ filters: [1] });
+  deleteAll();
+  putLater();
+  while (step());
+  assert.deepEqual(shapeOf(whole.log), ["3:12000", "4:1"]);
+  assert.deepEqual(
+    eventsOf(whole.log.slice(0, 1)).map(
+      (e) => `${e.type} ${e.key}@${e.modRevision} ${e.prevValue}`,
+    ),
+    KEYS.map((key) => `delete ${key}@3 v`),
+  );
+  assert.deepEqual(shapeOf(point.log), ["3:1", "4:1"]);
+  assert.deepEqual(shapeOf(putsOnly.log), ["4:1"]);
+  assert.deepEqual(unrelated.log, []);
+  assert.ok(rows.most <= 1_100, `${rows.most} rows in one step`);
+  assert.ok(rows.all < 1.1 * KEYS.length, `${rows.all} rows in all`);
+  assert.equal(hub.stats.slowWatchers, 0);
+});
+
+test("large revision: a watch from the past that takes fragments → all events, in order", async () => {
+  const { rows, step, watch, deleteAll } = await setUp();
+  deleteAll();
+  const sink = watch({ startRevision: 1, fragment: true });
+  while (step());
+  assert.deepEqual(
+    eventsOf(sink.log).map(({ key, modRevision }) => `${key}@${modRevision}`),
+    [2, 3].flatMap((revision) => KEYS.map((key) => `${key}@${revision}`)),
+  );
+  const ends = shapeOf(sink.log).filter((shape) => !shape.endsWith("+"));
+  assert.deepEqual([ends.length, sink.log.length > 10], [2, true]);
+  assert.ok(rows.most < KEYS.length * 0.6, `${rows.most} rows in one step`);
+});
+
+test("large revision: compacted right after it → watches that were synced lose nothing", async () => {
+  const { store, step, watch, deleteAll, putLater } = await setUp();
+  const sink = watch({});
+  deleteAll();
+  putLater();
+  store.compact(4);
+  while (step()) store.compactStep(100_000);
+  assert.deepEqual(shapeOf(sink.log), ["3:12000", "4:1"]);
+  let steps = 0;
+  while (store.compactStep(1_000)) steps += 1;
+  assert.ok(steps < 100, "the compaction waits no longer");
+});
+
+test("large revision: the compaction has waited long enough → the watch is canceled", async () => {
+  const { store, step, watch, deleteAll, putLater } = await setUp();
+  const sink = watch({});
+  deleteAll();
+  putLater();
+  store.compact(4);
+  step();
+  while (store.compactStep(1_000));
+  while (step());
+  assert.deepEqual(sink.log, [{ kind: "canceled", watchId: 0, revision: 4, compactRevision: 4 }]);
+});
+
+test("large revision: more events than may be held at once → further passes serve all", async () => {
+  const valueBytes = Math.ceil(COLLECTED_BYTES_MAX / KEYS.length / 2.5);
+  const { rows, step, watch, deleteAll } = await setUp("v".repeat(valueBytes));
+  const sinks = ["l", "m", "n"].map((rangeEnd) => watch({ rangeEnd, prevKv: true }));
+  deleteAll();
+  while (step());
+  for (const sink of sinks) assert.deepEqual(shapeOf(sink.log), ["3:12000"]);
+  assert.equal(Math.round(rows.all / KEYS.length), 2);
+});
+
+test("open transaction: its changes are in the backend → no watch sees them yet", async () => {
+  const { store, hub, step, watch } = await setUp();
+  const tx = store.begin();
+  tx.deleteRange("k", "l", 3);
+  const sink = watch({ rangeEnd: "k10002", startRevision: 2 });
+  while (step());
+  assert.deepEqual(shapeOf(sink.take()), ["2:2"]);
+  hub.notify(tx.end() as RevisionChanges);
+  while (step());
+  assert.deepEqual(shapeOf(sink.take()), ["3:2"]);
+});

@@ -1,0 +1,148 @@
+/**
+ * A revision with too many changes to handle in one step, such as a large delete.
+ *
+ * It is read once, in slices, and the events of every group that waits for it are encoded on the
+ * way. Nothing is sent before the end, because a response holds whole revisions.
+ */
+import { ChangeRef, type CollectedEvents, join } from "./events.ts";
+import type { GroupIndex } from "./group-index.ts";
+import type { WatchedStore } from "./types.ts";
+import type { Watch, WatchGroup } from "./watch.ts";
+
+/** Changes read at once. */
+const SLICE_CHANGES = 512;
+/** Encoded events held for all groups together. Beyond: the largest waits for another pass. */
+export const COLLECTED_BYTES_MAX = 64 * 1024 * 1024;
+
+interface Collector {
+  /** A watch of the group does not accept fragments. */
+  needsWhole: boolean;
+  first: ChangeRef | undefined;
+  count: number;
+  /** Of `chunks` and `pieces`. */
+  bytes: number;
+  /** Events of earlier slices; undefined once it is clear that they go out in fragments. */
+  chunks: Buffer[] | undefined;
+  /** Events of the current slice. */
+  pieces: Buffer[];
+}
+
+export interface LargeRevisionOptions {
+  readonly store: WatchedStore;
+  readonly index: GroupIndex;
+  readonly revision: number;
+  /** The watches that wait for the revision. The first is served whatever that takes. */
+  readonly watches: readonly Watch[];
+  /** From this size on, a watch that accepts fragments gets them. */
+  readonly fragmentedBytes: number;
+}
+
+export class LargeRevision {
+  isRead = false;
+  readonly #options: LargeRevisionOptions;
+  readonly #collectors = new Map<WatchGroup, Collector>();
+  #sub = 0;
+  #bytes = 0;
+
+  constructor(options: LargeRevisionOptions) {
+    this.#options = options;
+    for (const { group, isFragmenting } of options.watches) {
+      const collector = this.#collectors.get(group) ?? newCollector();
+      collector.needsWhole ||= !isFragmenting;
+      this.#collectors.set(group, collector);
+    }
+  }
+
+  /** Reads one slice and returns the work done. If the store throws, the pass must be dropped. */
+  read(): number | "compacted" {
+    const { store, index, revision } = this.#options;
+    const slice = store.changesWithin(revision, this.#sub, SLICE_CHANGES);
+    if (slice === "compacted") return slice;
+    const changes = slice[0]?.revision === revision ? slice[0].changes : [];
+    const touched = new Set<Collector>();
+    let work = 1 + changes.length;
+    for (const change of changes) {
+      const ref = new ChangeRef(change, revision);
+      index.visit(change.key, (group) => {
+        const collector = this.#collectors.get(group);
+        if (collector === undefined || !group.sees(ref)) return;
+        this.#add(collector, ref, group.shape.hasPrevKv);
+        touched.add(collector);
+        work += 1;
+      });
+      this.#sub = change.sub + 1;
+    }
+    for (const collector of touched) this.#endSlice(collector);
+    while (this.#bytes > COLLECTED_BYTES_MAX && this.#postponeLargest());
+    this.isRead = changes.length === 0;
+    return work;
+  }
+
+  /** Whether this pass has what `watch` needs. */
+  covers(watch: Watch): boolean {
+    const collector = this.#collectors.get(watch.group);
+    return collector !== undefined && (collector.chunks !== undefined || watch.isFragmenting);
+  }
+
+  /** For a watch that the pass covers, once it is read. Undefined when it sees no change. */
+  eventsOf(watch: Watch): CollectedEvents | undefined {
+    const collector = this.#collectors.get(watch.group) as Collector;
+    const { first, count, chunks } = collector;
+    if (first === undefined) return undefined;
+    if (chunks === undefined || (watch.isFragmenting && this.#isFragmented(collector))) {
+      return { first, count, whole: undefined };
+    }
+    const whole = join(chunks);
+    collector.chunks = [whole];
+    return { first, count, whole };
+  }
+
+  #add(collector: Collector, ref: ChangeRef, hasPrevKv: boolean): void {
+    collector.first ??= ref;
+    collector.count += 1;
+    if (collector.chunks === undefined) return;
+    const piece = ref.encoded(this.#options.store, hasPrevKv);
+    collector.pieces.push(piece);
+    collector.bytes += piece.length;
+    this.#bytes += piece.length;
+    if (collector.needsWhole || !this.#isFragmented(collector)) return;
+    // Fragments are read from the history again when the client has room for them.
+    this.#bytes -= collector.bytes;
+    collector.bytes = 0;
+    collector.chunks = undefined;
+  }
+
+  #isFragmented({ count, bytes }: Collector): boolean {
+    return count > 1 && bytes >= this.#options.fragmentedBytes;
+  }
+
+  #endSlice(collector: Collector): void {
+    collector.chunks?.push(join(collector.pieces));
+    collector.pieces = [];
+  }
+
+  /** False when only the first watch's group holds anything. */
+  #postponeLargest(): boolean {
+    const kept = this.#options.watches[0]?.group;
+    let largest: WatchGroup | undefined;
+    let largestBytes = 0;
+    for (const [group, { bytes }] of this.#collectors) {
+      // Postponing a small group would free next to nothing and cost a whole pass.
+      if (group === kept || bytes <= largestBytes || bytes < this.#fairShareBytes()) continue;
+      largest = group;
+      largestBytes = bytes;
+    }
+    if (largest === undefined) return false;
+    this.#collectors.delete(largest);
+    this.#bytes -= largestBytes;
+    return true;
+  }
+
+  #fairShareBytes(): number {
+    return COLLECTED_BYTES_MAX / this.#collectors.size;
+  }
+}
+
+function newCollector(): Collector {
+  return { needsWhole: false, first: undefined, count: 0, bytes: 0, chunks: [], pieces: [] };
+}

@@ -1,0 +1,51 @@
+/** An entry that is applied in slices is whole or absent on disk, whatever happens between them. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { RaftOperation } from "../../src/wire/index.ts";
+import { Cluster } from "./harness.ts";
+
+const KEYS = 40;
+const OPERATIONS: RaftOperation[] = [
+  { kind: "deleteRange", deleteRange: { key: "k", rangeEnd: "l", prevKv: false } },
+  { kind: "leaseRevoke", leaseRevoke: { id: 7n } },
+];
+
+for (const operation of OPERATIONS) {
+  test(`${operation.kind} in slices: a commit half way, then a crash → applied exactly once`, async () => {
+    const cluster = await Cluster.start({ seed: 32, size: 3, settings: { applySliceUnits: 2 } });
+    const leader = await cluster.untilLeader();
+    const grant = { kind: "leaseGrant", leaseGrant: { id: 7n, ttlSeconds: 600 } } as const;
+    await cluster.settled(cluster.propose(leader, grant));
+    for (let at = 0; at < KEYS; at += 1) {
+      await cluster.settled(cluster.putOn(leader, `k${at}`, "v", 7n));
+    }
+    await cluster.untilEven();
+    const [node] = cluster.followers();
+    assert.ok(node !== undefined);
+    const { backend, store } = node.running.parts.state.current;
+    const { currentRevision } = store;
+    const put = backend.put.bind(backend);
+    const halfWay = Promise.withResolvers<string | undefined>();
+    let tombstones = 0;
+    backend.put = (table, key, value) => {
+      if (table === "key" && ++tombstones === KEYS / 2) {
+        const read = cluster.read(node, "k0");
+        halfWay.resolve(backend.commit().then(() => read));
+      }
+      return put(table, key, value);
+    };
+    const proposed = cluster.propose(leader, operation);
+    assert.equal(await cluster.settled(halfWay.promise), "v");
+    node.crash();
+    await cluster.settled(proposed);
+    await cluster.settled(node.start());
+    await cluster.untilEven();
+    for (const each of cluster.live) {
+      // The entry, and what `untilEven` puts.
+      assert.equal(each.running.parts.state.current.store.currentRevision, currentRevision + 2);
+      assert.equal(cluster.read(each, "k0"), undefined);
+    }
+    await cluster.sameHash();
+    await cluster.close();
+  });
+}
