@@ -282,7 +282,7 @@ test("apply: the cluster version is kept, one that is none is refused", async ()
   assert.equal(after.backend.get("cluster", Buffer.from("clusterVersion"))?.toString(), "3.7.0");
 });
 
-test("apply: the first incarnation stays, and what is none is passed over (BT-g6)", async () => {
+test("apply: the first incarnation stays, and what is none is passed over", async () => {
   const fixture = await openFixture();
   const set = (incarnation: string) => {
     const operation = { kind: "clusterVersionSet", version: "3.7.0", incarnation } as const;

@@ -6,7 +6,7 @@
  * refused with the same error everywhere. Nothing here throws for an entry's content; what the
  * backend throws (a record that fails its checksum) ends the member.
  *
- * Source: surface 2.3 to 2.6, 4, 6 and 16.2 (AP-01 to AP-08).
+ * Covers AP-01 to AP-08.
  */
 import type { AlarmSet } from "../alarm/index.ts";
 import type { Backend } from "../backend/index.ts";
@@ -344,7 +344,7 @@ function withinLimits(
   return error === undefined ? response : { kind: "responseTooLarge", error };
 }
 
-/** The row as etcd writes it (surface 19). */
+/** The row as etcd writes it. */
 function encodeDowngrade({ enabled, targetVersion }: DowngradeInfo): string {
   return JSON.stringify({ "target-version": targetVersion, enabled });
 }

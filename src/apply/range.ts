@@ -4,7 +4,7 @@
  * All at once, for points and counts; response-records.ts gives the same answers in slices. In key
  * order without filters (what nearly every request is) the store's answer passes through untouched.
  *
- * Source: surface 2.1 (KV-02, KV-04, KV-06 to KV-09).
+ * Covers KV-02, KV-04, KV-06 to KV-09.
  */
 import type { Key } from "../base/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";

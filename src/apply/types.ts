@@ -1,6 +1,6 @@
 /**
  * Committed entry -> effects and result. Pure: no clock, randomness, flag, file size or leadership
- * may change the result (decision 7).
+ * may change the result.
  */
 import type { SlicedTask } from "../base/index.ts";
 import type { EtcdError } from "../errors/index.ts";
@@ -49,7 +49,7 @@ export interface DowngradeInfo {
   readonly targetVersion: string;
 }
 
-/** A row of the table `members` (surface 15.5). */
+/** A row of the table `members`. */
 export interface MemberRecord {
   readonly id: bigint;
   readonly peerUrls: readonly string[];
@@ -85,7 +85,7 @@ export interface Machine {
   readonly downgrade: DowngradeInfo;
   /**
    * Random, 16 hex digits: tells one life of a cluster from the next, when ids and revisions are
-   * the same. Another one after a restore (docs/operating/restore.md); undefined until decided.
+   * the same. Another one after a restore (docs/operating/backup.md); undefined until decided.
    */
   readonly incarnation: string | undefined;
   /** Members by id, as the entries so far made them. */

@@ -4,7 +4,7 @@
  * Shape: `<directory>/data-000001.mdb`; the number grows with each defragmentation, and the file
  *   with the highest number is the store. Each value is followed by its checksum
  *   (record-checksum.ts). Beside it `in-use` (use-mark.ts).
- * Source: decision 0008.
+ * See docs/design/storage.md.
  */
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,6 @@
 /**
  * An image of an LMDB store, made by a thread of its own (lmdb-image-thread.ts): the loop only
- * passes pieces on. Measured against slices on the loop in decision 0021.
+ * passes pieces on.
  */
 import { Worker } from "node:worker_threads";
 import { BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";

@@ -2,8 +2,8 @@
  * The writing thread: takes sealed batches in order and makes each durable in one transaction.
  *
  * A thread of its own because a batch of 10 000 records takes 10 to 20 ms of CPU and a sync; the
- * main thread only hands over memory that it has filled anyway (decision 0008). Between batches
- * it looks for rot, when it is asked to (decision 0046).
+ * main thread only hands over memory that it has filled anyway (docs/design/storage.md). Between
+ * batches it looks for rot, when it is asked to (docs/design/integrity.md).
  */
 import { chmodSync, closeSync, fsyncSync, openSync, renameSync, rmSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";

@@ -128,7 +128,7 @@ test("pages: a page number, a head, a length of rows that nobody has read is wro
   }
 });
 
-test("pages: a store that is damaged where LMDB would end the process → DamagedFile, each time (BT-f3)", async (t) => {
+test("pages: a store that is damaged where LMDB would end the process → DamagedFile, each time", async (t) => {
   const directory = temporary(t);
   const backend = await openLmdbBackend({ directory });
   for (let revision = 1; revision <= 400; revision += 1) {

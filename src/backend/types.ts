@@ -20,7 +20,7 @@ export const TABLES = [
   "members_removed",
   "meta",
 ] as const;
-/** etcd's buckets (surface 19), under etcd's names. */
+/** etcd's buckets, under etcd's names. */
 export type EtcdTable = (typeof TABLES)[number];
 /** `local` holds what concerns this member's files alone: never hashed, never in a snapshot. */
 export type Table = EtcdTable | "local";
@@ -42,7 +42,7 @@ export const KEY_BYTES_MAX = 1978;
 
 /**
  * Of a new store's file; one that exists keeps its own. Rows of 1 KiB leave a fifth of 4 KiB
- * unused, and all of the file is written, cached and sent to new members (decision 0044).
+ * unused, and all of the file is written, cached and sent to new members (docs/design/storage.md).
  */
 export const PAGE_BYTES = 8192;
 
@@ -173,7 +173,8 @@ export interface Backend {
 /**
  * When a batch is due. etcd's rhythm is 100 ms or 10 000 operations; the log has made the writes
  * durable, so the only price of a longer one is a replay of that much more at a start, which the
- * operations limit, while each commit's own syncs stand in the way of the log's (decision 0008).
+ * operations limit, while each commit's own syncs stand in the way of the log's
+ * (docs/design/storage.md).
  */
 export interface CommitInterval {
   readonly intervalMs: number;

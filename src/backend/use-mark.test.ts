@@ -44,7 +44,7 @@ test("use mark: another store took the place of this one before it was closed �
   assert.equal(markUse(place).ends, 1);
 });
 
-test("use mark: any byte of it rots → it is a mark all the same, and the next one is sound (BT-f3)", (t) => {
+test("use mark: any byte of it rots → it is a mark all the same, and the next one is sound", (t) => {
   const directory = temporary(t);
   const path = join(directory, "in-use");
   for (let at = 0; at < 2; at += 1) {

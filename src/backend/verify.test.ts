@@ -90,7 +90,7 @@ const ROT = [
   },
 ];
 for (const { what, valueBytes, place, text } of ROT) {
-  test(`verify: ${what} rots in an open store → damage, which names the file (BT-f3)`, async (t) => {
+  test(`verify: ${what} rots in an open store → damage, which names the file`, async (t) => {
     const values: Buffer[] = Array(300).fill(Buffer.alloc(100));
     values[200] = Buffer.from(MARK.padStart(valueBytes));
     const { backend, path } = await storeOf(t, values);

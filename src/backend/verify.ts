@@ -1,4 +1,4 @@
-/** Looking for rot in table `key`, a slice at a time (decision 0046). */
+/** Looking for rot in table `key`, a slice at a time (docs/design/integrity.md). */
 import { readHead } from "./lmdb-header.ts";
 import { findTable } from "./page-check.ts";
 import { DiskPageFile } from "./page-file.ts";

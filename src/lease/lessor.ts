@@ -2,7 +2,7 @@
  * Leases and their table: which exist and, on the primary, how long they live (deadlines.ts). The
  * key index knows which keys they hold (mvcc/lease-lists.ts).
  *
- * Source: surface 4 and 19 (bucket `lease`: 8 bytes big-endian id -> leasepb.Lease).
+ * Bucket `lease`: 8 bytes big-endian id -> leasepb.Lease.
  */
 import type { Backend } from "../backend/index.ts";
 import { assert, LEASE_TTL_SECONDS_MAX, MalformedError } from "../base/index.ts";

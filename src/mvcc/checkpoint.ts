@@ -23,7 +23,10 @@ import { CHECKPOINT_ROOM_SHARE } from "./limits.ts";
 export const CHECKPOINT_KEY = Buffer.from("indexCheckpoint", "latin1");
 const FILE_NAME = /^index-(\d+)\.ckpt$/;
 const BLOCK_HEADER_BYTES = 8;
-/** Each is written durably: logs on the same disk wait for no more than that (decision 0040). */
+/**
+ * Each is written durably: logs on the same disk wait for no more than that
+ * (docs/design/replication.md).
+ */
 const BLOCK_BYTES = 256 * 1024;
 /** Revisions encoded before the loop turns: a put comes to this thread four times on its way. */
 const SLICE_REVISIONS = 250;

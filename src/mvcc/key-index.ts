@@ -4,7 +4,7 @@
  * A key that was written once costs a slot, which holds its bytes, and a place in the tree; older
  * revisions stand in a shared history. Nothing here knows values.
  *
- * Source: decision 0007.
+ * See docs/design/storage.md.
  */
 import { assert, type Key } from "../base/index.ts";
 import { DroppedRevisions } from "./dropped-revisions.ts";

@@ -28,6 +28,6 @@ export const CHECKPOINT_SHARE = 0.5;
 export const CHECKPOINT_ROOM_SHARE = 0.5;
 /**
  * Of the keys, what makes one due at an orderly stop, or for a member that joins: to read a record
- * takes as long as to write ten keys (decision 0047).
+ * takes as long as to write ten keys (docs/design/replication.md).
  */
 export const CHECKPOINT_LAST_SHARE = 0.1;

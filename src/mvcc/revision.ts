@@ -1,6 +1,6 @@
 /**
  * Keys of table `key`: 8 bytes big-endian main | `_` | 8 bytes big-endian sub, and `t` behind them
- * when the revision is a tombstone (surface 19, DB-03).
+ * when the revision is a tombstone (DB-03).
  */
 import { fromHalves } from "../base/index.ts";
 

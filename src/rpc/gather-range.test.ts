@@ -132,7 +132,7 @@ test("txn: a range of many keys at a revision below zero → compacted, as etcd 
 });
 
 // A member that was found wrong refused new reads, and went on with those that it had begun.
-test("range: the member comes into doubt half way → the rest is refused (BT-f3)", async () => {
+test("range: the member comes into doubt half way → the rest is refused", async () => {
   for (const sortTarget of [SortTarget.KEY, SortTarget.MOD]) {
     const { desk, store } = await openDesk(3000);
     const { openRange } = store;

@@ -1,5 +1,5 @@
 /**
- * KV.RangeStream (surface 2.2): one range in many messages, each sent as it is read. Merging all
+ * KV.RangeStream: one range in many messages, each sent as it is read. Merging all
  * messages gives the answer that a unary Range would have given.
  */
 import { hasRevisionFilter } from "../apply/index.ts";

@@ -1,5 +1,5 @@
 /**
- * What is refused before a request is proposed or read (surface 2): the same checks for a request
+ * What is refused before a request is proposed or read: the same checks for a request
  * that stands alone and for one inside a transaction. Pure; answers the refusal or undefined.
  */
 import type { Key } from "../base/index.ts";

@@ -3,7 +3,7 @@
  *
  * Every watch has a cursor into the ordered history, and is either synced (what comes next reaches
  * it from `LiveQueue`) or behind (it is served from the store by `Laggards`). A watch changes from
- * one to the other by its cursor alone; see docs/internals/watch.md.
+ * one to the other by its cursor alone; see docs/design/watch-and-lease.md.
  */
 import type { RevisionChanges } from "../mvcc/index.ts";
 import type { WatchId } from "../wire/index.ts";

@@ -1,7 +1,7 @@
 /**
  * One client's Watch stream: its watches, and which of them are behind.
  *
- * Source: surface 3 (WA-01 to WA-09, WA-12, WA-13).
+ * Covers WA-01 to WA-09, WA-12, WA-13.
  */
 import { type Key, OPEN_END } from "../base/index.ts";
 import { errors } from "../errors/index.ts";

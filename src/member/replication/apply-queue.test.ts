@@ -223,7 +223,7 @@ test("apply queue: what waits while the store is behind is passed over → it is
 });
 
 // A member that was told of its removal by a leader which a crash made forget it was gone for good,
-// and needed (decision 0033).
+// and needed (docs/design/replication.md).
 test("apply queue: a change that a crash could take back → it, and what follows, waits (CL-05, RA-04)", () => {
   const { queue, steps, store, time } = setUp();
   store.durableCommit = 2;
