@@ -27,11 +27,12 @@ function setUp() {
   const backend = new MemoryBackend();
   const quota = new Quota(backend, 0);
   quota.admits = () => !world.isFull;
+  const current = { quota, backend, hasRoomForLease: true };
   const proposer = new Proposer({
     id: ID,
     wallMs: WALL_MS,
     requestBytesMax: 1_000,
-    state: { current: { quota, backend } },
+    state: { current },
     driver: {
       nowMs: 5,
       proposals,
@@ -52,7 +53,7 @@ function setUp() {
   const propose = (operation = REVOKE) => proposer.propose(operation, waiter);
   const put = (bytes: number) =>
     propose({ kind: "put", put: { ...emptyPutRequest(), key: "k", value: Buffer.alloc(bytes) } });
-  return { time, proposals, answers, world, proposer, propose, put, waiter };
+  return { time, proposals, answers, world, proposer, propose, put, waiter, current };
 }
 
 test("proposer: an operation → an entry that carries its id, waiting; the driver is woken", () => {
@@ -141,4 +142,13 @@ test("proposer: the caller's identity → written into the entry's header; anony
     ["alice", 7],
     ["", 0],
   ]);
+});
+
+test("proposer: no room for another lease → grants are refused, revocations are not", () => {
+  const { current, propose, answers, proposals, time } = setUp();
+  current.hasRoomForLease = false;
+  propose({ kind: "leaseGrant", leaseGrant: { id: 2n, ttlSeconds: 60 } });
+  propose();
+  time.turn();
+  assert.deepEqual([answers, proposals.size], [["TooManyLeases"], 1]);
 });

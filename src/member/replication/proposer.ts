@@ -3,7 +3,7 @@
  * early when the quota, the queue or the size limit is exceeded, or the member is stopping.
  */
 import { type ApplyResponse, costOfOperation } from "../../apply/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
+import { Code, EtcdError, errors } from "../../errors/index.ts";
 import type { Timers } from "../../io/index.ts";
 import {
   marshalRaftRequest,
@@ -22,12 +22,19 @@ export interface ProposerOptions {
   /** Wall time at startup. It seeds request ids, so that those of an earlier run do not repeat. */
   readonly wallMs: number;
   readonly requestBytesMax: number;
-  readonly state: CurrentState<"quota" | "backend">;
+  readonly state: CurrentState<"quota" | "backend" | "hasRoomForLease">;
   readonly driver: Pick<Driver, "nowMs" | "proposals" | "wake">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
   readonly timers: Timers;
   readonly onQuotaExceeded: (quotaBytes: number, inUseBytes: number) => void;
 }
+
+const TOO_MANY_LEASES = new EtcdError(
+  "TooManyLeases",
+  Code.RESOURCE_EXHAUSTED,
+  "holdfast: too many leases for this member's heap; share leases between keys, or raise " +
+    "--max-old-space-size in NODE_OPTIONS on every member",
+);
 
 const ANONYMOUS: Caller = { username: "", authRevision: 0 };
 
@@ -73,6 +80,9 @@ export class Proposer {
         this.#options.onQuotaExceeded(quota.limitBytes, backend.sizeBytes().inUse);
         return this.#refuse(waiter, errors.NoSpace);
       }
+    }
+    if (operation.kind === "leaseGrant" && !state.current.hasRoomForLease) {
+      return this.#refuse(waiter, TOO_MANY_LEASES);
     }
     const { proposals } = driver;
     if (proposals.size >= PROPOSALS_MAX) return this.#refuse(waiter, errors.TooManyRequests);

@@ -83,7 +83,7 @@ export class LocalStore {
   readonly compactionWorker: CompactionWorker;
   readonly checkpointer: IndexCheckpointer;
   /** Most leases, and most keys in one response, that the V8 heap has room for. */
-  readonly objectsMax: number;
+  readonly #objectsMax: number;
   readonly #options: LocalStoreOptions;
   readonly #atomic: AtomicEntryBackend;
   readonly #applySettings: ApplySettings;
@@ -126,11 +126,11 @@ export class LocalStore {
     this.backend = backend;
     this.#atomic = backend;
     const { heapLimitBytes = Number.POSITIVE_INFINITY } = settings;
-    this.objectsMax = Math.floor(heapLimitBytes / HEAP_BYTES_PER_OBJECT);
+    this.#objectsMax = Math.floor(heapLimitBytes / HEAP_BYTES_PER_OBJECT);
     this.#applySettings = {
       ...DEFAULT_APPLY_SETTINGS,
       sliceUnits: settings.applySliceUnits ?? DEFAULT_APPLY_SETTINGS.sliceUnits,
-      recordsMax: this.objectsMax,
+      recordsMax: this.#objectsMax,
       keysOnlyWithLease: settings.keysOnlyWithLease,
     };
     this.#isReplacementStore = backend.get("local", REPLACEMENT_KEY) !== undefined;
@@ -225,9 +225,13 @@ export class LocalStore {
     }
   }
 
+  get hasRoomForLease(): boolean {
+    return this.lessor.size < this.#objectsMax;
+  }
+
   /** Undefined when they are too many for one response. */
   leasedKeys(lease: bigint): Key[] | undefined {
-    return this.store.leasedKeys(lease, this.objectsMax);
+    return this.store.leasedKeys(lease, this.#objectsMax);
   }
 
   range(request: RangeRequest): RangeResponse | EtcdError {

@@ -1,4 +1,5 @@
 /** From the configuration and the ports to what a member is opened with. */
+import { getHeapStatistics } from "node:v8";
 import { openLmdbBackend, openStoreReadOnly } from "../../backend/index.ts";
 import {
   hostDisk,
@@ -88,6 +89,7 @@ export function memberOptions(
 function settingsOf(config: ServerConfig): MemberSettings {
   const { flags } = config;
   return {
+    heapLimitBytes: getHeapStatistics().heap_size_limit,
     quotaBytes: flags["quota-backend-bytes"],
     requestBytesMax: flags["max-request-bytes"],
     commitInterval: {
