@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { openLmdbBackend, STORE_FILE_NAME } from "../backend/index.ts";
 import { Prng } from "../base/index.ts";
-import { hostDisk as disk, systemClock as clock, systemDigests as digests } from "../host/index.ts";
+import { hostDisk as disk, systemDigests as digests } from "../host/index.ts";
 import { CHECKPOINT_KEY, checkpointName } from "../mvcc/index.ts";
 import { revisionKey } from "./fixture.test.ts";
 import { SnapshotInbox } from "./snapshot-inbox.ts";
@@ -56,7 +56,7 @@ test("cold store: no index comes along → the receiver, who will read it all, i
 test("cold store: sent and received → the same bytes, in the cache of neither", async (t) => {
   const { image, path, directory } = await imageOf(t, "cold");
   assert.equal(image.isCold, true);
-  const inbox = await SnapshotInbox.open({ disk, clock, digests }, join(directory, "snap"));
+  const inbox = await SnapshotInbox.open({ disk, digests }, join(directory, "snap"));
   const name = { from: 1n, index: 1, term: 1, format: "store" } as const;
   const body = { offset: 0, chunks: image.read(0), checksum: () => undefined };
   const received = readCold(await inbox.receive({ ...name, ...body, isCold: true }));

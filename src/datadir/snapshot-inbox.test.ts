@@ -2,10 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TransferChecksum } from "../base/index.ts";
 import { systemDigests as digests } from "../host/index.ts";
-import { ManualTime, SimulatedDisk } from "../testing/index.ts";
+import { SimulatedDisk } from "../testing/index.ts";
 import { ArrivalRefused, SnapshotInbox } from "./snapshot-inbox.ts";
 
-const clock = new ManualTime();
 const DIRECTORY = "/data/member/snap";
 const NAME = { from: 0xabcn, index: 0x20, term: 3 };
 const WHOLE = Buffer.alloc(3_000_000, "snapshot ");
@@ -40,7 +39,7 @@ function arrival(given: Given = {}) {
 
 test("inbox: a snapshot arrives → a file named for its index, its bytes as sent (SN-02, PE-04)", async () => {
   const disk = new SimulatedDisk();
-  const inbox = await SnapshotInbox.open({ disk, clock, digests }, DIRECTORY);
+  const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   const path = await inbox.receive(arrival());
   assert.equal(path, `${DIRECTORY}/0000000000000020.snap.db`);
   assert.deepEqual(await disk.readFile(path), WHOLE);
@@ -50,7 +49,7 @@ test("inbox: a snapshot arrives → a file named for its index, its bytes as sen
 
 test("inbox: the connection breaks → the sender goes on where it was", async () => {
   const disk = new SimulatedDisk();
-  const inbox = await SnapshotInbox.open({ disk, clock, digests }, DIRECTORY);
+  const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   assert.equal(await inbox.offset(NAME), 0);
   await assert.rejects(inbox.receive(arrival({ breakAt: 1_000_000 })), /the connection broke/);
   const offset = await inbox.offset(NAME);
@@ -63,7 +62,7 @@ test("inbox: the connection breaks → the sender goes on where it was", async (
 /** For some GB that takes longer than the sender waits, and so at each of its attempts. */
 test("inbox: the sender goes on → what is here is not read again for its checksum", async (t) => {
   const disk = new SimulatedDisk();
-  const inbox = await SnapshotInbox.open({ disk, clock, digests }, DIRECTORY);
+  const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   await assert.rejects(inbox.receive(arrival({ breakAt: 2_400_000 })), /broke/);
   const open = disk.open.bind(disk);
   const unread = t.mock.method(disk, "open", async (...args: Parameters<typeof open>) =>
@@ -76,7 +75,7 @@ test("inbox: the sender goes on → what is here is not read again for its check
 
 test("inbox: other bytes than were sent, or the rest of what is not here → refused and forgotten", async () => {
   const disk = new SimulatedDisk();
-  const inbox = await SnapshotInbox.open({ disk, clock, digests }, DIRECTORY);
+  const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   const other = Buffer.from(WHOLE);
   other[5] = 0;
   await assert.rejects(inbox.receive(arrival({ bytes: other })), (error: Error) => {
@@ -91,7 +90,7 @@ test("inbox: other bytes than were sent, or the rest of what is not here → ref
 
 test("inbox: a resumed file whose first part differs → the checksum finds it", async () => {
   const disk = new SimulatedDisk();
-  const inbox = await SnapshotInbox.open({ disk, clock, digests }, DIRECTORY);
+  const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   const other = Buffer.from(WHOLE);
   other[5] = 0;
   await assert.rejects(inbox.receive(arrival({ bytes: other, breakAt: 500_000 })), /broke/);
@@ -100,7 +99,7 @@ test("inbox: a resumed file whose first part differs → the checksum finds it",
 
 test("inbox: a full disk → the disk's error, and nothing stays", async () => {
   const disk = new SimulatedDisk({ capacityBytes: 1_100_000 });
-  const inbox = await SnapshotInbox.open({ disk, clock, digests }, DIRECTORY);
+  const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   await assert.rejects(inbox.receive(arrival()), { code: "ENOSPC" });
   assert.deepEqual(await disk.list(DIRECTORY), []);
 });
@@ -111,7 +110,7 @@ test("inbox: a full disk → the disk's error, and nothing stays", async () => {
  */
 test("inbox: the part of another sender fills the disk → it goes, and the next attempt fits", async () => {
   const disk = new SimulatedDisk({ capacityBytes: 4_000_000 });
-  const inbox = await SnapshotInbox.open({ disk, clock, digests }, DIRECTORY);
+  const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   await assert.rejects(inbox.receive(arrival({ breakAt: 1_600_000 })), /broke/);
   const next = () => ({ ...arrival(), from: 0xdefn, term: 4 });
   await assert.rejects(inbox.receive(next()), { code: "ENOSPC" });
@@ -120,7 +119,7 @@ test("inbox: the part of another sender fills the disk → it goes, and the next
 
 test("inbox: a whole snapshot is here → parts of others make room for the store made from it", async () => {
   const disk = new SimulatedDisk();
-  const inbox = await SnapshotInbox.open({ disk, clock, digests }, DIRECTORY);
+  const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   await assert.rejects(inbox.receive(arrival({ breakAt: 1_600_000 })), /broke/);
   await inbox.receive({ ...arrival(), from: 0xdefn, term: 4 });
   assert.deepEqual(await disk.list(DIRECTORY), ["0000000000000020.snap.db"]);
@@ -128,7 +127,7 @@ test("inbox: a whole snapshot is here → parts of others make room for the stor
 
 test("inbox: the same snapshot twice at a time, or too many → refused; leftovers are bounded", async () => {
   const disk = new SimulatedDisk();
-  const inbox = await SnapshotInbox.open({ disk, clock, digests }, DIRECTORY);
+  const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   const first = inbox.receive(arrival());
   await assert.rejects(inbox.receive(arrival()), /arriving on another connection/);
   const second = inbox.receive({ ...arrival(), index: 0x21 });
@@ -138,6 +137,6 @@ test("inbox: the same snapshot twice at a time, or too many → refused; leftove
     await assert.rejects(inbox.receive({ ...arrival({ breakAt: 1 }), index }), /broke/);
   }
   assert.equal((await disk.list(DIRECTORY)).length, 2);
-  await SnapshotInbox.open({ disk, clock, digests }, DIRECTORY);
+  await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   assert.deepEqual(await disk.list(DIRECTORY), [], "a start begins with nothing");
 });

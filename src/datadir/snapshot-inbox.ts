@@ -9,7 +9,7 @@
  * not: the sender may go on from `offset`.
  */
 import { TransferChecksum } from "../base/index.ts";
-import type { Clock, Digests, Disk, OpenFile, SnapshotFormat } from "../io/index.ts";
+import type { Digests, Disk, OpenFile, SnapshotFormat } from "../io/index.ts";
 import { BlockWriter } from "./block-writer.ts";
 
 /** Arrivals at a time: of the leader and of one that was leader a moment ago. */
@@ -47,22 +47,19 @@ export class ArrivalRefused extends Error {
 
 interface InboxHost {
   readonly disk: Disk;
-  readonly clock: Clock;
   readonly digests: Digests;
 }
 
 export class SnapshotInbox {
   readonly #disk: Disk;
-  readonly #clock: Clock;
   readonly #digests: Digests;
   readonly #directory: string;
   readonly #arriving = new Set<string>();
   /** Broken off, by their paths, oldest first. */
   readonly #parts = new Map<string, TransferChecksum>();
 
-  private constructor({ disk, clock, digests }: InboxHost, directory: string) {
+  private constructor({ disk, digests }: InboxHost, directory: string) {
     this.#disk = disk;
-    this.#clock = clock;
     this.#digests = digests;
     this.#directory = directory;
   }
@@ -162,7 +159,7 @@ export class SnapshotInbox {
 
   async #take(arrival: Arrival, file: OpenFile, checksum: TransferChecksum): Promise<void> {
     await catchUp(file, checksum, arrival.offset);
-    const writer = new BlockWriter(this.#clock, arrival.offset, (bytes, offset) => {
+    const writer = new BlockWriter(arrival.offset, (bytes, offset) => {
       if (arrival.format !== "store") return file.write(bytes, offset);
       // A store's own file will count as it is.
       if (arrival.isCold === true && file.writeUncached) return file.writeUncached(bytes, offset);

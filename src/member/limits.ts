@@ -60,14 +60,6 @@ export const TURN_ROUNDS_MAX = 4;
 export const STAMPED_BYTES_MAX = 64 * 1024;
 /** A member that waits for a store says so again after this long. */
 export const QUARANTINE_REPEAT_MS = 10_000;
-/**
- * The store that a member far behind is sent takes this long: clients feel a slower one less. But
- * no fewer and no more bytes a second, so that a large one comes to its end
- * (docs/design/replication.md). A member whose machine is busy takes fewer
- * (datadir/block-writer.ts).
- */
-export const SNAPSHOT_SECONDS = 3.5;
-export const SNAPSHOT_BYTES_PER_SECOND = { min: 32 * 1024 * 1024, max: 144 * 1024 * 1024 };
 /** What a member whose state is being healed is sent of another's store, in a second. */
 export const RESYNC_BYTES_PER_SECOND = 24 * 1024 * 1024;
 /** A store that was received waits this long for the log to reach it. */

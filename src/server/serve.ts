@@ -11,15 +11,13 @@ import { ConfigError, UsageError } from "./config/config-error.ts";
 import type { ServerConfig } from "./config/config.ts";
 import { endProcess } from "./process/end-process.ts";
 import { applyFileRules } from "./config/file-rules.ts";
-import { isFounded } from "./config/bootstrap-checks.ts";
-import { giveWay } from "./process/give-way.ts";
 import { USAGE } from "./config/help.ts";
 import { keepWatchdogQuiet, notifySystemd } from "./process/notify-systemd.ts";
 import { letThreadsLimitTheirHeaps, setRuntimeFlags } from "./process/runtime-flags.ts";
 import { resolveConfig } from "./config/server-config.ts";
 import type { RunningMember } from "./startup/start-member.ts";
 import { print, STDERR, STDOUT } from "./process/print.ts";
-import { endAtSignal, stopAtSignal } from "./process/stop-signals.ts";
+import { endAtSignal, ignoreUserSignals, stopAtSignal } from "./process/stop-signals.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "./config/versions.ts";
 
 /** From the first signal to the end, whatever hangs (FR-13). */
@@ -78,7 +76,6 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
     "data-dir": config.dataDirectory,
     "listen-client-urls": config.listenClientUrls,
   });
-  const givingWay = isJoining(config) ? giveWay() : undefined;
   // Only now: texts and refusals need not wait for everything to be loaded.
   const [{ MemberRemoved }, { startMember }] = await Promise.all([
     import("./startup/start-member.ts"),
@@ -91,7 +88,6 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
     end(member, logger);
   });
   void member.serving.then(() => {
-    givingWay?.end();
     setRuntimeFlags();
     notifySystemd(process.env, "READY=1");
     keepWatchdogQuiet(process.env, process.pid, systemTimers);
@@ -105,12 +101,6 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
   logger.warn("server error", { error: failure.message });
   logger.warn("data-dir used by this member must be removed", { "data-dir": config.dataDirectory });
   end(member, logger);
-}
-
-/** Its cluster can do without it: one of two members has no majority alone. */
-function isJoining({ initialCluster, initialClusterState, dataDirectory }: ServerConfig): boolean {
-  const isNew = initialClusterState === "existing" && !isFounded(dataDirectory);
-  return isNew && initialCluster.length > 2;
 }
 
 /** Closes the member and ends the process with 0, whatever hangs. */
@@ -202,6 +192,7 @@ function endWithStdin(): void {
 /** `parts` is the command line without the program; one that asks for a text is texts.ts's. */
 export async function serve(parts: readonly string[]): Promise<void> {
   endAtSignal();
+  ignoreUserSignals();
   if (process.env["HOLDFAST_ENDS_WITH_STDIN"] === "1") endWithStdin();
   let planned: Plan;
   try {

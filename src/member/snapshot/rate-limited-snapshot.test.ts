@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SnapshotImage } from "../../io/index.ts";
 import { ManualTime } from "../../testing/index.ts";
-import { rateLimitedSnapshot, snapshotRate } from "./rate-limited-snapshot.ts";
+import { rateLimitedSnapshot } from "./rate-limited-snapshot.ts";
 
 const turns = () => new Promise((resolve) => setImmediate(resolve));
 
@@ -37,11 +37,4 @@ test("paced image: as many bytes a second as it may, from any offset; what it st
   await all;
   image.close();
   assert.equal(isClosed, true);
-});
-
-test("a store takes its time to a member that is far behind, a large one not for ever", () => {
-  const MiB = 1024 * 1024;
-  assert.equal(snapshotRate(MiB), 32 * MiB);
-  assert.equal(snapshotRate(210 * MiB), 60 * MiB);
-  assert.equal(snapshotRate(8_000 * MiB), 144 * MiB);
 });

@@ -1,24 +1,16 @@
 /**
- * An image that is read no faster than so many bytes a second. The clients of a leader would notice
- * that it, its disk and its network are busy with a member's store; the member itself is missed
- * less.
+ * A snapshot that is read at a limited rate, for a member that repairs its store. That member still
+ * votes, so the leader's clients come first. A joining member gets its snapshot at full speed.
  */
 import type { Clock, SnapshotImage, Timers } from "../../io/index.ts";
-import { SNAPSHOT_BYTES_PER_SECOND, SNAPSHOT_SECONDS } from "../limits.ts";
 
-/** Made up for. */
+/** Delays up to this long are made up for. */
 const LATE_MS_MAX = 20;
 
 export interface PacedImageOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly bytesPerSecond: number;
-}
-
-/** Bytes a second at which a store of `sizeBytes` goes to a member that is too far behind. */
-export function snapshotRate(sizeBytes: number): number {
-  const { min, max } = SNAPSHOT_BYTES_PER_SECOND;
-  return Math.min(max, Math.max(min, sizeBytes / SNAPSHOT_SECONDS));
 }
 
 /** Takes over `image`. */

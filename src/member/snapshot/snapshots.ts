@@ -38,7 +38,7 @@ import {
 } from "../../wire/index.ts";
 import { OLD_STORE_KEPT_MS, RESYNC_BYTES_PER_SECOND } from "../limits.ts";
 import type { LocalStore } from "../state/local-store.ts";
-import { rateLimitedSnapshot, snapshotRate } from "./rate-limited-snapshot.ts";
+import { rateLimitedSnapshot } from "./rate-limited-snapshot.ts";
 import type { ClusterChanges } from "../cluster/cluster-changes.ts";
 import type { LogReleaser } from "../log/log-releaser.ts";
 import type { Driver } from "../replication/driver.ts";
@@ -174,9 +174,9 @@ export class Snapshots {
       const digest = state.current.chain.at(applied.index);
       const named = digest === undefined ? message : { ...message, digest };
       const isResync = context.equals(RESYNC);
-      const bytesPerSecond = isResync ? RESYNC_BYTES_PER_SECOND : snapshotRate(image.sizeBytes);
-      const paced = rateLimitedSnapshot(image, { clock, timers, bytesPerSecond });
-      network.sendSnapshot({ ...named, snapshot }, paced);
+      const limit = { clock, timers, bytesPerSecond: RESYNC_BYTES_PER_SECOND };
+      const sent = isResync ? rateLimitedSnapshot(image, limit) : image;
+      network.sendSnapshot({ ...named, snapshot }, sent);
     } catch (error) {
       logger.error("cannot make a snapshot of the store", {
         error: errorText(error),

@@ -14,7 +14,7 @@ export interface IndexCheckpointerOptions {
   readonly logger: Logger;
 }
 
-/** For a member or a stop one is due sooner; at a stop no client is left to give way to. */
+/** Before a snapshot for a member, or a stop, a checkpoint is due sooner and is not throttled. */
 type Occasion = "routine" | "member" | "stop";
 
 export class IndexCheckpointer {
@@ -73,7 +73,7 @@ export class IndexCheckpointer {
   async #write(occasion: Occasion): Promise<void> {
     const { store, clock, timers } = this.#options;
     try {
-      await store.checkpoint(occasion === "stop" ? undefined : dutyCycle(clock, timers));
+      await store.checkpoint(occasion === "routine" ? dutyCycle(clock, timers) : undefined);
     } catch (error) {
       this.#options.logger.warn("the key index could not be written to its file", {
         error: error instanceof Error ? error.message : String(error),

@@ -14,6 +14,14 @@ export function endAtSignal(): void {
   for (const signal of SIGNALS) process.on(signal, endBySignal);
 }
 
+/**
+ * etcd ignores SIGUSR1 and SIGUSR2, and log rotation scripts send them. Node would open its
+ * unauthenticated inspector at the first and exit at the second.
+ */
+export function ignoreUserSignals(): void {
+  for (const signal of ["SIGUSR1", "SIGUSR2"]) process.on(signal, () => undefined);
+}
+
 /** Calls `stop` at the first signal. Whoever sends another later does not want to wait. */
 export function stopAtSignal(stop: (signal: NodeJS.Signals) => void): void {
   let firstMs: number | undefined;
