@@ -8,6 +8,7 @@ import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, readdirSync, rmSyn
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { connect } from "../../src/client/index.ts";
+import { lockDirectory } from "../../src/host/index.ts";
 import { freePort } from "../harness/ports.ts";
 import {
   holdfastCommand,
@@ -105,9 +106,10 @@ test("backups: a wiped member backs itself up → it warns, the old backups stay
   const before = await begin(t, data, ...flags);
   await put(before, "a", "b", "c");
   await before.says(/_etcd_r4_/);
+  const [directory = ""] = readdirSync(location);
+  await assert.rejects(lockDirectory(join(location, directory)), /is in use by process/);
   await before.stop();
   assert.doesNotMatch(before.log, /started without the data/);
-  const [directory = ""] = readdirSync(location);
   const [old = ""] = directory.split("-");
   const files = readdirSync(join(location, directory));
 
