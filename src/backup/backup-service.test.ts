@@ -146,7 +146,7 @@ test("backups: the log has let go of entries → a new image closes the gap", as
   assert.equal((await fixture.chain()).images.length, 2);
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
   assert.equal((await fixture.restore({ revision: before })).revision, before);
-  await assert.rejects(fixture.restore({ revision: lost }), /reach revision|are in no file of/);
+  await assert.rejects(fixture.restore({ revision: lost }), /reach revision|are missing from/);
 });
 
 test("backups: killed after an image and before a piece → the log goes on from the image", async () => {
@@ -176,7 +176,7 @@ test("backups: killed before the image that was to close a gap → an image soon
   await fixture.member.write(5);
   await fixture.pass(12_000);
   assert.equal((await fixture.chain()).images.length, 1);
-  await assert.rejects(fixture.restore({}), /are in no file of/);
+  await assert.rejects(fixture.restore({}), /are missing from/);
   fixture.killService();
   fixture.member.openImage = openImage;
   fixture.start();

@@ -132,7 +132,7 @@ export class BackupService {
       this.#archiver ??= await this.#begin();
       if (this.#archiver === undefined) return;
       await this.#archiver.collect();
-      if (this.#isCollectFailing) this.#parts.logger.info("the log is archived again");
+      if (this.#isCollectFailing) this.#parts.logger.info("WAL archiving resumed");
       this.#isCollectFailing = false;
     } catch (error) {
       this.#collectFailed(error);
@@ -148,7 +148,7 @@ export class BackupService {
     this.#collectFromMs = clock.monotonicMs() + RETRY_MS;
     if (this.#isCollectFailing) return;
     this.#isCollectFailing = true;
-    logger.error("cannot archive the log; it is tried again every 15 s", {
+    logger.error("cannot archive the WAL; retrying every 15 s", {
       location: settings.location,
       error: messageOf(error),
     });
@@ -178,7 +178,7 @@ export class BackupService {
     if (newest !== undefined) this.measures.lastImage = newest;
     const dueMs = newest === undefined ? 0 : newest.timeMs + settings.periodMs - clock.wallMs();
     this.#planImage(directory, Math.min(Math.max(0, dueMs), settings.periodMs));
-    logger.info("backups are made", {
+    logger.info("scheduled backups started", {
       directory,
       "period-ms": settings.periodMs,
       "log-period-ms": settings.logPeriodMs,
@@ -228,7 +228,7 @@ export class BackupService {
     for (const name of await disk.list(directory)) {
       if (!name.endsWith(PART_SUFFIX)) continue;
       await disk.remove(`${directory}/${name}`);
-      logger.info("removed a backup that was not finished", { path: `${directory}/${name}` });
+      logger.info("removed an incomplete backup", { path: `${directory}/${name}` });
     }
   }
 
@@ -326,7 +326,7 @@ export class BackupService {
       this.measures.lastImage = named;
       this.measures.lastImageBytes = bytes;
       this.measures.lastImageSeconds = (clock.monotonicMs() - startMs) / 1000;
-      logger.info("backed up the store, and checked the backup", {
+      logger.info("created and verified a backup", {
         path: `${directory}/${named.name}`,
         revision,
         "size-bytes": bytes,
@@ -354,7 +354,8 @@ export class BackupService {
     return {
       spend: async (bytes) => {
         timer.cancel();
-        if (isStalled) throw new Error(`the location took nothing for ${STALLED_MS} ms`);
+        if (isStalled)
+          throw new Error(`writes to the backup location stalled for ${STALLED_MS} ms`);
         timer = wait();
         await this.#imagePace.spend(bytes);
       },
@@ -397,7 +398,7 @@ export class BackupService {
       });
     }
     if (failure !== undefined) {
-      logger.warn("cannot remove an old backup; remove it by hand, or it takes up room", failure);
+      logger.warn("cannot remove an expired backup; it keeps using disk space", failure);
     }
     await disk.syncDirectory(directory);
     const left = await readChain(disk, directory);

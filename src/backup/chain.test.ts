@@ -54,13 +54,13 @@ test("plan: before the oldest image, beyond the newest piece → refused, with h
   assert.throws(() => plan({ timeMs: 99_000 }), /later than 1970-01-01T00:01:39/);
   assert.throws(() => plan({ revision: 221 }), /reach revision 220, wanted 221/);
   const empty = { directory: "/backups/b", images: [], pieces: CHAIN.pieces };
-  assert.throws(() => plan({}, empty), /\/backups\/b holds no backup of a store/);
+  assert.throws(() => plan({}, empty), /\/backups\/b holds no snapshot/);
 });
 
 test("plan: a piece is missing → refused by name, unless the target lies before it", () => {
   const holed = { ...CHAIN, images: [image(100)], pieces: CHAIN.pieces.toSpliced(3, 1) };
   const message =
-    /entries 151 to 190 are in no file of \/backups\/a: .*_i191-230\.wal .*--to-revision 140/;
+    /entries 151 to 190 are missing from \/backups\/a: .*_i191-230\.wal .*--to-revision 140/;
   assert.throws(() => plan({}, holed), message);
   assert.throws(() => plan({ revision: 200 }, holed), message);
   assert.deepEqual(plan({ revision: 140 }, holed), [100, [90, 120], [121, 150]]);

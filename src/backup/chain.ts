@@ -82,7 +82,7 @@ function chooseImage(chain: Chain, { revision, timeMs }: RestoreTarget): ImageNa
   const oldest = chain.images[0];
   if (oldest === undefined) {
     throw new BackupRefused(
-      `${chain.directory} holds no backup of a store (names like <time>_etcd_r<revision>_...db)`,
+      `${chain.directory} holds no snapshot (expected a file named <time>_etcd_r<revision>_...db)`,
     );
   }
   const wanted =
@@ -131,8 +131,8 @@ function checkNoHole(
   const after = chain.pieces.find(({ first }) => first > at.index + 1);
   if (after === undefined || after.timeMs > (target.timeMs ?? Infinity)) return;
   throw new BackupRefused(
-    `entries ${at.index + 1} to ${after.first - 1} are in no file of ${chain.directory}: ` +
-      `${after.name} does not follow what is before it; --to-revision ${at.revision} restores up ` +
-      "to there",
+    `entries ${at.index + 1} to ${after.first - 1} are missing from ${chain.directory}: ` +
+      `${after.name} comes after the gap; --to-revision ${at.revision} restores up ` +
+      "to the gap",
   );
 }

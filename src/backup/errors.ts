@@ -9,7 +9,7 @@ export class BackupRefused extends Error {
 /** The state of this member is not the cluster's: another member has the backups that count. */
 export class MemberQuarantined extends Error {
   constructor() {
-    super("the member is quarantined: what it holds is not what the cluster holds");
+    super("the member is quarantined: its data differs from the cluster's");
     this.name = "MemberQuarantined";
   }
 }
@@ -17,7 +17,7 @@ export class MemberQuarantined extends Error {
 /** The member is closing: what was under way is given up, and no failure. */
 export class BackupStopped extends Error {
   constructor() {
-    super("the backup was given up, since the member is closing");
+    super("backup canceled: the member is shutting down");
     this.name = "BackupStopped";
   }
 }

@@ -18,7 +18,7 @@ import type { Pace } from "./pace.ts";
 /** The file does not say what the member says. */
 export class ImageMismatch extends Error {
   constructor(path: string, found: string, wanted: string) {
-    super(`backup ${path} has ${found}, the member says ${wanted}`);
+    super(`backup ${path} has ${found}, but the member has ${wanted}`);
     this.name = "ImageMismatch";
   }
 }

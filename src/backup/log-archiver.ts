@@ -147,10 +147,13 @@ export class LogArchiver {
     await this.#drop();
     this.#beginAnew();
     measures.gaps += 1;
-    logger.warn("the log went on without the backup; a new image of the store makes up for it", {
-      "archived-index": after,
-      "archive-goes-on-after": this.#archived?.index,
-    });
+    logger.warn(
+      "WAL entries were released before they were archived; a new snapshot will close the gap",
+      {
+        "archived-index": after,
+        "archive-goes-on-after": this.#archived?.index,
+      },
+    );
     onGap();
   }
 
@@ -169,7 +172,9 @@ export class LogArchiver {
   async #begin({ index, term }: LogPoint): Promise<OpenPiece> {
     const { disk, clock, source } = this.#options;
     if (this.#count >= PIECES_MAX) {
-      throw new Error(`there are ${this.#count} files of the log, and no newer image: at most`);
+      throw new Error(
+        `reached the limit of ${this.#count} archived WAL files without a newer snapshot`,
+      );
     }
     if (await disk.exists(this.#partPath)) await disk.remove(this.#partPath);
     const revision = this.#archived?.revision ?? 0;

@@ -119,7 +119,7 @@ test("materialize: whole files that do not go together → refused, that file na
     after: { ...head.after, term: 1 },
   }));
   await assert.rejects(otherTerm.restore({}), named(older));
-  await assert.rejects(otherTerm.restore({}), /they are not of one log/);
+  await assert.rejects(otherTerm.restore({}), /they belong to different logs/);
   const otherLife = await backedUp();
   const strange = await rewriteLast(otherLife, (head) => ({
     ...head,

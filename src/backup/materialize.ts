@@ -79,7 +79,7 @@ async function checkImageFile({ disk, digests }: MaterializeOptions, path: strin
   try {
     const { hasChecksum } = await verifySnapshotFile(file, digests.sha256());
     if (hasChecksum) return;
-    throw new BackupRefused(`backup ${path} has no checksum: the file may be cut`);
+    throw new BackupRefused(`backup ${path} has no checksum: the file may be truncated`);
   } finally {
     await file.close();
   }
@@ -168,14 +168,16 @@ class Rebuild {
   ): void {
     const note = decodeNote(head.note);
     if (note === undefined) {
-      throw new BackupRefused(`backup ${file.path} is of a format that is not known here`);
+      throw new BackupRefused(
+        `backup ${file.path} has an unknown format; it may be from a newer version`,
+      );
     }
     const known = this.#backend.get("cluster", CLUSTER_INCARNATION)?.toString() ?? "";
     // A cluster that had none may have been given one in between.
     if (note.incarnation !== known && note.incarnation !== "" && known !== "") {
       throw new BackupRefused(
         `backup ${file.path} belongs to incarnation "${note.incarnation}" of a cluster, ` +
-          `${this.#options.plan.image.name} to "${known}": they do not go together`,
+          `${this.#options.plan.image.name} to "${known}": they cannot be combined`,
       );
     }
     if (head.after.index + 1 !== piece.first) {
@@ -187,7 +189,7 @@ class Rebuild {
     const isFurther = head.after.index < this.#backend.applied.index;
     if (isFurther ? note.revision > revisionBefore : note.revision !== revisionBefore) {
       throw new BackupRefused(
-        `backup ${file.path} goes on from revision ${note.revision}, what is before it comes to ` +
+        `backup ${file.path} starts at revision ${note.revision}, but the preceding files end at ` +
           `${revisionBefore}`,
       );
     }
@@ -210,9 +212,9 @@ class Rebuild {
     if (agrees === true) this.#digestsCompared += 1;
     if (agrees !== false) return;
     throw new BackupRefused(
-      `backup ${file.path} leads to another state at entry ${stamp.index} than the cluster had, by ` +
-        `the digest that entry ${index} holds: this file or one before it is not what it was; ` +
-        "--skip-hash-check takes it all the same",
+      `backup ${file.path} fails the state digest check at entry ${stamp.index}, against ` +
+        `the digest in entry ${index}: this file or an earlier one is corrupt; ` +
+        "--skip-hash-check restores it anyway",
     );
   }
 
@@ -229,8 +231,8 @@ class Rebuild {
     const { applied } = this.#backend;
     if (index !== applied.index || term === applied.term) return;
     throw new BackupRefused(
-      `backup ${file.path} has term ${term} for entry ${index}, what is before it has term ` +
-        `${applied.term}: they are not of one log`,
+      `backup ${file.path} has term ${term} for entry ${index}, but the preceding files have term ` +
+        `${applied.term}: they belong to different logs`,
     );
   }
 }
@@ -238,7 +240,7 @@ class Rebuild {
 function checkRevision(path: string, found: number, wanted: number): void {
   if (found === wanted) return;
   throw new BackupRefused(
-    `backup ${path} leads to revision ${found}, and should lead to ${wanted}: it is not what its ` +
-      "name says, or does not follow what is before it",
+    `backup ${path} ends at revision ${found}, expected ${wanted}: it does not match its ` +
+      "name, or does not follow the preceding files",
   );
 }

@@ -50,7 +50,7 @@ class PacedFile implements OpenFile {
   }
 
   write(): Promise<void> {
-    return Promise.reject(new Error("an image is only read"));
+    return Promise.reject(new Error("the snapshot is opened read-only"));
   }
 
   writeDurable(): Promise<void> {

@@ -17,18 +17,18 @@ export class ThreadImageReader implements ImageReader {
     this.#worker.unref();
     this.#worker.on("message", (reply: ReaderReply) => this.#waiting?.resolve(reply));
     this.#worker.on("error", (error) => this.#fail(error as Error));
-    this.#worker.on("exit", () => this.#fail(new Error("the thread that read the backup ended")));
+    this.#worker.on("exit", () => this.#fail(new Error("the backup reader thread exited")));
   }
 
   async facts(): Promise<ImageFacts> {
     const reply = await this.#ask({ kind: "facts" });
-    if (reply.kind !== "facts") throw new Error("the thread answered something else");
+    if (reply.kind !== "facts") throw new Error("unexpected reply from the backup reader thread");
     return reply.facts;
   }
 
   async hash(revision: number, compactRevision: number): Promise<number> {
     const reply = await this.#ask({ kind: "hash", revision, compactRevision });
-    if (reply.kind !== "hash") throw new Error("the thread answered something else");
+    if (reply.kind !== "hash") throw new Error("unexpected reply from the backup reader thread");
     return reply.hash;
   }
 

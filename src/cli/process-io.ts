@@ -64,7 +64,7 @@ async function* stdinLines(): AsyncGenerator<string> {
   process.stdin.setEncoding("utf8");
   for await (const chunk of process.stdin) {
     rest += chunk as string;
-    if (rest.length > LINE_BYTES_MAX) throw new Error("a line of the input is too long");
+    if (rest.length > LINE_BYTES_MAX) throw new Error("input line too long");
     const lines = rest.split("\n");
     rest = lines.pop() ?? "";
     for (const line of lines) yield `${line}\n`;

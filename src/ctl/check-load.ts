@@ -7,9 +7,9 @@ import { openClient } from "../cli/connection/open-client.ts";
 import { quote } from "../base/index.ts";
 
 export const LOAD_FLAGS = [
-  textFlag("load", "s", "how much: s (small), m, l, xl", ["s", "m", "l", "xl"]),
-  switchFlag("auto-compact", "give the history up afterwards"),
-  switchFlag("auto-defrag", "give the files' free space back afterwards"),
+  textFlag("load", "s", "size of the load: s, m, l or xl", ["s", "m", "l", "xl"]),
+  switchFlag("auto-compact", "compact the history afterwards"),
+  switchFlag("auto-defrag", "defragment the members afterwards"),
 ];
 
 const ALIASES: Readonly<Record<string, "s" | "m" | "l" | "xl">> = {

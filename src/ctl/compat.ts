@@ -45,7 +45,7 @@ function minorOf(text: string): number {
   if (text === "") return NEWEST_MINOR;
   const minor = Number(/^3\.(\d)$/.exec(text)?.[1] ?? -1);
   if (minor >= 0 && minor <= NEWEST_MINOR) return minor;
-  throw new CliError(`--compat ${text} is none of 3.0 to 3.${NEWEST_MINOR}`, Exit.BAD_ARGS);
+  throw new CliError(`invalid --compat ${text}: expected 3.0 to 3.${NEWEST_MINOR}`, Exit.BAD_ARGS);
 }
 
 function apiOf(minor: number, io: CliIo): string {

@@ -4,7 +4,7 @@ import type { Context } from "./context.ts";
 
 export const CLUSTER_FLAG = switchFlag(
   "cluster",
-  "all members' client URLs, from the cluster's own list, instead of --endpoints",
+  "use the client URLs of all cluster members instead of --endpoints",
 );
 
 /** As they were typed, or as the cluster has them with --cluster. */

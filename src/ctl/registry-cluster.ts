@@ -45,13 +45,13 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   {
     group: "Cluster",
     name: "member promote",
-    summary: "Gives a learner a vote",
+    summary: "Promotes a learner to a voting member",
     load: async () => (await member()).memberPromote,
   },
   {
     group: "Cluster",
     name: "member replace",
-    summary: "Puts a new member in the place of one that is lost",
+    summary: "Replaces a failed member with a new one",
     load: async () => (await import("./commands/member-replace.ts")).memberReplace,
   },
   {
@@ -63,25 +63,25 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   {
     group: "Cluster",
     name: "top",
-    summary: "Shows what the cluster does now: rates, lag, sizes",
+    summary: "Shows live request rates, lag and sizes",
     load: async () => (await import("./top/command.ts")).top,
   },
   {
     group: "Cluster",
     name: "care log",
-    summary: "Shows what members found wrong, and what they did",
+    summary: "Shows the members' integrity and repair events",
     load: async () => (await import("./commands/care-log.ts")).repairEvents,
   },
   {
     group: "Cluster",
     name: "endpoint health",
-    summary: "Asks each endpoint whether it is healthy",
+    summary: "Checks the health of each endpoint",
     load: async () => (await endpoint()).endpointHealth,
   },
   {
     group: "Cluster",
     name: "endpoint status",
-    summary: "Shows version, size, role and raft position of each endpoint",
+    summary: "Shows version, size, role and Raft indexes of each endpoint",
     load: async () => (await endpoint()).endpointStatus,
   },
   {
@@ -105,37 +105,37 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   {
     group: "Cluster",
     name: "defrag",
-    summary: "Gives free space of the members' files back",
+    summary: "Defragments the members' stores",
     load: async () => (await import("./commands/defrag.ts")).defrag,
   },
   {
     group: "Cluster",
     name: "snapshot save",
-    summary: "Stores a member's whole store in a file",
+    summary: "Saves a snapshot of a member's store to a file",
     load: async () => (await import("./commands/snapshot-save.ts")).snapshotSave,
   },
   {
     group: "Cluster",
     name: "move-leader",
-    summary: "Hands the leadership to another member",
+    summary: "Transfers leadership to another member",
     load: async () => (await import("./commands/move-leader.ts")).moveLeader,
   },
   {
     group: "Cluster",
     name: "downgrade validate",
-    summary: "Says whether the cluster could go back to a version",
+    summary: "Checks whether the cluster can be downgraded",
     load: async () => (await downgrade()).downgradeValidate,
   },
   {
     group: "Cluster",
     name: "downgrade enable",
-    summary: "Lets members be replaced by those of an older version",
+    summary: "Starts a downgrade to an older version",
     load: async () => (await downgrade()).downgradeEnable,
   },
   {
     group: "Cluster",
     name: "downgrade cancel",
-    summary: "Ends a downgrade",
+    summary: "Cancels a downgrade",
     load: async () => (await downgrade()).downgradeCancel,
   },
   {
@@ -153,7 +153,7 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   {
     group: "Utility",
     name: "make-mirror",
-    summary: "Keeps a copy of the keys in another cluster",
+    summary: "Mirrors keys to another cluster",
     load: async () => (await import("./commands/make-mirror.ts")).makeMirror,
   },
 ];
@@ -164,13 +164,13 @@ export const CLUSTER_COMMANDS_V2: readonly Entry[] = [
   {
     group: "Cluster",
     name: "cluster-health",
-    summary: "Asks each member whether it is healthy",
+    summary: "Checks the health of each member",
     load: async () => (await import("./v2/cluster-health.ts")).clusterHealth,
   },
   {
     group: "Cluster",
     name: "member list",
-    summary: "Lists the members, and who leads",
+    summary: "Lists the members and the leader",
     load: async () => (await memberV2()).memberListV2,
   },
   {

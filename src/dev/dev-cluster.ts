@@ -20,18 +20,17 @@ export async function runDev(parts: readonly string[]): Promise<number> {
   let plan: Plan;
   try {
     plan = makePlan(options);
+    const taken = await firstTakenPort(plan);
+    if (taken !== undefined) {
+      remove(plan);
+      throw new PlanError(`port ${taken} is in use; choose another --base-port`);
+    }
+    keepPlan(plan);
   } catch (error) {
     if (!(error instanceof PlanError)) throw error;
     process.stderr.write(`holdfast dev: ${error.message}\n`);
     return 1;
   }
-  const taken = await firstTakenPort(plan);
-  if (taken !== undefined) {
-    remove(plan);
-    process.stderr.write(`holdfast dev: port ${taken} is taken; choose another --base-port\n`);
-    return 1;
-  }
-  keepPlan(plan);
   return await new DevCluster(plan, options.killLeaderEveryMs).run();
 }
 
@@ -62,7 +61,7 @@ class DevCluster {
 
   async run(): Promise<number> {
     const { directory, isTemporary, members } = this.#plan;
-    const kept = isTemporary ? "removed at the end" : "kept";
+    const kept = isTemporary ? "removed on exit" : "kept";
     this.#screen.say(`starting ${members.length} members; data and logs in ${directory} (${kept})`);
     const stop = (): void => this.#stop(0);
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);
@@ -148,7 +147,7 @@ class DevCluster {
       this.#screen.say(`${member.name} is down (${how})`);
       return;
     }
-    this.#screen.say(`${member.name} ended by itself (${how}): ${member.lastWords}`);
+    this.#screen.say(`${member.name} exited unexpectedly (${how}): ${member.lastWords}`);
     // Before the cluster was ever there it is a mistake in the flags, or in the directory.
     if (!this.#isReady) this.#stop(1);
   }
@@ -169,7 +168,7 @@ class DevCluster {
     if (member.state === "frozen") return member.thaw();
     if (member.state === "running") return;
     member.start();
-    this.#screen.say(`${member.name} is started again (pid ${member.pid})`);
+    this.#screen.say(`${member.name} restarted (pid ${member.pid})`);
   }
 
   #obey(command: Command): void {

@@ -62,6 +62,6 @@ test("dev plan: a directory that cannot be → told", (t) => {
   writeFileSync(file, "");
   assert.throws(
     () => makePlan({ ...NOTHING, dataDirectory: join(file, "x") }),
-    (error: Error) => error instanceof PlanError && /cannot be used/.test(error.message),
+    (error: Error) => error instanceof PlanError && /cannot use/.test(error.message),
   );
 });

@@ -53,7 +53,7 @@ export function makePlan(options: DevOptions): Plan {
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
   } catch (error) {
-    throw new PlanError(`${directory} cannot be used: ${(error as Error).message}`);
+    throw unusable(directory, error);
   }
   const places = Array.from({ length: shape.members }, (_, at) => ({
     name: `m${at + 1}`,
@@ -78,10 +78,19 @@ export function makePlan(options: DevOptions): Plan {
   return { directory, isTemporary, members, endpoints, basePort: shape.basePort };
 }
 
-/** From now on the directory belongs to members with these ports. */
+/** From now on the directory belongs to members with these ports. Throws PlanError. */
 export function keepPlan({ directory, members, basePort }: Plan): void {
   const shape: Shape = { members: members.length, basePort };
-  writeFileSync(join(directory, MEMORY), `${JSON.stringify(shape)}\n`);
+  try {
+    writeFileSync(join(directory, MEMORY), `${JSON.stringify(shape)}\n`);
+  } catch (error) {
+    throw unusable(directory, error);
+  }
+}
+
+function unusable(directory: string, error: unknown): PlanError {
+  const reason = (error as Error).message;
+  return new PlanError(`cannot use ${directory}: ${reason}; choose a writable --data-dir`);
 }
 
 function urlOf(port: number): string {
@@ -97,7 +106,7 @@ function shapeOf({ members, basePort }: DevOptions, directory: string): Shape {
   if ((members ?? kept.members) !== kept.members || (basePort ?? kept.basePort) !== kept.basePort) {
     throw new PlanError(
       `${directory} holds a cluster of ${kept.members} members on ports from ${kept.basePort}: ` +
-        "leave --members and --base-port away, or choose another --data-dir",
+        "omit --members and --base-port, or choose another --data-dir",
     );
   }
   return kept;

@@ -1,4 +1,5 @@
 /** What `holdfast dev` shows: a table that is redrawn on a terminal, lines of events elsewhere. */
+import { columns } from "../cli/index.ts";
 import type { ChildState } from "./child-member.ts";
 import type { MemberStatus } from "./member-status.ts";
 
@@ -81,17 +82,15 @@ export class Screen {
         ...numbers.map((number) => String(number ?? "-")),
       ];
     });
-    const widths = HEAD.map((title, column) =>
-      Math.max(title.length, ...cells.map((row) => (row[column] as string).length)),
-    );
-    const line = (row: readonly string[]): string =>
-      `  ${row.map((cell, column) => cell.padEnd(widths[column] as number)).join("  ")}`;
+    const [head, ...body] = columns([HEAD, ...cells])
+      .trimEnd()
+      .split("\n");
     // A line that wrapped would make the table longer than what is erased.
     const fit = (text: string): string => text.slice(0, this.#output.columns ?? text.length);
     const lines = [
       "",
-      this.#paint(DIM, fit(line(HEAD))),
-      ...cells.map((row) => this.#paint(colourOf(row[3] as string), fit(line(row)))),
+      this.#paint(DIM, fit(`  ${head}`)),
+      ...cells.map((row, at) => this.#paint(colourOf(row[3] as string), fit(`  ${body[at]}`))),
       "",
       this.#paint(DIM, fit(`  ${footer}`)),
     ];

@@ -25,12 +25,12 @@ test("disaster: only directories → what each has, which is the most advanced, 
   assert.equal(code, 0, stdout);
   for (const line of [
     "  member        m1, id 1\n  cluster       c1\n  members       m1, m2, m3, m4, m5\n  term          4\n",
-    "  last entry    index 14, term 4\n  committed     index 12, as far as it knows\n",
-    "  applied       index 9, in the store\n  revision      1 there, 0 keys, hash ",
-    "  integrity     intact: every record of store and log read and its checksum right\n",
+    "  last entry    index 14, term 4\n  committed     index 12 (last known)\n",
+    "  applied       index 9, in the store\n  revision      1, 0 keys, hash ",
+    "  integrity     intact: all store and WAL checksums verified\n",
     `Most advanced: ${root}/m 2 (last term 4, index 16)\n`,
     "  every acknowledged write after index 16: 3 of 5 voting members are lost (m3, m4, m5),\n",
-    `type:\n\n  holdfast disaster recover '${root}/m 2' --yes\n`,
+    `run:\n\n  holdfast disaster recover '${root}/m 2' --yes\n`,
   ]) {
     assert.ok(stdout.includes(line), `${line}not in\n${stdout}`);
   }
@@ -50,20 +50,20 @@ test("disaster: recover --yes → done, kept, commands to go on; asked for again
   await makeMember(directory);
   const first = await disaster("recover", directory, "--yes");
   assert.equal(first.code, 0, first.stderr);
-  assert.match(first.stdout, /is a cluster of its own now\.\n/);
-  assert.match(first.stdout, /keys +20, all of them\n/);
+  assert.match(first.stdout, /is now a single-member cluster\.\n/);
+  assert.match(first.stdout, /keys +20 \(all preserved\)\n/);
   assert.match(first.stdout, /revision +1000000021 \(was 21\)/);
   assert.match(first.stdout, new RegExp(`kept +${directory}/before-disaster-\\d{8}T\\d{6}Z\n`));
   assert.match(first.stdout, /member add m3 --learner --peer-urls=http:\/\/10\.0\.0\.3:2380/);
   const again = await disaster("recover", directory, "--yes");
   assert.equal(again.code, 0, again.stderr);
-  assert.match(again.stdout, /was recovered before, and has not been started since/);
-  const told = (text: string): string => text.slice(text.indexOf(`${directory} is a cluster`));
+  assert.match(again.stdout, /was already recovered and has not been started since/);
+  const told = (text: string): string => text.slice(text.indexOf(`${directory} is now a`));
   assert.equal(told(again.stdout), told(first.stdout));
   const kept = readdirSync(directory).filter((name) => name.startsWith("before-disaster-"));
   assert.equal(kept.length, 1);
   const inspected = await disaster(directory);
-  assert.match(inspected.stdout, /recovered +already, and not started since/);
+  assert.match(inspected.stdout, /recovered +yes, and not started since/);
   assert.equal(inspected.code, 1, "it is a cluster of one: there is nothing to recover");
 });
 
@@ -77,7 +77,7 @@ test("disaster: a process works on the directory → its pid, and nothing is tou
   await lock.release();
   assert.equal(inspected.code, 1);
   assert.match(inspected.stdout, new RegExp(`FAULT .*in use by process ${process.pid}: stop it`));
-  assert.match(inspected.stdout, /^NO: what is in use .* stop that member, and look again$/m);
+  assert.match(inspected.stdout, /^NO: a directory is in use.* stop that member and try again$/m);
   assert.equal(recovered.code, 1);
   assert.match(recovered.stderr, new RegExp(`in use by process ${process.pid}: stop it first`));
   assert.deepEqual((await readSurvivor({ directory, walDirectory: undefined })).store, before);
@@ -89,10 +89,10 @@ test("disaster: begun and not finished → inspect says so, recover ends it", as
   assert.equal((await disaster("recover", directory, "--yes")).code, 0);
   await hostDisk.makeDirectory(`${directory}/disaster.ready`);
   const inspected = await disaster(directory);
-  assert.match(inspected.stdout, /To finish the recovery, type:\n\n {2}holdfast disaster recover/);
+  assert.match(inspected.stdout, /To finish the recovery, run:\n\n {2}holdfast disaster recover/);
   const { code, stdout } = await disaster("recover", directory, "--yes");
   assert.equal(code, 0);
-  assert.match(stdout, /was begun before; it is finished/);
+  assert.match(stdout, /interrupted recovery of .* is now finished/);
   assert.equal(await hostDisk.exists(`${directory}/disaster.ready`), false);
 });
 

@@ -136,14 +136,14 @@ async function inspect(wanted: readonly Place[], io: DisasterIo): Promise<number
   for (const survivor of survivors) io.stdout(`${survivorText(survivor)}\n`);
   const unfinished = survivors.find(({ isUnfinished }) => isUnfinished);
   if (unfinished !== undefined) {
-    io.stdout(`To finish the recovery, type:\n\n  ${commandFor(unfinished)}\n`);
+    io.stdout(`To finish the recovery, run:\n\n  ${commandFor(unfinished)}\n`);
     return Exit.SUCCESS;
   }
   const verdict = judge(survivors, await compareHashes(survivors));
   io.stdout(verdictText(verdict));
   if (verdict.chosen === undefined || verdict.refusals.length > 0) return Exit.REFUSED;
   io.stdout(
-    `To make it a cluster of its own, with all that it has, type:\n\n  ${commandFor(verdict.chosen)}\n`,
+    `To recover it as a single-member cluster with all its data, run:\n\n  ${commandFor(verdict.chosen)}\n`,
   );
   return survivors.every(isIntact) ? Exit.SUCCESS : Exit.REFUSED;
 }
@@ -171,7 +171,7 @@ async function withLocks(
 async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<number> {
   for (const place of wanted) {
     if (!(await finishRecovery(hostDisk, place.directory))) continue;
-    io.stdout(`The recovery of ${place.directory} was begun before; it is finished.\n\n`);
+    io.stdout(`The interrupted recovery of ${place.directory} is now finished.\n\n`);
     return tell(await readSurvivor(place), io);
   }
   const survivors: Survivor[] = [];
@@ -181,7 +181,7 @@ async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<num
   }
   const marked = survivors.find(isRecovered);
   if (marked !== undefined) {
-    io.stdout(`${marked.directory} was recovered before, and has not been started since.\n\n`);
+    io.stdout(`${marked.directory} was already recovered and has not been started since.\n\n`);
     return tell(marked, io);
   }
   const verdict = judge(survivors, await compareHashes(survivors));
@@ -207,8 +207,8 @@ function tell(survivor: Survivor, io: DisasterIo): number {
   const own = survivor.members[0];
   if (!isRecovered(survivor) || own === undefined) {
     throw new Error(
-      `what was recovered in ${survivor.directory} is not as it was written (` +
-        `${survivor.faults.join("; ")}): is the disk failing? What was there before is kept beside it`,
+      `the recovered data in ${survivor.directory} failed verification (` +
+        `${survivor.faults.join("; ")}): the disk may be failing. The previous data is kept in before-disaster-*`,
     );
   }
   const former = survivor.store.mark?.before.members ?? [];
@@ -223,7 +223,7 @@ function stepper(io: DisasterIo): (text: string) => void {
     const step = text.replace(/:.*/, "");
     if (io.isTerminal) io.stderr(`${step === last ? "\r" : last === "" ? "" : "\n"}${text}`);
     else if (step !== last) io.stderr(`${step}\n`);
-    if (io.isTerminal && step.startsWith("putting")) io.stderr("\n");
+    if (io.isTerminal && step.startsWith("installing")) io.stderr("\n");
     last = step;
   };
 }

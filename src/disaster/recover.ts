@@ -120,7 +120,7 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
   for (const made of [draft, plan.log?.made]) {
     if (made !== undefined) giveOwner(member, made);
   }
-  onStep("putting it in its place");
+  onStep("installing the recovered data");
   await disk.rename(draft, `${directory}/${RECOVERY_READY}`);
   await disk.syncDirectory(directory);
   await finishRecovery(disk, directory);
@@ -164,11 +164,11 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
   await finishInstall({ disk, paths: { ...paths, wal: own.wal }, openBackend, openReadOnly });
   const backend = await openBackend(paths.store);
   try {
-    onStep("applying the rest of its log");
+    onStep("replaying the WAL");
     const replay = await Replay.open(backend, turn);
     const reader = await readWal(disk, own.wal, backend.applied);
     for await (const batch of reader.batches()) await replay.apply(batch);
-    onStep("making it a cluster of its own");
+    onStep("creating the single-member cluster");
     await standAlone(survivor, replay, paths, options);
   } finally {
     await backend.close();
@@ -185,7 +185,7 @@ async function copyStores(
   for (const name of ["store", "incoming", "replaced"] as const) {
     if (!(await disk.exists(own[name]))) continue;
     await copyStore(own[name], made[name], SPARE_BYTES, (done, of) => {
-      onStep(`copying its store: ${Math.floor((done / of) * 100)} %`);
+      onStep(`copying the store: ${Math.floor((done / of) * 100)} %`);
     });
   }
 }

@@ -21,12 +21,12 @@ export function rejoinText(facts: RejoinFacts): string {
     .filter((member) => !sharesUrl(member, own))
     .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
   const lines = [
-    "1. Start the service as it was always started (systemctl start etcd). By hand:",
+    "1. Start the service as usual (systemctl start etcd), or by hand:",
     "",
     ...startLines(own, facts.directory, facts.walDirectory),
     "",
-    "   It has the same addresses as before. Clients go on; whoever watches from an old revision is",
-    "   told that it is compacted, and reads anew.",
+    "   Its addresses are unchanged. Clients reconnect; a watch from an old revision gets a",
+    "   compaction error, and its client must read the keys again.",
     "",
     `2. ${checkText(own)}`,
     "",
@@ -40,7 +40,7 @@ export function rejoinText(facts: RejoinFacts): string {
 }
 
 function checkText(own: MemberRecord): string {
-  return `See that it is healthy:\n\n   ${ctl(own)} endpoint health`;
+  return `Check that it is healthy:\n\n   ${ctl(own)} endpoint health`;
 }
 
 function joinLines(
@@ -53,15 +53,15 @@ function joinLines(
   // By its URLs: it has a name only once it was started.
   const listed = other.peerUrls.join(",");
   return [
-    `${step}. Add ${name}. Anywhere:`,
+    `${step}. Add ${name}. On any host:`,
     "",
     `   ${ctl(own)} member add ${quote(name)} --learner --peer-urls=${urls(other.peerUrls)}`,
     "",
-    `   On the host of ${name}, with an empty data directory:`,
+    `   On the host of ${name}, with a new data directory (move any old one aside and keep it):`,
     "",
     ...startLines(other, undefined, undefined, known),
     "",
-    `   When it has caught up (until then the answer is an error; ask again):`,
+    `   Promote it; this fails until it has caught up, so retry if needed:`,
     "",
     `   ${ctl(own)} member promote $(${ctl(own)} member list | awk -F', ' '$4=="${listed}"{print $1}')`,
     "",

@@ -17,19 +17,19 @@ export function survivorText(survivor: Survivor): string {
       ["members", members.map(nameOf).sort().join(", ")],
       ["term", String(log.term)],
       ["last entry", `index ${log.lastIndex}, term ${log.lastTerm}`],
-      ["committed", `index ${log.commit}, as far as it knows`],
+      ["committed", `index ${log.commit} (last known)`],
     );
   }
   if (store !== undefined) {
     rows.push(
       ["applied", `index ${store.applied.index}, in the store`],
-      ["revision", `${store.revision} there, ${store.keys} keys, hash ${store.hash}`],
+      ["revision", `${store.revision}, ${store.keys} keys, hash ${store.hash}`],
     );
   }
   if (log !== undefined)
-    rows.push(["last write", `${timeText(log.lastWriteMs)}, by its log's file`]);
+    rows.push(["last write", `${timeText(log.lastWriteMs)} (WAL modification time)`]);
   rows.push(["integrity", integrityOf(survivor)]);
-  if (store?.mark !== undefined) rows.push(["recovered", "already, and not started since"]);
+  if (store?.mark !== undefined) rows.push(["recovered", "yes, and not started since"]);
   const lines = rows.map(([name, value]) => `  ${name.padEnd(13)} ${value}`);
   return [directory, ...lines, ...faults.map((fault) => `  FAULT         ${fault}`), ""].join("\n");
 }
@@ -39,11 +39,11 @@ function incarnationOf({ store }: Survivor): string {
 }
 
 function integrityOf(survivor: Survivor): string {
-  if (survivor.isUnfinished) return "a recovery was begun here and is to be finished";
-  if (!isIntact(survivor)) return "not fit";
+  if (survivor.isUnfinished) return "an interrupted recovery must be finished";
+  if (!isIntact(survivor)) return "unusable";
   const { log } = survivor;
-  const end = log.torn === undefined ? "" : `; the log's end was torn by a crash (${log.torn})`;
-  return `intact: every record of store and log read and its checksum right${end}`;
+  const end = log.torn === undefined ? "" : `; the WAL has a torn tail from a crash (${log.torn})`;
+  return `intact: all store and WAL checksums verified${end}`;
 }
 
 export function timeText(ms: number): string {
@@ -57,7 +57,7 @@ export function verdictText({ chosen, refusals, warnings, missing }: Verdict): s
     lines.push(
       `Most advanced: ${chosen.directory} (last term ${log.lastTerm}, index ${log.lastIndex})`,
       "",
-      "What may be missing at most:",
+      "Possible data loss:",
       ...missingLines({ chosen, missing }).map((line) => `  ${line}`),
       "",
     );
@@ -84,14 +84,14 @@ function missingLines({
         `every acknowledged write after index ${log.lastIndex}: ${missing.lost.length} of ` +
           `${missing.voters} voting members are lost (${lost}),`,
         isMajority
-          ? "a majority, which may have acknowledged among themselves what never came here. How many"
-          : "and this one has not all that the others had acknowledged. How many",
-        `these are no file here can tell; the last entry came at ${timeText(log.lastWriteMs)}`,
+          ? "a majority that may have committed writes which never reached this member. The number of"
+          : "and this member lacks writes that the others acknowledged. The number of",
+        `such writes is unknown; the last entry here was written at ${timeText(log.lastWriteMs)}`,
       ]
     : [
         `nothing: ${missing.present} of ${missing.voters} voting members are here (lost: ${lost}), so ` +
           "every acknowledged",
-        "write is on at least one of them, and the most advanced one has them all",
+        "write is on at least one of them, and the most advanced one has all of them",
       ];
   if (missing.known > 0) {
     lines.push(
@@ -102,7 +102,7 @@ function missingLines({
   }
   if (missing.unconfirmed > 0) {
     lines.push(
-      `Kept, though it is not known whether they were acknowledged: the last ${missing.unconfirmed} ` +
+      `Kept, although they may never have been acknowledged: the last ${missing.unconfirmed} ` +
         "entries",
     );
   }
@@ -119,10 +119,10 @@ export function recoveredText(survivor: IntactSurvivor): string {
     ["cluster", `${formatId(log.clusterId)} (was ${formatId(before?.clusterId ?? 0n)})`],
     ["member", `${formatId(log.memberId)} (was ${formatId(before?.memberId ?? 0n)})`],
     ["incarnation", store.incarnation ?? ""],
-    ["keys", `${before?.keys}, all of them`],
-    ["revision", `${store.revision} (was ${before?.revision}); what is older counts as compacted`],
+    ["keys", `${before?.keys} (all preserved)`],
+    ["revision", `${store.revision} (was ${before?.revision}); older revisions count as compacted`],
     ["kept", kept.join(", ")],
   ] as const;
   const lines = rows.map(([name, value]) => `  ${name.padEnd(13)} ${value}`);
-  return [`${directory} is a cluster of its own now.`, ...lines, ""].join("\n");
+  return [`${directory} is now a single-member cluster.`, ...lines, ""].join("\n");
 }

@@ -137,7 +137,7 @@ test("survivor: no directory, an empty one, etcd's, one without its log → each
   assert.match((await inspect(directory)).faults.join(), /no member's data in/);
   const walDirectory = `${directory}/wal`;
   await makeMember(`${directory}/m`, { walDirectory });
-  assert.match((await inspect(`${directory}/m`)).faults.join(), /no log in .*--wal-dir/);
+  assert.match((await inspect(`${directory}/m`)).faults.join(), /no WAL in .*--wal-dir/);
   assert.deepEqual((await inspect(`${directory}/m`, walDirectory)).faults, []);
   rmSync(`${directory}/m/member/store`, { recursive: true });
   assert.match((await inspect(`${directory}/m`, walDirectory)).faults.join(), /there is no store/);

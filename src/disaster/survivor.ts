@@ -255,7 +255,7 @@ class Inspection {
     this.#log = undefined;
     const { wal } = this.#paths;
     if (!(await walExists(hostDisk, wal))) {
-      throw new Error(`there is no log in ${wal}; is it elsewhere (--wal-dir)?`);
+      throw new Error(`there is no WAL in ${wal}; if it is elsewhere, give --wal-dir`);
     }
     const segments = await listSegments(hostDisk, wal);
     const end = { index: Number.MAX_SAFE_INTEGER - 1, term: 0 };
@@ -267,7 +267,7 @@ class Inspection {
       for (const entry of batch) this.#followMembers(entry);
     }
     if (reader.metadata === undefined)
-      throw new Error(`the log in ${wal} does not say whose it is`);
+      throw new Error(`the WAL in ${wal} has no member and cluster ID`);
     const files = segments.map(({ path }) => statSync(path));
     const { lastIndex, lastTerm, hardState } = reader;
     const { nodeId, clusterId } = reader.metadata;
@@ -285,8 +285,8 @@ class Inspection {
     const applied = this.#store?.applied.index ?? 0;
     if (lastIndex >= applied) return;
     throw new Error(
-      `the log in ${wal} ends at index ${lastIndex}, the store holds index ${applied}: one of them ` +
-        "is from another time",
+      `the WAL in ${wal} ends at index ${lastIndex}, the store holds index ${applied}: the WAL ` +
+        "was truncated or rolled back",
     );
   }
 

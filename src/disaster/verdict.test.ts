@@ -126,7 +126,7 @@ test("verdict: survivors that are a majority, or a cluster of one → no recover
   const both = judge([survivor({ id: 1n }), survivor({ id: 2n })], undefined);
   assert.match(both.refusals.join(), /2 of 3 voting members, a majority: no recovery is needed/);
   const alone = judge([survivor({ id: 1n, members: 1 })], undefined);
-  assert.match(alone.refusals.join(), /a cluster of one member already/);
+  assert.match(alone.refusals.join(), /already a single-member cluster/);
   assert.deepEqual(judge([survivor({ id: 1n })], undefined).refusals, []);
 });
 
@@ -135,20 +135,23 @@ test("verdict: another cluster's directory, the same member twice, different dat
     survivor({ id: 1n, members: 5 }),
     survivor({ id: 2n, members: 5, clusterId: 8n }),
   ];
-  assert.match(judge(strangers, undefined).refusals.join(), /of different clusters/);
+  assert.match(judge(strangers, undefined).refusals.join(), /belong to different clusters/);
   const twins = [survivor({ id: 1n, members: 5 }), survivor({ id: 1n, members: 5 })];
-  assert.match(judge(twins, undefined).refusals.join(), /of the same member/);
+  assert.match(judge(twins, undefined).refusals.join(), /belong to the same member/);
   const others = [survivor({ id: 1n, members: 5 }), survivor({ id: 2n, members: 5 })];
   const hashes = new Map(others.map((other, at) => [other, at]));
   const refusals = judge(others, { revision: 40, hashes }).refusals.join();
-  assert.match(refusals, /at revision 40 the data is not the same everywhere/);
+  assert.match(refusals, /at revision 40 the data differs between members/);
 });
 
 test("verdict: a damaged survivor that is further is left behind, and that is said", () => {
   const damaged = { id: 2n, index: 140, faults: ["corrupt record"], members: 5 };
   const verdict = judge([survivor({ id: 1n, members: 5 }), survivor(damaged)], undefined);
   assert.equal(directoryOf(verdict), "/data/m1");
-  assert.match(verdict.warnings.join(), /m2 is further .* 40 entries of its log are left behind/);
+  assert.match(
+    verdict.warnings.join(),
+    /m2 is more advanced .* 40 entries of its log are not recovered/,
+  );
   const none = judge([survivor(damaged)], undefined);
   assert.equal(none.chosen, undefined);
   assert.match(none.refusals.join(), /none of the directories can be used/);
@@ -158,8 +161,8 @@ test("verdict: shown with index, names of the lost and time", () => {
   const text = verdictText(judge([survivor({ id: 2n, commit: 97 })], undefined));
   assert.match(text, /Most advanced: \/data\/m2 \(last term 3, index 100\)/);
   assert.match(text, /every acknowledged write after index 100: 2 of 3 .* are lost \(m1, m3\)/);
-  assert.match(text, /the last entry came at 1970-01-01T00:00:01Z/);
-  assert.match(text, /not known whether they were acknowledged: the last 3 entries/);
+  assert.match(text, /the last entry here was written at 1970-01-01T00:00:01Z/);
+  assert.match(text, /may never have been acknowledged: the last 3 entries/);
 });
 
 /**
@@ -171,11 +174,17 @@ test("verdict: one had been found wrong by its cluster → any other before it; 
   const sound = { id: 2n, members: 5 };
   const both = judge([survivor(wrong), survivor(sound)], undefined);
   assert.equal(directoryOf(both), "/data/m2");
-  assert.match(both.warnings.join(), /m1 is further .*found its data wrong: 4 entries .* behind/);
+  assert.match(
+    both.warnings.join(),
+    /m1 is more advanced .*marked it as corrupt: 4 entries .* not recovered/,
+  );
   assert.deepEqual([both.missing?.mayBeMissing, both.missing?.known], [true, 3]);
   const alone = judge([survivor(wrong)], undefined);
   assert.equal(directoryOf(alone), "/data/m1");
-  assert.match(alone.warnings.join(), /had found the data of \/data\/m1 wrong .* no other is left/);
+  assert.match(
+    alone.warnings.join(),
+    /had marked \/data\/m1 as corrupt .* no other survivor is left/,
+  );
   // Healed since: the older log does not know it yet.
   const healed = judge(
     [survivor({ ...wrong, accused: [] }), survivor({ ...sound, accused: [1n] })],
@@ -198,5 +207,5 @@ test("verdict: a survivor had lost what it acknowledged → counts as lost, and 
   const { mayBeMissing, present, lost } = missingOf(...given);
   assert.deepEqual([mayBeMissing, present, lost], [true, 1, ["m1", "m3", "m4"]]);
   const { warnings } = judge(given.map(survivor), undefined);
-  assert.match(warnings.join(), /m1 had been kept out of its cluster, and counts as lost: it ack/);
+  assert.match(warnings.join(), /m1 was quarantined and counts as lost: it ack/);
 });

@@ -54,10 +54,10 @@ export interface HashDisagreement {
 /** Why there is none to choose, and what to do. */
 function noneText(survivors: readonly Survivor[]): string {
   if (survivors.some(({ isLocked }) => isLocked)) {
-    return "what is in use cannot be looked into, see FAULT; stop that member, and look again";
+    return "a directory is in use, see FAULT; stop that member and try again";
   }
   return (
-    "none of the directories can be used, see FAULT; when they cannot be mended, restore a backup " +
+    "none of the directories can be used, see FAULT; if they cannot be repaired, keep them and restore a backup elsewhere " +
     "(holdfast utl snapshot restore)"
   );
 }
@@ -98,11 +98,11 @@ export function isIntact(survivor: Survivor): survivor is IntactSurvivor {
 }
 
 function noNeed({ present, voters }: Missing): string {
-  if (voters === 1) return "it is a cluster of one member already: start it as it is";
+  if (voters === 1) return "it is already a single-member cluster: start it as it is";
   return (
     `these are ${present} of ${voters} voting members, a majority: no recovery is needed; start them ` +
-    "as they are (on other hosts: with the same addresses). To make a cluster of one of them all " +
-    "the same, give its directory alone"
+    "as they are (on other hosts: with the same addresses). To recover one of them as a new cluster " +
+    "anyway, give only its directory"
   );
 }
 
@@ -151,13 +151,13 @@ function refuseStrangers(survivors: readonly Survivor[]): string[] {
     clusters.set(log.clusterId, directory);
     const twin = members.get(log.memberId);
     if (twin !== undefined) {
-      refusals.push(`${twin} and ${directory} are of the same member: give the newer one alone`);
+      refusals.push(`${twin} and ${directory} belong to the same member: give only the newer one`);
     }
     members.set(log.memberId, directory);
   }
   if (clusters.size > 1) {
     const shown = [...clusters].map(([id, directory]) => `${directory} of ${id.toString(16)}`);
-    refusals.push(`the directories are of different clusters: ${shown.join(", ")}`);
+    refusals.push(`the directories belong to different clusters: ${shown.join(", ")}`);
   }
   return refusals;
 }
@@ -166,8 +166,8 @@ function refuseDisagreement(disagreement: HashDisagreement | undefined): string[
   if (disagreement === undefined) return [];
   const shown = [...disagreement.hashes].map(([{ directory }, hash]) => `${directory} ${hash}`);
   return [
-    `at revision ${disagreement.revision} the data is not the same everywhere (hash of ` +
-      `${shown.join(", of ")}): one of them has gone wrong. Give the directory that you trust alone`,
+    `at revision ${disagreement.revision} the data differs between members (hash of ` +
+      `${shown.join(", of ")}): at least one is corrupt. Give only the directory that you trust`,
   ];
 }
 
@@ -181,34 +181,32 @@ function warningsOf(
     // Only what is damaged or accused can be further than the chosen one.
     if (log === undefined || compareProgress(log, chosen.log) <= 0) continue;
     const entries = log.lastIndex - chosen.log.lastIndex;
-    const reason = accused.has(log.memberId) ? "its cluster had found its data wrong" : "damaged";
+    const reason = accused.has(log.memberId) ? "its cluster had marked it as corrupt" : "damaged";
     warnings.push(
-      `${directory} is further (last term ${log.lastTerm}, index ${log.lastIndex}), but ${reason}: ` +
-        (entries > 0 ? `${entries} entries of its log are left behind` : "it is left behind"),
+      `${directory} is more advanced (last term ${log.lastTerm}, index ${log.lastIndex}), but ${reason}: ` +
+        (entries > 0 ? `${entries} entries of its log are not recovered` : "it is not used"),
     );
   }
   if (accused.has(chosen.log.memberId)) {
     warnings.push(
-      `the cluster had found the data of ${chosen.directory} wrong (alarm CORRUPT), and no other is ` +
+      `the cluster had marked ${chosen.directory} as corrupt (alarm CORRUPT), and no other survivor is ` +
         "left: look for another survivor or a backup first, and compare its hash with theirs",
     );
   }
   if (chosen.store.isCorruptAlarmed) {
     warnings.push(
-      "its cluster had raised the alarm CORRUPT, and not said for whom: compare its hash with a " +
+      "its cluster had raised a CORRUPT alarm without naming a member: compare its hash with a " +
         "backup's. The recovery drops all alarms",
     );
   }
   for (const { directory, care } of survivors) {
     if (care.quarantine === undefined) continue;
-    warnings.push(
-      `${directory} had been kept out of its cluster, and counts as lost: ${care.quarantine}`,
-    );
+    warnings.push(`${directory} was quarantined and counts as lost: ${care.quarantine}`);
   }
   if (chosen.care.isRejoining) {
     warnings.push(
-      `${chosen.directory} was being rebuilt from the other members, and may have only a part; what it ` +
-        `had before is in ${chosen.directory}/member.quarantine-*`,
+      `${chosen.directory} was being rebuilt from the other members, and may be incomplete; its ` +
+        `previous data is in ${chosen.directory}/member.quarantine-*`,
     );
   }
   const own = chosen.members.find(({ id }) => id === chosen.log.memberId);

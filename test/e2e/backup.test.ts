@@ -97,7 +97,7 @@ function revisionOf(path: string): number {
 
 /** Images that a member has made since its start. */
 function backedUp({ log }: Server): number {
-  return log.split("backed up the store, and checked the backup").length - 1;
+  return log.split("created and verified a backup").length - 1;
 }
 
 /** Writes until it is stopped or there are `countMax`; the longest that one write took. */
@@ -218,8 +218,12 @@ describe("backups", () => {
       const wasWriting = isWriting();
       const { dataDirectory, ports } = server;
       server = await begin("holdfast", { ...options, dataDirectory, ports });
-      await poll("backups are made", () => server.log.includes("backups are made"), LIFE_MS_MAX);
-      if (wasWriting) await server.says(/removed a backup that was not finished.*image\.part/);
+      await poll(
+        "scheduled backups started",
+        () => server.log.includes("scheduled backups started"),
+        LIFE_MS_MAX,
+      );
+      if (wasWriting) await server.says(/removed an incomplete backup.*image\.part/);
     }
     t.diagnostic(`killed while an image was written: ${kills} of ${KILLS}`);
     if (IS_LONG) assert.ok(kills > 0, "no image was under way");
@@ -228,7 +232,7 @@ describe("backups", () => {
     const { revision } = await loaded.stop();
     const archived = (): boolean => Math.max(...revisionsOf(location, "log")) >= revision;
     await poll("archived", archived, LIFE_MS_MAX);
-    assert.doesNotMatch(server.log, /the log went on without the backup/);
+    assert.doesNotMatch(server.log, /WAL entries were released before they were archived/);
     const found = await restored(join(root, "state"), "--from", location, "--bump-revision", "0");
     assert.deepEqual(found, await hashOf(server.address, 0));
   });
@@ -257,7 +261,7 @@ describe("backups", () => {
     });
     await poll("writes go on", () => loaded.count > 200);
     await server.says(/cannot back up the store.*ENOSPC/);
-    await server.says(/cannot archive the log.*ENOSPC/);
+    await server.says(/cannot archive the WAL.*ENOSPC/);
     const { revision } = await loaded.stop();
     // It is tried again after 15 s.
     if (!IS_LONG) return;

@@ -179,7 +179,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     const exec = hosts.command("");
     const plan = await run("rolling-restart", "--exec", exec, "--dry-run");
     assert.equal(plan.code, 0, plan.stderr);
-    assert.match(plan.stdout, /^1\. m\d \(follower\).*\n2\. .*\n3\. m\d \(leader: the leadership/);
+    assert.match(plan.stdout, /^1\. m\d \(follower\).*\n2\. .*\n3\. m\d \(leader: leadership/);
     assert.deepEqual(hosts.restarted, []);
 
     const leader = await cluster.leader();
@@ -223,7 +223,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     const [first = ""] = hosts.restarted;
     assert.match(
       result.stdout,
-      new RegExp(`^(-  ${first}: done|-> ${first}: restarted) already$`, "m"),
+      new RegExp(`^(-  ${first}: already done|-> ${first}: already restarted)$`, "m"),
     );
     // It was being restarted when the first run was killed: once more does no harm.
     const others = hosts.restarted.filter((name) => name !== first);
@@ -264,7 +264,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     try {
       const refused = await run("member", "replace", id, "--dry-run", "--timeout", "1s");
       assert.equal(refused.code, 1);
-      assert.match(refused.stderr, /of the other 2 voters serve, 2 are needed/);
+      assert.match(refused.stderr, /of the other 2 voters are healthy, 2 are needed/);
     } finally {
       first.resume();
       second.resume();

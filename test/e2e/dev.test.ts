@@ -62,14 +62,17 @@ describe("holdfast dev", () => {
     const child = dev("--base-port", String(port));
     const pids = await ready(child);
     assert.deepEqual([...pids.keys()], ["m1", "m2", "m3"]);
-    const directory = /data and logs in (\S+) \(removed at the end\)/.exec(child.stdout)?.[1] ?? "";
+    const directory = /data and logs in (\S+) \(removed on exit\)/.exec(child.stdout)?.[1] ?? "";
     assert.deepEqual(readdirSync(directory).sort().slice(0, 3), ["dev.json", "m1", "m1.log"]);
     const endpoints = /ETCDCTL_ENDPOINTS=(\S+)/.exec(child.stdout)?.[1] ?? "";
     await child.until((text) => /^m\d leads: term \d+/m.test(text), START_MS_MAX);
     const leader = /^(m\d) leads/m.exec(child.stdout)?.[1] ?? "";
     assert.equal((await etcdctl({ address: endpoints }, ["put", "k", "1"])).code, 0);
     process.kill(pids.get(leader) ?? 0, "SIGKILL");
-    await child.until((text) => text.includes(`${leader} ended by itself (SIGKILL)`), START_MS_MAX);
+    await child.until(
+      (text) => text.includes(`${leader} exited unexpectedly (SIGKILL)`),
+      START_MS_MAX,
+    );
     assert.equal((await etcdctl({ address: endpoints }, ["put", "k", "2"])).code, 0);
     await child.until((text) => (text.match(/^m\d leads/gm) ?? []).length === 2, START_MS_MAX);
     assert.equal(await child.end("SIGTERM"), 0);
@@ -112,7 +115,7 @@ describe("holdfast dev", () => {
       (text) => (text.match(/killing the leader/g) ?? []).length >= 2,
       START_MS_MAX,
     );
-    await child.until((text) => text.includes("is started again"), START_MS_MAX);
+    await child.until((text) => text.includes("restarted (pid"), START_MS_MAX);
     assert.equal(await child.end("SIGTERM"), 0);
   });
 
@@ -125,7 +128,7 @@ describe("holdfast dev", () => {
     const second = await run(program, [...args, "dev", ...parts]);
     assert.deepEqual(
       [second.code, second.stderr],
-      [1, `holdfast dev: port ${port} is taken; choose another --base-port\n`],
+      [1, `holdfast dev: port ${port} is in use; choose another --base-port\n`],
     );
     await first.end("SIGTERM");
     const wrong = await run(program, [
@@ -139,7 +142,7 @@ describe("holdfast dev", () => {
     assert.equal(wrong.code, 1);
     assert.match(
       wrong.stdout,
-      /m1 ended by itself \(exit code 1\): .*--election-timeout\[1000ms\]/,
+      /m1 exited unexpectedly \(exit code 1\): .*--election-timeout\[1000ms\]/,
     );
   });
 
@@ -149,6 +152,9 @@ describe("holdfast dev", () => {
     const port = String(await basePort(6));
     const wrong = await run(program, [...args, "dev", "--base-port", port, "--", "--nonsense"]);
     assert.equal(wrong.code, 1);
-    assert.match(wrong.stdout, /ended by itself \(exit code 2\): holdfast: flag provided but not/);
+    assert.match(
+      wrong.stdout,
+      /exited unexpectedly \(exit code 2\): holdfast: flag provided but not/,
+    );
   });
 });

@@ -81,7 +81,7 @@ test("browse: search goes to the first at or behind, backspace and Escape take i
   assert.equal((await type("/cx\x7f")).at(-1), "/c");
   assert.deepEqual(await type("\r"), ["(all keys)", ">cherry", " date", "1 of 2"]);
   assert.deepEqual((await type("r/bz\r")).slice(0, 2), ["(all keys)", ">cherry"]);
-  assert.equal((await type("/zz\r")).at(-1), "nothing at or behind zz");
+  assert.equal((await type("/zz\r")).at(-1), "no keys at or after zz");
   assert.equal((await type("/a\x1b")).at(-1), "1 of 2");
   all.splice(2, 1);
   assert.equal((await type("\r")).at(-1), "cherry is gone");
@@ -92,7 +92,7 @@ test("browse: search goes to the first at or behind, backspace and Escape take i
 test("browse: a level larger than what is kept → told, and reached by search", async () => {
   const keys = Array.from({ length: ENTRIES_MAX + 1_000 }, (_, at) => `k${100_000 + at}`);
   const { type } = await open(keys);
-  assert.match((await type("\x1b[F")).at(-1) ?? "", /^only the first 10000 are listed: search/);
+  assert.match((await type("\x1b[F")).at(-1) ?? "", /^only the first 10000 are listed; search/);
   assert.equal((await type("/k110900\r"))[1], ">k110900");
   assert.match(browse.usage, /prefix/);
 });

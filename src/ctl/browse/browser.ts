@@ -126,7 +126,7 @@ export class Browser {
     } else if (typed === "enter" || typed === "right") await this.#enter();
     else if (this.#places.length > 1) this.#places.pop();
     if (here.chosen >= ENTRIES_MAX - 1 && !here.level.isOver) {
-      this.#note = `only the first ${ENTRIES_MAX} are listed: search with / for those behind`;
+      this.#note = `only the first ${ENTRIES_MAX} are listed; search with / to see more`;
     }
     return true;
   }
@@ -192,10 +192,10 @@ export class Browser {
     const place = this.#place(path, from);
     await this.#fill(place, 1);
     const first = place.entries[0];
-    if (first === undefined) this.#note = `nothing at or behind ${search}`;
+    if (first === undefined) this.#note = `no keys at or after ${search}`;
     else {
       this.#places[this.#places.length - 1] = place;
-      if (!startsWith(first.path, from)) this.#note = `no ${search}: this is what comes next`;
+      if (!startsWith(first.path, from)) this.#note = `no ${search}; showing the next key`;
     }
   }
 }

@@ -20,18 +20,18 @@ const TYPED_MAX = 64;
 export const browse: Command = {
   usage: "[prefix] [options]",
   description:
-    "Arrow keys choose, right or enter opens, left goes back, / searches, r reloads, q ends. A level is\n" +
-    "read as far as it is looked at, without values.",
+    "The arrow keys select, right or Enter opens, left goes back, / searches, r reloads and q\n" +
+    "quits. Keys are loaded as they scroll into view, without their values.",
   examples: [
-    { line: "etcdctl browse", says: "everything" },
-    { line: "etcdctl browse /registry/", says: "what Kubernetes keeps" },
+    { line: "etcdctl browse", says: "browse all keys" },
+    { line: "etcdctl browse /registry/", says: "browse the keys of Kubernetes" },
   ],
   flags: [SEPARATOR_FLAG],
   run: async (context, args, flags) => {
     const { io, timeoutMs } = context;
     const separator = Buffer.from(flags.text("separator"));
-    if (args.length > 1) throw new CliError("browse takes one prefix", Exit.BAD_ARGS);
-    if (separator.length === 0) throw new CliError("--separator is empty", Exit.BAD_ARGS);
+    if (args.length > 1) throw new CliError("browse takes at most one prefix", Exit.BAD_ARGS);
+    if (separator.length === 0) throw new CliError("--separator must not be empty", Exit.BAD_ARGS);
     if (!io.isTerminal) throw notTerminal();
     const client = await context.client();
     const browser = new Browser({
@@ -51,7 +51,7 @@ export const browse: Command = {
 };
 
 function notTerminal(): CliError {
-  return new CliError("browse needs a terminal; `etcdctl tree` prints keys elsewhere");
+  return new CliError("browse needs a terminal; use `etcdctl tree` in scripts");
 }
 
 /** Until the end is wanted. The terminal is put back however it ends. */

@@ -5,8 +5,8 @@ import { printAlarms } from "../print/maintenance.ts";
 
 export const alarmList: Command = {
   usage: "",
-  description: "Alarms that are raised, each with the member (in decimal) that raised it.",
-  examples: [{ line: "etcdctl alarm list", says: "nothing printed: no alarm" }],
+  description: "Prints each active alarm with the ID, in decimal, of the member that raised it.",
+  examples: [{ line: "etcdctl alarm list", says: "prints nothing when no alarm is active" }],
   flags: [],
   run: async (context, args) => {
     if (args.length > 0) throw tooMany("list");
@@ -20,9 +20,9 @@ export const alarmList: Command = {
 export const alarmDisarm: Command = {
   usage: "",
   description:
-    "Clears every alarm and prints those that were cleared. Remove the cause first: after NOSPACE\n" +
-    "compact and defragment, after CORRUPT replace the member.",
-  examples: [{ line: "etcdctl alarm disarm", says: "writes are taken again" }],
+    "Clears all alarms and prints them. Remove the cause first: free up space after NOSPACE, and\n" +
+    "repair or replace the member after CORRUPT.",
+  examples: [{ line: "etcdctl alarm disarm", says: "accept writes again" }],
   flags: [],
   run: async (context, args) => {
     if (args.length > 0) throw tooMany("disarm");

@@ -18,7 +18,7 @@ function plain(what: string, says: string, run: (context: Context) => Promise<vo
   };
 }
 
-export const authEnable = plain("enable", "from now on only users may", async (context) => {
+export const authEnable = plain("enable", "require clients to authenticate", async (context) => {
   const client = await context.client();
   const { timeoutMs } = context;
   try {
@@ -33,13 +33,23 @@ export const authEnable = plain("enable", "from now on only users may", async (c
   context.out("Authentication Enabled\n");
 });
 
-export const authDisable = plain("disable", "everybody may everything", async (context) => {
-  const client = await context.client();
-  await client.unary(AUTH.disable, {}, { timeoutMs: context.timeoutMs });
-  context.out("Authentication Disabled\n");
-});
+export const authDisable = plain(
+  "disable",
+  "allow all requests without authentication",
+  async (context) => {
+    const client = await context.client();
+    await client.unary(AUTH.disable, {}, { timeoutMs: context.timeoutMs });
+    context.out("Authentication Disabled\n");
+  },
+);
 
-export const authStatus = plain("status", "whether it is on", async (context) => {
-  const client = await context.client();
-  context.print(printStatus(await client.unary(AUTH.status, {}, { timeoutMs: context.timeoutMs })));
-});
+export const authStatus = plain(
+  "status",
+  "print whether authentication is enabled",
+  async (context) => {
+    const client = await context.client();
+    context.print(
+      printStatus(await client.unary(AUTH.status, {}, { timeoutMs: context.timeoutMs })),
+    );
+  },
+);

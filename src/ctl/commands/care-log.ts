@@ -20,13 +20,16 @@ export interface RepairEventRow {
 export const repairEvents: Command = {
   usage: "[options]",
   description:
-    "Each entry says what was found, why it was decided so, and what was done. All members are asked;\n" +
-    "their entries are merged by time. Exit code 1 when a member could not be asked.",
+    "Each entry records a finding, the reason for the decision, and the action taken. Entries of\n" +
+    "all members are merged by time. Exits with 1 if a member cannot be queried.",
   examples: [
-    { line: "etcdctl care log", says: "of all members" },
-    { line: "etcdctl care log --member m2 -w json", says: "of one, for a program" },
+    { line: "etcdctl care log", says: "events of all members" },
+    {
+      line: "etcdctl care log --member m2 -w json",
+      says: "events of one member, machine-readable",
+    },
   ],
-  flags: [textFlag("member", "", "name or id of the only one that is asked")],
+  flags: [textFlag("member", "", "query only the member with this name or ID")],
   run: async (context, args, flags) => {
     if (args.length > 0) throw new CliError("care log takes no arguments", Exit.BAD_ARGS);
     const { format } = context;
@@ -39,7 +42,7 @@ export const repairEvents: Command = {
     const asked = members.filter(
       ({ name, id }) => wanted === "" || name === wanted || id.toString(16) === wanted,
     );
-    if (asked.length === 0) throw new CliError(`there is no member ${quote(wanted)}`);
+    if (asked.length === 0) throw new CliError(`member ${quote(wanted)} not found`);
     const asker = askerOf(context, client, PAGE_MS_MAX);
     const results = await Promise.allSettled(asked.map((member) => rowsOf(asker, member)));
     const rows = results.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
@@ -53,7 +56,7 @@ export const repairEvents: Command = {
 
 async function rowsOf(asker: Asker, member: ClusterMember): Promise<RepairEventRow[]> {
   const name = member.name || member.id.toString(16);
-  const failed = (why: string): Error => new Error(`${name} did not tell: ${why}`);
+  const failed = (why: string): Error => new Error(`cannot get the events of ${name}: ${why}`);
   if (member.clientUrls.length === 0) throw failed("it was never started");
   const page = await Promise.any(member.clientUrls.map((url) => asker.get(`${url}/care`))).catch(
     ({ errors }: AggregateError) => {
@@ -61,7 +64,7 @@ async function rowsOf(asker: Asker, member: ClusterMember): Promise<RepairEventR
     },
   );
   const rows = careRows(page, name);
-  if (rows === undefined) throw failed("it keeps no journal; is it another server?");
+  if (rows === undefined) throw failed("it has no event log; is it a Holdfast server?");
   return rows;
 }
 

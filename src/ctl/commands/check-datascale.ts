@@ -21,12 +21,13 @@ const METRICS_MS_MAX = 5_000;
 export const checkDatascale: Command = {
   usage: "[options]",
   description:
-    "Puts 10 000 (s), 100 000 (m), a million (l) or three million (xl) pairs of 1 KiB below\n" +
-    "--prefix, tells by how much the first endpoint's resident memory grew, and deletes them.",
-  examples: [{ line: "etcdctl check datascale --load=s", says: "ten thousand pairs" }],
+    "Writes 10,000 (s), 100,000 (m), 1,000,000 (l) or 3,000,000 (xl) key-value pairs of 1 KiB\n" +
+    "under --prefix, reports how much the first endpoint's resident memory grew, and deletes\n" +
+    "them.",
+  examples: [{ line: "etcdctl check datascale --load=s", says: "measure with 10,000 pairs" }],
   flags: [
     ...LOAD_FLAGS,
-    textFlag("prefix", "/etcdctl-check-datascale/", "what the keys begin with"),
+    textFlag("prefix", "/etcdctl-check-datascale/", "prefix of the test keys"),
   ],
   run: async (context, _, flags) => {
     const model = loadOf(flags, MODELS);

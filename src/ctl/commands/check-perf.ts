@@ -20,17 +20,21 @@ const STDDEV_SECONDS_MAX = 0.1;
 export const checkPerf: Command = {
   usage: "[options]",
   description:
-    "Puts keys of 256 bytes with values of 1 KiB below --prefix, at 150 (s), 1 000 (m), 8 000 (l)\n" +
-    "or 15 000 (xl) a second, and deletes them again. PASS: nine tenths of the rate were reached,\n" +
-    "nothing took longer than 0.5 s, and latencies differ by no more than 0.1 s. FAIL: exit code 1.",
+    "Writes 256-byte keys with 1 KiB values under --prefix at 150 (s), 1,000 (m), 8,000 (l) or\n" +
+    "15,000 (xl) per second, then deletes them. Passes if it reaches 90% of the rate, no request\n" +
+    "takes over 0.5 s, and the standard deviation of latency is at most 0.1 s. Exits with 1\n" +
+    "otherwise.",
   examples: [
-    { line: "etcdctl check perf", says: "the small load, for a minute" },
-    { line: "etcdctl check perf --load=m --duration=10s", says: "a larger one, not so long" },
+    { line: "etcdctl check perf", says: "run the small load for a minute" },
+    {
+      line: "etcdctl check perf --load=m --duration=10s",
+      says: "run a larger load for a shorter time",
+    },
   ],
   flags: [
     ...LOAD_FLAGS,
-    { name: "duration", kind: "duration", initial: "1m", help: "how long" },
-    textFlag("prefix", "/etcdctl-check-perf/", "what the keys begin with"),
+    { name: "duration", kind: "duration", initial: "1m", help: "how long to run the load" },
+    textFlag("prefix", "/etcdctl-check-perf/", "prefix of the test keys"),
   ],
   run: async (context, _, flags) => {
     const model = loadOf(flags, MODELS);

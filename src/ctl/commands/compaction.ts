@@ -4,12 +4,15 @@ import type { Command } from "../command.ts";
 
 export const compaction: Command = {
   usage: "[options] <revision>",
-  description: "Gives up the history before a revision; the pairs as they are at it stay.",
+  description: "Discards the history before a revision. The state at that revision is kept.",
   examples: [
-    { line: "etcdctl compaction 1234", says: "older revisions cannot be read or watched any more" },
-    { line: "etcdctl compaction --physical 1234", says: "and they are gone from the disk too" },
+    { line: "etcdctl compaction 1234", says: "older revisions can no longer be read or watched" },
+    {
+      line: "etcdctl compaction --physical 1234",
+      says: "also wait until they are removed from the store",
+    },
   ],
-  flags: [switchFlag("physical", "wait until the old revisions are gone from the store")],
+  flags: [switchFlag("physical", "wait until the compacted revisions are removed from the store")],
   run: async (context, args, flags) => {
     const [text] = args;
     if (text === undefined || args.length > 1) {

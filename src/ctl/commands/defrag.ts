@@ -10,11 +10,11 @@ const DRAW_MS = 200;
 export const defrag: Command = {
   usage: "[options]",
   description:
-    "Gives the free space of each store's file back, one member after the other. There is no time\n" +
-    "limit unless --command-timeout is given.",
+    "Returns the free space in each member's store to the file system, one member at a time.\n" +
+    "There is no timeout unless --command-timeout is given.",
   examples: [
-    { line: "etcdctl defrag --cluster", says: "every member, one at a time" },
-    { line: "etcdctl --endpoints=10.10.1.10:2379 defrag", says: "one member" },
+    { line: "etcdctl defrag --cluster", says: "defragment every member" },
+    { line: "etcdctl --endpoints=10.10.1.10:2379 defrag", says: "defragment one member" },
   ],
   flags: [CLUSTER_FLAG],
   run: async (context, _, flags) => {

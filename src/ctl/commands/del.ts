@@ -9,10 +9,10 @@ import { checkSpanFlags, spanOf } from "./spans.ts";
 
 /** As `del` on the command line and as an operation of `txn`. */
 export const DEL_FLAGS = [
-  switchFlag("from-key", "all keys from this one on, in the order of bytes"),
-  switchFlag("prefix", "all keys that begin with this one"),
-  switchFlag("prev-kv", "show the deleted pairs"),
-  switchFlag("range", "two keys mean a range: delete it without asking"),
+  switchFlag("from-key", "delete all keys greater than or equal to the key, in byte order"),
+  switchFlag("prefix", "delete all keys with this prefix"),
+  switchFlag("prev-kv", "print the deleted key-value pairs"),
+  switchFlag("range", "delete a range of keys without the warning and delay"),
 ];
 
 /** Time that a person has to say no. */
@@ -21,9 +21,12 @@ const REGRET_MS = 2_000;
 export const del: Command = {
   usage: "[options] <key> [range_end]",
   examples: [
-    { line: "etcdctl del greeting", says: "one key; prints how many there were" },
-    { line: "etcdctl del --prefix services/old/ --prev-kv", says: "all below, shown once more" },
-    { line: "etcdctl del --range a c", says: "all keys from a up to c, without c" },
+    { line: "etcdctl del greeting", says: "delete one key and print the number deleted" },
+    {
+      line: "etcdctl del --prefix services/old/ --prev-kv",
+      says: "delete all keys under a prefix and print them",
+    },
+    { line: "etcdctl del --range a c", says: "delete the keys from a up to, but not including, c" },
   ],
   flags: DEL_FLAGS,
   run: async (context, args, flags) => {

@@ -27,24 +27,32 @@ function badArgs(message: string): CliError {
 
 export const downgradeValidate: Command = {
   usage: "<version>",
-  description: "Says whether the cluster could go back to a version, without doing it.",
-  examples: [{ line: "etcdctl downgrade validate 3.6", says: "before enable" }],
+  description: "Checks whether the cluster can be downgraded to a version, and changes nothing.",
+  examples: [
+    { line: "etcdctl downgrade validate 3.6", says: "check before enabling the downgrade" },
+  ],
   flags: [],
   run: (context, args) => withTarget(context, "validate", args),
 };
 
 export const downgradeEnable: Command = {
   usage: "<version>",
-  description: "Lets the members be replaced, one at a time, by those of an older minor version.",
-  examples: [{ line: "etcdctl downgrade enable 3.6", says: "then replace one member at a time" }],
+  description:
+    "Starts a downgrade. Members can then be replaced, one at a time, by the older minor version.",
+  examples: [
+    {
+      line: "etcdctl downgrade enable 3.6",
+      says: "start the downgrade, then replace one member at a time",
+    },
+  ],
   flags: [],
   run: (context, args) => withTarget(context, "enable", args),
 };
 
 export const downgradeCancel: Command = {
   usage: "",
-  description: "Ends a downgrade that was enabled.",
-  examples: [{ line: "etcdctl downgrade cancel", says: "stay at the version" }],
+  description: "Cancels a downgrade that is in progress.",
+  examples: [{ line: "etcdctl downgrade cancel", says: "stay at the current version" }],
   flags: [],
   run: (context) => ask(context, "cancel", ""),
 };

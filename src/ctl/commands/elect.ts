@@ -8,13 +8,13 @@ import { end, firstOf } from "./lock.ts";
 export const elect: Command = {
   usage: "<election-name> [proposal]",
   description:
-    "Runs for election with a proposal, shows key and proposal when it has won, and leads until it\n" +
-    "is interrupted. With -l it only shows who leads.",
+    "Campaigns with a proposal, prints the key and proposal once elected, and stays leader until\n" +
+    "interrupted. With -l it only observes the election.",
   examples: [
-    { line: "etcdctl elect scheduler host-7", says: "stand for election" },
-    { line: "etcdctl elect -l scheduler", says: "watch who leads" },
+    { line: "etcdctl elect scheduler host-7", says: "campaign in an election" },
+    { line: "etcdctl elect -l scheduler", says: "print each new leader" },
   ],
-  flags: [switchFlag("listen", "show the leaders, do not run", "l")],
+  flags: [switchFlag("listen", "observe the election without campaigning", "l")],
   run: async (context, args, flags) => {
     const [name, proposal] = args;
     if (name === undefined || args.length > 2) {

@@ -17,9 +17,9 @@ import { alarmName } from "../print/maintenance.ts";
 export const endpointHealth: Command = {
   usage: "[options]",
   description:
-    "Each endpoint answers a linearizable read within --command-timeout and no alarm is raised:\n" +
-    "then it is healthy. Exit code 1 when one is not.",
-  examples: [{ line: "etcdctl endpoint health --cluster -w table", says: "every member" }],
+    "An endpoint is healthy if it serves a linearizable read within --command-timeout and no\n" +
+    "alarm is active. Exits with 1 if any endpoint is unhealthy.",
+  examples: [{ line: "etcdctl endpoint health --cluster -w table", says: "check every member" }],
   flags: [CLUSTER_FLAG],
   run: async (context, _, flags) => {
     const endpoints = await endpointsOf(context, flags);
@@ -81,9 +81,9 @@ function alarmText(alarms: readonly AlarmKind[]): string {
 export const endpointStatus: Command = {
   usage: "[options]",
   description:
-    "Version, size, role and raft position of each endpoint. Exit code 1 when one did not answer;\n" +
-    "`holdfast health` says what it means.",
-  examples: [{ line: "etcdctl endpoint status --cluster -w table", says: "every member" }],
+    "Prints each endpoint's version, size, role and Raft indexes. Exits with 1 if an endpoint\n" +
+    "does not respond. For a diagnosis, run `holdfast health`.",
+  examples: [{ line: "etcdctl endpoint status --cluster -w table", says: "show every member" }],
   flags: [CLUSTER_FLAG],
   run: async (context, _, flags) => {
     const { found, failure } = await askAll(context, await endpointsOf(context, flags), {
@@ -98,13 +98,13 @@ export const endpointStatus: Command = {
 export const endpointHashKv: Command = {
   usage: "[options]",
   description:
-    "A hash of all keys and their history. Members that hold the same data print the same number;\n" +
-    "give --rev to compare members that are being written to.",
+    "Prints a hash of all keys and their history. Members with the same data print the same hash.\n" +
+    "Use --rev to compare members while the cluster is taking writes.",
   examples: [
-    { line: "etcdctl endpoint hashkv --cluster", says: "do all members hold the same?" },
-    { line: "etcdctl endpoint hashkv --cluster --rev=4711", says: "as of one revision" },
+    { line: "etcdctl endpoint hashkv --cluster", says: "compare the data of all members" },
+    { line: "etcdctl endpoint hashkv --cluster --rev=4711", says: "compare at a fixed revision" },
   ],
-  flags: [CLUSTER_FLAG, countFlag("rev", 0, "up to this revision (default: the newest)")],
+  flags: [CLUSTER_FLAG, countFlag("rev", 0, "maximum revision to hash (default: the latest)")],
   run: async (context, _, flags) => {
     const revision = flags.count("rev");
     const { found, failure } = await askAll(context, await endpointsOf(context, flags), {

@@ -7,40 +7,34 @@ import { checkSpanFlags, spanOf } from "./spans.ts";
 
 /** As `get` on the command line and as an operation of `txn`. */
 export const GET_FLAGS = [
-  textFlag("consistency", "l", "linearizable (l), or serializable (s): of the member asked", [
-    "l",
-    "s",
-  ]),
-  switchFlag("count-only", "only the count (with --write-out=fields)"),
-  switchFlag("from-key", "all keys from this one on, in the order of bytes"),
-  switchFlag("keys-only", "no values"),
-  countFlag("limit", 0, "most pairs returned"),
+  textFlag("consistency", "l", "linearizable (l) or serializable (s)", ["l", "s"]),
+  switchFlag("count-only", "get only the count; needs --write-out=fields"),
+  switchFlag("from-key", "get all keys greater than or equal to the key, in byte order"),
+  switchFlag("keys-only", "get only the keys"),
+  countFlag("limit", 0, "maximum number of results"),
   countFlag("max-create-rev", 0, "only keys created at this revision or before"),
   countFlag("max-mod-rev", 0, "only keys modified at this revision or before"),
   countFlag("min-create-rev", 0, "only keys created at this revision or later"),
   countFlag("min-mod-rev", 0, "only keys modified at this revision or later"),
-  textFlag("order", "", "order of the pairs", ["ASCEND", "DESCEND"]),
-  switchFlag("prefix", "all keys that begin with this one"),
-  switchFlag("print-value-only", 'no keys, in the "simple" format'),
-  countFlag("rev", 0, "the store as it was at this revision"),
-  textFlag("sort-by", "", "what the pairs are ordered by", [
-    "CREATE",
-    "KEY",
-    "MODIFY",
-    "VALUE",
-    "VERSION",
-  ]),
-  switchFlag("stream", "let the server send large ranges in pieces"),
+  textFlag("order", "", "sort order: ASCEND or DESCEND", ["ASCEND", "DESCEND"]),
+  switchFlag("prefix", "get all keys with this prefix"),
+  switchFlag("print-value-only", "print only the values; needs --write-out=simple"),
+  countFlag("rev", 0, "read at this revision"),
+  textFlag("sort-by", "", "field to sort by", ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"]),
+  switchFlag("stream", "receive large ranges in chunks"),
 ];
 
 export const get: Command = {
   usage: "[options] <key> [range_end]",
   examples: [
-    { line: "etcdctl get greeting", says: "one key" },
-    { line: "etcdctl get --prefix services/ --keys-only", says: "the keys below services/" },
-    { line: "etcdctl get a c", says: "all keys from a up to c, without c" },
-    { line: "etcdctl get greeting --rev=42", says: "the key as it was at revision 42" },
-    { line: "etcdctl get --prefix config/ -w pretty", says: "JSON and protobuf values readable" },
+    { line: "etcdctl get greeting", says: "get one key" },
+    { line: "etcdctl get --prefix services/ --keys-only", says: "get all keys under services/" },
+    { line: "etcdctl get a c", says: "get the keys from a up to, but not including, c" },
+    { line: "etcdctl get greeting --rev=42", says: "get the key as of revision 42" },
+    {
+      line: "etcdctl get --prefix config/ -w pretty",
+      says: "pretty-print JSON and protobuf values",
+    },
   ],
   flags: GET_FLAGS,
   run: async (context, args, flags) => {
@@ -73,7 +67,7 @@ function explainStream(error: Error & { code?: number }): never {
   const isMissing = error.code === UNIMPLEMENTED && !error.message.includes("custom sort");
   if (!isMissing || error.message.includes("revision filters")) throw error;
   throw new CliError(
-    `the server has no RangeStream, which etcd 3.7 brought (${error.message}); leave --stream out`,
+    `the server has no RangeStream, which was added in etcd 3.7 (${error.message}); leave --stream out`,
     Exit.ERROR,
     error,
   );

@@ -21,8 +21,10 @@ import {
 
 export const leaseGrant: Command = {
   usage: "<ttl>",
-  description: "Keys that are put with the lease's id go when its seconds have passed unrenewed.",
-  examples: [{ line: "etcdctl lease grant 60", says: "a lease of a minute" }],
+  description:
+    "Creates a lease. Keys attached to it are deleted when it is not renewed within its TTL, in\n" +
+    "seconds.",
+  examples: [{ line: "etcdctl lease grant 60", says: "create a lease with a TTL of 60 seconds" }],
   flags: [],
   run: async (context, args) => {
     const [text] = args;
@@ -44,8 +46,10 @@ export const leaseGrant: Command = {
 
 export const leaseRevoke: Command = {
   usage: "<leaseID>",
-  description: "Ends a lease now, and deletes the keys that hang on it.",
-  examples: [{ line: "etcdctl lease revoke 32695410dcc0ca06", says: "its keys are gone too" }],
+  description: "Revokes a lease and deletes the keys attached to it.",
+  examples: [
+    { line: "etcdctl lease revoke 32695410dcc0ca06", says: "revoke a lease and delete its keys" },
+  ],
   flags: [],
   run: async (context, args) => {
     const id = leaseId(args, "lease revoke command needs 1 argument");
@@ -61,10 +65,10 @@ export const leaseTimeToLive: Command = {
   examples: [
     {
       line: "etcdctl lease timetolive 2d8257079fa1bc0c --keys",
-      says: "what is left, and its keys",
+      says: "print the remaining TTL and the attached keys",
     },
   ],
-  flags: [switchFlag("keys", "show the keys that hang on it")],
+  flags: [switchFlag("keys", "list the keys attached to the lease")],
   run: async (context, args, flags) => {
     const id = leaseId(args, "lease timetolive command needs lease ID as argument");
     const { lease } = await context.client();
@@ -77,7 +81,7 @@ export const leaseTimeToLive: Command = {
 
 export const leaseList: Command = {
   usage: "",
-  examples: [{ line: "etcdctl lease list", says: "the ids of all leases" }],
+  examples: [{ line: "etcdctl lease list", says: "print the IDs of all leases" }],
   flags: [],
   run: async (context) => {
     const { lease } = await context.client();
@@ -88,12 +92,13 @@ export const leaseList: Command = {
 
 export const leaseKeepAlive: Command = {
   usage: "[options] <leaseID>",
-  description: "Renews a lease until the command is interrupted or the lease is gone.",
+  description:
+    "Renews a lease until the command is interrupted or the lease expires or is revoked.",
   examples: [
-    { line: "etcdctl lease keep-alive 32695410dcc0ca06", says: "as long as this runs" },
-    { line: "etcdctl lease keep-alive --once 32695410dcc0ca06", says: "a single time" },
+    { line: "etcdctl lease keep-alive 32695410dcc0ca06", says: "keep renewing a lease" },
+    { line: "etcdctl lease keep-alive --once 32695410dcc0ca06", says: "renew a lease once" },
   ],
-  flags: [switchFlag("once", "renew it a single time")],
+  flags: [switchFlag("once", "renew the lease once and exit")],
   run: async (context, args, flags) => {
     const id = leaseId(args, "lease keep-alive command needs lease ID as argument");
     if (!flags.on("once")) return await keepAlive(context, id);

@@ -11,22 +11,24 @@ const KILL_MS = 5_000;
 export const lock: Command = {
   usage: "<lockname> [exec-command arg1 arg2 ...]",
   description:
-    "Waits for the lock, then holds it until it is interrupted, or while the command runs, whose\n" +
-    "exit code becomes its own. ETCD_LOCK_KEY and ETCD_LOCK_REV in the command's environment\n" +
-    "name the lock's key and its revision. When the lock is lost (the servers were out of reach\n" +
-    "for longer than --ttl), another may hold it: the command is then told with SIGTERM, and\n" +
-    "killed 5 s later.",
+    "Acquires the lock and holds it until interrupted, or until the command exits; the command's\n" +
+    "exit code is passed on. The command gets the lock's key and revision in ETCD_LOCK_KEY and\n" +
+    "ETCD_LOCK_REV. If the cluster is unreachable for longer than --ttl, the lock is lost: the\n" +
+    "command gets SIGTERM, and SIGKILL 5 s later.",
   examples: [
-    { line: "etcdctl lock nightly", says: "hold it until Ctrl-C" },
-    { line: "etcdctl lock nightly -- ./backup.sh --full", says: "one backup at a time" },
-    { line: "etcdctl lock nightly --ttl=60 ./report.sh", says: "outlive 60 s without servers" },
+    { line: "etcdctl lock nightly", says: "hold the lock until Ctrl-C" },
+    { line: "etcdctl lock nightly -- ./backup.sh --full", says: "run one backup at a time" },
+    {
+      line: "etcdctl lock nightly --ttl=60 ./report.sh",
+      says: "keep the lock through an outage of up to 60 s",
+    },
   ],
   flags: [
     {
       name: "ttl",
       kind: "int",
       initial: "10",
-      help: "seconds after which a holder that is out of reach loses it",
+      help: "session TTL in seconds; a disconnected holder loses the lock after it",
     },
   ],
   run: async (context, args, flags) => {

@@ -29,29 +29,36 @@ const OPS_MAX_DEFAULT = 128;
 const COPY_BYTES_MAX = 1024 * 1024;
 
 const FLAGS: readonly FlagSpec[] = [
-  textFlag("prefix", "", "only keys that begin with this"),
-  countFlag("rev", 0, "only changes from this revision on, not the keys that are there"),
-  countFlag("max-txn-ops", OPS_MAX_DEFAULT, "most operations sent in one transaction"),
-  textFlag("dest-prefix", "", "what --prefix becomes in the destination"),
-  switchFlag("no-dest-prefix", "keys lose --prefix in the destination"),
-  textFlag("dest-cert", "", "certificate shown to the destination"),
+  textFlag("prefix", "", "mirror only keys with this prefix"),
+  countFlag("rev", 0, "skip the initial copy and replicate changes from this revision"),
+  countFlag("max-txn-ops", OPS_MAX_DEFAULT, "maximum number of operations per transaction"),
+  textFlag("dest-prefix", "", "prefix that replaces --prefix in the destination"),
+  switchFlag("no-dest-prefix", "strip --prefix from keys in the destination"),
+  textFlag("dest-cert", "", "client certificate for the destination"),
   textFlag("dest-key", "", "private key of --dest-cert"),
-  textFlag("dest-cacert", "", "CA certificates that the destination is verified with"),
-  { ...switchFlag("dest-insecure-transport", "no TLS unless asked for"), initial: "true" },
-  textFlag("dest-user", "", "name[:password] in the destination; a missing password is asked for"),
+  textFlag("dest-cacert", "", "CA bundle for verifying the destination"),
+  {
+    ...switchFlag(
+      "dest-insecure-transport",
+      "use no TLS unless an endpoint or certificate requires it",
+    ),
+    initial: "true",
+  },
+  textFlag("dest-user", "", "name[:password] for the destination; prompts for a missing password"),
   textFlag("dest-password", "", "password of --dest-user"),
 ];
 
 export const makeMirror: Command = {
   usage: "[options] <destination>",
   description:
-    "Copies every key, then follows the changes until it is stopped, and prints every 30 seconds how\n" +
-    "many it has copied. It ends when the source gave up history that it still needed.",
+    "Copies all keys to the destination cluster, then replicates changes until stopped. Prints\n" +
+    "the number of copied keys every 30 seconds. Fails if the source compacts revisions that it\n" +
+    "still needs.",
   examples: [
-    { line: "etcdctl make-mirror backup.example:2379", says: "everything" },
+    { line: "etcdctl make-mirror backup.example:2379", says: "mirror all keys" },
     {
       line: "etcdctl make-mirror --prefix=app/ --dest-prefix=copy/ backup.example:2379",
-      says: "a part, to another place",
+      says: "mirror one prefix to a different prefix",
     },
   ],
   flags: FLAGS,

@@ -12,32 +12,35 @@ import { peerUrlList } from "../peer-url-list.ts";
 export const memberReplace: Command = {
   usage: "<id> [options]",
   description:
-    "Sees that the others are a majority, removes the member, adds its peer URLs anew as a learner,\n" +
-    "says how to start it on its host (or does so with --exec), waits until it has caught up, and\n" +
-    "gives it a vote. Stopped or killed at any step, the same command goes on.\n" +
-    `In the command: ${PLACEHOLDERS}, %c initial cluster.`,
+    "Checks that the other members have quorum, removes the member, adds a learner with its peer URLs,\n" +
+    "prints how to start it (or starts it with --exec), waits until it has caught up, and promotes\n" +
+    "it. If interrupted at any step, run the same command again to resume.\n" +
+    `Placeholders in --exec: ${PLACEHOLDERS}, %c initial cluster.`,
   examples: [
-    { line: "etcdctl member replace 84cc10f05a43d09f", says: "its host got a new disk" },
+    {
+      line: "etcdctl member replace 84cc10f05a43d09f",
+      says: "replace a member whose disk was replaced",
+    },
     {
       line: "etcdctl member replace 84cc10f05a43d09f --peer-urls=https://10.10.1.13:2380",
-      says: "on another host",
+      says: "move the member to another host",
     },
     {
       line: "etcdctl member replace 84cc10f05a43d09f --exec 'ssh %h join-etcd %n %c'",
-      says: "the host has a script that starts it empty",
+      says: "start the new member with a script on its host",
     },
   ],
   flags: [
-    textFlag("peer-urls", "", "of the new member, with commas (default: the old one's)"),
-    textFlag("name", "", "of the new member (default: the old one's)"),
-    switchFlag("voter", "add it with a vote at once, not as a learner"),
-    textFlag("exec", "", "what starts it with an empty data directory, run by the shell here"),
-    switchFlag("dry-run", "print what would be done, and do nothing"),
+    textFlag("peer-urls", "", "comma-separated peer URLs of the new member (default: unchanged)"),
+    textFlag("name", "", "name of the new member (default: unchanged)"),
+    switchFlag("voter", "add it as a voting member instead of a learner"),
+    textFlag("exec", "", "local shell command that starts the member with an empty data directory"),
+    switchFlag("dry-run", "print the steps without running them"),
     {
       name: "timeout",
       kind: "duration",
       initial: "30m",
-      help: "how long it may take to be started, and to catch up",
+      help: "timeout for the new member to start, and to catch up",
     },
     STATE_FLAG,
   ],

@@ -11,18 +11,16 @@ import { isSerializable } from "./get.ts";
 export const memberList: Command = {
   usage: "[options]",
   description:
-    "Lines of id, status, name, peer URLs, client URLs and whether it is a learner. A member that\n" +
-    "was added and has not come up yet is unstarted.",
+    "Prints each member's ID, status, name, peer URLs, client URLs and learner flag. A member\n" +
+    "that was added but has not yet started is shown as unstarted.",
   examples: [
-    { line: "etcdctl member list -w table", says: "the members" },
-    { line: "etcdctl member list --consistency=s", says: "even without a leader" },
+    { line: "etcdctl member list -w table", says: "list the members" },
+    {
+      line: "etcdctl member list --consistency=s",
+      says: "list them even if the cluster has no leader",
+    },
   ],
-  flags: [
-    textFlag("consistency", "l", "linearizable (l), or serializable (s): of the member asked", [
-      "l",
-      "s",
-    ]),
-  ],
+  flags: [textFlag("consistency", "l", "linearizable (l) or serializable (s)", ["l", "s"])],
   run: async (context, _, flags) => {
     const linearizable = !isSerializable(flags.text("consistency"));
     const { cluster } = await context.client();
@@ -31,24 +29,24 @@ export const memberList: Command = {
   },
 };
 
-const PEER_URLS = textFlag("peer-urls", "", "URLs where the other members reach it, with commas");
+const PEER_URLS = textFlag("peer-urls", "", "comma-separated peer URLs of the member");
 
 export const memberAdd: Command = {
   usage: "[options] <name> --peer-urls=<urls>",
   description:
-    "Tells the cluster of a new member and prints the environment to start it with. As a learner\n" +
-    "it counts for no majority until it is promoted.",
+    "Adds a member to the cluster and prints the environment variables to start it with. A\n" +
+    "learner does not count towards quorum until it is promoted.",
   examples: [
     {
       line: "etcdctl member add etcd_2 --peer-urls=https://10.10.1.12:2380",
-      says: "a voting member",
+      says: "add a voting member",
     },
     {
       line: "etcdctl member add etcd_3 --peer-urls=https://10.10.1.13:2380 --learner",
-      says: "one that catches up first",
+      says: "add a learner, to be promoted once it has caught up",
     },
   ],
-  flags: [PEER_URLS, switchFlag("learner", "without a vote until it is promoted")],
+  flags: [PEER_URLS, switchFlag("learner", "add the member as a non-voting learner")],
   run: async (context, args, flags) => {
     const [name] = args;
     if (name === undefined) throw badArgs("member name not provided");
@@ -86,8 +84,11 @@ function startVariables({ minor }: Context, { name, given, member, members }: Ad
 
 export const memberRemove: Command = {
   usage: "<id>",
-  description: "The member ends by itself when it learns of it. Ids are hexadecimal.",
-  examples: [{ line: "etcdctl member remove e767162297c84b1e", says: "one that will not return" }],
+  description:
+    "Removes the member with this hexadecimal ID. The member stops when it learns of its removal.",
+  examples: [
+    { line: "etcdctl member remove e767162297c84b1e", says: "remove a member permanently" },
+  ],
   flags: [],
   run: async (context, args) => {
     const id = memberId(args);
@@ -99,11 +100,11 @@ export const memberRemove: Command = {
 
 export const memberUpdate: Command = {
   usage: "<id> --peer-urls=<urls>",
-  description: "New peer URLs for a member that moves; tell the cluster before it moves.",
+  description: "Changes a member's peer URLs. Run it before the member moves to its new address.",
   examples: [
     {
       line: "etcdctl member update e767162297c84b1e --peer-urls=https://10.10.1.22:2380",
-      says: "a member gets another address",
+      says: "change a member's address",
     },
   ],
   flags: [PEER_URLS],
@@ -118,8 +119,8 @@ export const memberUpdate: Command = {
 
 export const memberPromote: Command = {
   usage: "<id>",
-  description: "Gives a learner that has caught up a vote.",
-  examples: [{ line: "etcdctl member promote e13b1d076b2f9344", says: "a learner" }],
+  description: "Promotes a learner that has caught up to a voting member.",
+  examples: [{ line: "etcdctl member promote e13b1d076b2f9344", says: "promote a learner" }],
   flags: [],
   run: async (context, args) => {
     const id = memberId(args);

@@ -7,12 +7,12 @@ import { printMoveLeader } from "../print/maintenance.ts";
 export const moveLeader: Command = {
   usage: "<id>",
   description:
-    "Hands the leadership to another voting member, within milliseconds and without an election.\n" +
-    "One of the endpoints must be the leader.",
+    "Transfers leadership to another voting member without waiting for an election timeout. One\n" +
+    "of the endpoints must be the leader.",
   examples: [
     {
       line: "etcdctl --endpoints=10.10.1.10:2379,10.10.1.11:2379 move-leader cca4e6f315097b3b",
-      says: "before the leader's host is restarted",
+      says: "move leadership before restarting the leader's host",
     },
   ],
   flags: [],

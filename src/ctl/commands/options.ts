@@ -7,7 +7,9 @@ const HEADING = "Every command takes these options. ETCDCTL_<NAME> sets one in t
 
 export const options: Command = {
   usage: "",
-  examples: [{ line: "etcdctl options", says: "endpoints, TLS, time limits, formats" }],
+  examples: [
+    { line: "etcdctl options", says: "list the connection, TLS, timeout and output options" },
+  ],
   flags: [],
   run: async (context) => context.out(`${HEADING}\n\n${flagList(GLOBAL_FLAGS)}`),
 };

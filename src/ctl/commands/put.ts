@@ -6,22 +6,22 @@ import { printPut } from "../print/kv.ts";
 
 /** As `put` on the command line and as an operation of `txn`. */
 export const PUT_FLAGS = [
-  switchFlag("ignore-lease", "keep the lease that the key has"),
-  switchFlag("ignore-value", "keep the value that the key has"),
-  textFlag("lease", "0", "id of the lease that the key is to hang on, in hexadecimal"),
-  switchFlag("prev-kv", "show the pair as it was before"),
+  switchFlag("ignore-lease", "keep the key's current lease"),
+  switchFlag("ignore-value", "keep the key's current value"),
+  textFlag("lease", "0", "ID of the lease to attach the key to, in hexadecimal"),
+  switchFlag("prev-kv", "print the previous key-value pair"),
 ];
 
 export const put: Command = {
   usage: "[options] <key> [value]",
   description:
-    "Without a value, stdin is read for it. A value that begins with a dash goes behind `--`:\n" +
+    "Without a value argument, the value is read from stdin. Put `--` before a value with a dash:\n" +
     "put <key> -- <value>.",
   examples: [
-    { line: "etcdctl put greeting hello", says: "one key" },
-    { line: "etcdctl put config/app < app.json", says: "a file as the value" },
-    { line: "etcdctl put worker/7 up --lease=694d5765fc71500b", says: "gone with its lease" },
-    { line: "etcdctl put -- --odd-key value", says: "a key that looks like an option" },
+    { line: "etcdctl put greeting hello", says: "write one key" },
+    { line: "etcdctl put config/app < app.json", says: "store a file as the value" },
+    { line: "etcdctl put worker/7 up --lease=694d5765fc71500b", says: "attach the key to a lease" },
+    { line: "etcdctl put -- --odd-key value", says: "write a key that starts with a dash" },
   ],
   flags: PUT_FLAGS,
   run: async (context, args, flags) => {

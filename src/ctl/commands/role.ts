@@ -7,7 +7,7 @@ import { exactly } from "./user.ts";
 
 export const roleAdd: Command = {
   usage: "<role name>",
-  examples: [{ line: "etcdctl role add readers", says: "it may nothing yet" }],
+  examples: [{ line: "etcdctl role add readers", says: "create a role without permissions" }],
   flags: [],
   run: async (context, args) => {
     const [name] = exactly(args, 1, "role add command requires role name as its argument");
@@ -20,7 +20,9 @@ export const roleAdd: Command = {
 
 export const roleDelete: Command = {
   usage: "<role name>",
-  examples: [{ line: "etcdctl role delete readers", says: "users lose it" }],
+  examples: [
+    { line: "etcdctl role delete readers", says: "delete a role and revoke it from all users" },
+  ],
   flags: [],
   run: async (context, args) => {
     const [name] = exactly(args, 1, "role delete command requires role name as its argument");
@@ -33,7 +35,7 @@ export const roleDelete: Command = {
 
 export const roleGet: Command = {
   usage: "<role name>",
-  examples: [{ line: "etcdctl role get readers", says: "what it may read and write" }],
+  examples: [{ line: "etcdctl role get readers", says: "print a role's permissions" }],
   flags: [],
   run: async (context, args) => {
     const [name] = exactly(args, 1, "role get command requires role name as its argument");
@@ -46,7 +48,7 @@ export const roleGet: Command = {
 
 export const roleList: Command = {
   usage: "",
-  examples: [{ line: "etcdctl role list", says: "all names" }],
+  examples: [{ line: "etcdctl role list", says: "print all role names" }],
   flags: [],
   run: async (context, args) => {
     exactly(args, 0, "role list command requires no arguments");
@@ -57,8 +59,8 @@ export const roleList: Command = {
 };
 
 const SPAN_FLAGS = [
-  switchFlag("from-key", "all keys from this one on"),
-  switchFlag("prefix", "all keys that begin with this one"),
+  switchFlag("from-key", "apply to all keys greater than or equal to the key"),
+  switchFlag("prefix", "apply to all keys with this prefix"),
 ];
 const TYPES: Readonly<Record<string, 0 | 1 | 2>> = { READ: 0, WRITE: 1, READWRITE: 2 };
 
@@ -67,7 +69,7 @@ export const roleGrantPermission: Command = {
   examples: [
     {
       line: "etcdctl role grant-permission readers read services/ --prefix",
-      says: "all below services/; or write, or readwrite",
+      says: "grant read access under services/; the other types are write and readwrite",
     },
   ],
   flags: SPAN_FLAGS,
@@ -93,7 +95,7 @@ export const roleRevokePermission: Command = {
   examples: [
     {
       line: "etcdctl role revoke-permission readers services/ --prefix",
-      says: "exactly what was granted",
+      says: "revoke a permission; the range must match the grant",
     },
   ],
   flags: SPAN_FLAGS,

@@ -11,35 +11,39 @@ import { handsOf, operatorOf, reachAll } from "../operate/steps.ts";
 export const rollingRestart: Command = {
   usage: "--exec <command> [options]",
   description:
-    "Followers first, the leader last, after the leadership was moved away. The next one when the\n" +
-    "last has applied what the leader had committed when it came back; no one while another is not\n" +
-    "well or a majority would be missing. Ends at the first failure. Stopped or killed at any step,\n" +
-    "the same command goes on within an hour: who has the expected version is done, or without one\n" +
-    "whose process began at another time than noted.\n" +
-    `In the command: ${PLACEHOLDERS}.`,
+    "Restarts the followers, then transfers leadership and restarts the former leader. Each member\n" +
+    "must catch up before the next one restarts. Nothing is restarted while a member is unhealthy or\n" +
+    "quorum would be lost, and the first failure stops the command. If interrupted, run the same\n" +
+    "command within an hour to resume: it skips members that have the expected version or, without\n" +
+    "--expect-version, whose process start time has changed.\n" +
+    `Placeholders in --exec: ${PLACEHOLDERS}.`,
   examples: [
     {
       line: "etcdctl rolling-restart --exec 'ssh %h systemctl restart etcd' --dry-run",
-      says: "what would be done",
+      says: "print the plan",
     },
     {
       line: "etcdctl rolling-restart --exec 'ssh %h systemctl restart etcd'",
-      says: "with new options",
+      says: "restart all members to apply new options",
     },
     {
       line: "etcdctl rolling-restart --exec 'ssh %h upgrade-etcd 0.2.0' --expect-version 0.2.0",
-      says: "another version",
+      says: "upgrade all members",
     },
   ],
   flags: [
-    textFlag("exec", "", "what restarts a member, run by the shell here"),
-    textFlag("expect-version", "", "members must come back with it; who has it is passed over"),
-    switchFlag("dry-run", "print what would be done, and do nothing"),
+    textFlag("exec", "", "local shell command that restarts a member"),
+    textFlag(
+      "expect-version",
+      "",
+      "version that members must restart with; members that have it are skipped",
+    ),
+    switchFlag("dry-run", "print the steps without running them"),
     {
       name: "timeout",
       kind: "duration",
       initial: "5m",
-      help: "how long a member may take to come back, and the command to end",
+      help: "timeout for --exec to finish, and for a member to come back",
     },
     STATE_FLAG,
   ],
@@ -47,7 +51,7 @@ export const rollingRestart: Command = {
     if (args.length > 0) throw new CliError("rolling-restart takes no arguments", Exit.BAD_ARGS);
     if (flags.text("exec") === "") {
       const example = "--exec 'ssh %h systemctl restart etcd'";
-      throw new CliError(`--exec is missing: what restarts a member, as ${example}`, Exit.BAD_ARGS);
+      throw new CliError(`--exec is required, for example ${example}`, Exit.BAD_ARGS);
     }
     const restart = new RollingRestart(await optionsOf(context, flags));
     if (flags.on("dry-run")) context.out(await restart.plan());

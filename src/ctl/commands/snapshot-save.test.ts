@@ -25,7 +25,7 @@ test("snapshot save: a flipped bit, a missing end → refused, exit code 5 (CT-2
   const file = snapshot(4_096);
   const flipped = Buffer.from(file);
   flipped[100] = 8;
-  assert.throws(() => check(flipped, 512), { exitCode: 5, message: /was damaged on its way/ });
+  assert.throws(() => check(flipped, 512), { exitCode: 5, message: /was corrupted in transit/ });
   assert.throws(() => check(file.subarray(0, 4_000), 512), {
     exitCode: 5,
     message: "sha256 checksum not found [bytes: 4000]",

@@ -17,14 +17,14 @@ const FILE_MODE = 0o600;
 export const snapshotSave: Command = {
   usage: "<file>",
   description:
-    "Stores one member's whole store in a file that `etcdutl snapshot restore` takes. It is written\n" +
-    "beside its place, checked against its SHA-256, synced and then renamed: a file of that name is\n" +
-    "whole. There is no time limit unless --command-timeout is given.",
+    "Saves a snapshot of one member's store, for `etcdutl snapshot restore`. The file gets its\n" +
+    "final name only after it has been verified against its SHA-256 and synced. There is no\n" +
+    "timeout unless --command-timeout is given.",
   examples: [
-    { line: "etcdctl snapshot save /backup/etcd.db", says: "from the member on this host" },
+    { line: "etcdctl snapshot save /backup/etcd.db", says: "save a snapshot of the local member" },
     {
       line: "etcdctl --endpoints=10.10.1.11:2379 snapshot save etcd.db",
-      says: "from another one; there must be one endpoint",
+      says: "save a snapshot of another member; give exactly one endpoint",
     },
   ],
   flags: [],
@@ -131,8 +131,8 @@ export class TrailingDigest {
     const found = this.#hash.digest();
     if (found.equals(this.#tail)) return;
     throw failed(
-      `the snapshot of ${humanBytes(this.bytes)} was damaged on its way: its SHA-256 is ` +
-        `${found.toString("hex")}, ${this.#tail.toString("hex")} was announced; take it again`,
+      `the snapshot of ${humanBytes(this.bytes)} was corrupted in transit: its SHA-256 is ` +
+        `${found.toString("hex")}, expected ${this.#tail.toString("hex")}; try again`,
     );
   }
 }

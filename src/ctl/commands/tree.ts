@@ -9,7 +9,7 @@ const LINES_MAX = 10_000;
 /** Values of a page: at most these many, of 1.5 MiB each where nobody raised the limit. */
 const SIZED_KEYS = 64;
 
-export const SEPARATOR_FLAG = textFlag("separator", "/", "what stands between the parts of a key");
+export const SEPARATOR_FLAG = textFlag("separator", "/", "separator between the parts of a key");
 
 export const tree: Command = {
   usage: "[prefix] [options]",
@@ -17,20 +17,23 @@ export const tree: Command = {
     "Keys are read in pages, without their values unless --sizes is given, all at one revision.\n" +
     `At most ${LINES_MAX} lines are printed.`,
   examples: [
-    { line: "etcdctl tree", says: "the upper levels of everything" },
-    { line: "etcdctl tree /registry/ --depth=2 --sizes", says: "what takes the space" },
+    { line: "etcdctl tree", says: "show the top levels of the key space" },
+    {
+      line: "etcdctl tree /registry/ --depth=2 --sizes",
+      says: "find out which keys take up space",
+    },
   ],
   flags: [
-    countFlag("depth", 3, "levels that are opened; below them keys are only counted"),
+    countFlag("depth", 3, "number of levels to expand; deeper keys are only counted"),
     SEPARATOR_FLAG,
-    switchFlag("sizes", "bytes of keys and values too; reads every value once for each level"),
+    switchFlag("sizes", "also show key and value sizes; reads every value once per level"),
   ],
   run: async (context, args, flags) => {
     const depth = flags.count("depth");
     const separator = Buffer.from(flags.text("separator"));
-    if (args.length > 1) throw new CliError("tree takes one prefix", Exit.BAD_ARGS);
-    if (depth < 1) throw new CliError("--depth is 1 at least", Exit.BAD_ARGS);
-    if (separator.length === 0) throw new CliError("--separator is empty", Exit.BAD_ARGS);
+    if (args.length > 1) throw new CliError("tree takes at most one prefix", Exit.BAD_ARGS);
+    if (depth < 1) throw new CliError("--depth must be at least 1", Exit.BAD_ARGS);
+    if (separator.length === 0) throw new CliError("--separator must not be empty", Exit.BAD_ARGS);
     if (context.format !== "simple") {
       throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
     }

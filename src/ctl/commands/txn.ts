@@ -20,11 +20,11 @@ export const txn: Command = {
   examples: [
     {
       line: String.raw`printf 'create("k") = "0"\n\nput k first\n\nget k\n\n' | etcdctl txn`,
-      says: "put a key unless it is there, else show it",
+      says: "create a key if it is missing, and otherwise print it",
     },
-    { line: "etcdctl txn -i", says: "asked for each part" },
+    { line: "etcdctl txn -i", says: "prompt for each part of the transaction" },
   ],
-  flags: [switchFlag("interactive", "say which part is to be typed", "i")],
+  flags: [switchFlag("interactive", "prompt for the comparisons and requests", "i")],
   run: async (context, args, flags) => {
     if (args.length > 0) throw new CliError("txn command does not accept argument", Exit.BAD_ARGS);
     const client = await context.client();

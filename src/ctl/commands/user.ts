@@ -9,19 +9,22 @@ const INTERACTIVE: FlagSpec = {
   name: "interactive",
   kind: "bool",
   initial: "true",
-  help: "ask for the password at the terminal; =false reads it from stdin",
+  help: "prompt for the password; with =false, read it from stdin",
 };
 
 export const userAdd: Command = {
   usage: "<user name or user:password> [options]",
   examples: [
-    { line: "etcdctl user add alice", says: "asks for the password" },
-    { line: "etcdctl user add web --no-password", says: "known by its certificate alone" },
+    { line: "etcdctl user add alice", says: "add a user and prompt for the password" },
+    {
+      line: "etcdctl user add web --no-password",
+      says: "add a user that authenticates only by certificate",
+    },
   ],
   flags: [
     INTERACTIVE,
-    textFlag("new-user-password", "", "the password"),
-    switchFlag("no-password", "none: the user is known by its certificate"),
+    textFlag("new-user-password", "", "password of the new user"),
+    switchFlag("no-password", "create the user without a password, for certificate authentication"),
   ],
   run: async (context, args, flags) => {
     const given = exactly(args, 1, "user add command requires user name as its argument")[0] ?? "";
@@ -44,7 +47,7 @@ export const userAdd: Command = {
 
 export const userDelete: Command = {
   usage: "<user name>",
-  examples: [{ line: "etcdctl user delete alice", says: "its roles stay" }],
+  examples: [{ line: "etcdctl user delete alice", says: "delete a user; its roles remain" }],
   flags: [],
   run: async (context, args) => {
     const [name] = exactly(args, 1, "user delete command requires user name as its argument");
@@ -57,7 +60,9 @@ export const userDelete: Command = {
 
 export const userGet: Command = {
   usage: "<user name> [options]",
-  examples: [{ line: "etcdctl user get alice --detail", says: "what its roles allow, too" }],
+  examples: [
+    { line: "etcdctl user get alice --detail", says: "print a user's roles and their permissions" },
+  ],
   flags: [switchFlag("detail", "show the permissions of its roles")],
   run: async (context, args, flags) => {
     const [name] = exactly(args, 1, "user get command requires user name as its argument");
@@ -76,7 +81,7 @@ export const userGet: Command = {
 
 export const userList: Command = {
   usage: "",
-  examples: [{ line: "etcdctl user list", says: "all names" }],
+  examples: [{ line: "etcdctl user list", says: "print all user names" }],
   flags: [],
   run: async (context, args) => {
     exactly(args, 0, "user list command requires no arguments");
@@ -88,7 +93,7 @@ export const userList: Command = {
 
 export const userPasswd: Command = {
   usage: "<user name> [options]",
-  examples: [{ line: "etcdctl user passwd alice", says: "asks for the new password" }],
+  examples: [{ line: "etcdctl user passwd alice", says: "prompt for a new password" }],
   flags: [INTERACTIVE],
   run: async (context, args, flags) => {
     const [name] = exactly(args, 1, "user passwd command requires user name as its argument");
@@ -103,7 +108,10 @@ export const userPasswd: Command = {
 export const userGrantRole: Command = {
   usage: "<user name> <role name>",
   examples: [
-    { line: "etcdctl user grant-role alice readers", says: "what readers may, alice may" },
+    {
+      line: "etcdctl user grant-role alice readers",
+      says: "give alice the permissions of the role readers",
+    },
   ],
   flags: [],
   run: async (context, args) => {
@@ -118,7 +126,12 @@ export const userGrantRole: Command = {
 
 export const userRevokeRole: Command = {
   usage: "<user name> <role name>",
-  examples: [{ line: "etcdctl user revoke-role alice readers", says: "the role itself stays" }],
+  examples: [
+    {
+      line: "etcdctl user revoke-role alice readers",
+      says: "revoke a role from a user; the role remains",
+    },
+  ],
   flags: [],
   run: async (context, args) => {
     const need = "user revoke-role requires user name and role name as its argument";

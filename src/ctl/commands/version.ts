@@ -6,9 +6,7 @@ const PATCH_OF: Readonly<Record<number, number>> = { 4: 23, 5: 26, 6: 11, 7: 1 }
 
 export const version: Command = {
   usage: "",
-  examples: [
-    { line: "etcdctl version", says: "the version of this tool and of the API it speaks" },
-  ],
+  examples: [{ line: "etcdctl version", says: "print the versions of etcdctl and its API" }],
   flags: [],
   run: async (context) => {
     const { minor } = context;

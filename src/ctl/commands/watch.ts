@@ -7,15 +7,21 @@ import { begin, show, WATCH_FLAGS, watchPlan } from "./watching.ts";
 export const watch: Command = {
   usage: "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
   description:
-    "Shows changes as they happen, over lost connections and restarts of servers, until it is\n" +
-    "interrupted. A command behind `--` is run for each, with ETCD_WATCH_KEY, ETCD_WATCH_VALUE,\n" +
-    "ETCD_WATCH_EVENT_TYPE and ETCD_WATCH_REVISION in its environment. The key may also come from\n" +
-    "ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.",
+    "Prints changes as they happen until interrupted, and resumes after lost connections and\n" +
+    "server restarts. A command after `--` runs for each event, with ETCD_WATCH_KEY,\n" +
+    "ETCD_WATCH_VALUE, ETCD_WATCH_EVENT_TYPE and ETCD_WATCH_REVISION in its environment. The key\n" +
+    "can also be set with ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.",
   examples: [
-    { line: "etcdctl watch greeting", says: "one key" },
-    { line: "etcdctl watch --prefix config/ --rev=42", says: "what happened from revision 42 on" },
-    { line: "etcdctl watch --prefix config/ -- ./reload.sh", says: "a command at each change" },
-    { line: "etcdctl watch -i", says: "then type: watch greeting" },
+    { line: "etcdctl watch greeting", says: "watch one key" },
+    {
+      line: "etcdctl watch --prefix config/ --rev=42",
+      says: "replay the changes since revision 42, and keep watching",
+    },
+    {
+      line: "etcdctl watch --prefix config/ -- ./reload.sh",
+      says: "run a command for each change",
+    },
+    { line: "etcdctl watch -i", says: "read commands such as 'watch greeting' from stdin" },
   ],
   flags: WATCH_FLAGS,
   run: async (context, args, flags) => {

@@ -7,10 +7,10 @@ import { quote } from "../../base/index.ts";
 
 export const WATCH_FLAGS = [
   switchFlag("interactive", "read watch and progress commands from stdin", "i"),
-  switchFlag("prefix", "all keys that begin with this one"),
-  switchFlag("prev-kv", "show the pair as it was before too"),
-  switchFlag("progress-notify", "show how far the server is while nothing happens"),
-  countFlag("rev", 0, "begin with this revision, not with what comes now"),
+  switchFlag("prefix", "watch all keys with this prefix"),
+  switchFlag("prev-kv", "also print the previous key-value pair"),
+  switchFlag("progress-notify", "print periodic progress notifications while there are no events"),
+  countFlag("rev", 0, "revision to start watching from"),
 ];
 
 const BAD_COUNT = "bad number of arguments";

@@ -74,7 +74,7 @@ test("tree: counts, sizes, depth, and no more lines than wanted", async () => {
     "(all keys)  4 keys",
     "├── a/  3 keys",
     "│   ├── b/  2 keys",
-    "... more than 2 lines: give a prefix, or less --depth",
+    "... more than 2 lines: give a prefix, or a smaller --depth",
   ]);
   assert.match(tree.usage, /prefix/);
 });

@@ -23,7 +23,8 @@ export async function writeTree(
   const name = path.length === 0 ? "(all keys)" : path.toString();
   write(`${name}${await tree.note(path)}`);
   const isWhole = await tree.level(path, "", options.depth);
-  if (!isWhole) write(`... more than ${options.linesMax} lines: give a prefix, or less --depth`);
+  if (!isWhole)
+    write(`... more than ${options.linesMax} lines: give a prefix, or a smaller --depth`);
 }
 
 class TreeWriter {

@@ -27,12 +27,15 @@ export function hostCommand(
   return template.replace(/%(.?)/gs, (_, letter: string) => {
     const value = Object.hasOwn(values, letter) ? values[letter] : undefined;
     if (value === undefined) {
-      throw new CliError(`--exec: %${letter} stands for nothing; ${PLACEHOLDERS}`, Exit.BAD_ARGS);
+      throw new CliError(
+        `--exec: %${letter} is not a placeholder; use ${PLACEHOLDERS}`,
+        Exit.BAD_ARGS,
+      );
     }
     if (letter !== "%" && !PLAIN.test(value)) {
       const shown = JSON.stringify(value);
       throw new CliError(
-        `--exec: %${letter} would be ${shown}, which a shell does not take as it is`,
+        `--exec: %${letter} would be ${shown}, which is not safe in a shell command`,
       );
     }
     return value;
@@ -54,6 +57,6 @@ export async function runOnHost(io: CliIo, command: string, timeoutMs: number): 
   }, timeoutMs);
   const { error } = await child.ended;
   clearTimeout(limit);
-  if (isLate) throw new CliError(`${command}: has not ended after ${timeoutMs / 1000} s`);
+  if (isLate) throw new CliError(`${command}: did not finish within ${timeoutMs / 1000} s`);
   if (error !== undefined) throw new CliError(`${command}: ${error}`);
 }

@@ -12,7 +12,7 @@ export const STATE_FLAG: FlagSpec = {
   name: "state-file",
   kind: "string",
   initial: "",
-  help: "where it is kept how far it has come (default: in ~/.local/state/holdfast)",
+  help: "file that records the progress, for resuming (default: in ~/.local/state/holdfast)",
 };
 
 /** `T` is plain JSON. */
@@ -35,7 +35,7 @@ export class Notes<T> {
       throw this.#failed("cannot be read", error as Error);
     }
     if (this.#isOurs(value)) return value;
-    throw this.#failed("holds something else", new Error("delete it to begin anew"));
+    throw this.#failed("is not a valid state file", new Error("delete it to start over"));
   }
 
   /** In place as a whole or not at all. Throws CliError when it cannot be written. */
@@ -55,7 +55,10 @@ export class Notes<T> {
   }
 
   #failed(what: string, { message }: Error): CliError {
-    return new CliError(`${this.path} ${what}: ${message}; --state-file names another`, Exit.IO);
+    return new CliError(
+      `${this.path} ${what}: ${message}; use --state-file to choose another`,
+      Exit.IO,
+    );
   }
 }
 

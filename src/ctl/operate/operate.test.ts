@@ -167,7 +167,7 @@ test("rolling restart: followers first, the leader last and moved away before", 
   await rolling(world, newPath()).run();
   assert.deepEqual(world.did, ["exec m2", "exec m3", "move to m2", "exec m1"]);
   assert.match(world.text, /-> m2 \(follower\): restart m2 on h2\n {3}m2 is back/);
-  assert.match(world.text, /3 members restarted; every member has applied/);
+  assert.match(world.text, /3 members restarted; every member has caught up/);
 });
 
 test("rolling restart: killed at every step → the same call goes on, nobody left out", async () => {
@@ -197,24 +197,24 @@ test("rolling restart: not healthy, no majority to spare, no start time → refu
   };
   await refused(
     (world) => (world.member(3).isUp = false),
-    /not healthy: m3 does not answer\. Mend/,
+    /not healthy: m3 does not respond\. Fix/,
   );
   await refused((world) => (world.member(3).applied = -2_000), /m3 is \d+ entries behind the lead/);
   await refused((world) => (world.leader = 0n), /there is no leader/);
   await refused(
     (world) => (world.alarms = [{ memberId: 2n, alarm: "corrupt" }]),
-    /m2 has the alarm CORRUPT/,
+    /m2 has an active alarm: CORRUPT/,
   );
   // It stands for all members, was nobody's, and the first of them was restarted.
   await refused(
     (world) => (world.alarms = [{ memberId: 0n, alarm: "corrupt" }]),
-    /m1 has the alarm CORRUPT; m2 has/,
+    /m1 has an active alarm: CORRUPT; m2 has/,
   );
   await refused(
     (world) => (world.hasPages = false),
     /m1: .*\/metrics does not .* restart .* by hand/,
   );
-  await refused(() => undefined, /with 2 voters no majority is left/, 2);
+  await refused(() => undefined, /with 2 voters the cluster loses quorum/, 2);
 });
 
 test("rolling restart: one that does not come back → ended there, told what to do", async () => {
@@ -222,13 +222,13 @@ test("rolling restart: one that does not come back → ended there, told what to
   world.exec = (member) => (member.isUp = false);
   await assert.rejects(
     rolling(world, newPath()).run(),
-    /m2 does not answer, after 1 s; look at its log.* no other member was touched/,
+    /m2 does not respond, after 1 s; check its log.* no other member was touched/,
   );
   world.exec = () => undefined;
   world.member(2).isUp = true;
   await assert.rejects(
     rolling(world, newPath()).run(),
-    /m2 is still the process that began at 1970/,
+    /m2 is still the process that started at 1970/,
   );
   assert.deepEqual(world.did, ["exec m2", "exec m2"]);
 });
@@ -237,7 +237,7 @@ test("rolling restart: an expected version → who has it is passed over, who ha
   const world = new World(3);
   world.member(2).version = "3.8.0";
   const upgrade = (path: string) => rolling(world, path, { expectVersion: "3.8.0" });
-  assert.match(await upgrade(newPath()).plan(), /^- {2}m2: done already\n1\. m3 \(follower\)/);
+  assert.match(await upgrade(newPath()).plan(), /^- {2}m2: already done\n1\. m3 \(follower\)/);
   world.exec = (member) => {
     world.restart(member);
     if (member.id === 3n) member.version = "3.8.0";
@@ -289,7 +289,10 @@ test("rolling restart: notes of long ago → told, and everyone is restarted", a
   const notes = new Notes<RollingNotes>(path, isRollingNotes);
   notes.write({ ...(notes.read() as RollingNotes), writtenMs: Date.now() - 2 * NOTES_MS_MAX });
   await rolling(world, path).run();
-  assert.match(world.text, /notes\.json is of 20.*Z, too old to go on from: this is a new restart/);
+  assert.match(
+    world.text,
+    /notes\.json was written at 20.*Z and is too old to resume from; starting over/,
+  );
   assert.deepEqual(world.did, ["exec m2", "exec m3", "move to m2", "exec m1"]);
 });
 
@@ -299,9 +302,12 @@ test("rolling restart: notes of another command, or of none → refused by name"
   const notes = new Notes<RollingNotes>(path, isRollingNotes);
   const writtenMs = Date.now();
   notes.write({ cluster: "9", exec: "something else", writtenMs, startSeconds: {} });
-  await assert.rejects(rolling(world, path).run(), /another rolling restart that has not ended/);
+  await assert.rejects(rolling(world, path).run(), /another unfinished rolling restart/);
   new Notes<object>(path, (_): _ is object => true).write([]);
-  await assert.rejects(rolling(world, path).run(), /holds something else: delete it to begin anew/);
+  await assert.rejects(
+    rolling(world, path).run(),
+    /is not a valid state file: delete it to start over/,
+  );
 });
 
 function replacing(world: World, path: string, more: { exec?: string; oldId?: bigint } = {}) {
@@ -349,7 +355,7 @@ test("replace: removed, added as a learner, started, caught up, promoted", async
     world.text,
     /start m3 of m1=http:\/\/h1:2380,m2=http:\/\/h2:2380,m3=http:\/\/h3:2380/,
   );
-  assert.match(world.text, /m3 votes as member 4; it is replaced\n$/);
+  assert.match(world.text, /m3 votes as member 4; the replacement is complete\n$/);
 });
 
 test("replace: killed at every step → the same call goes on from there", async () => {
@@ -379,7 +385,7 @@ test("replace: a learner → the one in its place is one too, after a kill as we
     world.steps = Number.POSITIVE_INFINITY;
     await replacing(world, path).run();
     assert.deepEqual([...new Set(world.did)], ["remove", "add", "exec m3"]);
-    assert.match(world.text, /m3 learns as member 4; it is replaced\n$/);
+    assert.match(world.text, /m3 learns as member 4; the replacement is complete\n$/);
   }
 });
 
@@ -396,17 +402,17 @@ test("replace: no majority of others, nobody of that id, not started → refused
   world.member(2).isUp = false;
   await assert.rejects(
     replacing(world, newPath()).run(),
-    /1 of the other 2 voters serve, 2 are needed to change the members; missing: m2, after 1 s; bring/,
+    /1 of the other 2 voters are healthy, 2 are needed to change the membership; missing: m2, after 1 s; restart them/,
   );
   assert.deepEqual(world.did, []);
   await assert.rejects(
     replacing(lostThird(), newPath(), { oldId: 77n }).plan(),
-    /there is no member 4d, and no note of its removal in .*give --name and --peer-urls/,
+    /there is no member 4d, and no record of its removal in .*give --name and --peer-urls/,
   );
   const waiting = lostThird();
   await assert.rejects(
     replacing(waiting, newPath(), { exec: "" }).run(),
-    /m3 has not started at http:\/\/h3:2380, after 1 s; look at its log; the same command goes on/,
+    /m3 has not started at http:\/\/h3:2380, after 1 s; check its log; run the same command to resume/,
   );
   assert.match(
     waiting.text,
@@ -440,10 +446,10 @@ test("host command: every letter, an address of six, what a shell would read →
     "fd00::1 a ab https://c:2379 https://[fd00::1]:2380 %",
   );
   assert.equal(hostOf("http://10.0.0.1:2380"), "10.0.0.1");
-  assert.throws(() => hostCommand("%z", member), /%z stands for nothing; %h host/);
+  assert.throws(() => hostCommand("%z", member), /%z is not a placeholder; use %h host/);
   assert.throws(
     () => hostCommand("%n", { ...member, name: "$(reboot)" }),
-    /does not take as it is/,
+    /not safe in a shell command/,
   );
 });
 

@@ -67,8 +67,8 @@ export function quorumTrouble(view: ClusterView, old: MemberView): string | unde
   const silent = others.filter((one) => !serving.includes(one)).map(({ name }) => name);
   const missing = silent.length === 0 ? "" : `; missing: ${silent.join(", ")}`;
   return (
-    `${serving.length} of the other ${others.length} voters serve, ${needed} are needed to ` +
-    `change the members${missing}`
+    `${serving.length} of the other ${others.length} voters are healthy, ${needed} are needed to ` +
+    `change the membership${missing}`
   );
 }
 

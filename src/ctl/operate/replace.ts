@@ -83,9 +83,9 @@ export class Replacement {
     const all: readonly (readonly [ReplaceStep["is"], string])[] = [
       ["remove", `remove member ${oldId.toString(16)} (${wanted.name})`],
       ["add", `add ${urls} as a ${isVoter ? "voter" : "learner"}`],
-      ["start", `move what is left of its data directory away and ${start}`],
-      ["catch up", "wait until it has applied what the leader had committed when it came up"],
-      ["promote", "give it a vote"],
+      ["start", `move its old data directory aside and ${start}`],
+      ["catch up", "wait until it has caught up with the leader"],
+      ["promote", "promote it to a voting member"],
     ];
     const rows = isVoter || wanted.isLearner ? all.slice(0, -1) : all;
     const at = step.is === "done" ? rows.length : rows.findIndex(([is]) => is === step.is);
@@ -105,7 +105,7 @@ export class Replacement {
         notes.remove();
         const { fresh } = step;
         const does = fresh.member.isLearner ? "learns" : "votes";
-        return tell(io, `${fresh.name} ${does} as member ${fresh.id}; it is replaced`);
+        return tell(io, `${fresh.name} ${does} as member ${fresh.id}; the replacement is complete`);
       }
       await this.#do(step, view, wanted);
     }
@@ -125,8 +125,8 @@ export class Replacement {
     const urls = peerUrls.length > 0 ? peerUrls : (noted?.peerUrls ?? old?.peerUrls ?? []);
     if (urls.length === 0) {
       throw new CliError(
-        `there is no member ${oldId.toString(16)}, and no note of its removal in ${notes.path}; ` +
-          "is the id right (`etcdctl member list`)? If it was removed, give --name and --peer-urls",
+        `there is no member ${oldId.toString(16)}, and no record of its removal in ${notes.path}; ` +
+          "check the ID with `etcdctl member list`. If it was removed, give --name and --peer-urls",
         Exit.BAD_ARGS,
       );
     }
@@ -161,10 +161,10 @@ export class Replacement {
       case "catch up":
         await this.#catchUp(step.fresh.member.id, step.fresh.name);
         this.#isCaughtUp = true;
-        return tell(io, `4. ${step.fresh.name} has applied what the leader had committed`);
+        return tell(io, `4. ${step.fresh.name} has caught up with the leader`);
       case "promote":
         await this.#promote(step.fresh);
-        return tell(io, `5. member ${step.fresh.id} has a vote`);
+        return tell(io, `5. member ${step.fresh.id} is now a voting member`);
       case "done":
     }
   }
@@ -172,7 +172,7 @@ export class Replacement {
   /** The one that is lost may have led, and the others elect another within seconds. */
   async #untilQuorum(): Promise<void> {
     const { io, asker, oldId, timeoutMs } = this.#options;
-    const hint = "bring them back; when they are lost for good see `holdfast disaster --help`";
+    const hint = "restart them; if they are permanently lost, see `holdfast disaster --help`";
     const limits = { timeoutMs: Math.min(timeoutMs, ELECTION_MS), hint };
     await waitFor(io, { what: "waiting for a majority", ...limits }, async () => {
       const view = await viewOf(asker);
@@ -185,7 +185,7 @@ export class Replacement {
   /** Members count as healthy to a cluster when they were connected for 5 s. */
   async #change(is: "remove" | "add", change: () => Promise<void>): Promise<void> {
     const { io, asker, oldId, timeoutMs } = this.#options;
-    const hint = "see `holdfast health`; the same command goes on";
+    const hint = "see `holdfast health`; run the same command to resume";
     const wanted = this.#wanted as ReplaceNotes;
     await waitFor(io, { what: `waiting to ${is}`, timeoutMs, hint }, async () => {
       // A try without an answer may have come through.
@@ -246,11 +246,12 @@ export class Replacement {
     look: (view: ClusterView, now: MemberView) => Found<MemberView> | Promise<Found<MemberView>>,
   ): Promise<void> {
     const { io, asker, timeoutMs } = this.#options;
-    const hint = "look at its log; the same command goes on";
+    const hint = "check its log; run the same command to resume";
     await waitFor(io, { what: `waiting for ${name}`, timeoutMs, hint }, async () => {
       const view = await viewOf(asker);
       const now = view.members.find(({ member }) => member.id === id);
-      if (now === undefined) throw new CliError(`${name} is no member any more; begin anew`);
+      if (now === undefined)
+        throw new CliError(`${name} is no longer a member; start the replacement again`);
       return await look(view, now);
     });
   }
@@ -265,7 +266,7 @@ function isWorthWaiting(error: unknown): boolean {
 function startText(host: string, variables: Readonly<Record<string, string>>): string {
   const rows = Object.entries(variables).map(([name, value]) => `     ${name}="${value}"`);
   return [
-    `3. Now on ${host}: stop what runs there, move its data directory away, and start it with`,
+    `3. Now on ${host}: stop the old member, move its data directory aside, and start it with`,
     ...rows,
     "   As deploy/systemd sets it up, with these variables in /etc/holdfast/holdfast.env:",
     "     systemctl stop etcd; mv /var/lib/holdfast /var/lib/holdfast.old; systemctl start etcd",

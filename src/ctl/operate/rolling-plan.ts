@@ -68,7 +68,7 @@ export function checkOthers(view: ClusterView, turn: MemberView | undefined): vo
   if (trouble === undefined) return;
   throw new CliError(
     `nothing is restarted while the cluster is not healthy: ${trouble}. ` +
-      "Mend that first (`holdfast health` says more), then the same command goes on",
+      "Fix that first (see `holdfast health`), then run the same command to resume",
   );
 }
 
@@ -87,21 +87,21 @@ export function checkMajority(view: ClusterView, turn: MemberView): void {
   const voters = votersOf(view).length;
   if (turn.member.isLearner || voters - 1 >= quorumOf(voters)) return;
   throw new CliError(
-    `with ${voters} ${voters === 1 ? "voter" : "voters"} no majority is left while one restarts, ` +
+    `with ${voters} ${voters === 1 ? "voter" : "voters"} the cluster loses quorum while one restarts, ` +
       "and the service stops; restart by hand, or add members first",
   );
 }
 
 function troubleOf(view: ClusterView, one: MemberView): string[] {
   const { name, status, member } = one;
-  if (member.name === "") return [`${name} was added and never started`];
-  if (status === undefined) return [`${name} does not answer`];
+  if (member.name === "") return [`${name} was added but never started`];
+  if (status === undefined) return [`${name} does not respond`];
   if (view.leader !== undefined && !isServing(view, one)) {
     return [`${name} does not follow the leader`];
   }
   // NOSPACE may be why they are restarted: with a larger quota.
   const alarms = one.alarms.filter((alarm) => alarm !== "nospace");
-  if (alarms.length > 0) return [`${name} has the alarm ${alarms.join(", ").toUpperCase()}`];
+  if (alarms.length > 0) return [`${name} has an active alarm: ${alarms.join(", ").toUpperCase()}`];
   const lag = lagOf(view, one);
   return lag > LAG_ENTRIES_MAX ? [`${name} is ${lag} entries behind the leader`] : [];
 }

@@ -41,11 +41,11 @@ export class RollingRestart {
     checkOthers(view, unfinished(view, notes));
     for (const turn of turns) checkMajority(view, turn);
     const lines = turns.map((one, at) => {
-      const role = one === view.leader ? "leader: the leadership is moved first" : roleOf(one);
+      const role = one === view.leader ? "leader: leadership is transferred first" : roleOf(one);
       return `${at + 1}. ${one.name} (${role}): ${hostCommand(this.#options.exec, one.member)}`;
     });
-    const passed = done.map((one) => `-  ${one.name}: done already`);
-    const rule = "Each next one when the last has applied what the leader had committed.";
+    const passed = done.map((one) => `-  ${one.name}: already done`);
+    const rule = "Each member must catch up with the leader before the next one restarts.";
     return `${[...passed, ...lines, ...(turns.length > 1 ? [rule] : [])].join("\n")}\n`;
   }
 
@@ -58,7 +58,7 @@ export class RollingRestart {
       const { view, done, turn } = await this.#next(notes);
       if (restarted.length === 0) {
         for (const one of done)
-          if (one.id !== notes.current) tell(io, `-  ${one.name}: done already`);
+          if (one.id !== notes.current) tell(io, `-  ${one.name}: already done`);
       }
       if (turn === undefined) break;
       const isDone = done.includes(turn);
@@ -68,7 +68,7 @@ export class RollingRestart {
       }
       checkMajority(view, turn);
       notes = this.#write(isDone ? { ...notes, current: turn.id } : notesOfTurn(notes, turn));
-      if (isDone) tell(io, `-> ${turn.name}: restarted already`);
+      if (isDone) tell(io, `-> ${turn.name}: already restarted`);
       else await this.#execute(view, turn);
       await this.#untilBack(turn, notes);
       const { current: _, ...rest } = notes;
@@ -77,13 +77,13 @@ export class RollingRestart {
     }
     this.#options.notes.remove();
     const all = restarted.length === 1 ? "1 member" : `${restarted.length} members`;
-    tell(io, `${all} restarted; every member has applied what the leader had committed`);
+    tell(io, `${all} restarted; every member has caught up with the leader`);
   }
 
   /** Looked at until the others are well; throws CliError when they are not for long. */
   async #next(notes: RollingNotes) {
     const { io, asker, timeoutMs } = this.#options;
-    const hint = "the same command goes on";
+    const hint = "run the same command to resume";
     const limits = { timeoutMs: Math.min(timeoutMs, SETTLE_MS), hint };
     return await waitFor(io, { what: "waiting for the others", ...limits }, async () => {
       const view = await viewOf(asker);
@@ -102,12 +102,15 @@ export class RollingRestart {
     const found = file.read();
     if (found !== undefined && Date.now() - found.writtenMs > NOTES_MS_MAX) {
       const written = new Date(found.writtenMs).toISOString();
-      tell(io, `${file.path} is of ${written}, too old to go on from: this is a new restart`);
+      tell(
+        io,
+        `${file.path} was written at ${written} and is too old to resume from; starting over`,
+      );
     } else if (found !== undefined) {
       if (found.cluster === cluster && found.exec === exec) return found;
       throw new CliError(
-        `${file.path} tells of another rolling restart that has not ended: --exec '${found.exec}' ` +
-          `in cluster ${found.cluster}; end that, or delete the file to forget it`,
+        `${file.path} records another unfinished rolling restart: --exec '${found.exec}' ` +
+          `in cluster ${found.cluster}; finish that one, or delete the file`,
       );
     }
     checkOthers(view, undefined);
@@ -116,9 +119,9 @@ export class RollingRestart {
       if (startSeconds !== undefined) return [id, startSeconds] as const;
       const url = `${member.clientUrls[0] ?? ""}/metrics`;
       throw new CliError(
-        `${name}: ${url} does not tell when the process started, so nobody could tell whether it was ` +
+        `${name}: ${url} does not report the process start time, so there is no way to verify that it was ` +
           "restarted. Does the member serve HTTP elsewhere (--listen-client-http-urls)? Then restart " +
-          "one member after the other by hand, each when `holdfast health` finds no trouble",
+          "one member after the other by hand, checking `holdfast health` after each",
       );
     });
     return { cluster, exec, writtenMs: Date.now(), startSeconds: Object.fromEntries(starts) };
@@ -167,8 +170,8 @@ export class RollingRestart {
     const { io, timeoutMs } = this.#options;
     const arrival = new Arrival();
     const hint =
-      `look at its log, on ${turn.member.peerUrls.join(", ")}; ` +
-      "no other member was touched, and the same command goes on";
+      `check its log, on ${turn.member.peerUrls.join(", ")}; ` +
+      "no other member was touched; run the same command to resume";
     const what = `waiting for ${turn.name}`;
     const back = await waitFor(io, { what, timeoutMs, hint }, () =>
       this.#lookFor(turn, notes, arrival),
@@ -183,11 +186,11 @@ export class RollingRestart {
   ): Promise<Found<MemberView>> {
     const view = await viewOf(this.#options.asker);
     const now = view.members.find(({ id }) => id === turn.id);
-    if (now === undefined) throw new CliError(`${turn.name} is no member any more`);
+    if (now === undefined) throw new CliError(`${turn.name} is no longer a member`);
     const isDone = await this.#isDone(notes, now);
     if (now.status !== undefined && !isDone && !isRestarted(notes, now)) {
       const began = new Date((notes.startSeconds[turn.id] ?? 0) * 1000).toISOString();
-      return { is: "waiting", why: `${turn.name} is still the process that began at ${began}` };
+      return { is: "waiting", why: `${turn.name} is still the process that started at ${began}` };
     }
     const found = await arrival.look(this.#options, view, now);
     if (found.is === "waiting" || isDone) return found;
@@ -210,6 +213,6 @@ function roleOf({ member }: MemberView): string {
 
 function clusterOf({ members }: ClusterView): string {
   const status = members.find((one) => one.status !== undefined)?.status;
-  if (status === undefined) throw new CliError("no member answers: see `holdfast health`");
+  if (status === undefined) throw new CliError("no member responds: see `holdfast health`");
   return status.header.clusterId.toString(16);
 }

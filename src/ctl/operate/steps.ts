@@ -95,11 +95,11 @@ export async function moveLeadership(
     (a, b) => Number(isPreferred(b)) - Number(isPreferred(a)) || lagOf(view, a) - lagOf(view, b),
   )[0];
   if (leader === undefined || target === undefined) {
-    throw new CliError("no other voter answers, so nobody can take the leadership over");
+    throw new CliError("cannot transfer leadership: no other voting member responds");
   }
   const { io, asker, hands, timeoutMs } = operation;
   let tries = 0;
-  const hint = "is an election under way? The same command goes on";
+  const hint = "an election may be in progress; run the same command to resume";
   const what = `waiting for ${target.name} to lead`;
   await waitFor(io, { what, timeoutMs, hint }, async () => {
     const now = await viewOf(asker);
@@ -109,7 +109,7 @@ export async function moveLeadership(
       now.leader.member.id !== leader.member.id &&
       voters.every((one) => isServing(now, one));
     if (isDone) return { is: "done", value: undefined };
-    let why = "the leadership has not moved";
+    let why = "leadership was not transferred";
     if (now.leader?.member.id === leader.member.id && tries < MOVES_MAX) {
       tries += 1;
       const endpoint = leader.member.clientUrls[0] ?? "";
@@ -119,7 +119,7 @@ export async function moveLeadership(
     }
     return { is: "waiting", why };
   });
-  tell(io, `   ${target.name} leads in place of ${leader.name}`);
+  tell(io, `   ${target.name} took over leadership from ${leader.name}`);
 }
 
 /**
@@ -137,7 +137,7 @@ export class Arrival {
     member: MemberView,
   ): Promise<Found<MemberView>> {
     const { name, status } = member;
-    if (status === undefined) return { is: "waiting", why: `${name} does not answer` };
+    if (status === undefined) return { is: "waiting", why: `${name} does not respond` };
     if (!isServing(view, member)) {
       return { is: "waiting", why: `${name} does not follow the leader yet` };
     }

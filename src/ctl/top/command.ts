@@ -13,21 +13,21 @@ const LOOK_MS_MAX = 1_000;
 export const top: Command = {
   usage: "[options]",
   description:
-    "Who leads, how far each member is behind in entries, requests that each has answered a second,\n" +
-    "watchers, sizes, and what 99 of 100 syncs of the log took at most. On a terminal until q or\n" +
-    "Ctrl-C; elsewhere, or with --once, one page of what happened within one --interval.",
+    "Shows the leader and, for each member, its lag in entries, requests per second, watchers,\n" +
+    "sizes and the 99th percentile of WAL sync time. On a terminal it refreshes until q or\n" +
+    "Ctrl-C; otherwise, or with --once, it prints one sample of one --interval.",
   examples: [
-    { line: "etcdctl top", says: "the cluster of the member on this host" },
-    { line: "etcdctl top --once --interval 10s", says: "averages of ten seconds" },
+    { line: "etcdctl top", says: "monitor the local member's cluster" },
+    { line: "etcdctl top --once --interval 10s", says: "average over ten seconds" },
   ],
   flags: [
-    switchFlag("once", "one page, and no more"),
-    { name: "interval", kind: "duration", initial: "1s", help: "from one page to the next" },
+    switchFlag("once", "print one sample and exit"),
+    { name: "interval", kind: "duration", initial: "1s", help: "refresh interval" },
   ],
   run: async (context, args, flags) => {
     if (args.length > 0) throw new CliError("top takes no arguments", Exit.BAD_ARGS);
     if (flags.durationMs("interval") < 100) {
-      throw new CliError("--interval is 100ms at least", Exit.BAD_ARGS);
+      throw new CliError("--interval must be at least 100ms", Exit.BAD_ARGS);
     }
     if (context.format !== "simple") {
       throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);

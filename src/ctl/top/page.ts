@@ -1,4 +1,5 @@
 /** What `top` shows of two looks at a cluster, as lines. Pure. */
+import { columns } from "../../cli/index.ts";
 import { assess, bytesText, type MemberRow, secondsText } from "../health/assess.ts";
 import type { Look } from "../health/look.ts";
 import type { MetricsPage } from "../health/metrics-page.ts";
@@ -87,11 +88,5 @@ function cellsOf(
 }
 
 function aligned(rows: readonly (readonly string[])[]): string[] {
-  const widths = HEAD.map((_, at) => Math.max(...rows.map((row) => (row[at] ?? "").length)));
-  return rows.map((row) =>
-    row
-      .map((cell, at) => cell.padEnd(widths[at] ?? 0))
-      .join("  ")
-      .trimEnd(),
-  );
+  return columns(rows).trimEnd().split("\n");
 }

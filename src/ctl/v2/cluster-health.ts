@@ -17,17 +17,17 @@ const EXIT_NOT_HEALTHY = Exit.INTERRUPTED;
 export const clusterHealth: Command = {
   usage: "[options]",
   description:
-    "Asks every member's /health, all at once, each for --timeout at most. The exit code is 0 when\n" +
-    "the cluster is healthy, 5 when not, 4 when the members could not be listed.\n" +
-    "`holdfast health` shows more.",
+    "Queries /health on all members in parallel, each for at most --timeout. Exits with 0 if the\n" +
+    "cluster is healthy, 5 if it is not, and 4 if the members cannot be listed. `holdfast health`\n" +
+    "shows more detail.",
   examples: [
     {
       line: "etcdctl --endpoints https://127.0.0.1:2379 --ca-file=ca.pem cluster-health",
-      says: "a look",
+      says: "check the cluster once",
     },
-    { line: "etcdctl cluster-health --forever", says: "again each 10 seconds" },
+    { line: "etcdctl cluster-health --forever", says: "repeat every 10 seconds" },
   ],
-  flags: [...V2_FLAGS, switchFlag("forever", "again each 10 seconds, until Ctrl-C", "f")],
+  flags: [...V2_FLAGS, switchFlag("forever", "repeat every 10 seconds until Ctrl-C", "f")],
   run: async (context, _, flags) => {
     const session = await openV2(context, flags);
     try {

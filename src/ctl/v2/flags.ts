@@ -2,31 +2,31 @@
 import { type FlagSpec, switchFlag, textFlag } from "../../cli/index.ts";
 
 export const V2_FLAGS: readonly FlagSpec[] = [
-  textFlag("ca-file", "", "CA certificates that servers are verified with"),
-  textFlag("cert-file", "", "certificate that this client shows"),
+  textFlag("ca-file", "", "CA bundle for verifying server certificates"),
+  textFlag("cert-file", "", "client certificate"),
   textFlag("key-file", "", "private key of --cert-file"),
-  textFlag("endpoint", "", "as --endpoints"),
-  { ...textFlag("peers", "", "as --endpoints"), short: "C" },
-  switchFlag("no-sync", "ask the endpoints given, not those that the cluster names"),
+  textFlag("endpoint", "", "same as --endpoints"),
+  { ...textFlag("peers", "", "same as --endpoints"), short: "C" },
+  switchFlag("no-sync", "use only the given endpoints, not the cluster's member list"),
   {
-    ...textFlag("output", "simple", "accepted; these commands print lines", [
+    ...textFlag("output", "simple", "accepted for compatibility and ignored", [
       "simple",
       "extended",
       "json",
     ]),
     short: "o",
   },
-  { ...textFlag("username", "", "name[:password]; a missing password is asked for"), short: "u" },
+  { ...textFlag("username", "", "name[:password]; prompts for a missing password"), short: "u" },
   {
     name: "timeout",
     kind: "duration",
     initial: "2s",
-    help: "how long a member may take to answer",
+    help: "timeout for each request",
   },
   {
     name: "total-timeout",
     kind: "duration",
     initial: "5s",
-    help: "how long listing or changing the members may take",
+    help: "timeout for listing or changing the members",
   },
 ];

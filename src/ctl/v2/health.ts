@@ -65,7 +65,7 @@ function isHealthyPage(body: string): boolean {
   try {
     page = JSON.parse(body);
   } catch {
-    throw new NotHealthPage(`no JSON came: ${JSON.stringify(body.slice(0, 40))}`);
+    throw new NotHealthPage(`the response is not JSON: ${JSON.stringify(body.slice(0, 40))}`);
   }
   const health = (page as { health?: unknown } | null)?.health;
   if (typeof health === "string") return health === "true";

@@ -36,7 +36,9 @@ async function withMembers(
 
 export const memberListV2: Command = {
   usage: "",
-  examples: [{ line: "ETCDCTL_API=2 etcdctl member list", says: "the members, and who leads" }],
+  examples: [
+    { line: "ETCDCTL_API=2 etcdctl member list", says: "list the members and the leader" },
+  ],
   flags: V2_FLAGS,
   run: (context, _, flags) =>
     withMembers(context, flags, async (session, members) => {
@@ -73,7 +75,10 @@ async function leaderOf(context: Context, session: V2Session): Promise<bigint> {
 export const memberAddV2: Command = {
   usage: "<name> <peerURL>",
   examples: [
-    { line: "etcdctl member add etcd_2 https://10.10.1.12:2380", says: "then start it there" },
+    {
+      line: "etcdctl member add etcd_2 https://10.10.1.12:2380",
+      says: "add a member, then start it",
+    },
   ],
   flags: V2_FLAGS,
   run: async (context, args, flags) => {
@@ -103,7 +108,9 @@ export const memberAddV2: Command = {
 
 export const memberRemoveV2: Command = {
   usage: "<id>",
-  examples: [{ line: "etcdctl member remove e767162297c84b1e", says: "one that will not return" }],
+  examples: [
+    { line: "etcdctl member remove e767162297c84b1e", says: "remove a member permanently" },
+  ],
   flags: V2_FLAGS,
   run: async (context, args, flags) => {
     const [id, ...others] = args;
@@ -134,7 +141,7 @@ export const memberUpdateV2: Command = {
   examples: [
     {
       line: "etcdctl member update e767162297c84b1e https://10.10.1.22:2380",
-      says: "a member gets another address",
+      says: "change a member's address",
     },
   ],
   flags: V2_FLAGS,

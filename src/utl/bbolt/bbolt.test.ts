@@ -196,7 +196,7 @@ describe("utl bbolt", () => {
       [["page", path], 128, /give page ids, or --all/],
       [["page", path, "x"], 128, /invalid page id "x"/],
       [["check", import.meta.filename], 1, /without a valid meta page.*wanted a bbolt file/],
-      [["check", root], 1, /is a directory; bbolt files are/],
+      [["check", root], 1, /is a directory; expected a bbolt file/],
     ];
     for (const [args, code, message] of cases) {
       const answer = await bbolt(...args);

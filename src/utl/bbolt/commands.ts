@@ -19,8 +19,8 @@ type OpenFile = Awaited<ReturnType<typeof hostDisk.open>>;
 async function withFile<T>(path: string, work: (file: OpenFile) => Promise<T>): Promise<T> {
   if (statSync(path).isDirectory()) {
     throw new CliError(
-      `${path} is a directory; bbolt files are snapshots, images of backups and etcd's ` +
-        "member/snap/db; of Holdfast's own store, holdfast utl hashkv reads every record",
+      `${path} is a directory; expected a bbolt file: a snapshot, a backup or etcd's ` +
+        "member/snap/db. To verify a Holdfast data directory, use holdfast utl hashkv",
     );
   }
   const file = await hostDisk.open(path, "read");
@@ -62,7 +62,7 @@ export async function statsBbolt(path: string, prefix: string, io: CliOutput): P
     const chosen = buckets.filter(({ name }) => name.startsWith(prefix));
     io.stdout(statsText(chosen, pages.pageBytes));
     if (faults.length > 0) {
-      throw new CliError(`${path} is damaged, and the sums leave out what cannot be read`);
+      throw new CliError(`${path} is damaged; the totals omit unreadable pages`);
     }
   });
 }
