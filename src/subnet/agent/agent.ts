@@ -1,0 +1,244 @@
+/**
+ * The subnet agent. One loop talks to the store and one to the kernel, so that a store that hangs
+ * never delays a repair. Stopping it changes nothing in either, so traffic keeps flowing.
+ */
+import { attempt, FormatError, messageOf } from "../format/json-fields.ts";
+import { leaseKey, type Subnets } from "../format/lease.ts";
+import type { NetworkConfig } from "../format/network-config.ts";
+import { parseSubnetFile } from "../format/subnet-file.ts";
+import { StoreError } from "../store/store.ts";
+import { Host, type HostOptions, summarize } from "./host.ts";
+import { LeaseHolder } from "./lease-holder.ts";
+import { Loop } from "./loop.ts";
+import type { Ports } from "./ports.ts";
+import type { Problems } from "./problems.ts";
+import { PROBE_MS, Registry } from "./registry.ts";
+import { StateFile } from "./state-file.ts";
+import { EMPTY_CACHE, type State } from "./state.ts";
+
+const KERNEL_TICK_MS = 500;
+
+export interface AgentOptions extends HostOptions {
+  readonly prefix: string;
+  /** Undefined in the standalone watchdog, which remembers only while it runs. */
+  readonly stateFile: string | undefined;
+  readonly graceSeconds: number;
+  readonly renewMs: number;
+}
+
+export interface AgentEvents {
+  /** Called once, when containers can first be started. */
+  ready(): void;
+  /** The agent cannot go on. */
+  failed(error: unknown): void;
+}
+
+interface Parts {
+  readonly ports: Ports;
+  readonly problems: Problems;
+  readonly options: AgentOptions;
+  readonly events: AgentEvents;
+  readonly host: Host;
+  readonly stateFile: StateFile | undefined;
+  readonly fromSubnetFile: Subnets | undefined;
+}
+
+export class Agent {
+  readonly #parts: Parts;
+  readonly #registry: Registry;
+  readonly #holder: LeaseHolder;
+  readonly #storeLoop: Loop;
+  readonly #kernelLoop: Loop;
+  /** What the host is configured for. */
+  #active: { readonly config: NetworkConfig; readonly subnets: Subnets } | undefined;
+  /** Like flanneld, a running agent keeps the configuration with which it got its lease. */
+  #pinnedConfig: NetworkConfig | undefined;
+  #reconciling: Promise<void> | undefined;
+  #isDiscovered = false;
+  #isAnnounced = false;
+  #isStopped = false;
+
+  private constructor(parts: Parts, state: State | undefined) {
+    const { ports, problems, options, events, host } = parts;
+    this.#parts = parts;
+    const onError = (error: unknown): void => events.failed(error);
+    this.#storeLoop = new Loop(ports.timers, () => this.#storeStep(), onError);
+    this.#kernelLoop = new Loop(ports.timers, () => this.#kernelStep(), onError);
+    const { graceSeconds, renewMs } = options;
+    const registry = new Registry(ports, problems, state?.cache ?? EMPTY_CACHE, graceSeconds, () =>
+      this.#wake(),
+    );
+    this.#registry = registry;
+    const withdraw = async (): Promise<void> => {
+      this.#active = undefined;
+      await this.#reconciling;
+    };
+    this.#holder = new LeaseHolder(
+      { ports, problems, registry, host, withdraw },
+      { graceSeconds, renewMs, isObserver: options.manages === undefined },
+      state?.claim,
+    );
+    host.macs[4] = state?.mac;
+    host.macs[6] = state?.macV6;
+  }
+
+  /** Resolves once the agent runs; it needs no store for that. */
+  static async start(
+    ports: Ports,
+    problems: Problems,
+    options: AgentOptions,
+    events: AgentEvents,
+  ): Promise<Agent> {
+    const host = await Host.open(ports, problems, options);
+    const stateFile =
+      options.stateFile === undefined
+        ? undefined
+        : new StateFile(ports, problems, options.stateFile);
+    const state = await stateFile?.load(options.prefix);
+    const text = stateFile && (await ports.files.read(options.subnetFile));
+    const parsed = text === undefined ? undefined : attempt(() => parseSubnetFile(text));
+    if (parsed instanceof FormatError)
+      ports.log.warn(`ignoring ${options.subnetFile}: ${parsed.message}`);
+    const fromSubnetFile = parsed instanceof FormatError ? undefined : parsed;
+    const agent = new Agent(
+      { ports, problems, options, events, host, stateFile, fromSubnetFile },
+      state,
+    );
+    agent.#wake();
+    return agent;
+  }
+
+  get isReady(): boolean {
+    return this.#parts.host.isReady;
+  }
+
+  get isInGrace(): boolean {
+    return this.#registry.table.isInGrace;
+  }
+
+  get leaseCount(): number {
+    return this.#registry.table.leases.size;
+  }
+
+  /** Waits for calls in progress; close the store as well to cut them short. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all([this.#storeLoop.stop(), this.#kernelLoop.stop()]);
+    this.#registry.disconnect();
+    await this.#save(true);
+  }
+
+  #wake(): void {
+    this.#storeLoop.wake();
+    this.#kernelLoop.wake();
+  }
+
+  async #storeStep(): Promise<number> {
+    const { problems } = this.#parts;
+    const registry = this.#registry;
+    const holder = this.#holder;
+    let isUsable = false;
+    try {
+      await registry.sync();
+      const config = this.#prepare();
+      if (config !== undefined && registry.isCurrent) {
+        if (holder.claim !== undefined || !this.#isObserver) isUsable = await holder.step(config);
+        if (isUsable) this.#pinnedConfig = config;
+        await registry.restorePeers(holder.claim && leaseKey(holder.claim));
+      }
+      this.#reportConfig();
+      problems.set("store-unavailable", undefined);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      registry.disconnect();
+      if (!problems.has("store-unavailable") && !this.#isStopped) {
+        problems.set("store-unavailable", `${messageOf(error)}; keeping the routes and retrying`);
+      }
+      // Without the store, the host carries on with what it remembers.
+      isUsable = true;
+    }
+    const config = this.#prepare();
+    const { claim } = holder;
+    await this.#save(false);
+    if (isUsable && config !== undefined && claim !== undefined) this.#activate(config, claim);
+    return PROBE_MS;
+  }
+
+  get #isObserver(): boolean {
+    return this.#parts.options.manages === undefined;
+  }
+
+  /** The configuration to work with. Finds the host's claim as soon as there is one. */
+  #prepare(): NetworkConfig | undefined {
+    const { host, fromSubnetFile } = this.#parts;
+    const config = this.#pinnedConfig ?? this.#registry.config;
+    const holder = this.#holder;
+    if (this.#isObserver) {
+      const { subnets } = host.check;
+      if (subnets && leaseKey(subnets) !== (holder.claim && leaseKey(holder.claim)))
+        holder.claim = subnets;
+    } else if (config !== undefined && !this.#isDiscovered) {
+      this.#isDiscovered = true;
+      holder.discover(config, fromSubnetFile);
+    }
+    return config;
+  }
+
+  #activate(config: NetworkConfig, subnets: Subnets): void {
+    const active = this.#active;
+    if (active?.config === config && leaseKey(active.subnets) === leaseKey(subnets)) return;
+    this.#active = { config, subnets };
+    this.#kernelLoop.wake();
+  }
+
+  #reportConfig(): void {
+    const { problems, options } = this.#parts;
+    const { config, configError } = this.#registry;
+    const key = `${options.prefix}config`;
+    let detail: string | undefined;
+    if (configError !== undefined) {
+      if (config === undefined && !this.#isObserver) throw new Error(`${key}: ${configError}`);
+      detail = `ignoring ${key}: ${configError}`;
+    } else if (config === undefined) {
+      detail = `${key} does not exist; write it with "holdfast subnet init"`;
+    } else if (config.text !== (this.#pinnedConfig ?? config).text) {
+      detail = `${key} has changed; restart to apply it`;
+    }
+    problems.set("invalid-config", detail);
+  }
+
+  async #save(isFinal: boolean): Promise<void> {
+    const { stateFile, options, host } = this.#parts;
+    const { claim } = this.#holder;
+    const registry = this.#registry;
+    await stateFile?.update({ claim, cacheVersion: registry.version, isFinal }, () => {
+      const { 4: mac, 6: macV6 } = host.macs;
+      return { prefix: options.prefix, claim, mac, macV6, cache: registry.cache };
+    });
+  }
+
+  async #kernelStep(): Promise<number> {
+    const { host, problems, events } = this.#parts;
+    const registry = this.#registry;
+    this.#reconciling = host.reconcile(
+      this.#active && {
+        ...this.#active,
+        leases: () => registry.leases,
+        settledMs: () => registry.settledMs,
+      },
+    );
+    await this.#reconciling;
+    const skipped = [...registry.table.malformed, ...host.skipped].map(
+      ([key, why]) => `${JSON.stringify(key)} (${why})`,
+    );
+    problems.set(
+      "malformed-lease",
+      skipped.length === 0 ? undefined : `skipping ${summarize(skipped)}`,
+    );
+    if (host.isReady && !this.#isAnnounced) {
+      this.#isAnnounced = true;
+      events.ready();
+    }
+    return KERNEL_TICK_MS;
+  }
+}

@@ -1,0 +1,61 @@
+/** Decides whether the store has lost data since it was last seen. */
+import type { Store } from "../store/store.ts";
+import type { Table } from "../store/table.ts";
+import type { Cache } from "./state.ts";
+
+export interface Observation {
+  readonly table: Table;
+  readonly incarnation: string | undefined;
+  /** The cache was kept current by this process, as opposed to read from disk. */
+  readonly isCacheLive: boolean;
+}
+
+/** The evidence that a new epoch must begin, or undefined if the store's epoch is valid. */
+export async function findDataLoss(
+  store: Store,
+  cache: Cache,
+  seen: Observation,
+): Promise<string | undefined> {
+  const { table, incarnation } = seen;
+  const { epoch } = table;
+  if (epoch === undefined) return "the epoch key is missing";
+  if ((incarnation ?? epoch.incarnation) !== (epoch.incarnation ?? incarnation)) {
+    return "the cluster's incarnation changed";
+  }
+  if (cache.epoch === undefined) return undefined;
+  if (epoch.id !== cache.epoch.id) {
+    // A higher generation was started by a host that noticed the loss first.
+    const isNewer = epoch.generation > cache.epoch.generation;
+    return isNewer ? undefined : "the epoch key was replaced by an older or unrelated one";
+  }
+  if (table.revision < cache.revision) {
+    return `the revision went back from ${cache.revision} to ${table.revision}`;
+  }
+  return await findRewrittenHistory(store, cache, seen);
+}
+
+/** A store restored from a snapshot may have passed the old revision again by now. */
+async function findRewrittenHistory(
+  store: Store,
+  cache: Cache,
+  { table, isCacheLive }: Observation,
+): Promise<string | undefined> {
+  const changed = cache.leases
+    .filter(({ key, modRevision }) => table.revisionOf(key) !== modRevision)
+    .toSorted((a, b) => b.modRevision - a.modRevision);
+  // If the snapshot lacks any of the changed leases, it lacks the newest.
+  const [newest] = changed;
+  if (newest === undefined) return undefined;
+  const past = await store.readAt(newest.key, cache.revision);
+  if (past !== "compacted") {
+    const isIntact = past?.modRevision === newest.modRevision && past.value === newest.value;
+    return isIntact ? undefined : `the store's history no longer contains ${newest.key}`;
+  }
+  // Without history, a deleted lease looks like a lost one. Restoring it wrongly only blocks its
+  // subnet for a day, so a running agent assumes loss. A cache from disk may be of any age.
+  const lost = changed.find(({ key, modRevision }) => {
+    const now = table.revisionOf(key);
+    return now < modRevision && (now > 0 || isCacheLive);
+  });
+  return lost && `${lost.key} is gone or outdated, and the store's history is compacted`;
+}

@@ -1,0 +1,105 @@
+/** The watchdog's basic check: containers must be in the subnet that subnet.env names. */
+import { type Cidr, contains, parseAddress } from "../format/address.ts";
+import { attempt, FormatError, JsonFields, messageOf, required } from "../format/json-fields.ts";
+import type { Subnets } from "../format/lease.ts";
+import { parseSubnetFile } from "../format/subnet-file.ts";
+import { hasPorts, isSubnetInUse } from "../kernel/containers.ts";
+import type { KernelState } from "../kernel/kernel.ts";
+import { listSubnets } from "../kernel/plan.ts";
+import type { Files } from "./ports.ts";
+import type { Problems } from "./problems.ts";
+
+const ADVICE = "This cell must be restarted. Flannel is out of sync with";
+
+export interface HostCheckOptions {
+  readonly subnetFile: string;
+  readonly bridge: string;
+  /** Cloud Foundry's container list: a JSON object whose values each have an "ip". */
+  readonly metadataFile: string | undefined;
+}
+
+function parseContainers(text: string): Cidr[] {
+  if (text.trim() === "") return [];
+  const containers = JsonFields.parse(text, "the file");
+  return containers.unknownNames.map((handle) => {
+    const ip = containers.object(handle)?.read("ip", "an IP address", (one) => parseAddress(one));
+    return required(ip, `the ip of container ${JSON.stringify(handle)}`);
+  });
+}
+
+export class HostCheck {
+  /** What subnet.env named at the last check. */
+  subnets: Subnets | undefined;
+  readonly #files: Files;
+  readonly #problems: Problems;
+  readonly #options: HostCheckOptions;
+  #containers: readonly Cidr[] = [];
+  #metadataFailures = 0;
+  #metadataError: string | undefined;
+
+  constructor(files: Files, problems: Problems, options: HostCheckOptions) {
+    this.#files = files;
+    this.#problems = problems;
+    this.#options = options;
+  }
+
+  isInUse(state: KernelState, { v4 }: Subnets): boolean {
+    const isListed = this.#containers.some((address) => contains(v4, address));
+    return isListed || isSubnetInUse(state, this.#options.bridge, v4);
+  }
+
+  async readContainers(): Promise<void> {
+    const { metadataFile } = this.#options;
+    if (metadataFile === undefined) return;
+    try {
+      const text = (await this.#files.read(metadataFile)) ?? "";
+      this.#containers = parseContainers(text.replace(/^\uFEFF/, ""));
+      this.#metadataFailures = 0;
+      this.#metadataError = undefined;
+    } catch (error) {
+      // The file is rewritten in place, so one bad read may only have caught its writer halfway.
+      this.#metadataFailures += 1;
+      if (this.#metadataFailures > 1) this.#metadataError = `${metadataFile}: ${messageOf(error)}`;
+    }
+  }
+
+  async run(state: KernelState): Promise<void> {
+    const { subnetFile, bridge } = this.#options;
+    const subnets = await this.#readSubnetFile();
+    if (typeof subnets === "string") {
+      this.#problems.set("subnet-file", `cannot read ${subnetFile}: ${subnets}`);
+      return;
+    }
+    this.subnets = subnets;
+    this.#problems.set("subnet-file", undefined);
+    const isOutside = (cidr: Cidr): boolean =>
+      listSubnets(subnets).some((own) => own.family === cidr.family && !contains(own, cidr));
+    const named = `${subnetFile} has ${subnets.v4.text}`;
+    await this.readContainers();
+    const stray = this.#containers.find(isOutside);
+    this.#problems.set(
+      "containers-outside-subnet",
+      stray
+        ? `${ADVICE} current containers: ${named}, a container has ${stray.address}`
+        : this.#metadataError,
+    );
+    const link = hasPorts(state, bridge)
+      ? state.links.find(({ name }) => name === bridge)
+      : undefined;
+    const wrong = link?.addresses.find(({ network }) => isOutside(network));
+    this.#problems.set(
+      "bridge-mismatch",
+      wrong && `${ADVICE} the local bridge: ${named}, ${bridge} has ${wrong.network.text}`,
+    );
+  }
+
+  /** The subnets, or why they cannot be read. */
+  async #readSubnetFile(): Promise<Subnets | string> {
+    const text = await this.#files
+      .read(this.#options.subnetFile)
+      .catch((error: unknown) => new FormatError(messageOf(error)));
+    if (text === undefined) return "no such file or directory";
+    const subnets = typeof text === "string" ? attempt(() => parseSubnetFile(text)) : text;
+    return subnets instanceof FormatError ? subnets.message : subnets;
+  }
+}

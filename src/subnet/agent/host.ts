@@ -1,0 +1,243 @@
+/** Keeps this host's devices, routes, firewall rules and subnet.env in line with the leases. */
+import { parseMac } from "../format/address.ts";
+import { messageOf } from "../format/json-fields.ts";
+import { formatLease, type Lease, leaseKey, type Owner, type Subnets } from "../format/lease.ts";
+import type { NetworkConfig } from "../format/network-config.ts";
+import { formatSubnetFile } from "../format/subnet-file.ts";
+import { Datapath } from "../kernel/datapath.ts";
+import { type FirewallRules, KernelError, type KernelState, vxlanName } from "../kernel/kernel.ts";
+import { containerMtu, listSubnets, type Local } from "../kernel/plan.ts";
+import { findUnderlay, type Underlay, type UnderlayOptions } from "../kernel/underlay.ts";
+import { HostCheck, type HostCheckOptions } from "./host-check.ts";
+import type { HostPorts } from "./ports.ts";
+import type { Problems } from "./problems.ts";
+
+/** After the kernel refused something, the next attempt comes this much later. */
+const RETRY_MS = 1_000;
+/** Entries named in one log line. */
+const NAMED_MAX = 5;
+
+export interface HostOptions extends HostCheckOptions {
+  readonly underlay: UnderlayOptions;
+  /** How often the kernel is read and compared with the leases. */
+  readonly auditMs: number;
+  /** Undefined in the standalone watchdog: devices, firewall and subnet.env belong to flanneld. */
+  readonly manages:
+    | (Pick<FirewallRules, "masquerade" | "acceptForwarding"> & {
+        readonly hasBlackhole: boolean;
+        readonly firewallMs: number;
+      })
+    | undefined;
+}
+
+/** What the host should be configured for. */
+export interface Target {
+  readonly config: NetworkConfig;
+  readonly subnets: Subnets;
+  /** Functions, because the answers may change while the kernel is being read. */
+  leases(): readonly Lease[];
+  settledMs(): number;
+}
+
+export function summarize(items: readonly string[]): string {
+  const more = items.length > NAMED_MAX ? ` and ${items.length - NAMED_MAX} more` : "";
+  return items.slice(0, NAMED_MAX).join(", ") + more;
+}
+
+export class Host {
+  readonly check: HostCheck;
+  readonly underlay: Underlay;
+  /** As of the last audit. */
+  state: KernelState;
+  /** Containers can be started: the devices, the rules and subnet.env are in place. */
+  isReady = false;
+  readonly macs: { 4: string | undefined; 6: string | undefined } = { 4: undefined, 6: undefined };
+  readonly #ports: HostPorts;
+  readonly #problems: Problems;
+  readonly #options: HostOptions;
+  #current: { readonly id: string; readonly local: Local; readonly datapath: Datapath } | undefined;
+  #auditDueMs = 0;
+  #firewallDueMs = 0;
+
+  private constructor(
+    ports: HostPorts,
+    problems: Problems,
+    options: HostOptions,
+    found: Pick<Host, "state" | "underlay">,
+  ) {
+    this.#ports = ports;
+    this.#problems = problems;
+    this.#options = options;
+    this.state = found.state;
+    this.underlay = found.underlay;
+    this.check = new HostCheck(ports.files, problems, options);
+  }
+
+  /** Rejects if the kernel cannot be read or no interface fits. */
+  static async open(ports: HostPorts, problems: Problems, options: HostOptions): Promise<Host> {
+    const state = await ports.kernel.read();
+    const underlay = await findUnderlay(ports.kernel, state, options.underlay);
+    ports.log.info("using interface", { name: underlay.device, publicIP: underlay.publicIp });
+    const host = new Host(ports, problems, options, { state, underlay });
+    await host.check.readContainers();
+    return host;
+  }
+
+  /** Leases that have no route, each with the reason. */
+  get skipped(): ReadonlyMap<string, string> {
+    return this.#current?.datapath.skipped ?? new Map();
+  }
+
+  /** What this host publishes in its lease. Throws if the host cannot run this configuration. */
+  identify({ backend, v6 }: NetworkConfig): Owner {
+    const { device, local, localV6, publicIp } = this.underlay;
+    if (v6 !== undefined && localV6 === undefined) {
+      throw new Error(`EnableIPv6 is set, but the interface ${device} has no IPv6 address`);
+    }
+    if (backend.type === "host-gw" && publicIp !== local) {
+      throw new Error(
+        `host-gw does not work behind NAT: ${publicIp} is not an address of ${device}`,
+      );
+    }
+    if (backend.type === "alloc") return { publicIp };
+    const owner = {
+      publicIp,
+      publicIpv6: v6 && this.underlay.publicIpv6,
+      backendType: backend.type,
+    };
+    if (backend.type !== "vxlan") return owner;
+    const { vni } = backend;
+    return { ...owner, vni, mac: this.#macOf(4, vni), macV6: v6 && this.#macOf(6, vni) };
+  }
+
+  #macOf(family: 4 | 6, vni: number): string {
+    const device = this.state.links.find(({ name }) => name === vxlanName(family, vni));
+    // 0e: a locally administered unicast address.
+    const fresh = (): string =>
+      `0e${this.#ports.entropy.bytes(5).toString("hex").replace(/../g, ":$&")}`;
+    return (this.macs[family] = parseMac(device?.mac) ?? this.macs[family] ?? fresh());
+  }
+
+  /** Removes subnet.env unless containers use the subnets. Resolves to whether they are free. */
+  async vacate(subnets: Subnets): Promise<boolean> {
+    const isInUse = async (): Promise<boolean> => {
+      await this.check.readContainers();
+      this.state = await this.#ports.kernel.read();
+      return this.check.isInUse(this.state, subnets);
+    };
+    if (await isInUse()) return false;
+    await this.#ports.files.remove(this.#options.subnetFile);
+    this.isReady = false;
+    // A container may have started just before the file was removed.
+    return !(await isInUse());
+  }
+
+  /** Applies what has changed, and audits the kernel when that is due. */
+  async reconcile(target: Target | undefined): Promise<void> {
+    const { clock, kernel } = this.#ports;
+    const nowMs = clock.monotonicMs();
+    if (target !== undefined && this.#retarget(target)) this.#auditDueMs = nowMs;
+    const isAudit = nowMs >= this.#auditDueMs;
+    const datapath = target && this.#current?.datapath;
+    try {
+      if (isAudit) {
+        this.#auditDueMs = nowMs + this.#options.auditMs;
+        this.state = await kernel.read();
+      }
+      // The audit may have found that a device has another MAC address.
+      if (target !== undefined && this.#retarget(target)) this.#auditDueMs = nowMs;
+      else if (target !== undefined && datapath !== undefined)
+        await this.#converge(datapath, target, isAudit);
+    } catch (error) {
+      if (!(error instanceof KernelError)) throw error;
+      this.#problems.set("routes-differ", `cannot program the kernel: ${error.message}`);
+      this.#auditDueMs = clock.monotonicMs() + RETRY_MS;
+    }
+    const { manages } = this.#options;
+    if (manages !== undefined && datapath?.needsAudit === false)
+      await this.#publish(isAudit, manages);
+    if (isAudit && (this.isReady || manages === undefined)) await this.check.run(this.state);
+    if (manages === undefined) this.isReady = this.check.subnets !== undefined;
+  }
+
+  /** Whether the target differs from the one that the host was configured for. */
+  #retarget({ config, subnets }: Target): boolean {
+    const self = this.identify(config);
+    const id = `${leaseKey(subnets)} ${formatLease(self)} ${config.text}`;
+    if (id === this.#current?.id) return false;
+    const { bridge, manages } = this.#options;
+    const hasBlackhole = manages?.hasBlackhole ?? false;
+    const local = { config, underlay: this.underlay, self, subnets, bridge, hasBlackhole };
+    const { kernel, clock } = this.#ports;
+    this.#current = {
+      id,
+      local,
+      datapath: new Datapath(kernel, clock, local, manages !== undefined),
+    };
+    this.#firewallDueMs = 0;
+    return true;
+  }
+
+  async #converge(datapath: Datapath, target: Target, isAudit: boolean): Promise<void> {
+    const drift = isAudit ? await datapath.audit(this.state) : [];
+    if (drift.length > 0) {
+      this.#problems.set(
+        "routes-differ",
+        `the kernel differs from the leases: ${summarize(drift)}`,
+      );
+    }
+    await datapath.converge(target.leases(), target.settledMs());
+    if (!datapath.needsAudit) this.#problems.set("routes-differ", undefined);
+  }
+
+  /** The firewall rules first, and then subnet.env, which lets containers start. */
+  async #publish(isAudit: boolean, manages: NonNullable<HostOptions["manages"]>): Promise<void> {
+    const local = this.#current?.local;
+    if (local === undefined) return;
+    if (this.#ports.clock.monotonicMs() >= this.#firewallDueMs)
+      await this.#ensureFirewall(local, manages);
+    const ipMasq = manages.masquerade !== "off";
+    if (!this.isReady && ipMasq && this.#problems.has("firewall-differs")) return;
+    if (this.isReady && !isAudit) return;
+    const { files, log } = this.#ports;
+    const path = this.#options.subnetFile;
+    const text = formatSubnetFile(local.config, local.subnets, containerMtu(local), ipMasq);
+    try {
+      if ((await files.read(path)) !== text) {
+        await files.write(path, text);
+        log.info("wrote the subnet file", { path, subnet: local.subnets.v4.text });
+      }
+      this.isReady = true;
+    } catch (error) {
+      this.#problems.set("subnet-file", `cannot write ${path}: ${messageOf(error)}`);
+    }
+  }
+
+  async #ensureFirewall(
+    { config, subnets }: Local,
+    manages: NonNullable<HostOptions["manages"]>,
+  ): Promise<void> {
+    const { masquerade, acceptForwarding, firewallMs } = manages;
+    this.#firewallDueMs = this.#ports.clock.monotonicMs() + firewallMs;
+    try {
+      for (const subnet of listSubnets(subnets)) {
+        const network = (subnet.family === 4 ? config.v4 : config.v6)?.network;
+        if (network === undefined) continue;
+        const rules = {
+          network,
+          subnet,
+          masquerade,
+          acceptForwarding,
+          useNftables: config.useNftables,
+        };
+        if (await this.#ports.kernel.ensureFirewall(rules)) {
+          this.#problems.set("firewall-differs", "the firewall rules were changed or removed");
+        }
+      }
+      this.#problems.set("firewall-differs", undefined);
+    } catch (error) {
+      if (!(error instanceof KernelError)) throw error;
+      this.#problems.set("firewall-differs", `cannot write the firewall rules: ${error.message}`);
+    }
+  }
+}

@@ -1,0 +1,50 @@
+import type { Timer, Timers } from "../../io/index.ts";
+
+/** Runs a step repeatedly, never twice at once. The step resolves to the delay before the next. */
+export class Loop {
+  readonly #timers: Timers;
+  readonly #step: () => Promise<number>;
+  readonly #onError: (error: unknown) => void;
+  #timer: Timer | undefined;
+  #running: Promise<void> | undefined;
+  #isWoken = false;
+  #isStopped = false;
+
+  /** A step that rejects stops the loop. */
+  constructor(timers: Timers, step: () => Promise<number>, onError: (error: unknown) => void) {
+    this.#timers = timers;
+    this.#step = step;
+    this.#onError = onError;
+  }
+
+  /** Runs the step now, or right after the one in progress. */
+  wake(): void {
+    if (this.#isStopped) return;
+    this.#isWoken = true;
+    this.#timer?.cancel();
+    // Deferred, so that a step that wakes its own loop finds it running.
+    this.#running ??= Promise.resolve().then(() => this.#run());
+  }
+
+  async #run(): Promise<void> {
+    try {
+      let delayMs = 0;
+      while (this.#isWoken && !this.#isStopped) {
+        this.#isWoken = false;
+        delayMs = await this.#step();
+      }
+      if (!this.#isStopped) this.#timer = this.#timers.after(delayMs, () => this.wake());
+    } catch (error) {
+      this.#isStopped = true;
+      this.#onError(error);
+    }
+    this.#running = undefined;
+  }
+
+  /** Resolves when the step in progress has ended. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    await this.#running;
+  }
+}

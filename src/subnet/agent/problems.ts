@@ -1,0 +1,91 @@
+/** What is wrong on this host, by reason: the source of logs, metrics and the health endpoint. */
+import type { Clock, Logger } from "../../io/index.ts";
+
+/** A problem that repair has not cleared after this long counts against the host's health. */
+const REPAIR_MS_MAX = 5_000;
+
+/**
+ * "fatal": only draining the host helps. "degraded": unhealthy unless repaired soon. "notice":
+ * containers on this host are not affected.
+ */
+const SEVERITIES = {
+  "containers-outside-subnet": "fatal",
+  "bridge-mismatch": "fatal",
+  "subnet-file": "fatal",
+  "duplicate-owner": "degraded",
+  "lease-missing": "degraded",
+  "routes-differ": "degraded",
+  "firewall-differs": "degraded",
+  "out-of-subnets": "degraded",
+  "state-file": "notice",
+  "watch-deaf": "notice",
+  "store-reset": "notice",
+  "store-unavailable": "notice",
+  "invalid-config": "notice",
+  "malformed-lease": "notice",
+} as const;
+
+export type Reason = keyof typeof SEVERITIES;
+export const REASONS = Object.keys(SEVERITIES) as Reason[];
+
+export interface Problem {
+  readonly reason: Reason;
+  readonly detail: string;
+  readonly sinceMs: number;
+}
+
+export class Problems {
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  readonly #active = new Map<Reason, Problem>();
+  readonly #counts = new Map<Reason, number>();
+
+  constructor(clock: Clock, log: Logger) {
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  /** Raises the problem, or clears it if `detail` is undefined. Logs changes only. */
+  set(reason: Reason, detail: string | undefined): void {
+    const before = this.#active.get(reason);
+    if (detail === before?.detail) return;
+    if (detail === undefined) {
+      this.#active.delete(reason);
+      this.#log.info("problem resolved", { reason });
+      return;
+    }
+    if (before === undefined) this.#counts.set(reason, this.count(reason) + 1);
+    const sinceMs = before?.sinceMs ?? this.#clock.monotonicMs();
+    this.#active.set(reason, { reason, detail, sinceMs });
+    this.#log[SEVERITIES[reason] === "fatal" ? "error" : "warn"](detail, { reason });
+  }
+
+  has(reason: Reason): boolean {
+    return this.#active.has(reason);
+  }
+
+  /** How often the problem has been raised. */
+  count(reason: Reason): number {
+    return this.#counts.get(reason) ?? 0;
+  }
+
+  get active(): Problem[] {
+    return [...this.#active.values()];
+  }
+
+  /** The problems that make the host unhealthy. */
+  get failing(): Problem[] {
+    const overdueMs = this.#clock.monotonicMs() - REPAIR_MS_MAX;
+    return this.active.filter(({ reason, sinceMs }) => {
+      const severity = SEVERITIES[reason];
+      return severity === "fatal" || (severity === "degraded" && sinceMs <= overdueMs);
+    });
+  }
+
+  /** A failing problem that cannot be repaired while the host's containers stay where they are. */
+  get fatal(): Problem | undefined {
+    return this.failing.find(
+      ({ reason }) => SEVERITIES[reason] === "fatal" || reason === "duplicate-owner",
+    );
+  }
+}

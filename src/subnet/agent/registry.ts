@@ -1,0 +1,280 @@
+/**
+ * A host's view of the network's keys. It follows the store with a watch, checks that the watch
+ * can be trusted, and puts back the configuration and other hosts' leases after a data loss.
+ */
+import { contains } from "../format/address.ts";
+import { attempt, FormatError } from "../format/json-fields.ts";
+import { formatRestored, type Lease, LEASE_TTL_SECONDS, subnetsOverlap } from "../format/lease.ts";
+import { type NetworkConfig, parseNetworkConfig } from "../format/network-config.ts";
+import { type Listing, StoreError, type StoreEvent, type Write } from "../store/store.ts";
+import { CONFIG_KEY, type Epoch, EPOCH_KEY, GRACE_KEY, Table } from "../store/table.ts";
+import { findDataLoss } from "./data-loss.ts";
+import type { Ports } from "./ports.ts";
+import type { Problems } from "./problems.ts";
+import type { Cache } from "./state.ts";
+
+export const PROBE_MS = 500;
+/** Checking the watch scans every key, so larger networks check less often. */
+const VERIFY_MS_PER_KEY = 30;
+/** A watch that has not delivered a known change after this long is deaf. */
+const DEAF_MS = 500;
+/** Below etcd's default limit of 128 operations in a transaction. */
+const RESTORE_BATCH = 50;
+/** Hosts that did not start the epoch restore within this time whatever is still missing. */
+const RESTORE_JITTER_MS = 1_000;
+/** Listings in one attempt to synchronize. Beyond: the attempt fails and is repeated. */
+const LISTINGS_MAX = 5;
+
+export class Registry {
+  table: Table;
+  /** The last valid configuration. */
+  config: NetworkConfig | undefined;
+  /** Why the configuration in the store is not valid. */
+  configError: string | undefined;
+  /** Counts changes, so that readers can skip work. */
+  version = 0;
+  /** When the store was last listed. */
+  listedMs = 0;
+  /** When the store was last known to be intact, complete and out of grace. */
+  settledMs = -Infinity;
+  readonly #ports: Ports;
+  readonly #problems: Problems;
+  readonly #graceSeconds: number;
+  readonly #onChange: () => void;
+  #epoch: Epoch | undefined;
+  #unrestored: Map<string, Lease>;
+  #watch: { cancel(): void } | undefined;
+  #isLive = false;
+  #ownEpochId: string | undefined;
+  #writtenRevision = 0;
+  /** The whole table, not just the watch's last event, is known to match this revision. */
+  #verifiedRevision = 0;
+  #probeDueMs = 0;
+  #verifyDueMs = 0;
+  #restoreDueMs = 0;
+  /** The table was found to be behind the store. */
+  #behind: { readonly version: number; readonly sinceMs: number } | undefined;
+
+  constructor(
+    ports: Ports,
+    problems: Problems,
+    cache: Cache,
+    graceSeconds: number,
+    onChange: () => void,
+  ) {
+    this.#ports = ports;
+    this.#problems = problems;
+    this.#graceSeconds = graceSeconds;
+    this.#onChange = onChange;
+    this.table = new Table({ revision: cache.revision, entries: cache.leases });
+    this.config = cache.config;
+    this.#epoch = cache.epoch;
+    this.#unrestored = new Map(cache.unrestored.map((lease) => [lease.key, lease]));
+  }
+
+  get cache(): Cache {
+    return {
+      config: this.config,
+      epoch: this.#epoch,
+      revision: this.table.revision,
+      leases: [...this.table.leases.values()],
+      unrestored: [...this.#unrestored.values()],
+    };
+  }
+
+  /** The leases to route to: those in the store, corrected by those it has lost. */
+  get leases(): Lease[] {
+    return [...new Map([...this.table.leases, ...this.#unrestored]).values()];
+  }
+
+  get epochId(): string | undefined {
+    return this.#epoch?.id;
+  }
+
+  get isRecovering(): boolean {
+    return this.table.isInGrace || this.#unrestored.size > 0;
+  }
+
+  /** Whether the table can be decided on: it is being watched, and shows this host's writes. */
+  get isCurrent(): boolean {
+    return this.#watch !== undefined && this.table.revision >= this.#writtenRevision;
+  }
+
+  /** Brings the table up to date if there is any doubt about it. Rejects if the store is down. */
+  async sync(): Promise<void> {
+    if (this.#watch !== undefined && this.#now >= this.#probeDueMs) await this.#probe();
+    for (let count = 0; this.#watch === undefined; count += 1) {
+      if (count === LISTINGS_MAX) throw new StoreError("the store's epoch keeps changing");
+      await this.#load(await this.#ports.store.list());
+    }
+    if (this.config !== undefined && this.isCurrent && !this.table.entries.has(CONFIG_KEY)) {
+      await this.commit([this.#configWrite(this.config)]);
+    }
+  }
+
+  /** Stops watching; the next `sync` lists the store again. */
+  disconnect(): void {
+    this.#watch?.cancel();
+    this.#watch = undefined;
+  }
+
+  /** Writes only into the epoch that the table shows. Resolves to whether anything was applied. */
+  async commit(writes: readonly Write[]): Promise<boolean> {
+    const sameEpoch = { key: EPOCH_KEY, value: this.table.entries.get(EPOCH_KEY)?.value ?? "" };
+    const revision = await this.#ports.store.commit(
+      writes.map((write) => ({ ...write, conditions: [sameEpoch, ...write.conditions] })),
+    );
+    this.#writtenRevision = Math.max(this.#writtenRevision, revision ?? 0);
+    return revision !== undefined;
+  }
+
+  /** Writes lost leases back, except this host's, which it publishes itself. */
+  async restorePeers(ownKey: string | undefined): Promise<void> {
+    if (!this.isCurrent || this.#now < this.#restoreDueMs) return;
+    const writes = [...this.#unrestored.values()]
+      .filter(({ key }) => key !== ownKey)
+      .map((lease) => ({ lease, modRevision: this.table.revisionOf(lease.key) }));
+    if (writes.length === 0) return;
+    this.#restoreDueMs = this.#now + PROBE_MS;
+    const expiring = await this.#ports.store.grant(LEASE_TTL_SECONDS);
+    for (let start = 0; start < writes.length; start += RESTORE_BATCH) {
+      await this.commit(
+        writes.slice(start, start + RESTORE_BATCH).map(({ lease, modRevision }) => {
+          const { key } = lease;
+          const leaseId = lease.leaseId === 0n ? 0n : expiring;
+          const put = { key, value: formatRestored(lease), leaseId };
+          return { conditions: [{ key, modRevision }], puts: [put] };
+        }),
+      );
+    }
+    this.#ports.log.info("restored leases from the cache", { count: writes.length });
+  }
+
+  get #now(): number {
+    return this.#ports.clock.monotonicMs();
+  }
+
+  #configWrite({ text }: NetworkConfig): Write {
+    this.#ports.log.info("restoring the network configuration from the cache");
+    const put = { key: CONFIG_KEY, value: text, leaseId: 0n };
+    return { conditions: [{ key: CONFIG_KEY, modRevision: 0 }], puts: [put] };
+  }
+
+  async #probe(): Promise<void> {
+    const { table, version } = this;
+    const { revision } = table;
+    const startMs = this.#now;
+    this.#probeDueMs = startMs + PROBE_MS;
+    const probe = await this.#ports.store.list(EPOCH_KEY);
+    const isSameEpoch = probe.entries[0]?.value === table.entries.get(EPOCH_KEY)?.value;
+    if (!isSameEpoch || probe.revision < revision) return this.disconnect();
+    if (this.#behind?.version !== this.version) this.#behind = undefined;
+    if (this.#behind !== undefined) {
+      if (this.#now - this.#behind.sinceMs < DEAF_MS) return;
+      this.#problems.set("watch-deaf", "the watch missed changes in the store; listing it again");
+      return this.disconnect();
+    }
+    const isDue = probe.revision > this.#verifiedRevision && startMs >= this.#verifyDueMs;
+    if (isDue && version === this.version) {
+      this.#verifyDueMs = startMs + table.entries.size * VERIFY_MS_PER_KEY;
+      if (!(await this.#ports.store.isUnchanged(revision, table.entries.size))) {
+        this.#behind = { version, sinceMs: startMs };
+        return;
+      }
+      this.#verifiedRevision = probe.revision;
+      if (version === this.version) table.revision = probe.revision;
+    }
+    if (!this.isRecovering) this.settledMs = startMs;
+  }
+
+  /** Adopts the listing and starts watching, unless a new epoch has to begin first. */
+  async #load(listing: Listing): Promise<void> {
+    const table = new Table(listing);
+    const seen = { table, incarnation: listing.incarnation, isCacheLive: this.#isLive };
+    const loss = await findDataLoss(this.#ports.store, this.cache, seen);
+    if (loss !== undefined) return await this.#beginEpoch(table, listing.incarnation, loss);
+    const { epoch } = table;
+    if (this.#epoch !== undefined && epoch?.id !== this.#epoch.id) {
+      if (!this.#problems.has("store-reset")) {
+        this.#problems.set("store-reset", "the store lost data, as another host has noticed");
+      }
+      // After the grace period the store is complete, and this cache would revive released leases.
+      const isOwnEpoch = epoch?.id === this.#ownEpochId;
+      const lost = isOwnEpoch || table.isInGrace ? this.leases : [];
+      this.#unrestored = new Map(lost.map((lease) => [lease.key, lease]));
+      const jitterMs = this.#ports.entropy.bytes(2).readUInt16BE() % RESTORE_JITTER_MS;
+      this.#restoreDueMs = this.#now + (isOwnEpoch ? 0 : jitterMs);
+    }
+    this.table = table;
+    this.#epoch = epoch;
+    this.#isLive = true;
+    this.#writtenRevision = 0;
+    this.#verifiedRevision = table.revision;
+    this.#behind = undefined;
+    this.listedMs = this.#now;
+    this.#problems.set("watch-deaf", undefined);
+    this.#watch = this.#ports.store.watch(listing, {
+      events: (events) => this.#apply(events),
+      ended: (reason) => {
+        this.#ports.log.info("the watch ended; listing the store again", { reason });
+        this.disconnect();
+      },
+    });
+    this.#changed();
+  }
+
+  async #beginEpoch(table: Table, incarnation: string | undefined, loss: string): Promise<void> {
+    const { store, entropy, log } = this.#ports;
+    const known = this.#epoch;
+    if (known === undefined) log.info(`starting a new epoch: ${loss}`);
+    else this.#problems.set("store-reset", `the store lost data: ${loss}`);
+    const generation = known ? Math.max(known.generation, table.epoch?.generation ?? 0) + 1 : 0;
+    const epoch: Epoch = { id: entropy.bytes(16).toString("hex"), generation, incarnation };
+    this.#ownEpochId = epoch.id;
+    const puts = [{ key: EPOCH_KEY, value: JSON.stringify(epoch), leaseId: 0n }];
+    if (this.#graceSeconds > 0 && !table.isInGrace) {
+      puts.push({ key: GRACE_KEY, value: loss, leaseId: await store.grant(this.#graceSeconds) });
+    }
+    const conditions = [{ key: EPOCH_KEY, modRevision: table.revisionOf(EPOCH_KEY) }];
+    await store.commit([{ conditions, puts }]);
+  }
+
+  #apply(events: readonly StoreEvent[]): void {
+    if (events.some(({ key }) => key === EPOCH_KEY)) {
+      // Deleting the whole prefix is a data loss too, so those deletions must not reach the cache.
+      this.disconnect();
+      this.#onChange();
+      return;
+    }
+    for (const event of events) this.table.apply(event);
+    this.#changed();
+  }
+
+  #changed(): void {
+    this.version += 1;
+    this.#readConfig();
+    for (const lease of this.#unrestored.values()) {
+      if (!this.#needsRestoring(lease)) this.#unrestored.delete(lease.key);
+    }
+    if (!this.isRecovering) this.#problems.set("store-reset", undefined);
+    this.#onChange();
+  }
+
+  #readConfig(): void {
+    const text = this.table.entries.get(CONFIG_KEY)?.value;
+    this.configError = undefined;
+    if (text === undefined || text === this.config?.text) return;
+    const config = attempt(() => parseNetworkConfig(text));
+    if (config instanceof FormatError) this.configError = config.message;
+    else this.config = config;
+  }
+
+  #needsRestoring(lease: Lease): boolean {
+    const { table, config } = this;
+    if (config === undefined || !contains(config.v4.network, lease.v4)) return false;
+    const stored = table.leases.get(lease.key);
+    if (stored !== undefined) return table.isSuperseded(stored, lease.sinceMs);
+    if (table.malformed.has(lease.key)) return false;
+    return ![...table.leases.values()].some((other) => subnetsOverlap(other, lease));
+  }
+}

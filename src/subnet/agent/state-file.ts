@@ -1,0 +1,58 @@
+/** Loads the agent's state and decides when to write it. */
+import { attempt, FormatError, messageOf } from "../format/json-fields.ts";
+import type { HostPorts } from "./ports.ts";
+import type { Problems } from "./problems.ts";
+import { type Claim, formatState, parseState, type State } from "./state.ts";
+
+/** Changes to other hosts' leases are written at most this often. The claim is written at once. */
+const WRITE_MS_MIN = 1_000;
+
+interface Contents {
+  readonly claim: Claim | undefined;
+  readonly cacheVersion: number;
+}
+
+export class StateFile {
+  readonly #ports: HostPorts;
+  readonly #problems: Problems;
+  readonly #path: string;
+  #written: Contents = { claim: undefined, cacheVersion: 0 };
+  #dueMs = 0;
+
+  constructor(ports: HostPorts, problems: Problems, path: string) {
+    this.#ports = ports;
+    this.#problems = problems;
+    this.#path = path;
+  }
+
+  /** A file that is damaged, or belongs to another network, is set aside. */
+  async load(prefix: string): Promise<State | undefined> {
+    const { files, log } = this.#ports;
+    const text = await files.read(this.#path);
+    if (text === undefined) return undefined;
+    const state = attempt(() => parseState(text));
+    if (!(state instanceof FormatError) && state.prefix === prefix) return state;
+    const reason = state instanceof FormatError ? state.message : `it is for ${state.prefix}`;
+    const copy = `${this.#path}.rejected`;
+    await files.write(copy, text);
+    log.warn(`ignoring ${this.#path}: ${reason}; a copy is in ${copy}`);
+    return undefined;
+  }
+
+  /** A failure is reported and retried: the kernel and the other hosts remember the subnet too. */
+  async update(now: Contents & { readonly isFinal: boolean }, state: () => State): Promise<void> {
+    const { clock, files } = this.#ports;
+    const isClaimNew = now.claim !== this.#written.claim;
+    if (!isClaimNew && now.cacheVersion === this.#written.cacheVersion) return;
+    const isUrgent = now.isFinal || (isClaimNew && !this.#problems.has("state-file"));
+    if (!isUrgent && clock.monotonicMs() < this.#dueMs) return;
+    this.#dueMs = clock.monotonicMs() + WRITE_MS_MIN;
+    try {
+      await files.write(this.#path, formatState(state()));
+      this.#written = now;
+      this.#problems.set("state-file", undefined);
+    } catch (error) {
+      this.#problems.set("state-file", `cannot write ${this.#path}: ${messageOf(error)}`);
+    }
+  }
+}

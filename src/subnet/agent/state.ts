@@ -1,0 +1,117 @@
+/** What an agent keeps on disk, so that it can carry on without the store and refill it. */
+import { parseHostAddress, parseMac } from "../format/address.ts";
+import { FormatError, JsonFields, required } from "../format/json-fields.ts";
+import { type Lease, leaseKey, parseLease, parseLeaseKey, type Subnets } from "../format/lease.ts";
+import { type NetworkConfig, parseNetworkConfig } from "../format/network-config.ts";
+import { type Epoch, parseEpoch } from "../store/table.ts";
+
+const STATE_VERSION = 1;
+
+/** The subnets that this host regards as its own. */
+export interface Claim extends Subnets {
+  /** The rest is known once the store has confirmed the claim. */
+  readonly publicIp?: string | undefined;
+  readonly sinceMs?: number | undefined;
+  /** The id of the epoch in which the store showed the subnets as a reservation. */
+  readonly reservedIn?: string | undefined;
+  /** Wall time of the last renewal. */
+  readonly renewedMs?: number | undefined;
+}
+
+/** The store as it was last seen. */
+export interface Cache {
+  readonly config: NetworkConfig | undefined;
+  readonly epoch: Epoch | undefined;
+  readonly revision: number;
+  readonly leases: readonly Lease[];
+  /** Leases that the store lost and that are not back yet. */
+  readonly unrestored: readonly Lease[];
+}
+
+export interface State {
+  readonly prefix: string;
+  readonly claim: Claim | undefined;
+  /** Of the VXLAN devices. Kept so that the other hosts' entries stay valid across a reboot. */
+  readonly mac: string | undefined;
+  readonly macV6: string | undefined;
+  readonly cache: Cache;
+}
+
+export const EMPTY_CACHE: Cache = {
+  config: undefined,
+  epoch: undefined,
+  revision: 0,
+  leases: [],
+  unrestored: [],
+};
+
+function recordOf({ key, value, createRevision, modRevision, leaseId }: Lease): object {
+  return { key, value, createRevision, modRevision, leaseId: String(leaseId) };
+}
+
+export function formatState({ prefix, claim, mac, macV6, cache }: State): string {
+  const state = {
+    version: STATE_VERSION,
+    prefix,
+    claim: claim && { ...claim, key: leaseKey(claim), v4: undefined, v6: undefined },
+    mac,
+    macV6,
+    config: cache.config?.text,
+    epoch: cache.epoch,
+    revision: cache.revision,
+    leases: cache.leases.map(recordOf),
+    unrestored: cache.unrestored.map(recordOf),
+  };
+  return `${JSON.stringify(state)}\n`;
+}
+
+function parseRecord(value: unknown): Lease {
+  const fields = new JsonFields(value, "a lease");
+  const leaseId = fields.read("leaseId", "a decimal number", (id) =>
+    typeof id === "string" && /^-?\d+$/.test(id) ? BigInt(id) : undefined,
+  );
+  return parseLease({
+    key: required(fields.string("key"), "key"),
+    value: required(fields.string("value"), "value"),
+    createRevision: required(fields.integer("createRevision"), "createRevision"),
+    modRevision: required(fields.integer("modRevision"), "modRevision"),
+    leaseId: required(leaseId, "leaseId"),
+  });
+}
+
+function parseClaim(fields: JsonFields): Claim {
+  return {
+    ...parseLeaseKey(required(fields.string("key"), "key")),
+    publicIp: fields.read("publicIp", "an IPv4 address", (text) => parseHostAddress(text, 4)),
+    sinceMs: fields.integer("sinceMs"),
+    reservedIn: fields.string("reservedIn"),
+    renewedMs: fields.integer("renewedMs"),
+  };
+}
+
+/** Throws FormatError. */
+export function parseState(text: string): State {
+  const fields = JsonFields.parse(text, "the state");
+  const version = fields.integer("version");
+  if (version !== STATE_VERSION) throw new FormatError(`unknown format version ${version}`);
+  const leases = (name: string): Lease[] =>
+    fields.read(name, "a list", (list) =>
+      Array.isArray(list) ? list.map(parseRecord) : undefined,
+    ) ?? [];
+  const claim = fields.object("claim");
+  const epoch = fields.object("epoch");
+  const config = fields.string("config");
+  return {
+    prefix: required(fields.string("prefix"), "prefix"),
+    claim: claim && parseClaim(claim),
+    mac: fields.read("mac", "a MAC address", parseMac),
+    macV6: fields.read("macV6", "a MAC address", parseMac),
+    cache: {
+      config: config === undefined ? undefined : parseNetworkConfig(config),
+      epoch: epoch && parseEpoch(epoch),
+      revision: fields.integer("revision") ?? 0,
+      leases: leases("leases"),
+      unrestored: leases("unrestored"),
+    },
+  };
+}

@@ -1,0 +1,110 @@
+/** `holdfast subnet init`. */
+import { readFile } from "node:fs/promises";
+import {
+  CliError,
+  type CliIo,
+  countFlag,
+  FlagError,
+  type Flags,
+  type FlagSpec,
+  pathFlag,
+  switchFlag,
+  textFlag,
+} from "../../cli/index.ts";
+import { systemEntropy } from "../../host/outbound.ts";
+import { describeSubnets } from "../format/lease.ts";
+import { type NetworkConfig, parseNetworkConfig, poolSize } from "../format/network-config.ts";
+import { fitsConfig } from "../store/allocation.ts";
+import type { Store } from "../store/store.ts";
+import { CONFIG_KEY, type Epoch, EPOCH_KEY, Table } from "../store/table.ts";
+import type { SubnetCommand } from "./context.ts";
+import { STORE_FLAGS, withStore } from "./store-flags.ts";
+
+const CONFIG_FLAGS: readonly FlagSpec[] = [
+  textFlag("network", "", "IPv4 network of all containers, such as 10.244.0.0/16"),
+  countFlag("subnet-len", 0, "prefix length of each host's subnet; 0 means 24, if that fits"),
+  textFlag("ipv6-network", "", "IPv6 network of all containers; enables dual stack"),
+  textFlag("backend", "vxlan", "vxlan, host-gw or alloc", ["vxlan", "host-gw", "alloc"]),
+];
+
+async function configText(flags: Flags, io: CliIo): Promise<string> {
+  const path = flags.text("file");
+  if (path !== "") {
+    const clash = CONFIG_FLAGS.find(({ name }) => flags.isGiven(name));
+    if (clash) throw new FlagError(`--file and --${clash.name} cannot be combined`);
+    const bytes = path === "-" ? await io.readStdin() : await readFile(path);
+    // PowerShell saves UTF-16. The decoder also drops the byte order mark, which flanneld rejects.
+    const encoding = { fffe: "utf-16le", feff: "utf-16be" }[bytes.toString("hex", 0, 2)];
+    return new TextDecoder(encoding).decode(bytes).trim();
+  }
+  if (flags.text("network") === "") throw new FlagError("give --network or --file");
+  const ipv6Network = flags.text("ipv6-network");
+  return JSON.stringify({
+    Network: flags.text("network"),
+    SubnetLen: flags.count("subnet-len") || undefined,
+    ...(ipv6Network !== "" && { EnableIPv6: true, IPv6Network: ipv6Network }),
+    Backend: { Type: flags.text("backend") },
+  });
+}
+
+function describe({ v4, v6, backend }: NetworkConfig): string {
+  const pools = (v6 ? [v4, v6] : [v4]).map(
+    (pool) => `${pool.network.text} (${poolSize(pool)} subnets of /${pool.subnetLength})`,
+  );
+  return `${pools.join(" and ")}, backend ${backend.type}`;
+}
+
+async function write(store: Store, config: NetworkConfig, flags: Flags, io: CliIo): Promise<void> {
+  const listing = await store.list();
+  const table = new Table(listing);
+  const present = table.entries.get(CONFIG_KEY)?.value;
+  if (present === config.text) return io.stdout(`Already configured: ${describe(config)}\n`);
+  if (present !== undefined && !flags.on("force")) {
+    throw new CliError(
+      `the store has another configuration; replace it with --force:\n${present}`,
+      1,
+    );
+  }
+  const puts = [{ key: CONFIG_KEY, value: config.text, leaseId: 0n }];
+  if (flags.on("no-grace") && table.entries.size === 0) {
+    const id = systemEntropy.bytes(16).toString("hex");
+    const epoch: Epoch = { id, generation: 0, incarnation: listing.incarnation };
+    puts.push({ key: EPOCH_KEY, value: JSON.stringify(epoch), leaseId: 0n });
+  }
+  const conditions = puts.map(({ key }) => ({ key, modRevision: table.revisionOf(key) }));
+  if ((await store.commit([{ conditions, puts }])) === undefined) {
+    throw new CliError("the network's keys changed meanwhile; run the command again", 1);
+  }
+  io.stdout(`Configured ${describe(config)}\n`);
+  if (present !== undefined) io.stdout("Restart the agents to apply the change.\n");
+  for (const lease of table.leases.values()) {
+    if (fitsConfig(config, lease)) continue;
+    io.stderr(
+      `Warning: the lease of ${lease.publicIp}, ${describeSubnets(lease)}, does not fit it\n`,
+    );
+  }
+}
+
+export const initCommand: SubnetCommand = {
+  usage: "[options]",
+  arity: [0, 0],
+  examples: [
+    { line: "holdfast subnet init --network 10.244.0.0/16 --no-grace", says: "a new network" },
+    { line: "holdfast subnet init --file net-conf.json --dry-run", says: "check flannel's JSON" },
+  ],
+  flags: [
+    ...CONFIG_FLAGS,
+    pathFlag("file", "", "flannel's network configuration as JSON; - for stdin"),
+    switchFlag("dry-run", "only validate; do not contact the store"),
+    switchFlag("force", "replace a different configuration"),
+    switchFlag("no-grace", "the network is new: let the first hosts in without a grace period"),
+    ...STORE_FLAGS,
+  ],
+  async run({ io }, _args, flags) {
+    const config = parseNetworkConfig(await configText(flags, io));
+    for (const name of config.unknownFields)
+      io.stderr(`Warning: the field ${name} has no effect\n`);
+    if (flags.on("dry-run")) io.stdout(`Valid: ${describe(config)}\n`);
+    else await withStore(flags, (store) => write(store, config, flags, io));
+  },
+};

@@ -1,0 +1,56 @@
+/** The command table of `holdfast subnet`. */
+import { type Entry, type Invocation, runProgram } from "../../cli/index.ts";
+import type { SubnetProcess } from "./context.ts";
+
+export type { SubnetProcess };
+
+const COMMANDS: readonly Entry<Invocation<SubnetProcess>>[] = [
+  {
+    name: "agent",
+    summary: "Leases a subnet for this host and routes to the other hosts, in flanneld's place",
+    load: async () => (await import("./daemons.ts")).agentCommand,
+  },
+  {
+    name: "watchdog",
+    summary: "Checks every second that this host's containers, lease and routes agree",
+    load: async () => (await import("./daemons.ts")).watchdogCommand,
+  },
+  {
+    name: "init",
+    summary: "Validates a network configuration and writes it to the store",
+    load: async () => (await import("./init.ts")).initCommand,
+  },
+  {
+    name: "list",
+    summary: "Lists the leases",
+    load: async () => (await import("./leases.ts")).listCommand,
+  },
+  {
+    name: "reserve",
+    summary: "Gives a host a subnet that never expires",
+    load: async () => (await import("./leases.ts")).reserveCommand,
+  },
+  {
+    name: "release",
+    summary: "Deletes a lease or a reservation",
+    load: async () => (await import("./leases.ts")).releaseCommand,
+  },
+];
+
+/** `words` follow `holdfast subnet`. Resolves with the exit code. */
+export function runSubnet(words: readonly string[], io: SubnetProcess): Promise<number> {
+  const isDaemon = words[0] === "agent" || words[0] === "watchdog";
+  return runProgram(
+    {
+      name: "holdfast subnet",
+      summary: "Manages a flannel-compatible container network that survives the loss of its store",
+      // The daemons read flanneld's command lines. The other commands take flags after arguments.
+      syntax: isDaemon ? "go" : "posix",
+      envPrefix: "FLANNELD",
+      usageExitCode: 2,
+      commands: COMMANDS,
+    },
+    words,
+    io,
+  );
+}

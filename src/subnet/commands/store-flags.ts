@@ -1,0 +1,62 @@
+/** flanneld's flags for reaching etcd, which every subnet command takes. */
+import { readPem } from "../../cli/connection/open-client.ts";
+import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "../../cli/index.ts";
+import { type ClientOptions, connect } from "../../client/index.ts";
+import { DEFAULT_PREFIX, EtcdStore } from "../store/etcd-store.ts";
+
+/** Short, so that a store that comes back behind a dead connection is found soon. */
+const CONNECT_TIMEOUT_MS = 2_000;
+const CALL_TIMEOUT_MS = 5_000;
+
+export const STORE_FLAGS: readonly FlagSpec[] = [
+  {
+    name: "etcd-endpoints",
+    kind: "list",
+    initial: "http://127.0.0.1:4001,http://127.0.0.1:2379",
+    help: "comma-separated etcd endpoints",
+  },
+  textFlag("etcd-prefix", DEFAULT_PREFIX, "key prefix of the network"),
+  pathFlag("etcd-cafile", "", "CA bundle for verifying etcd's certificates"),
+  pathFlag("etcd-certfile", "", "client certificate"),
+  pathFlag("etcd-keyfile", "", "private key for --etcd-certfile"),
+  textFlag("etcd-username", "", "etcd user name"),
+  textFlag("etcd-password", "", "password for --etcd-username"),
+];
+
+function tlsOf(flags: Flags): ClientOptions["tls"] {
+  const [ca, cert, key] = ["etcd-cafile", "etcd-certfile", "etcd-keyfile"].map((name) =>
+    flags.text(name) === "" ? undefined : readPem(flags.text(name)),
+  );
+  if ((cert === undefined) !== (key === undefined)) {
+    throw new FlagError("--etcd-certfile and --etcd-keyfile must be given together");
+  }
+  return (ca ?? cert) && { ca, cert, key };
+}
+
+/** Sends nothing yet. The caller closes the store. */
+export function openStore(flags: Flags): EtcdStore {
+  const endpoints = flags.list("etcd-endpoints").filter((endpoint) => endpoint !== "");
+  if (endpoints.length === 0) throw new FlagError("--etcd-endpoints is empty");
+  const name = flags.text("etcd-username");
+  const options: ClientOptions = {
+    endpoints,
+    tls: tlsOf(flags),
+    user: name === "" ? undefined : { name, password: flags.text("etcd-password") },
+    timeoutMs: CALL_TIMEOUT_MS,
+    connectTimeoutMs: CONNECT_TIMEOUT_MS,
+    userAgent: "holdfast-subnet",
+  };
+  return new EtcdStore(() => connect(options), flags.text("etcd-prefix"));
+}
+
+export async function withStore(
+  flags: Flags,
+  use: (store: EtcdStore) => Promise<void>,
+): Promise<void> {
+  const store = openStore(flags);
+  try {
+    await use(store);
+  } finally {
+    store.close();
+  }
+}

@@ -1,0 +1,62 @@
+/** What the kernel shows about the host's containers and the subnet that they use. */
+import { type Cidr, cidrOf, contains } from "../format/address.ts";
+import type { Subnets } from "../format/lease.ts";
+import { isInPool, type NetworkConfig, type Pool } from "../format/network-config.ts";
+import { isOverlayDevice, type KernelState, type Link, routesOf } from "./kernel.ts";
+
+export function hasPorts(state: KernelState, bridge: string): boolean {
+  return state.links.some(({ master }) => master === bridge);
+}
+
+/**
+ * Links that may have containers behind them. The CNI bridge counts only while it has ports; a
+ * bridge such as docker0 always does, because its owner will keep using its address.
+ */
+function containerLinks(state: KernelState, bridge: string): Link[] {
+  return state.links.filter(
+    ({ name }) => !isOverlayDevice(name) && (name !== bridge || hasPorts(state, bridge)),
+  );
+}
+
+/** Covers a bridge, and the point-to-point links of plugins that route to each container. */
+export function isSubnetInUse(state: KernelState, bridge: string, subnet: Cidr): boolean {
+  const links = containerLinks(state, bridge);
+  const names = new Set(links.map(({ name }) => name));
+  return (
+    links.some((link) => link.addresses.some(({ network }) => contains(subnet, network))) ||
+    routesOf(state).some(
+      ({ destination, gateway, device = "" }) =>
+        gateway === undefined && names.has(device) && contains(subnet, destination),
+    )
+  );
+}
+
+function subnetsOn(links: readonly Link[], config: NetworkConfig): Subnets | undefined {
+  const networks = links.flatMap((link) => link.addresses.map(({ network }) => network));
+  const within = (pool: Pool): Cidr | undefined =>
+    networks
+      .filter(({ prefixLength }) => prefixLength >= pool.subnetLength)
+      .filter((network) => contains(pool.network, network))
+      .map(({ family, first }) => cidrOf(family, first, pool.subnetLength))
+      .find((subnet) => isInPool(pool, subnet));
+  const v4 = within(config.v4);
+  return v4 && { v4, v6: config.v6 && within(config.v6) };
+}
+
+/** The subnets of a bridge that has containers attached. */
+export function subnetsOfContainers(
+  state: KernelState,
+  config: NetworkConfig,
+  underlay: string,
+): Subnets | undefined {
+  const bridges = state.links.filter(({ name }) => name !== underlay && hasPorts(state, name));
+  return subnetsOn(bridges, config);
+}
+
+/** The subnets that the VXLAN devices were last configured for. */
+export function subnetsOfDevices(state: KernelState, config: NetworkConfig): Subnets | undefined {
+  return subnetsOn(
+    state.links.filter(({ name }) => isOverlayDevice(name)),
+    config,
+  );
+}

@@ -1,0 +1,140 @@
+/** Reconciles the kernel's routes, neighbors and forwarding entries with the leases. */
+import type { Clock } from "../../io/index.ts";
+import type { Cidr } from "../format/address.ts";
+import type { Lease } from "../format/lease.ts";
+import type { Change, Kernel, KernelState, TableEntry } from "./kernel.ts";
+import {
+  bridgeChanges,
+  deviceChanges,
+  isManaged,
+  type Local,
+  localEntries,
+  onLinkNetworks,
+  peerEntries,
+} from "./plan.ts";
+
+/**
+ * An entry without a lease stays until the store has been intact for this long afterwards. A
+ * running host whose lease was deleted publishes it again sooner, and loses no packet.
+ */
+const LINGER_MS = 3_000;
+
+/** A route is added last and removed first, so that it never points at an unknown neighbor. */
+const SET_ORDER = ["fdb", "neighbor", "route"] as const;
+
+/** Setting an entry replaces the one with the same key. */
+function keyOf(entry: TableEntry): string {
+  if (entry.kind === "route") return `route ${entry.destination.text} ${entry.metric ?? ""}`.trim();
+  return `${entry.kind} ${entry.kind === "fdb" ? entry.mac : entry.address} on ${entry.device}`;
+}
+
+function targetOf(entry: TableEntry | undefined): string | undefined {
+  if (entry?.kind === "route") return `${entry.gateway} ${entry.device}`;
+  return entry?.kind === "fdb" ? entry.remote : entry?.mac;
+}
+
+type Planned = readonly (readonly [key: string, entry: TableEntry])[] | string;
+
+export class Datapath {
+  /** Leases that have no route, each with the reason. */
+  readonly skipped = new Map<string, string>();
+  readonly #kernel: Kernel;
+  readonly #clock: Clock;
+  readonly #local: Local;
+  readonly #ownsDevices: boolean;
+  #onLink: readonly Cidr[] = [];
+  #plans = new WeakMap<Lease, Planned>();
+  #wanted = new Map<string, TableEntry>();
+  /** What the kernel is believed to hold; undefined before the first audit and after a failure. */
+  #installed: Map<string, TableEntry> | undefined;
+  readonly #unwantedSinceMs = new Map<string, number>();
+
+  constructor(kernel: Kernel, clock: Clock, local: Local, ownsDevices: boolean) {
+    this.#kernel = kernel;
+    this.#clock = clock;
+    this.#local = local;
+    this.#ownsDevices = ownsDevices;
+  }
+
+  get needsAudit(): boolean {
+    return this.#installed === undefined;
+  }
+
+  /** Takes `state` as the truth and repairs the devices. Resolves to what had changed unasked. */
+  async audit(state: KernelState): Promise<string[]> {
+    const local = this.#local;
+    const believed = this.#installed;
+    this.#installed = undefined;
+    const repairs = this.#ownsDevices ? deviceChanges(local, state) : [];
+    const changes = [...repairs, ...bridgeChanges(local, state)];
+    if (changes.length > 0) await this.#kernel.apply(changes);
+    const current = repairs.length > 0 ? await this.#kernel.read() : state;
+    const onLink = onLinkNetworks(local, current);
+    const describe = (networks: readonly Cidr[]): string => networks.map(({ text }) => text).join();
+    if (describe(onLink) !== describe(this.#onLink)) this.#plans = new WeakMap();
+    this.#onLink = onLink;
+    const installed = new Map<string, TableEntry>();
+    for (const entry of current.entries) {
+      const key = keyOf(entry);
+      if (this.#wanted.has(key) || isManaged(local, entry)) installed.set(key, entry);
+    }
+    this.#installed = installed;
+    if (believed === undefined) return [];
+    const drifted = [...this.#wanted.keys()].filter(
+      (key) => targetOf(installed.get(key)) !== targetOf(believed.get(key)),
+    );
+    const stray = [...installed.keys()].filter((key) => !believed.has(key));
+    return [...(repairs.length > 0 ? ["the VXLAN device"] : []), ...drifted, ...stray];
+  }
+
+  /**
+   * Sends the kernel only what differs. `settledMs` is when the store was last known to be
+   * complete: nothing is removed on the word of a store that is down or recovering.
+   */
+  async converge(leases: readonly Lease[], settledMs: number): Promise<void> {
+    const installed = this.#installed;
+    if (installed === undefined) return;
+    const wanted = this.#plan(leases);
+    this.#wanted = wanted;
+    const sets = [...wanted].filter(([key, entry]) => {
+      const present = installed.get(key);
+      return present !== entry && targetOf(present) !== targetOf(entry);
+    });
+    for (const key of this.#unwantedSinceMs.keys()) {
+      if (wanted.has(key) || !installed.has(key)) this.#unwantedSinceMs.delete(key);
+    }
+    const removals = [...installed].filter(([key]) => {
+      if (wanted.has(key)) return false;
+      const sinceMs = this.#unwantedSinceMs.get(key) ?? this.#clock.monotonicMs();
+      this.#unwantedSinceMs.set(key, sinceMs);
+      return settledMs >= sinceMs + LINGER_MS;
+    });
+    if (sets.length + removals.length === 0) return;
+    const ordered = (action: "set" | "remove", entries: typeof sets): Change[] =>
+      (action === "set" ? SET_ORDER : SET_ORDER.toReversed()).flatMap((kind) =>
+        entries.filter(([, entry]) => entry.kind === kind).map(([, entry]) => ({ action, entry })),
+      );
+    this.#installed = undefined;
+    await this.#kernel.apply([...ordered("set", sets), ...ordered("remove", removals)]);
+    for (const [key, entry] of sets) installed.set(key, entry);
+    for (const [key] of removals) installed.delete(key);
+    this.#installed = installed;
+  }
+
+  #plan(leases: readonly Lease[]): Map<string, TableEntry> {
+    const wanted = new Map(localEntries(this.#local).map((entry) => [keyOf(entry), entry]));
+    this.skipped.clear();
+    // Where two leases need the same entry, the older one gets it.
+    for (const lease of leases.toSorted((a, b) => b.createRevision - a.createRevision)) {
+      let planned = this.#plans.get(lease);
+      if (planned === undefined) {
+        const entries = peerEntries(this.#local, this.#onLink, lease);
+        planned = typeof entries === "string" ? entries : entries.map((one) => [keyOf(one), one]);
+        this.#plans.set(lease, planned);
+      }
+      if (typeof planned === "string") this.skipped.set(lease.key, planned);
+      else for (const [key, entry] of planned) wanted.set(key, entry);
+    }
+    return wanted;
+  }
+}

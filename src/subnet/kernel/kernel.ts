@@ -1,0 +1,118 @@
+/** The parts of the host's network stack that the agent reads and changes. */
+import type { Cidr, Family } from "../format/address.ts";
+
+export interface Vxlan {
+  readonly vni: number;
+  readonly port: number;
+  readonly local: string | undefined;
+  readonly parent: string | undefined;
+  readonly gbp: boolean;
+  readonly learning: boolean;
+}
+
+export interface LinkAddress {
+  readonly address: string;
+  readonly network: Cidr;
+}
+
+export interface Link {
+  readonly name: string;
+  /** "vxlan", "bridge", "veth"; undefined for a physical device. */
+  readonly kind: string | undefined;
+  readonly mac: string | undefined;
+  readonly mtu: number;
+  readonly isUp: boolean;
+  /** The bridge that the link is a port of. */
+  readonly master: string | undefined;
+  /** Without IPv6 link-local addresses. */
+  readonly addresses: readonly LinkAddress[];
+  readonly vxlan: Vxlan | undefined;
+}
+
+/** Of the main table. */
+export interface Route {
+  readonly kind: "route";
+  readonly destination: Cidr;
+  readonly gateway?: string | undefined;
+  readonly device?: string | undefined;
+  readonly isOnlink?: boolean;
+  readonly isBlackhole?: boolean;
+  /** Undefined: the default of the address family. */
+  readonly metric?: number | undefined;
+  /** Who added it, such as "kernel" or "dhcp". Undefined: flanneld, this agent or `ip route`. */
+  readonly protocol?: string | undefined;
+}
+
+/** A permanent ARP or NDP entry. */
+export interface Neighbor {
+  readonly kind: "neighbor";
+  readonly device: string;
+  readonly address: string;
+  readonly mac: string;
+}
+
+/** A permanent entry of a VXLAN device's forwarding database: the host that has this MAC. */
+export interface Forwarding {
+  readonly kind: "fdb";
+  readonly device: string;
+  readonly mac: string;
+  readonly remote: string;
+}
+
+export type TableEntry = Route | Neighbor | Forwarding;
+
+export interface KernelState {
+  readonly links: readonly Link[];
+  readonly entries: readonly TableEntry[];
+}
+
+export type Change =
+  | { readonly action: "set" | "remove"; readonly entry: TableEntry }
+  | {
+      readonly action: "create-link";
+      readonly name: string;
+      readonly mac: string;
+      readonly vxlan: Vxlan;
+    }
+  | { readonly action: "delete-link"; readonly name: string }
+  | { readonly action: "link-up"; readonly name: string; readonly mtu: number }
+  | {
+      readonly action: "add-address" | "remove-address";
+      readonly name: string;
+      readonly address: LinkAddress;
+    };
+
+/** The firewall rules of one address family. */
+export interface FirewallRules {
+  readonly network: Cidr;
+  readonly subnet: Cidr;
+  readonly masquerade: "off" | "plain" | "random-fully";
+  readonly acceptForwarding: boolean;
+  readonly useNftables: boolean;
+}
+
+/** A tool is missing, or the kernel refused. */
+export class KernelError extends Error {}
+
+/** Calls reject with KernelError. */
+export interface Kernel {
+  read(): Promise<KernelState>;
+  /** In order. A change that fails does not prevent the others. */
+  apply(changes: readonly Change[]): Promise<void>;
+  /** The device through which `address` is reached. */
+  deviceTowards(address: string): Promise<string | undefined>;
+  /** Makes the rules what they should be. Resolves to true if someone else had changed them. */
+  ensureFirewall(rules: FirewallRules): Promise<boolean>;
+}
+
+export function vxlanName(family: Family, vni: number): string {
+  return family === 4 ? `flannel.${vni}` : `flannel-v6.${vni}`;
+}
+
+export function isOverlayDevice(name: string | undefined): boolean {
+  return /^flannel(-v6)?\.\d+$/.test(name ?? "");
+}
+
+export function routesOf(state: KernelState): Route[] {
+  return state.entries.filter((entry) => entry.kind === "route");
+}

@@ -1,0 +1,191 @@
+/** What the kernel should contain, given the configuration and the leases. Pure functions. */
+import { type Cidr, cidrOf, contains, parseAddress } from "../format/address.ts";
+import { type Lease, type Owner, type Subnets, subnetsOverlap } from "../format/lease.ts";
+import type { NetworkConfig, VxlanBackend } from "../format/network-config.ts";
+import { hasPorts } from "./containers.ts";
+import {
+  type Change,
+  type KernelState,
+  type Link,
+  routesOf,
+  type TableEntry,
+  type Vxlan,
+  vxlanName,
+} from "./kernel.ts";
+import type { Underlay } from "./underlay.ts";
+
+const VXLAN_OVERHEAD = { 4: 50, 6: 70 } as const;
+const VXLAN_DEFAULT_PORT = 8472;
+/** Above the metric of the bridge's own route, which therefore wins while it exists. */
+const BLACKHOLE_METRIC = 4096;
+
+/** This host's part of the network. */
+export interface Local {
+  readonly config: NetworkConfig;
+  readonly underlay: Underlay;
+  readonly self: Owner;
+  readonly subnets: Subnets;
+  /** The CNI plugin's bridge. */
+  readonly bridge: string;
+  readonly hasBlackhole: boolean;
+}
+
+export function listSubnets({ v4, v6 }: Subnets): Cidr[] {
+  return v6 === undefined ? [v4] : [v4, v6];
+}
+
+/** The MTU for containers. */
+export function containerMtu({ config, underlay }: Local): number {
+  const { backend } = config;
+  if (backend.type !== "vxlan") return underlay.mtu;
+  return Math.min(backend.mtu ?? Infinity, underlay.mtu) - VXLAN_OVERHEAD[config.v6 ? 6 : 4];
+}
+
+/** Creates or corrects the VXLAN devices. A device that is right is left alone. */
+export function deviceChanges(local: Local, state: KernelState): Change[] {
+  const { backend } = local.config;
+  if (backend.type !== "vxlan") return [];
+  return listSubnets(local.subnets).flatMap((subnet) =>
+    vxlanChanges(local, backend, subnet, state),
+  );
+}
+
+function vxlanChanges(
+  local: Local,
+  backend: VxlanBackend,
+  subnet: Cidr,
+  state: KernelState,
+): Change[] {
+  const { underlay, self } = local;
+  const { family } = subnet;
+  const mac = family === 4 ? self.mac : self.macV6;
+  if (mac === undefined) return [];
+  const { vni, gbp, learning } = backend;
+  const name = vxlanName(family, vni);
+  const source = family === 4 ? underlay.local : underlay.localV6;
+  const port = backend.port || VXLAN_DEFAULT_PORT;
+  const vxlan: Vxlan = { vni, port, local: source, parent: underlay.device, gbp, learning };
+  const changes: Change[] = [];
+  let link: Link | undefined = state.links.find((one) => one.name === name);
+  if (link !== undefined && !isCompatible(link.vxlan, vxlan, [self.publicIp, self.publicIpv6])) {
+    changes.push({ action: "delete-link", name });
+    link = undefined;
+  }
+  if (link === undefined) changes.push({ action: "create-link", name, mac, vxlan });
+  // The subnet's network address alone: the source of the host's own traffic into the overlay.
+  const network = cidrOf(family, subnet.first, family === 4 ? 32 : 128);
+  const present = link?.addresses ?? [];
+  for (const address of present) {
+    const isStale =
+      address.network.text !== network.text && isInNetwork(local.config, address.network);
+    if (isStale) changes.push({ action: "remove-address", name, address });
+  }
+  if (!present.some((address) => address.network.text === network.text)) {
+    changes.push({ action: "add-address", name, address: { address: subnet.address, network } });
+  }
+  const mtu = Math.min(backend.mtu ?? Infinity, underlay.mtu) - VXLAN_OVERHEAD[family];
+  if (link?.isUp !== true || link.mtu !== mtu) changes.push({ action: "link-up", name, mtu });
+  return changes;
+}
+
+/** Some versions of flanneld bind the device to the public address. */
+function isCompatible(
+  actual: Vxlan | undefined,
+  wanted: Vxlan,
+  publicAddresses: unknown[],
+): boolean {
+  if (actual === undefined) return false;
+  const isSameSource =
+    actual.local === wanted.local || publicAddresses.includes(actual.local ?? "");
+  const fields = ["vni", "port", "parent", "gbp", "learning"] as const;
+  return isSameSource && fields.every((field) => actual[field] === wanted[field]);
+}
+
+function isInNetwork({ v4, v6 }: NetworkConfig, cidr: Cidr): boolean {
+  return contains(v4.network, cidr) || (v6 !== undefined && contains(v6.network, cidr));
+}
+
+/** The CNI plugin refuses a bridge with an earlier subnet, so an empty bridge is reset. */
+export function bridgeChanges({ config, bridge, subnets }: Local, state: KernelState): Change[] {
+  if (hasPorts(state, bridge)) return [];
+  const own = listSubnets(subnets);
+  return (state.links.find(({ name }) => name === bridge)?.addresses ?? [])
+    .filter(({ network }) => isInNetwork(config, network))
+    .filter(({ network }) => !own.some((subnet) => contains(subnet, network)))
+    .map((address) => ({ action: "remove-address", name: bridge, address }));
+}
+
+/** The networks that the underlay interface reaches without a router. */
+export function onLinkNetworks({ underlay }: Local, state: KernelState): Cidr[] {
+  return routesOf(state)
+    .filter(({ device, gateway }) => device === underlay.device && gateway === undefined)
+    .map(({ destination }) => destination);
+}
+
+export function localEntries({ subnets, hasBlackhole }: Local): TableEntry[] {
+  return (hasBlackhole ? listSubnets(subnets) : []).map((destination) => ({
+    kind: "route",
+    destination,
+    isBlackhole: true,
+    metric: BLACKHOLE_METRIC,
+  }));
+}
+
+/** The entries that lead to another host's subnets, or why there can be none. */
+export function peerEntries(
+  local: Local,
+  onLink: readonly Cidr[],
+  lease: Lease,
+): TableEntry[] | string {
+  const { config, underlay, self } = local;
+  const { backend } = config;
+  // No backend type: a reservation that its host has not used yet.
+  if (backend.type === "alloc" || lease.backendType === undefined) return [];
+  if (lease.publicIp === self.publicIp) return [];
+  if (subnetsOverlap(lease, local.subnets)) return "it overlaps this host's subnet";
+  if (lease.backendType !== backend.type) return `its backend is ${lease.backendType}`;
+  const entries: TableEntry[] = [];
+  for (const destination of config.v6 === undefined ? [lease.v4] : listSubnets(lease)) {
+    if (!isInNetwork(config, destination)) return "it is outside the configured network";
+    const isV4 = destination.family === 4;
+    const remote = parseAddress(isV4 ? lease.publicIp : lease.publicIpv6);
+    if (remote === undefined) return "it has no PublicIPv6";
+    const isAdjacent = onLink.some((network) => contains(network, remote));
+    if (backend.type === "vxlan" && !(backend.directRouting && isAdjacent)) {
+      const mac = isV4 ? lease.mac : lease.macV6;
+      if (mac === undefined) return "it has no VtepMAC";
+      const device = vxlanName(destination.family, backend.vni);
+      const gateway = destination.address;
+      entries.push(
+        { kind: "fdb", device, mac, remote: remote.address },
+        { kind: "neighbor", device, address: gateway, mac },
+        { kind: "route", destination, gateway, device, isOnlink: true },
+      );
+    } else if (isAdjacent) {
+      entries.push({
+        kind: "route",
+        destination,
+        gateway: remote.address,
+        device: underlay.device,
+      });
+    } else return `${remote.address} is not directly reachable on ${underlay.device}`;
+  }
+  return entries;
+}
+
+/** Whether the agent may remove this entry when no lease calls for it. */
+export function isManaged({ config, underlay }: Local, entry: TableEntry): boolean {
+  const { backend } = config;
+  const isOnDevice =
+    backend.type === "vxlan" &&
+    (entry.device === vxlanName(4, backend.vni) || entry.device === vxlanName(6, backend.vni));
+  if (entry.kind !== "route") return isOnDevice;
+  const { destination, gateway, device, protocol, metric } = entry;
+  if (protocol !== undefined || !isInNetwork(config, destination)) return false;
+  if (entry.isBlackhole === true) return metric === BLACKHOLE_METRIC;
+  if (gateway === undefined || metric !== undefined || backend.type === "alloc") return false;
+  const pool = destination.family === 4 ? config.v4 : config.v6;
+  return (
+    isOnDevice || (device === underlay.device && destination.prefixLength === pool?.subnetLength)
+  );
+}

@@ -1,0 +1,57 @@
+/** What the subnet logic needs from etcd. All keys are relative to the network's prefix. */
+import type { LeaseRecord } from "../format/lease.ts";
+
+export type Entry = LeaseRecord;
+
+export interface Listing {
+  readonly revision: number;
+  /** Changes when the store is wiped or restored. Undefined if the server does not report one. */
+  readonly incarnation: string | undefined;
+  readonly entries: readonly Entry[];
+}
+
+/** Holds if the key has that value, or that revision (0: the key does not exist). */
+export type Condition =
+  | { readonly key: string; readonly value: string }
+  | { readonly key: string; readonly modRevision: number };
+
+/** Applied atomically if all its conditions hold. */
+export interface Write {
+  readonly conditions: readonly Condition[];
+  readonly puts?: readonly Pick<Entry, "key" | "value" | "leaseId">[];
+  readonly deletes?: readonly string[];
+}
+
+export interface StoreEvent {
+  readonly key: string;
+  readonly revision: number;
+  /** Undefined: the key was deleted. */
+  readonly entry: Entry | undefined;
+}
+
+export interface WatchHandler {
+  /** The events of one or more whole revisions. */
+  events(events: readonly StoreEvent[]): void;
+  /** No more events will come: the history was compacted or replaced, or the watch failed. */
+  ended(reason: string): void;
+}
+
+/** The store cannot be reached, or rejected the request. */
+export class StoreError extends Error {}
+
+/** Reads are linearizable. Calls reject with StoreError. */
+export interface Store {
+  /** All keys, or just one. */
+  list(key?: string): Promise<Listing>;
+  /** A key as it was at an earlier revision. */
+  readAt(key: string, revision: number): Promise<Entry | undefined | "compacted">;
+  /** Whether there are exactly `count` keys and none was written after `revision`. */
+  isUnchanged(revision: number, count: number): Promise<boolean>;
+  /** Applies each write whose conditions hold. Resolves to the revision if any was applied. */
+  commit(writes: readonly Write[]): Promise<number | undefined>;
+  grant(ttlSeconds: number): Promise<bigint>;
+  /** False if the store does not know the lease. */
+  renew(leaseId: bigint): Promise<boolean>;
+  /** Delivers every change after the listing. */
+  watch(from: Listing, handler: WatchHandler): { cancel(): void };
+}

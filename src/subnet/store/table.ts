@@ -1,0 +1,83 @@
+/** The keys of one network at one revision, parsed. */
+import { attempt, FormatError, JsonFields, required } from "../format/json-fields.ts";
+import { type Lease, LEASES_PREFIX, parseLease } from "../format/lease.ts";
+import type { Entry, Listing, StoreEvent } from "./store.ts";
+
+export const CONFIG_KEY = "config";
+export const EPOCH_KEY = "_meta/epoch";
+/** While this key exists, no new subnet is handed out. An etcd lease removes it. */
+export const GRACE_KEY = "_meta/grace";
+
+/** Names one unbroken history of the store. Whoever notices a data loss starts a new epoch. */
+export interface Epoch {
+  readonly id: string;
+  /** Above that of every epoch its writer knew; 0 if the writer remembered none. */
+  readonly generation: number;
+  /** The server's incarnation when the epoch began, if it reports one. */
+  readonly incarnation?: string | undefined;
+}
+
+export function parseEpoch(fields: JsonFields): Epoch {
+  return {
+    id: required(fields.string("id"), "id"),
+    generation: required(fields.integer("generation"), "generation"),
+    incarnation: fields.string("incarnation"),
+  };
+}
+
+export class Table {
+  revision: number;
+  readonly entries = new Map<string, Entry>();
+  readonly leases = new Map<string, Lease>();
+  /** Keys under subnets/ that are not valid leases, each with the reason. */
+  readonly malformed = new Map<string, string>();
+
+  constructor({ revision, entries }: Pick<Listing, "revision" | "entries">) {
+    this.revision = revision;
+    for (const entry of entries) this.#set(entry.key, entry);
+  }
+
+  get isInGrace(): boolean {
+    return this.entries.has(GRACE_KEY);
+  }
+
+  /** Undefined if the key is missing or damaged; either way a new epoch has to begin. */
+  get epoch(): Epoch | undefined {
+    const value = this.entries.get(EPOCH_KEY)?.value ?? "";
+    const epoch = attempt(() => parseEpoch(JsonFields.parse(value, "the epoch")));
+    return epoch instanceof FormatError ? undefined : epoch;
+  }
+
+  /** 0 for a key that does not exist. */
+  revisionOf(key: string): number {
+    return this.entries.get(key)?.modRevision ?? 0;
+  }
+
+  apply({ key, entry, revision }: StoreEvent): void {
+    this.revision = Math.max(this.revision, revision);
+    this.#set(key, entry);
+  }
+
+  #set(key: string, entry: Entry | undefined): void {
+    this.leases.delete(key);
+    this.malformed.delete(key);
+    if (entry === undefined) {
+      this.entries.delete(key);
+      return;
+    }
+    this.entries.set(key, entry);
+    if (!key.startsWith(LEASES_PREFIX)) return;
+    const lease = attempt(() => parseLease(entry));
+    if (lease instanceof FormatError) this.malformed.set(key, lease.message);
+    else this.leases.set(key, lease);
+  }
+
+  /**
+   * Whether a remembered claim from `sinceMs` may replace `stored`. That needs proof that `stored`
+   * is an outdated copy: no owner has written it in this epoch, and it is older than the claim.
+   */
+  isSuperseded(stored: Lease, sinceMs: number | undefined): boolean {
+    const isCopy = stored.isRestored || stored.modRevision < this.revisionOf(EPOCH_KEY);
+    return isCopy && stored.sinceMs !== undefined && stored.sinceMs < (sinceMs ?? 0);
+  }
+}

@@ -1,0 +1,225 @@
+/**
+ * Eight ways to lose the store, each with random timing on a simulated kernel and clock. Odd seeds
+ * simulate etcd, even seeds Holdfast. `SEED=n SUBNET_RUNS=1` repeats one run.
+ */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseLease } from "../../src/subnet/index.ts";
+import { numberFromEnv } from "../harness/process.ts";
+import type { Data } from "./sim/store.ts";
+import { HOUR_MS, type SimulatedHost, STATE_FILE, SUBNET_FILE, World } from "./sim/world.ts";
+
+const RUNS = numberFromEnv("SUBNET_RUNS", process.env.LONG_SUITE === "1" ? 2_000 : 100);
+const FIRST_SEED = numberFromEnv("SEED", 1);
+
+class Run {
+  readonly world: World;
+  readonly #config: object;
+  /** The subnet that each host got first. */
+  readonly #subnets = new Map<SimulatedHost, string | undefined>();
+
+  constructor(seed: number) {
+    // Five subnets for up to five hosts: a careless newcomer would take one that is in use.
+    const Type = seed % 5 === 0 ? "host-gw" : "vxlan";
+    this.#config = { Network: "10.255.0.0/16", SubnetMax: "10.255.5.0", Backend: { Type } };
+    this.world = new World(seed, this.#config);
+    this.world.graceSeconds = this.world.random.pick([5, 5, 5, 10, 25]);
+    this.world.store.onPut = (before, after) => {
+      if (before === undefined || !after.key.startsWith("subnets/")) return;
+      const [from, to] = [parseLease(before).publicIp, parseLease(after).publicIp];
+      const isLive = this.world.hosts.some((host) => host.address === from && host.inUse);
+      if (from !== to && isLive) this.world.violations.push(`${to} overwrote ${from}`);
+    };
+  }
+
+  get anyHost(): SimulatedHost {
+    return this.world.random.pick([...this.#subnets.keys()]);
+  }
+
+  async found(count: number): Promise<SimulatedHost[]> {
+    const hosts = await this.world.found(count);
+    for (const host of hosts) this.#subnets.set(host, host.subnet?.text);
+    await this.world.run(1_600);
+    return hosts;
+  }
+
+  /** Stops the store and wipes it, or puts a snapshot in its place. */
+  async loseData(snapshot?: Data): Promise<void> {
+    const { world } = this;
+    await world.pause(1_000);
+    world.note("the store stops and loses its data");
+    world.store.isUp = false;
+    world.store.replaceData(snapshot);
+    await world.pause(3_000);
+  }
+
+  startStore(): void {
+    const { world } = this;
+    const { store, random } = world;
+    world.note("the store starts");
+    store.start();
+    // Other users of the store may push the revision past the one that the agents remember.
+    if (random.chance(0.5)) store.data.revision += 1_000;
+    // Deployment scripts often write the configuration again.
+    if (random.chance(0.5)) store.put("config", JSON.stringify(this.#config));
+  }
+
+  async expectPublished(): Promise<void> {
+    const live = [...this.#subnets.keys()].filter((host) => host.process);
+    await this.world.until("every live agent has published again", 2_000, () =>
+      live.every(({ lease }) => lease?.isRestored === false),
+    );
+  }
+
+  async expectJoined(host: SimulatedHost): Promise<void> {
+    const { world } = this;
+    await world.until("the new host has a lease", 30_000, () => host.lease);
+    await world.join([host], 5_000);
+    this.#subnets.set(host, host.subnet?.text);
+  }
+
+  /** kill -9, sometimes with the agent's files lost as well. */
+  async restart(host: SimulatedHost): Promise<void> {
+    host.kill();
+    if (this.world.random.chance(0.25))
+      for (const path of [STATE_FILE, SUBNET_FILE]) host.files.delete(path);
+    await this.world.pause(1_000);
+    host.start();
+  }
+
+  forget(host: SimulatedHost): void {
+    this.#subnets.delete(host);
+  }
+
+  async finish(): Promise<void> {
+    const { world } = this;
+    const hosts = [...this.#subnets.keys()];
+    await world.until("the grace period ends", 30_000, () => !world.table.isInGrace);
+    // Long enough for any route that is going to be removed.
+    await world.run(4_500);
+    await world.join(hosts, 0);
+    assert.deepEqual(world.violations, [], world.explain(world.violations[0] ?? ""));
+    assert.equal(world.table.entries.get("config")?.value, JSON.stringify(this.#config));
+    for (const [host, subnet] of this.#subnets) {
+      const leases = world.leases.filter(({ publicIp }) => publicIp === host.address);
+      assert.deepEqual(
+        {
+          subnet: host.subnet?.text,
+          leases: leases.map(({ v4, isRestored }) => [v4.text, isRestored]),
+          problems: host.problems.active,
+          failure: host.failure,
+        },
+        { subnet, leases: [[subnet, false]], problems: [], failure: undefined },
+        world.explain(`${host.address} had ${subnet}`),
+      );
+    }
+  }
+}
+
+const SCENARIOS: Record<string, (run: Run, world: World) => Promise<void>> = {
+  "the store is wiped while the agents run": async (run) => {
+    await run.found(3);
+    await run.loseData();
+    run.startStore();
+    await run.expectPublished();
+  },
+  "an agent restarts after the wipe, before it has published": async (run, world) => {
+    await run.found(3);
+    await run.loseData();
+    run.startStore();
+    await world.pause(500);
+    await run.restart(run.anyHost);
+    await run.expectPublished();
+  },
+  "an agent restarts while the store is down, and again afterwards": async (run, world) => {
+    await run.found(3);
+    const host = run.anyHost;
+    await run.loseData();
+    await run.restart(host);
+    await world.pause(2_000);
+    run.startStore();
+    await world.pause(1_000);
+    await run.restart(host);
+    await run.expectPublished();
+  },
+  "a new host arrives right after the wipe": async (run, world) => {
+    await run.found(3);
+    await run.loseData();
+    run.startStore();
+    const newcomer = world.addHost().start();
+    await run.expectPublished();
+    await run.expectJoined(newcomer);
+  },
+  "the leases expire while the store is down": async (run, world) => {
+    await run.found(3);
+    await run.loseData();
+    world.skip(25 * HOUR_MS);
+    await world.run(4_000);
+    run.startStore();
+    await run.expectPublished();
+  },
+  "a new host arrives while the store is down": async (run, world) => {
+    await run.found(3);
+    await run.loseData();
+    const newcomer = world.addHost().start();
+    await world.pause(2_000);
+    run.startStore();
+    await run.expectPublished();
+    await run.expectJoined(newcomer);
+  },
+  "the store is restored from an old snapshot": async (run, world) => {
+    const [retired] = (await run.found(3)) as [SimulatedHost];
+    const snapshot = structuredClone(world.store.data);
+    // After the snapshot a host is retired, and two join; one of them may get its subnet.
+    retired.powerOff();
+    run.forget(retired);
+    world.store.delete(retired.lease?.key ?? "");
+    await run.found(2);
+    const absent = world.random.chance(0.5) ? run.anyHost : undefined;
+    absent?.kill();
+    await run.loseData(snapshot);
+    const newcomer = world.random.chance(0.5) ? world.addHost().start() : undefined;
+    run.startStore();
+    // As `etcdutl snapshot restore --bump-revision --mark-compacted` leaves it.
+    if (world.random.chance(0.3)) world.store.data.compactedRevision = world.store.data.revision;
+    await run.expectPublished();
+    await world.pause(8_000);
+    absent?.start();
+    if (newcomer === undefined) return;
+    // The snapshot has brought the retired host's lease back, unless another host took its subnet.
+    if (retired.lease) world.store.delete(retired.lease.key);
+    await run.expectJoined(newcomer);
+  },
+  "a host is down during the wipe and returns after a new one joined": async (run, world) => {
+    await run.found(3);
+    const absent = run.anyHost;
+    if (world.random.chance(0.5)) absent.powerOff();
+    else absent.kill();
+    await run.loseData();
+    run.startStore();
+    const newcomers = [world.addHost().start(), world.addHost().start()];
+    await run.expectPublished();
+    for (const newcomer of newcomers) {
+      // A host without its agent cannot learn the newcomer's route.
+      await world.until("the new host has a lease", 30_000, () => newcomer.lease);
+    }
+    await world.pause(2_000);
+    absent.start();
+    await world.join([absent], 5_000);
+    for (const newcomer of newcomers) await run.expectJoined(newcomer);
+  },
+};
+
+for (const [name, scenario] of Object.entries(SCENARIOS)) {
+  test(`subnet simulation: ${name} → same subnets, no lost packet (${RUNS} runs)`, async () => {
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed += 1) {
+      const run = new Run(seed);
+      try {
+        await scenario(run, run.world);
+        await run.finish();
+      } catch (cause) {
+        throw new Error(`failed with SEED=${seed}`, { cause });
+      }
+    }
+  });
+}
