@@ -67,7 +67,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   backup: { layer: 7, never: ["raft", "http2", "grpc", "peer", "rpc"], usesNode: true },
   server: {
     layer: 8,
-    friends: ["ctl", "dev", "disaster", "utl"],
+    friends: ["ctl", "dev", "disaster", "subnet", "utl"],
     usesNode: true,
     touchesWorld: true,
   },
@@ -81,7 +81,11 @@ export const MODULES: Readonly<Record<string, Module>> = {
   disaster: { layer: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
   utl: { layer: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
   guard: { layer: 8, only: ["base", "errors", "cli", "client", "host"], usesNode: true },
-  subnet: { layer: 8, only: ["base", "errors", "cli", "client", "host"], usesNode: true },
+  subnet: {
+    layer: 8,
+    only: ["base", "errors", "io", "cli", "client", "host", "monitoring"],
+    usesNode: true,
+  },
   agent: { layer: 8, only: ["base", "errors", "cli", "client", "host"], usesNode: true },
 };
 
@@ -106,6 +110,7 @@ export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {};
 export const EXTRA_ENTRY_POINTS: readonly string[] = [
   "src/host/outbound.ts",
   "src/cli/connection/open-client.ts",
+  "src/monitoring/exposition.ts",
 ];
 
 /** Files of `src/` that nobody needs to import, since something outside starts there. */
@@ -150,4 +155,5 @@ export const SUITES: Readonly<Record<string, string>> = {
   member: "test/service/",
   rpc: "test/service/",
   monitoring: "test/service/",
+  subnet: "test/subnet/",
 };

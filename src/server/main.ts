@@ -27,6 +27,13 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
     });
   },
   health: (parts) => PROGRAMS.ctl(["health", ...parts]),
+  subnet: async (parts) => {
+    const { runSubnet } = await import("../subnet/index.ts");
+    const { HOLDFAST_VERSION: version } = await import("./config/versions.ts");
+    const { notifySystemd } = await import("./process/notify-systemd.ts");
+    const notifyReady = (): void => void notifySystemd(process.env, "READY=1");
+    return runSubnet(parts, { ...(await stdio()), version, notifyReady });
+  },
   utl: async (parts) => {
     const { runUtl } = await import("../utl/index.ts");
     return runUtl(parts, {

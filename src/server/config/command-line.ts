@@ -10,11 +10,18 @@ export type Settings = Map<string, string>;
 const ETCD_VERBS: ReadonlySet<string> = new Set(["gateway", "grpc-proxy"]);
 
 /** The other programs of the family: each is named by the first word alone. */
-export type Verb = "ctl" | "dev" | "disaster" | "health" | "utl";
-const VERBS: ReadonlySet<string> = new Set<Verb>(["ctl", "dev", "disaster", "health", "utl"]);
+export type Verb = "ctl" | "dev" | "disaster" | "health" | "subnet" | "utl";
+const VERBS: ReadonlySet<string> = new Set<Verb>([
+  "ctl",
+  "dev",
+  "disaster",
+  "health",
+  "subnet",
+  "utl",
+]);
 
 /** Holdfast's own, of versions to come. */
-const LATER_VERBS: ReadonlySet<string> = new Set(["agent", "guard", "restore", "subnet"]);
+const LATER_VERBS: ReadonlySet<string> = new Set(["agent", "guard", "restore"]);
 
 export interface CommandLine {
   readonly settings: Settings;

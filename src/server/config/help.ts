@@ -25,6 +25,9 @@ export const USAGE = `Usage:
   holdfast disaster DIR...
     After a permanent loss of quorum, compare the surviving members and rebuild from the best.
 
+  holdfast subnet
+    Run a flannel-compatible container network. A link named flanneld runs its agent.
+
   holdfast --version
     Show the version.
 
