@@ -187,3 +187,18 @@ test("key index: a leaf between full ones loses all keys → keys of its range a
   const rest = Array.from({ length: 64 }, (_, at) => keyOf("b/x", at));
   assert.deepEqual(found, [...rest, "b/x0000", "b/y1", "b0", "bz"].sort());
 });
+
+test("key index: a count before a large, half-applied revision → right, and few keys are visited", () => {
+  const index = new KeyIndex();
+  const keyOf = (at: number) => `k${100_000 + ((at * 7_919) % 50_000)}`;
+  for (let at = 0; at < 50_000; at += 1) index.put(keyOf(at), 2, at, 0n);
+  for (let at = 0; at < 20_000; at += 1) index.tombstone(keyOf(at), 3, at);
+  // These split a few nodes.
+  for (let at = 0; at < 200; at += 1) index.put(`k120000/${at}`, 3, 20_000 + at, 0n);
+  let visits = 0;
+  const main = index.slots.main.bind(index.slots);
+  index.slots.main = (slot) => ((visits += 1), main(slot));
+  assert.equal(index.count("k100010", "k149000", 2), 48_990);
+  assert.ok(visits < 1_000, `${visits} keys were visited`);
+  assert.equal(index.count("", undefined, 3), 30_200);
+});

@@ -25,6 +25,9 @@ const SIGN = 0x8000_0000;
 /** No heads yet. */
 const UNKNOWN = -1;
 
+/** Instead of a node's `liveBefore`, when it is not known. */
+export const UNCOUNTED = -1;
+
 /** Gives each node its page of typed memory. */
 export class NodePages {
   #words = new Int32Array(0);
@@ -64,6 +67,7 @@ export class Leaf {
   skip = UNKNOWN;
   live = 0;
   newest = 0;
+  liveBefore = UNCOUNTED;
   next: Leaf | undefined = undefined;
   previous: Leaf | undefined = undefined;
 
@@ -86,6 +90,7 @@ export class Branch {
   children: Node[];
   live = 0;
   newest = 0;
+  liveBefore = UNCOUNTED;
 
   constructor({ words, base }: Page, separators: Key[], children: Node[]) {
     this.words = words;

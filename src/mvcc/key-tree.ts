@@ -7,6 +7,8 @@
  * far end is left full instead of split in halves. Read next: key-nodes.ts, key-slots.ts.
  *
  * Invariant: `live` = live keys below the node; `newest` >= the main revision of each key below it.
+ * Invariant: `liveBefore` = keys below the node that are live at revision `newest` - 1, if known.
+ *   While a large delete is applied, readers count at that revision.
  * Invariant: separators[i] <= every key of children[i + 1], and greater than every key of
  * children[i].
  */
@@ -28,6 +30,7 @@ import {
   searchBranch,
   searchLeaf,
   setFences,
+  UNCOUNTED,
   verifyHeads,
 } from "./key-nodes.ts";
 import type { KeySlots } from "./key-slots.ts";
@@ -105,13 +108,9 @@ export class KeyTree {
   touch(main: number, liveChange: number): void {
     const path = this.#path;
     for (let depth = 0; depth < this.#depth; depth += 1) {
-      const branch = path[depth] as Branch;
-      if (branch.newest < main) branch.newest = main;
-      branch.live += liveChange;
+      touchNode(path[depth] as Branch, main, liveChange);
     }
-    const leaf = this.leaf;
-    if (leaf.newest < main) leaf.newest = main;
-    leaf.live += liveChange;
+    touchNode(this.leaf, main, liveChange);
   }
 
   /** After a `seek` that did not find the key of `slot`: puts it there, not live. */
@@ -132,6 +131,7 @@ export class KeyTree {
     // Each look at an entry is a cache miss.
     right.live = isAllLive ? right.count : this.#countLeaf(right, right.count);
     leaf.live -= right.live;
+    leaf.liveBefore = UNCOUNTED;
     const isRight = position > middle || isAppend;
     if (isRight) insertEntry(right, slots, position - middle, slot);
     else insertEntry(leaf, slots, position, slot);
@@ -272,7 +272,10 @@ export class KeyTree {
   }
 
   #countAt(node: Node, lo: Key | undefined, hi: Key | undefined, revision: number): number {
-    if (lo === undefined && hi === undefined && node.newest <= revision) return node.live;
+    if (lo === undefined && hi === undefined) {
+      if (node.newest <= revision) return node.live;
+      if (node.newest === revision + 1 && node.liveBefore !== UNCOUNTED) return node.liveBefore;
+    }
     let count = 0;
     if (node.isLeaf) {
       const first = lo === undefined ? 0 : this.#lowerBound(node, lo);
@@ -350,6 +353,7 @@ export class KeyTree {
       setFences(sibling, this.#slots, low, this.#highFence(depth));
       for (const child of sibling.children) sibling.live += child.live;
       branch.live -= sibling.live;
+      branch.liveBefore = UNCOUNTED;
       sibling.newest = branch.newest;
       before = branch;
       added = sibling;
@@ -380,6 +384,7 @@ export class KeyTree {
       }
       this.#pages.give(second);
       first.live += second.live;
+      first.liveBefore = UNCOUNTED;
       first.newest = Math.max(first.newest, second.newest);
       branch.children.splice(left + 1, 1);
       branch.separators.splice(left, 1);
@@ -438,6 +443,14 @@ export class KeyTree {
     }
     return level[0] as Node;
   }
+}
+
+function touchNode(node: Node, main: number, liveChange: number): void {
+  if (main > node.newest) {
+    node.liveBefore = node.live;
+    node.newest = main;
+  } else if (main < node.newest) node.liveBefore = UNCOUNTED;
+  node.live += liveChange;
 }
 
 function sizeOf(node: Node): number {
