@@ -1,0 +1,79 @@
+/** No request and no signal takes a real member down, or makes it use unbounded disk or memory. */
+import assert from "node:assert/strict";
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { BULK_TXN_PUTS, bulkPut } from "../harness/bulk-put.ts";
+import { METHODS, TestClient } from "../harness/client.ts";
+import { poll, start, type StartOptions } from "../harness/process.ts";
+
+const IS_LONG = process.env["LONG_SUITE"] !== undefined;
+const SLOW = { deadlineMs: 1_200_000 };
+
+async function started(t: TestContext, options: StartOptions = {}) {
+  const flags = [`--max-txn-ops=${BULK_TXN_PUTS}`, "--quota-backend-bytes=8589934592"];
+  const server = await start("holdfast", { ...options, flags });
+  const client = new TestClient(server.address);
+  t.after(() => {
+    client.close();
+    return server.dispose();
+  });
+  return { server, client };
+}
+
+async function countKeys(client: TestClient): Promise<number> {
+  const all = { key: Buffer.of(0), rangeEnd: Buffer.of(0), countOnly: true, serializable: true };
+  return Number((await client.must(METHODS.range, all)).count);
+}
+
+test("signals: SIGUSR1 and SIGUSR2 → ignored, and no inspector is opened", async (t) => {
+  const { server, client } = await started(t);
+  server.signal("SIGUSR1");
+  server.signal("SIGUSR2");
+  await client.must(METHODS.put, { key: Buffer.from("k") });
+  assert.deepEqual(await server.stop(), { code: 0, signal: null });
+  assert.doesNotMatch(server.log, /Debugger|inspector/i);
+});
+
+test("leased keys: more than the V8 heap could hold → stored, restored and revoked", async (t) => {
+  const [count, heapMiB] = IS_LONG ? [10_000_000, 512] : [200_000, 48];
+  const env = { NODE_OPTIONS: `--max-old-space-size=${heapMiB}` };
+  const first = await started(t, { env });
+  await first.client.must(METHODS.leaseGrant, { id: 7n, ttl: 100_000n });
+  const keyOf = (at: number) => `/leased/by/one/client/${(at * 7_919) % count}`;
+  await bulkPut(first.server.url, count, (at) => ({ key: keyOf(at), lease: 7n }));
+  await first.server.kill();
+  const { dataDirectory } = first.server;
+  const { server, client } = await started(t, { env, dataDirectory, isReadyAwaited: false });
+  await server.ready(SLOW.deadlineMs);
+  assert.equal(await countKeys(client), count);
+  const revoked = client.call(METHODS.leaseRevoke, { id: 7n }, SLOW);
+  const isGone = async (): Promise<boolean> => {
+    const seen = await countKeys(client);
+    assert.ok(seen === 0 || seen === count, `a reader saw ${seen} keys`);
+    return seen === 0;
+  };
+  await poll("the keys are gone", isGone, SLOW.deadlineMs);
+  assert.ok((await revoked).ok);
+});
+
+test("compaction: every second record is removed → the file grows by less than a tenth", async (t) => {
+  const count = IS_LONG ? 2_000_000 : 60_000;
+  const { server, client } = await started(t);
+  const value = Buffer.alloc(250, "v");
+  const keyOf = (at: number) => `${at % 2}/${(at * 7_919) % count}`;
+  await bulkPut(server.url, count, (at) => ({ key: keyOf(at), value }));
+  const even = { key: Buffer.from("0/"), rangeEnd: Buffer.from("00") };
+  assert.ok((await client.call(METHODS.deleteRange, even, SLOW)).ok);
+  const { header } = await client.must(METHODS.put, { key: Buffer.from("last") });
+  // A hash commits the store first.
+  assert.ok((await client.call(METHODS.hashKv, { revision: 1n }, SLOW)).ok);
+  const file = join(server.dataDirectory, "member", "store", "data-000001.mdb");
+  const before = statSync(file).size;
+  const compaction = { revision: header?.revision ?? 0n, physical: true };
+  assert.ok((await client.call(METHODS.compact, compaction, SLOW)).ok);
+  const after = statSync(file).size;
+  t.diagnostic(`the file had ${before} bytes before the compaction and ${after} after it`);
+  assert.ok(after < 1.1 * before);
+  assert.equal(await countKeys(client), count / 2 + 1);
+});
