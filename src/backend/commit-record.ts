@@ -49,7 +49,7 @@ export function verifyEnvironment(environment: Environment): void {
     const isUsed =
       lastPage(environment) > UNUSED_PAGES_MAX ||
       TABLE_NAMES.some((name) => countRows(environment, name) > 0);
-    if (isUsed) throw new DamagedTable("local", "the record of the last commit is gone");
+    if (isUsed) throw new DamagedTable("local", "the last commit's record is missing");
     return;
   }
   for (const [position, name] of TABLE_NAMES.entries()) {

@@ -138,7 +138,7 @@ test("image: the store or the image is closed while it is read → the reader is
   await backend.close();
   await assert.rejects(async () => {
     for (let step = await reading.next(); step.done !== true; step = await reading.next());
-  }, /image is closed|thread of the image/);
+  }, /snapshot is closed|snapshot thread exited/);
   image.close();
-  await assert.rejects(bytesOf(image), /image is closed|thread of the image/);
+  await assert.rejects(bytesOf(image), /snapshot is closed|snapshot thread exited/);
 });

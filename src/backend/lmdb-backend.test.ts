@@ -266,7 +266,7 @@ test("lmdb: a file that is no LMDB file, or part of one → one clear error", as
     [Buffer.alloc(8192, 7), /no LMDB meta page at byte 0: found 7070707, wanted beefc0de/],
     [Buffer.from("short"), /the file ends at byte 5, within its meta pages/],
     [whole.subarray(0, 5000), /the file ends at byte 5000, before its root page|meta page/],
-    [version, /LMDB format 9 found, 2 wanted/],
+    [version, /unsupported LMDB format 9, expected 2/],
   ];
   for (const [bytes, wanted] of cases) {
     writeFileSync(storeFile(directory), bytes);

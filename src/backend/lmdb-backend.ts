@@ -186,7 +186,10 @@ class LmdbBackend implements Backend {
   /** A store that was replaced is closed under whoever still reads it: that damages nothing. */
   #readFailure(table: Table, error: unknown): unknown {
     if (this.#isClosed)
-      return new BackendFailed("the store was replaced while it was read", "CLOSED");
+      return new BackendFailed(
+        "the store was replaced during the read; retry the request",
+        "CLOSED",
+      );
     return namedError(table, error, this.#file.path);
   }
 
@@ -367,7 +370,10 @@ class LmdbBackend implements Backend {
   async #moveToCopy(path: string): Promise<void> {
     const copied = await this.#channel.request({ kind: "copy", path });
     if (copied.kind === "failed") {
-      throw new BackendFailed(`the store could not be copied: ${copied.message}`, copied.code);
+      throw new BackendFailed(
+        `defragmentation failed: cannot copy the store: ${copied.message}`,
+        copied.code,
+      );
     }
     const opened = await this.#channel.request({ kind: "open", path });
     if (opened.kind === "failed") throw this.#notOpened(path, opened.message, opened.code);
@@ -487,7 +493,11 @@ function namedError(table: Table, error: unknown, file: string): unknown {
   if (error instanceof CorruptRecord) return error.inFile(file);
   if (error instanceof DamagedTable) return error;
   if (error instanceof Error && error.message.includes("MDB_READERS_FULL")) {
-    return new BackendFailed("too many read the store at once", "READERS_FULL", error);
+    return new BackendFailed(
+      "too many concurrent readers of the store; retry when a snapshot or hash has finished",
+      "READERS_FULL",
+      error,
+    );
   }
   if (error instanceof AssertionError) return error;
   return new DamagedTable(table, error instanceof Error ? error.message : String(error), error);

@@ -45,7 +45,7 @@ export function checkHeader(path: string): number | undefined {
     const second = readMeta(descriptor, first.pageSize, size);
     if (second.pageSize !== first.pageSize) {
       throw new DamagedHeader(
-        `pages of ${first.pageSize} and of ${second.pageSize} bytes in one file`,
+        `the meta pages disagree on the page size: ${first.pageSize} and ${second.pageSize} bytes`,
       );
     }
     const newest = first.transaction >= second.transaction ? first : second;
@@ -90,12 +90,12 @@ function readMeta(
   }
   const version = bytes.readUInt32LE(VERSION) & 0xffff;
   if (version !== WANTED_VERSION) {
-    throw new DamagedHeader(`LMDB format ${version} found, ${WANTED_VERSION} wanted`);
+    throw new DamagedHeader(`unsupported LMDB format ${version}, expected ${WANTED_VERSION}`);
   }
   const pageSize = bytes.readUInt32LE(PAGE_SIZE);
   const isPower = (pageSize & (pageSize - 1)) === 0;
   if (pageSize < PAGE_BYTES_MIN || pageSize > PAGE_BYTES_MAX || !isPower) {
-    throw new DamagedHeader(`impossible page size ${pageSize} at byte ${offset + PAGE_SIZE}`);
+    throw new DamagedHeader(`invalid page size ${pageSize} at byte ${offset + PAGE_SIZE}`);
   }
   const root = bytes.readBigUInt64LE(ROOT);
   return { pageSize, root, transaction: bytes.readBigUInt64LE(TRANSACTION) };

@@ -53,7 +53,7 @@ interface RawRow {
 
 function openView() {
   // LMDB would make what is missing.
-  if (!existsSync(path)) throw new Error(`${path} is gone`);
+  if (!existsSync(path)) throw new Error(`${path} no longer exists`);
   const environment = openEnvironment(path);
   environment.root.resetReadTxn();
   const transaction = environment.root.useReadTransaction();
@@ -162,7 +162,7 @@ function handle(request: ImageRequest): void {
 }
 
 function sendPiece(reading: number, offset: number): void {
-  if (plan === undefined) throw new Error("the image could not be planned");
+  if (plan === undefined) throw new Error("cannot compute the layout of the snapshot");
   let pieces = readings.get(reading);
   if (pieces === undefined) {
     pieces = from(offset, fileOf(plan));

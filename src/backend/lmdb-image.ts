@@ -82,7 +82,7 @@ class ImageThread implements StoreImage, StartedImage {
     const ended = Promise.withResolvers<void>();
     this.ended = ended.promise;
     this.#worker.on("exit", () => {
-      this.#fail(new BackendFailed("the thread of the image ended", "UNKNOWN"));
+      this.#fail(new BackendFailed("the snapshot thread exited unexpectedly", "UNKNOWN"));
       ended.resolve();
     });
   }
@@ -133,7 +133,7 @@ class ImageThread implements StoreImage, StartedImage {
     // Until the thread has ended, so that whoever waits for that is told.
     this.#worker.ref();
     if (this.#failure === undefined) this.#send({ kind: "close" });
-    this.#fail(new BackendFailed("the image is closed", "CLOSED"));
+    this.#fail(new BackendFailed("the snapshot is closed", "CLOSED"));
   }
 
   #ask(reading: number, offset: number): void {
@@ -193,5 +193,5 @@ function errorOf(fault: ThreadFault, path: string): Error {
   if (name === "DamagedTable" && table !== undefined) {
     return new DamagedTable(table, message.replace(/^damaged table "\w+": /, ""));
   }
-  return new BackendFailed(`no image of ${path}: ${message}`, "UNKNOWN");
+  return new BackendFailed(`cannot create a snapshot of ${path}: ${message}`, "UNKNOWN");
 }

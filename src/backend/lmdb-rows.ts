@@ -53,7 +53,7 @@ export function rowsOf(
       // A flipped bit in a page can show one row twice and hide another: each with a good checksum.
       const text = key.latin1Slice();
       if (text <= previous) {
-        throw new DamagedTable(table, `key ${key.toString("hex")} does not ascend`);
+        throw new DamagedTable(table, `key ${key.toString("hex")} is out of order`);
       }
       previous = text;
       return { key, text, value: checkedValue(table, key, value) };

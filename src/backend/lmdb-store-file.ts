@@ -69,7 +69,8 @@ class LmdbStoreFile implements StoreFile {
     }
     while (filled < wanted) {
       const count = await this.#readSome(into.subarray(filled, wanted), offset + filled);
-      if (count === 0) throw new BackendFailed("the store's file has become shorter", "EIO");
+      if (count === 0)
+        throw new BackendFailed("the store file was truncated during the read", "EIO");
       filled += count;
     }
     return filled;
@@ -86,7 +87,7 @@ class LmdbStoreFile implements StoreFile {
 
   #readOnce(descriptor: number, into: Uint8Array, offset: number): Promise<number> {
     return new Promise((resolve, reject) => {
-      if (this.#isClosed) return reject(new BackendFailed("the store's file is closed", "CLOSED"));
+      if (this.#isClosed) return reject(new BackendFailed("the store file is closed", "CLOSED"));
       this.#reads += 1;
       read(descriptor, into, 0, into.length, offset, (error, found) => {
         this.#reads -= 1;

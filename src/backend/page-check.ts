@@ -71,7 +71,7 @@ export function checkPages(file: PageFile, check: PageCheck): void {
   const taken = new Uint8Array(lastPage + 1);
   const walk = new PageWalk({ file, transaction, lastPage, taken });
   for (const [name, tree] of readTables(walk, main)) {
-    if (!NAMES.has(name)) fail(`a table "${name}"`);
+    if (!NAMES.has(name)) fail(`unknown table "${name}"`);
     const isRead = check === "whole" || name !== KEYS || tree.depth < 2;
     walk.walk(`table ${name.slice(0, -1)}`, tree, isRead ? {} : undefined);
   }
@@ -83,14 +83,17 @@ export function checkPages(file: PageFile, check: PageCheck): void {
 export function findTable(file: PageFile, table: Table): { walk: PageWalk; tree: Tree } {
   const { transaction, lastPage, main } = newestMetaPage(file);
   const walk = new PageWalk({ file, transaction, lastPage });
-  return { walk, tree: readTables(walk, main).get(nameOf(table)) ?? fail(`no table "${table}"`) };
+  return {
+    walk,
+    tree: readTables(walk, main).get(nameOf(table)) ?? fail(`table "${table}" is missing`),
+  };
 }
 
 function readTables(walk: PageWalk, main: Tree): Map<string, Tree> {
   const tables = new Map<string, Tree>();
   walk.walk("the list of tables", main, {
-    row: () => fail("a row beside the tables"),
-    large: () => fail("a row beside the tables"),
+    row: () => fail("unexpected row in the list of tables"),
+    large: () => fail("unexpected row in the list of tables"),
     tree: (name, tree) => tables.set(name, tree),
   });
   return tables;
@@ -101,14 +104,15 @@ function newestMetaPage(file: PageFile): MetaPage {
   const newest = metas[0].transaction >= metas[1].transaction ? 0 : 1;
   const { transaction } = metas[newest];
   // Readers find the meta page of a transaction by its lowest bit.
-  if (transaction % 2 !== newest) fail(`transaction ${transaction} in meta page ${newest}`);
+  if (transaction % 2 !== newest)
+    fail(`unexpected transaction ${transaction} in meta page ${newest}`);
   return metas[newest];
 }
 
 function readMetaPage(file: PageFile, page: number): MetaPage {
   const bytes = file.read(page);
   if (bytes === undefined) fail(`the file ends before meta page ${page}`);
-  if (bytes.readUInt16LE(FLAGS) !== META) fail(`meta page ${page} is of another kind`);
+  if (bytes.readUInt16LE(FLAGS) !== META) fail(`meta page ${page} has the wrong page type`);
   const isEncrypted = (bytes.readUInt16LE(FREE_TREE + 4) & ENCRYPTED) !== 0;
   const mapBytes = readNumber(bytes, MAP_BYTES);
   const lastPage = readNumber(bytes, LAST_PAGE);
@@ -119,7 +123,8 @@ function readMetaPage(file: PageFile, page: number): MetaPage {
     transaction <= NUMBER_MAX &&
     lastPage >= 1 &&
     lastPage <= lastPossible(file, bytes);
-  if (!isRight) fail(`meta page ${page}: ${lastPage} pages, ${mapBytes} bytes, ${transaction}`);
+  if (!isRight)
+    fail(`invalid meta page ${page}: ${lastPage} pages, ${mapBytes} bytes, txn ${transaction}`);
   return {
     transaction,
     lastPage,
@@ -153,7 +158,8 @@ class FreeList implements LeafVisitor {
 
   row(page: Buffer, key: readonly [number, number], value: readonly [number, number]): void {
     const freedBy = readNumber(page, key[0]);
-    if (freedBy > this.#transaction || freedBy < 1) fail(`pages freed by transaction ${freedBy}`);
+    if (freedBy > this.#transaction || freedBy < 1)
+      fail(`the free list names invalid transaction ${freedBy}`);
     this.#list(page, value[0], value[1] - value[0]);
   }
 
@@ -172,7 +178,7 @@ class FreeList implements LeafVisitor {
         continue;
       }
       entry += 1;
-      if (entry > count) fail("a list of free pages ends within a run");
+      if (entry > count) fail("a list of free pages is truncated");
       this.#walk.take(readNumber(bytes, at + 8 * entry), Number(-number));
     }
   }

@@ -51,11 +51,11 @@ export function readTree(bytes: Buffer, at: number, orderFlags: number): Tree {
     entries: readNumber(bytes, at + 32),
     root: root === NO_ROOT ? -1 : Number(root),
   };
-  if ((tree.flags & ORDER_FLAGS) !== orderFlags) fail(`a tree with flags ${tree.flags}`);
-  if (tree.depth > DEPTH_MAX) fail(`a tree of depth ${tree.depth}`);
+  if ((tree.flags & ORDER_FLAGS) !== orderFlags) fail(`invalid tree flags ${tree.flags}`);
+  if (tree.depth > DEPTH_MAX) fail(`invalid tree depth ${tree.depth}`);
   const isEmpty = tree.root < 0;
   if (isEmpty !== (tree.depth === 0) || isEmpty !== (tree.entries === 0)) {
-    fail(`a tree of depth ${tree.depth} with ${tree.entries} rows, its root is page ${tree.root}`);
+    fail(`inconsistent tree: depth ${tree.depth}, ${tree.entries} rows, root page ${tree.root}`);
   }
   return tree;
 }
@@ -121,7 +121,7 @@ export class PageWalk {
       wanted.push(tree.overflowPages, tree.entries);
     }
     if (found.some((count, at) => count !== wanted[at])) {
-      fail(`${name} has ${found.join(", ")} pages and rows, and says ${wanted.join(", ")}`);
+      fail(`${name} has ${found.join(", ")} pages and rows, expected ${wanted.join(", ")}`);
     }
   }
 
@@ -136,7 +136,7 @@ export class PageWalk {
   take(page: number, count: number): void {
     const { lastPage, taken } = this.#options;
     if (!(page >= 2 && count >= 1 && page + count - 1 <= lastPage)) {
-      fail(`pages ${page} to ${page + count - 1} of 2 to ${lastPage}`);
+      fail(`pages ${page} to ${page + count - 1} are out of range (2 to ${lastPage})`);
     }
     if (taken === undefined) return;
     for (let at = page; at < page + count; at += 1) {
@@ -178,9 +178,9 @@ export class PageWalk {
       const hi = node + 1 < count ? keys[node + 1] : bounds.hi;
       const child = { lo: keys[node], hi };
       if (node > 0 && !isWithin(keys[node] as Buffer, bounds, of)) {
-        fail(`page ${page}: key ${node} lies outside`);
+        fail(`page ${page}: key ${node} is out of range`);
       }
-      if (!isAscending(child, of)) fail(`page ${page}: key ${node + 1} does not ascend`);
+      if (!isAscending(child, of)) fail(`page ${page}: key ${node + 1} is out of order`);
       this.#page(children[node] as number, height - 1, child, of);
     }
   }
@@ -204,7 +204,7 @@ export class PageWalk {
       usedBytes += even(end - at);
       const isAfter =
         node === 0 || compare(bytes, previousLo, previousHi, bytes, keyLo, keyHi, of) < 0;
-      if (!isAfter) fail(`page ${page}: key ${node} does not ascend`);
+      if (!isAfter) fail(`page ${page}: key ${node} is out of order`);
       previousLo = keyLo;
       previousHi = keyHi;
       if (!isRowWanted(bytes, keyLo, keyHi, of)) continue;
@@ -228,13 +228,15 @@ export class PageWalk {
     const transaction = readNumber(bytes, at + 8);
     const count = readNumber(bytes, at + 16);
     const { file } = this.#options;
-    if (transaction > this.#options.transaction) fail(`a value of transaction ${transaction}`);
+    if (transaction > this.#options.transaction)
+      fail(`a value names future transaction ${transaction}`);
     if (PAGE_HEADER_BYTES + valueBytes > count * file.pageBytes) {
-      fail(`a value of ${valueBytes} bytes on ${count} pages`);
+      fail(`a value of ${valueBytes} bytes does not match its ${count} pages`);
     }
     this.take(page, count);
     const head = this.#read(page, OVERFLOW);
-    if (head.readUInt32LE(20) !== count) fail(`page ${page}: not the first of ${count}`);
+    if (head.readUInt32LE(20) !== count)
+      fail(`page ${page} does not start a run of ${count} pages`);
     if ((page + count) * file.pageBytes > file.sizeBytes) fail(`page ${page}: the file ends there`);
     this.#overflowPages += count;
     visitor.large?.(page, valueBytes, bytes.subarray(keyLo, at));
@@ -242,15 +244,15 @@ export class PageWalk {
 
   #read(page: number, kind: number): Buffer {
     const bytes = this.#options.file.read(page);
-    if (bytes === undefined) fail(`page ${page} lies behind the file's end`);
+    if (bytes === undefined) fail(`page ${page} is beyond the end of the file`);
     const found = readNumber(bytes, 0);
-    if (found !== page) fail(`page ${page} says that it is page ${found}`);
+    if (found !== page) fail(`page ${page} has page number ${found}`);
     const transaction = readNumber(bytes, 8);
     if (transaction > this.#options.transaction) {
-      fail(`page ${page} is of transaction ${transaction}`);
+      fail(`page ${page} names future transaction ${transaction}`);
     }
     const flags = bytes.readUInt16LE(18);
-    if (flags !== kind) fail(`page ${page} is of kind ${flags}, wanted ${kind}`);
+    if (flags !== kind) fail(`page ${page} has type ${flags}, expected ${kind}`);
     return bytes;
   }
 }
@@ -283,7 +285,7 @@ export function largeValue(file: PageFile, first: number, valueBytes: number): B
   const end = PAGE_HEADER_BYTES + valueBytes;
   const pages: Buffer[] = [];
   for (let at = first; (at - first) * file.pageBytes < end; at += 1) {
-    pages.push(file.read(at) ?? fail(`page ${at} lies behind the file's end`));
+    pages.push(file.read(at) ?? fail(`page ${at} is beyond the end of the file`));
   }
   return Buffer.concat(pages).subarray(PAGE_HEADER_BYTES, end);
 }
@@ -297,7 +299,8 @@ function subtree(
   valueBytes: number,
   visitor: LeafVisitor,
 ): void {
-  if (visitor.tree === undefined || valueBytes !== TREE_BYTES) fail("a tree within a table");
+  if (visitor.tree === undefined || valueBytes !== TREE_BYTES)
+    fail("unexpected subtree in a table");
   visitor.tree(bytes.latin1Slice(keyLo, keyHi), readTree(bytes, keyHi, 0));
 }
 
@@ -306,7 +309,7 @@ function nodesOf(bytes: Buffer, page: number): number {
   const lower = bytes.readUInt16LE(20);
   const upper = bytes.readUInt16LE(22);
   const isRight = lower % 2 === 0 && lower <= upper && PAGE_HEADER_BYTES + upper <= bytes.length;
-  if (!isRight || lower === 0) fail(`page ${page}: free space from ${lower} to ${upper}`);
+  if (!isRight || lower === 0) fail(`page ${page}: invalid free space from ${lower} to ${upper}`);
   return lower / 2;
 }
 
@@ -315,7 +318,7 @@ function nodeAt(bytes: Buffer, node: number, page: number): number {
   const upper = bytes.readUInt16LE(22);
   const at = PAGE_HEADER_BYTES + offset;
   if (offset < upper || offset % 2 !== 0 || at + NODE_HEADER_BYTES > bytes.length) {
-    fail(`page ${page}: node ${node} at ${offset}`);
+    fail(`page ${page}: node ${node} has invalid offset ${offset}`);
   }
   return at;
 }
@@ -323,7 +326,7 @@ function nodeAt(bytes: Buffer, node: number, page: number): number {
 /** Nodes lie side by side up to the page's end. */
 function checkUsed(bytes: Buffer, usedBytes: number, page: number): void {
   const wanted = bytes.length - PAGE_HEADER_BYTES - bytes.readUInt16LE(22);
-  if (usedBytes !== wanted) fail(`page ${page}: ${usedBytes} bytes in use, wanted ${wanted}`);
+  if (usedBytes !== wanted) fail(`page ${page}: ${usedBytes} bytes in use, expected ${wanted}`);
 }
 
 function checkEnds(
@@ -344,7 +347,7 @@ function checkEnds(
   const isLow = lo !== undefined && compare(bytes, first, firstHi, lo, 0, lo.length, of) < 0;
   const isHigh =
     hi !== undefined && compare(bytes, previousLo, previousHi, hi, 0, hi.length, of) >= 0;
-  if (isLow || isHigh) fail(`page ${page}: its ${count} keys belong elsewhere`);
+  if (isLow || isHigh) fail(`page ${page}: its ${count} keys are outside its range`);
 }
 
 function isWithin(key: Buffer, { lo, hi }: Bounds, of: WalkedTree): boolean {
@@ -368,7 +371,7 @@ function compare(
   { isIntegerKey }: WalkedTree,
 ): number {
   if (!isIntegerKey) return compareShort(a, aLo, aHi, b, bLo, bHi);
-  if (aHi - aLo !== 8 || bHi - bLo !== 8) fail("a key of the free list is no number");
+  if (aHi - aLo !== 8 || bHi - bLo !== 8) fail("invalid key in the free list");
   return readNumber(a, aLo) - readNumber(b, bLo);
 }
 

@@ -86,7 +86,7 @@ const ROT = [
     what: "the number of rows of a page, which LMDB would believe,",
     valueBytes: 100,
     place: (at: number) => at - (at % PAGE_BYTES) + 21,
-    text: /data-000001\.mdb: page \d+: free space from/,
+    text: /data-000001\.mdb: page \d+: invalid free space from/,
   },
 ];
 for (const { what, valueBytes, place, text } of ROT) {

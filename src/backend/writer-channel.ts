@@ -4,7 +4,11 @@ import { backendError, BackendFailed } from "./errors.ts";
 import type { EnvironmentSize } from "./lmdb-env.ts";
 import type { ReplyTo, WriterOptions, WriterReply, WriterRequest } from "./lmdb-writer.ts";
 
-const ENDED = { kind: "failed", code: "UNKNOWN", message: "writer thread ended" } as const;
+const ENDED = {
+  kind: "failed",
+  code: "UNKNOWN",
+  message: "the store's writer thread exited",
+} as const;
 
 export class WriterChannel {
   onExit: (failure: BackendFailed) => void = () => {};

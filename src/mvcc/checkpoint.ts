@@ -179,7 +179,8 @@ export class CheckpointFile {
         await rest();
       }
       const block = writer.view();
-      if (offset + block.length > bytesMax) throw new Error("the disk is nearly full");
+      if (offset + block.length > bytesMax)
+        throw new Error("not enough free disk space for a checkpoint of the key index");
       block.writeUInt32LE(block.length - BLOCK_HEADER_BYTES, 0);
       block.writeUInt32LE(crc32c(0, block, BLOCK_HEADER_BYTES), 4);
       await file.writeDurable(block, offset);
@@ -202,7 +203,7 @@ export class CheckpointFile {
     try {
       const size = await file.size();
       if (size !== record.sizeBytes) {
-        throw new Error(`${path}: found ${size} bytes, wanted ${record.sizeBytes}`);
+        throw new Error(`${path}: found ${size} bytes, expected ${record.sizeBytes}`);
       }
       const index = new KeyIndex();
       const decoder = new IndexDecoder(index);
@@ -215,7 +216,7 @@ export class CheckpointFile {
       }
       decoder.finish();
       if (decoder.keys !== record.keys) {
-        throw new Error(`${path}: found ${decoder.keys} keys, wanted ${record.keys}`);
+        throw new Error(`${path}: found ${decoder.keys} keys, expected ${record.keys}`);
       }
       return index;
     } finally {
@@ -234,7 +235,7 @@ async function readBlock(
   await file.read(header, offset);
   const length = header.readUInt32LE(0);
   if (length > size - offset - BLOCK_HEADER_BYTES) {
-    throw new Error(`${path}: block at offset ${offset} is longer than the file`);
+    throw new Error(`${path}: block at offset ${offset} extends beyond the end of the file`);
   }
   const block = Buffer.allocUnsafeSlow(length);
   await file.read(block, offset + BLOCK_HEADER_BYTES);
@@ -243,7 +244,7 @@ async function readBlock(
   if (found !== wanted) {
     throw new Error(
       `${path}: block at offset ${offset} has checksum ${found.toString(16)}, ` +
-        `wanted ${wanted.toString(16)}`,
+        `expected ${wanted.toString(16)}`,
     );
   }
   return block;

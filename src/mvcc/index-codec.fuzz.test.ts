@@ -77,6 +77,6 @@ test("index codec: keys of any length, those that stand apart from their slots t
 
 test("index codec: a key that does not come after the last of the block before → MalformedError", () => {
   for (const key of ["a", "b", "bb"]) {
-    assert.throws(() => decode([blockOf(["bb"]), blockOf([key])]), /keys do not ascend/);
+    assert.throws(() => decode([blockOf(["bb"]), blockOf([key])]), /keys are out of order/);
   }
 });

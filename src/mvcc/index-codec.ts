@@ -115,7 +115,7 @@ export class IndexDecoder {
 
   /** To be called at the end. */
   finish(): void {
-    if (this.#isListOpen) throw new MalformedError("the list of a key is cut off", 0);
+    if (this.#isListOpen) throw new MalformedError("the revision list of a key is truncated", 0);
     this.#loader.finish();
   }
 
@@ -126,7 +126,7 @@ export class IndexDecoder {
     const version = reader.uint();
     const create = version === 0 ? 0 : main - reader.uint();
     const flags = reader.uint();
-    if (main < 1 || create < 0) throw new MalformedError("impossible revision", start);
+    if (main < 1 || create < 0) throw new MalformedError("invalid revision", start);
     const { slots } = this.#index;
     slots.set(slot, main, Math.floor(flags / 4), create, version);
     if ((flags & LEASED) !== 0) slots.setLease(slot, reader.bigInt());
@@ -144,7 +144,7 @@ export class IndexDecoder {
     const hi = lo + length;
     const last = this.#lastBlock;
     if (last !== undefined && compareShort(last, this.#lastLo, this.#lastHi, buffer, lo, hi) >= 0) {
-      throw new MalformedError("keys do not ascend", lo);
+      throw new MalformedError("keys are out of order", lo);
     }
     this.#lastBlock = buffer;
     this.#lastLo = lo;
@@ -160,7 +160,7 @@ export class IndexDecoder {
       const step = reader.uint();
       if (step === 0) return this.#closeList();
       this.#nodeMain -= step - 1;
-      if (this.#nodeMain < 1) throw new MalformedError("impossible revision", start);
+      if (this.#nodeMain < 1) throw new MalformedError("invalid revision", start);
       older.push(this.#nodeMain, reader.uint());
     }
   }

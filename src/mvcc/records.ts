@@ -19,7 +19,7 @@ export class LostRecord extends Error {
   readonly sub: number;
 
   constructor(main: number, sub: number) {
-    super(`lost record in table "key": revision ${main}.${sub} is in the index, not in the store`);
+    super(`missing record in table "key": revision ${main}.${sub} is indexed but not in the store`);
     this.name = "LostRecord";
     this.main = main;
     this.sub = sub;

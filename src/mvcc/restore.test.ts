@@ -113,7 +113,7 @@ test("restore: fewer records than the store counts → it is refused, with both 
   const opened = openStore(new Miscounting({ medium }), { yieldToLoop });
   await assert.rejects(opened, (error: unknown) => {
     assert.ok(error instanceof RecordsMissing);
-    assert.match(error.message, /found 2 records where the store counts 3/);
+    assert.match(error.message, /has 2 records, expected 3/);
     return true;
   });
 });
@@ -137,7 +137,7 @@ test("restore: a record is gone that the checkpoint knows → the checkpoint is 
   });
   assert.equal(opened.keyCount, 1);
   assert.equal(lines[0]?.["checkpoint-revision"], -1);
-  assert.match(String(lines[0]?.["no-checkpoint-because"]), /leads to 2 records/);
+  assert.match(String(lines[0]?.["no-checkpoint-because"]), /implies 2 records/);
 });
 
 test("get: the index names a record that the store has not → LostRecord names the revision", async () => {
@@ -199,7 +199,7 @@ test("checkpoint: the disk has no room for it → nothing is left there, and it 
   // took the room that is kept for deletes and compactions.
   const { disk, store, keys } = await checkpointing();
   disk.capacityBytes = disk.usedBytes() + 1_000_000;
-  await assert.rejects(store.checkpoint(), /nearly full/);
+  await assert.rejects(store.checkpoint(), /not enough free disk space/);
   assert.deepEqual([await disk.list("/store"), store.isCheckpointDue(false)], [[], false]);
   disk.capacityBytes = Number.MAX_SAFE_INTEGER;
   disk.failNext("writeDurable", "ENOSPC");

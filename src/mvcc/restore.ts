@@ -26,8 +26,8 @@ export class RecordsMissing extends Error {
 
   constructor(found: number, wanted: number) {
     super(
-      `table "key": found ${found} records where the store counts ${wanted}; the store is damaged: ` +
-        "put back a copy of the data directory",
+      `the store is corrupt: table "key" has ${found} records, expected ${wanted}; a member of a ` +
+        "healthy cluster repairs itself, a single member must be restored from a backup",
     );
     this.name = "RecordsMissing";
     this.found = found;
@@ -74,7 +74,7 @@ async function restore(
   file: CheckpointFile | undefined,
   yieldToLoop: () => Promise<void>,
 ): Promise<{ restored: Restored; reason: string | undefined }> {
-  let reason = "no place for checkpoints";
+  let reason = "no checkpoint directory";
   if (file !== undefined) {
     const loaded = await file.load();
     if (typeof loaded === "string") reason = loaded;
@@ -83,7 +83,7 @@ async function restore(
       if (restored.compaction.isRunning || countOf(restored) === backend.storedRows("key")) {
         return { restored, reason: undefined };
       }
-      reason = `it leads to ${countOf(restored)} records, the store counts another number`;
+      reason = `it implies ${countOf(restored)} records, which does not match the store`;
       file.discard();
     }
   }
