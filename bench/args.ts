@@ -1,5 +1,6 @@
 /** The command line of `npm run bench`. */
 import { parseArgs } from "node:util";
+import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
 import { CASES, type CaseSpec } from "./cases.ts";
 
 export type TargetName = "etcd" | "holdfast";
@@ -45,7 +46,7 @@ export const USAGE = `npm run bench -- [flags]
   --write            put the tables into bench/RESULTS.md
   --profile DIR      write Holdfast's CPU profiles there (they slow it down a little)
   --directory DIR    where the data directories are made (default: the temporary directory)
-  --etcd FILE        etcd's program (default /usr/bin/etcd)
+  --etcd FILE        etcd's program (default: the one that "npm run build:etcd" builds)
   --holdfast FILE    Holdfast's program (default bin/holdfast)
   --list             name the cases and end
   --help             this
@@ -66,7 +67,7 @@ const OPTIONS = {
   write: { type: "boolean", default: false },
   profile: { type: "string" },
   directory: { type: "string" },
-  etcd: { type: "string", default: "/usr/bin/etcd" },
+  etcd: { type: "string", default: etcdBinaries().etcd },
   holdfast: { type: "string" },
 } as const;
 

@@ -10,6 +10,7 @@
  * means of the ratios, and their standard errors. On a virtual machine the same again by how much
  * of the processors its host took in a round (decision 0050).
  */
+import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
 import type { Figures } from "./cases.ts";
 import { ClusterHome } from "./cluster-home.ts";
 import { GeneratorProcess } from "./generator-process.ts";
@@ -37,7 +38,7 @@ class Side {
 
   static async start(name: string): Promise<Side> {
     const program =
-      name === "etcd" ? etcdProgram("/usr/bin/etcd") : holdfastProgram(name, undefined);
+      name === "etcd" ? etcdProgram(etcdBinaries().etcd) : holdfastProgram(name, undefined);
     const side = new Side(name, await ClusterHome.make(program, 3, undefined));
     await side.home.start();
     const { clientPort } = await side.home.leader();

@@ -27,6 +27,7 @@ const LONG = {
   HEAL_MB: "100",
   LONG_SUITE: "1",
 };
+const COMPARED_WITH_34 = /^test\/compat\/(ctl|etcdctl|differential|hashkv|membership|restore)/;
 const CONCURRENCY = "2";
 /** A file that takes longer hangs. */
 const FILE_MINUTES_MAX = { short: 10, long: 90 };
@@ -112,6 +113,13 @@ if (values.minutes !== undefined) {
     process.kill(process.pid, "SIGTERM");
   }, minutes * 60_000);
 }
-const code = await runInForeground(nodePath(), args, env);
+let code = await runInForeground(nodePath(), args, env);
+// The long suite repeats the comparisons with Debian's etcd 3.4, against `--compat 3.4`.
+const compared = files.filter((path) => COMPARED_WITH_34.test(path));
+if (code === 0 && values.long && env.COMPARE_WITH === undefined && compared.length > 0) {
+  say("COMPARE_WITH=3.4");
+  const again = ["--test", ...limits, ...names, ...compared];
+  code = await runInForeground(nodePath(), again, { ...env, COMPARE_WITH: "3.4" });
+}
 clearTimeout(timer);
 process.exitCode = code !== 0 ? code : passed ? 0 : 1;

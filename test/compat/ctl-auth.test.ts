@@ -1,15 +1,16 @@
 /**
- * The commands of the Auth service, of `holdfast ctl` beside Debian's etcdctl 3.4, each on an etcd
+ * The commands of the Auth service, of `holdfast ctl` beside etcd's own etcdctl, each on an etcd
  * of its own: what they print and how they exit must be the same.
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { ctl } from "../harness/ctl.ts";
-import { etcdctl, hasEtcd, type Server, start } from "../harness/process.ts";
+import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
+import { etcdctl, type Server, start } from "../harness/process.ts";
 
-const skip = hasEtcd() ? false : "etcd and etcdctl are not installed";
+const { skip } = etcdBinaries();
 
-describe("CT auth, user and role: etcdctl 3.4 and ours on etcd", { skip }, () => {
+describe("CT auth, user and role: etcdctl and ours on etcd", { skip }, () => {
   let theirs: Server;
   let ours: Server;
   before(async () => {
@@ -29,7 +30,10 @@ describe("CT auth, user and role: etcdctl 3.4 and ours on etcd", { skip }, () =>
   async function both(args: readonly string[], input = ""): Promise<void> {
     const [their, our] = await Promise.all([
       etcdctl(theirs, args, { input }),
-      ctl(["--compat=3.4", "--endpoints", ours.address, ...args], { input, password: "pw" }),
+      ctl([`--compat=${COMPARED_SERIES}`, "--endpoints", ours.address, ...args], {
+        input,
+        password: "pw",
+      }),
     ]);
     assert.deepEqual(
       { code: our.code, stdout: mask(our.stdout), stderr: mask(our.stderr) },
@@ -131,6 +135,6 @@ describe("CT auth, user and role: etcdctl 3.4 and ours on etcd", { skip }, () =>
       await both(args);
     }
     const status = await ctl(["--endpoints", ours.address, "auth", "status"]);
-    assert.equal(status.code, 1, "etcd 3.4 does not know it");
+    assert.equal(status.code, COMPARED_SERIES === "3.4" ? 1 : 0, "etcd has it since 3.5");
   });
 });

@@ -1,24 +1,24 @@
 /**
- * `holdfast ctl` beside Debian's etcdctl 3.4 on the same data: what they print, in every format,
+ * `holdfast ctl` beside etcd's own etcdctl on the same data: what they print, in every format,
  * and how they exit must be the same, apart from the rows of DIFFERENCES.
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { ctl, CtlRun, type CtlResult } from "../harness/ctl.ts";
+import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
 import {
   Background,
   type CommandResult,
   etcdctl,
-  hasEtcd,
   run,
   type Server,
   start,
-  startAs34,
+  startUnderTest,
 } from "../harness/process.ts";
 
-const skip = hasEtcd() ? false : "etcd and etcdctl are not installed";
+const { etcdctl: ETCDCTL, skip } = etcdBinaries();
 const FORMATS = ["simple", "json", "fields", "protobuf", "table"];
-const AS_34 = "--compat=3.4";
+const COMPAT = `--compat=${COMPARED_SERIES}`;
 
 /** Read by both. */
 let shared: Server;
@@ -33,24 +33,29 @@ function mask(text: string): string {
       .replace(/^\{"level":.*\n/gm, "")
       .replace(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d.\d+ [WC] \| .*\n/gm, "")
       .replace(/"(cluster_id|member_id|raft_term)":\d+/g, '"$1":N')
-      .replace(/"(ClusterID|MemberID|RaftTerm)" : \d+/g, '"$1" : N')
+      .replace(/"(ClusterID|MemberID|RaftTerm)" : [0-9a-f]+/g, '"$1" : N')
+      .replace(/^(etcdctl version: \d\.\d)\.\d+/m, "$1")
+      // Ours warns of a range, and waits, only on a terminal.
+      .replace(/^Warning: Keys between .*\n/m, "")
       .replace(/remaining\(\d+s\)/g, "remaining(N)")
       .replace(/"ttl":\d+/g, '"ttl":N')
       // etcd's own members send none when they end a watch.
-      .replace(/"revision":\d+,("raft_term":N},"Events":\[\])/g, "$1")
+      .replace(/"revision":\d+,("raft_term":N},"Events":(?:\[\]|null))/g, "$1")
       .replace(/"TTL" : \d+\n"GrantedTTL"/g, '"TTL" : N\n"GrantedTTL"')
   );
 }
 
 /**
  * etcdctl 3.4 says errors of its command line twice, the second time after the whole help, which it
- * prints on stdout.
+ * prints on stdout. Later versions follow the error with the usage.
  */
 function lessUsage(result: CommandResult): CommandResult {
   const match = /^(Error: [^\n]*\n)(?:Run 'etcdctl --help' for usage.)?\n(?:\n)?\1$/.exec(
     result.stderr,
   );
-  if (match === null) return result;
+  if (match === null) {
+    return { ...result, stderr: result.stderr.replace(/^(?:Usage:\n|Run 'etcdctl)[^]*/m, "") };
+  }
   return { code: result.code, stdout: "", stderr: match[1] as string };
 }
 
@@ -82,7 +87,7 @@ async function bothRead(one: Case): Promise<CtlResult> {
   const options = one.input === undefined ? {} : { input: one.input };
   const [their, our] = await Promise.all([
     etcdctl(shared, one.args, options),
-    ctl([AS_34, "--endpoints", shared.address, ...one.args], options),
+    ctl([COMPAT, "--endpoints", shared.address, ...one.args], options),
   ]);
   same(their, our, one.args.join(" "));
   return our;
@@ -92,7 +97,7 @@ async function bothWrite(one: Case): Promise<CtlResult> {
   const options = one.input === undefined ? {} : { input: one.input };
   const [their, our] = await Promise.all([
     etcdctl(theirs, one.args, options),
-    ctl([AS_34, "--endpoints", ours.address, ...one.args], options),
+    ctl([COMPAT, "--endpoints", ours.address, ...one.args], options),
   ]);
   same(their, our, one.args.join(" "));
   return our;
@@ -128,9 +133,13 @@ async function fill(server: Server): Promise<void> {
   assert.equal(done.code, 0, done.stderr);
 }
 
-describe("CT etcdctl 3.4 and ours print the same", { skip, concurrency: false }, () => {
+describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () => {
   before(async () => {
-    [shared, theirs, ours] = await Promise.all([startAs34(), startAs34(), startAs34()]);
+    [shared, theirs, ours] = await Promise.all([
+      startUnderTest(),
+      startUnderTest(),
+      startUnderTest(),
+    ]);
     await Promise.all([shared, theirs, ours].map(fill));
   });
   after(async () => {
@@ -302,7 +311,7 @@ describe("CT etcdctl 3.4 and ours print the same", { skip, concurrency: false },
     for (const format of ["simple", "json", "fields", "table"]) {
       const [their, our] = await Promise.all([
         etcdctl(shared, ["lease", "grant", "100", "-w", format]),
-        ctl([AS_34, "--endpoints", shared.address, "lease", "grant", "100", "-w", format]),
+        ctl([COMPAT, "--endpoints", shared.address, "lease", "grant", "100", "-w", format]),
       ]);
       const idless = (text: string): string =>
         text.replace(/[0-9a-f]{16}|("ID" ?: ?)\d+/g, "$1ID").replace(/"ID":\d+/, '"ID":ID');
@@ -322,7 +331,7 @@ describe("CT etcdctl 3.4 and ours print the same", { skip, concurrency: false },
       const [their, our] = await Promise.all([
         etcdctl(theirs, ["lease", "revoke", leases[0] as string, "-w", format]),
         ctl([
-          AS_34,
+          COMPAT,
           "--endpoints",
           ours.address,
           "lease",
@@ -373,8 +382,8 @@ describe("CT etcdctl 3.4 and ours print the same", { skip, concurrency: false },
       [{ ETCDCTL_WATCH_RANGE_END: "a" }, ["watch", "b"]],
     ] as const) {
       const [their, our] = await Promise.all([
-        run("etcdctl", ["--endpoints", shared.address, ...args], { env }),
-        ctl([AS_34, "--endpoints", shared.address, ...args], { env }),
+        run(ETCDCTL, ["--endpoints", shared.address, ...args], { env }),
+        ctl([COMPAT, "--endpoints", shared.address, ...args], { env }),
       ]);
       same(their, our, `${JSON.stringify(env)} ${args.join(" ")}`);
     }
@@ -387,8 +396,8 @@ describe("CT etcdctl 3.4 and ours print the same", { skip, concurrency: false },
     meanwhile: () => Promise<void>,
     env: Record<string, string> = {},
   ): Promise<{ their: string; our: string }> {
-    const their = new Background("etcdctl", ["--endpoints", shared.address, ...args], env);
-    const our = new CtlRun([AS_34, "--endpoints", shared.address, ...args], { env });
+    const their = new Background(ETCDCTL, ["--endpoints", shared.address, ...args], env);
+    const our = new CtlRun([COMPAT, "--endpoints", shared.address, ...args], { env });
     await meanwhile();
     await Promise.all([their.until(wanted), our.until(wanted)]);
     our.interrupt();
@@ -441,7 +450,7 @@ describe("CT etcdctl 3.4 and ours print the same", { skip, concurrency: false },
     for (const input of ["", "foo\n", "\n", "watch\n", "watch --\n", "watch --foo a\n"]) {
       const [their, our] = await Promise.all([
         etcdctl(shared, ["watch", "-i"], { input }),
-        ctl([AS_34, "--endpoints", shared.address, "watch", "-i"], { input }),
+        ctl([COMPAT, "--endpoints", shared.address, "watch", "-i"], { input }),
       ]);
       // 3.5 and later begin with a small letter.
       const stderr = their.stderr.replace("Error: Error reading", "Error: error reading");
@@ -460,8 +469,8 @@ describe("CT etcdctl 3.4 and ours print the same", { skip, concurrency: false },
     }
     for (const one of [c("lock"), c("lock", "job", "--ttl=x")]) await bothRead(one);
     const keyless = (text: string): string => text.replace(/held\/[0-9a-f]+/g, "held/ID");
-    const their = new Background("etcdctl", ["--endpoints", theirs.address, "lock", "held"]);
-    const our = new CtlRun([AS_34, "--endpoints", ours.address, "lock", "held"]);
+    const their = new Background(ETCDCTL, ["--endpoints", theirs.address, "lock", "held"]);
+    const our = new CtlRun([COMPAT, "--endpoints", ours.address, "lock", "held"]);
     await Promise.all([their.until((t) => t !== ""), our.until((t) => t !== "")]);
     const theirCode = await their.end("SIGINT");
     our.interrupt();
@@ -487,8 +496,8 @@ describe("CT etcdctl 3.4 and ours print the same", { skip, concurrency: false },
       server,
     }));
     await Promise.all(runs.map(({ winner }) => winner.until((text) => text.includes("first"))));
-    const their = new Background("etcdctl", ["--endpoints", theirs.address, "elect", "-l", "e"]);
-    const our = new CtlRun([AS_34, "--endpoints", ours.address, "elect", "-l", "e"]);
+    const their = new Background(ETCDCTL, ["--endpoints", theirs.address, "elect", "-l", "e"]);
+    const our = new CtlRun([COMPAT, "--endpoints", ours.address, "elect", "-l", "e"]);
     const isSeen = (text: string): boolean => text.includes("first\n");
     await Promise.all([their.until(isSeen), our.until(isSeen)]);
     assert.equal(keyless(our.stdout), keyless(their.stdout));
@@ -512,15 +521,18 @@ describe("CT etcdctl 3.4 and ours print the same", { skip, concurrency: false },
       [{ ...endpoint, ETCDCTL_COMMAND_TIMEOUT: "soon" }, ["get", "a"]],
       [{ ...endpoint, ETCDCTL_NONSENSE: "1" }, ["get", "a"]],
       [endpoint, ["--endpoints", "127.0.0.1:1", "get", "a"]],
-      [{ ETCDCTL_API: "4" }, ["get", "a"]],
+      // Later versions of etcdctl ignore the variable.
+      ...(COMPARED_SERIES === "3.4"
+        ? [[{ ...endpoint, ETCDCTL_API: "4" }, ["get", "a"]] as const]
+        : []),
       [endpoint, ["get", "a", "--cert="]],
       [endpoint, ["get", "a", "--cacert=/no/such/file"]],
       [endpoint, ["get", "a", "--cert=/no/such/file"]],
     ] as const) {
       const all = { ETCDCTL_API: "3", ...env };
       const [their, our] = await Promise.all([
-        run("etcdctl", args, { env: all }),
-        ctl([AS_34, ...args], { env: all }),
+        run(ETCDCTL, args, { env: all }),
+        ctl([COMPAT, ...args], { env: all }),
       ]);
       same(their, our, `${JSON.stringify(env)} ${args.join(" ")}`);
     }
@@ -536,15 +548,17 @@ describe("CT etcdctl 3.4 and ours print the same", { skip, concurrency: false },
       ["compaction", "1"],
     ]) {
       const [their, our] = await Promise.all([
-        run("etcdctl", [...nowhere, ...args], { env: { ETCDCTL_API: "3" } }),
-        ctl([AS_34, ...nowhere, ...args]),
+        run(ETCDCTL, [...nowhere, ...args], { env: { ETCDCTL_API: "3" } }),
+        ctl([COMPAT, ...nowhere, ...args]),
       ]);
       same(their, our, args.join(" "));
     }
   });
 
-  test("CT-01 get --stream: a server without RangeStream → said so", async () => {
-    const etcd = await start("etcd");
+  test("CT-01 get --stream: a server without RangeStream → said so", {
+    skip: etcdBinaries("3.4").skip,
+  }, async () => {
+    const etcd = await start("etcd", { series: "3.4" });
     try {
       const { code, stderr } = await ctl(["--endpoints", etcd.address, "get", "a", "--stream"]);
       assert.equal(code, 1);

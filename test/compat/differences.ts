@@ -1,6 +1,6 @@
 /**
- * Where Holdfast answers otherwise than etcd 3.4.23 on purpose, even with `--compat 3.4`. The list
- * in docs/reference/differences.md is checked against this one.
+ * Where Holdfast deliberately answers differently from etcd 3.4.23, even with `--compat 3.4`. The
+ * list in docs/compatibility.md is checked against this one.
  */
 import type { Difference } from "./compare.ts";
 
@@ -73,6 +73,17 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
 ];
 
-export function explain(difference: Difference): string | undefined {
+export function explainFor34(difference: Difference): string | undefined {
   return KNOWN_DIFFERENCES.find((known) => known.explains?.(difference) === true)?.id;
+}
+
+/** The same for the newest etcd. */
+export function explainForNewest(difference: Difference): string | undefined {
+  const { operation, left, right, compacted } = difference;
+  // At exactly the compacted revision etcd returns the hash that it took before that compaction.
+  const isAtCompaction = operation.kind === "hashKv" && operation.request.revision === compacted;
+  if (isAtCompaction && !`${left}${right}`.includes("refused")) return "MA-06";
+  // A put in a transaction that lacks both its key and its lease.
+  const isBothMissing = /lease not found$/.test(left) && /key not found$/.test(right);
+  return operation.kind === "txn" && isBothMissing ? "TX-13" : undefined;
 }

@@ -7,14 +7,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { METHODS, TestClient } from "../harness/client.ts";
-import { hasEtcd, numberFromEnv, type Server, start, startAs34 } from "../harness/process.ts";
+import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
+import { numberFromEnv, type Server, start, startUnderTest } from "../harness/process.ts";
 import { compare, type Outcome, show } from "./compare.ts";
-import { explain } from "./differences.ts";
+import { explainFor34, explainForNewest } from "./differences.ts";
 
-const skip = hasEtcd() ? false : "etcd is not installed";
+const { skip } = etcdBinaries();
 const REQUESTS = numberFromEnv("DIFF_RUNS", 3_000);
 const SEED = numberFromEnv("SEED", 1);
 const REQUESTS_PER_SEED_MAX = 10_000;
+
+const explain = COMPARED_SERIES === "3.4" ? explainFor34 : explainForNewest;
 
 const startEtcd = (): Promise<Server> => start("etcd");
 
@@ -68,7 +71,7 @@ for (let i = 0; i < seeds; i++) {
     "TX-02 TX-03 TX-04 TX-05 TX-06 TX-07 TX-08 TX-09 TX-10 TX-11 CP-01 CP-02 LE-01 LE-03 LE-05 " +
     "WA-01 WA-02 WA-03 WA-04 WA-08 WA-09 WA-10 WA-11 MA-06 DV-05 DV-09)";
   test(name, { skip }, async (t) => {
-    await pair(startAs34, async (left, right) => {
+    await pair(startUnderTest, async (left, right) => {
       const outcome = await compare(left, right, { seed, steps, explain });
       assertEqual(seed, outcome);
       for (const [id, count] of outcome.explained) t.diagnostic(`known difference ${id}: ${count}`);

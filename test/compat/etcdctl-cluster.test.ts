@@ -1,5 +1,5 @@
 /**
- * etcdctl 3.4 as it comes from Debian on three members of etcd, then on three of Holdfast at the
+ * etcd's own etcdctl on three members of etcd, then on three of Holdfast at the
  * same addresses: the same flags give the same ids, the same history gives the same hashes, and
  * every command prints the same, times and sizes and who leads aside.
  */
@@ -9,10 +9,11 @@ import { join } from "node:path";
 import { before, describe, test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
 import { SamePlaces } from "../harness/network.ts";
 import { freePort } from "../harness/ports.ts";
 import {
-  hasEtcd,
+  compatFlags,
   type Kind,
   poll,
   run,
@@ -20,7 +21,7 @@ import {
   UNDER_TEST,
 } from "../harness/process.ts";
 
-const skip = hasEtcd() ? false : "etcd and etcdctl are not installed";
+const { etcdctl: ETCDCTL, etcdutl: ETCDUTL, skip } = etcdBinaries();
 
 /** What one cluster showed, by the name of the step. */
 interface Account {
@@ -79,7 +80,7 @@ class Teller {
   async run(args: readonly string[], at?: ClusterMember): Promise<string> {
     const endpoints = at === undefined ? this.#cluster.addresses.join(",") : at.address;
     const all = ["--endpoints", endpoints, ...args];
-    const { code, stdout, stderr } = await run("etcdctl", all, { env: { ETCDCTL_API: "3" } });
+    const { code, stdout, stderr } = await run(ETCDCTL, all);
     return `${stdout}${stderr}exit ${code}\n`;
   }
 
@@ -174,16 +175,20 @@ async function tellStatus(teller: Teller, leader: ClusterMember): Promise<void> 
   }
   const status = await teller.run(["endpoint", "status", "--cluster"], leader);
   const rows = status.split("\n").filter((line) => line.startsWith("http"));
-  assert.equal(rows.filter((row) => row.split(", ")[4] === "true").length, 1, "one leader");
   const columns = rows.map((row) => row.split(", "));
-  const shown = columns.map(([url, id, version, , , isLearner, , , , ...errors]) => {
-    return [url, id, version, isLearner, ...errors].join(", ");
+  // 3.6 added four columns before "is leader".
+  const leaderAt = COMPARED_SERIES >= "3.6" ? 8 : 4;
+  assert.equal(columns.filter((row) => row[leaderAt] === "true").length, 1, "one leader");
+  const shown = columns.map((row) => {
+    const [url, id, version = ""] = row;
+    const [, isLearner, , , , ...rest] = row.slice(leaderAt);
+    return [url, id, version.slice(0, 3), isLearner, ...rest].join(", ");
   });
   teller.printed.set("endpoint status", sortLines(shown.join("\n")));
   const health = teller.mask(await teller.run(["endpoint", "health", "--cluster"], leader));
   teller.printed.set("endpoint health", sortLines(health));
   const hashes = await teller.run(["endpoint", "hashkv", "--cluster"], leader);
-  assert.equal(new Set(hashes.match(/, \d+$/gm)).size, 1, `HashKV differs:\n${hashes}`);
+  assert.equal(new Set(hashes.match(/(, \d+)+$/gm)).size, 1, `HashKV differs:\n${hashes}`);
   teller.printed.set("endpoint hashkv", hashes);
 }
 
@@ -238,7 +243,7 @@ async function tellSnapshot(teller: Teller, cluster: Cluster): Promise<void> {
   assert.ok(member !== undefined);
   await teller.tell(["snapshot", "save", path], member);
   assert.ok(statSync(path).size > 0);
-  const status = await run("etcdctl", ["snapshot", "status", path, "-w", "json"], {
+  const status = await run(ETCDUTL, ["snapshot", "status", path, "-w", "json"], {
     env: { ETCDCTL_API: "3" },
   });
   const { revision } = JSON.parse(status.stdout) as { revision: number };
@@ -251,7 +256,7 @@ async function account(
   network: SamePlaces | undefined,
   urls: readonly string[],
 ): Promise<{ account: Account; places: SamePlaces }> {
-  const flags = kind === "holdfast" ? ["--compat", "3.4"] : [];
+  const flags = compatFlags(kind);
   const cluster = await Cluster.start(kind, {
     members: 3,
     token: "same-token",

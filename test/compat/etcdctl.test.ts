@@ -1,26 +1,26 @@
 /**
- * etcdctl 3.4 as it comes from Debian, against real etcd and Holdfast side by side: what it prints
+ * etcd's own etcdctl, against real etcd and Holdfast side by side: what it prints
  * and how it exits must be the same, ids, sizes and times aside.
  */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
+import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
 import { freePort } from "../harness/ports.ts";
 import {
   Background,
   type CommandResult,
   etcdctl,
-  hasEtcd,
   poll,
   run,
   type Server,
   start,
-  startAs34,
+  startUnderTest,
   temporaryDirectory,
 } from "../harness/process.ts";
 
-const skip = hasEtcd() ? false : "etcd and etcdctl are not installed";
+const { etcd: ETCD, etcdctl: ETCDCTL, etcdutl: ETCDUTL, skip } = etcdBinaries();
 const isLong = process.env.LONG_SUITE === "1";
 const LEASE = /[0-9a-f]{16}/;
 
@@ -107,7 +107,7 @@ const started: Background[] = [];
 
 function background(where: Place, args: readonly string[]): Background {
   const all = ["--endpoints", where.server.address, ...fill(where, args)];
-  const command = new Background("etcdctl", all, { ETCDCTL_API: "3" });
+  const command = new Background(ETCDCTL, all, { ETCDCTL_API: "3" });
   started.push(command);
   return command;
 }
@@ -127,7 +127,8 @@ async function must(where: Place, args: readonly string[]): Promise<string> {
 describe("etcdctl", { skip }, () => {
   before(async () => {
     // One after the other, so that what was started is known when the next one fails.
-    for (const begin of [() => start("etcd"), startAs34]) places.push(await place(await begin()));
+    for (const begin of [() => start("etcd"), startUnderTest])
+      places.push(await place(await begin()));
   });
   afterEach(async () => {
     // A story that failed leaves its commands running.
@@ -304,7 +305,11 @@ describe("etcdctl", { skip }, () => {
         "-w",
         "json",
       ]);
-      return { out: mask(where, stdout).replace(/"took":"[^"]*"/, "TOOK"), stderr, code };
+      return {
+        out: mask(where, stdout).replace(/"took":"[^"]*"/, "TOOK"),
+        stderr: mask(where, stderr),
+        code,
+      };
     });
     const status = await told(async (where) => {
       const text = mask(where, await must(where, ["endpoint", "status"]));
@@ -313,7 +318,7 @@ describe("etcdctl", { skip }, () => {
       columns[2] = (columns[2] ?? "").split(".").slice(0, 2).join(".");
       return columns.map((column, i) => ([3, 6, 7, 8].includes(i) ? "N" : column));
     });
-    assert.deepEqual(status.slice(0, 3), ["ENDPOINT", "MEMBER", "3.4"]);
+    assert.deepEqual(status.slice(0, 3), ["ENDPOINT", "MEMBER", COMPARED_SERIES]);
     await told(async (where) => {
       await must(where, ["endpoint", "status", "-w", "table"]);
       // Before the first lease, whose id is each server's own and part of the records.
@@ -339,17 +344,11 @@ describe("etcdctl", { skip }, () => {
         const file = join(directory, "snapshot.db");
         const saved = await etcdctl(where.server, ["snapshot", "save", file]);
         assert.equal(saved.code, 0, saved.stderr);
-        const status = await etcdctl(where.server, ["snapshot", "status", file, "-w", "json"]);
+        const status = await run(ETCDUTL, ["snapshot", "status", file, "-w", "json"]);
         assert.equal(status.code, 0, status.stderr);
         const { revision } = JSON.parse(status.stdout) as { revision: number };
         const data = join(directory, "restored");
-        const restored = await etcdctl(where.server, [
-          "snapshot",
-          "restore",
-          file,
-          "--data-dir",
-          data,
-        ]);
+        const restored = await run(ETCDUTL, ["snapshot", "restore", file, "--data-dir", data]);
         assert.equal(restored.code, 0, restored.stderr);
         const kept = await serveRestored(data);
         return { saved: mask(where, saved.stdout).replace(file, "FILE"), revision, kept };
@@ -396,7 +395,7 @@ describe("etcdctl", { skip }, () => {
 async function serveRestored(data: string): Promise<string> {
   const client = `http://127.0.0.1:${await freePort()}`;
   const peer = `http://127.0.0.1:${await freePort()}`;
-  const etcd = new Background("etcd", [
+  const etcd = new Background(ETCD, [
     ...["--data-dir", data, "--listen-client-urls", client, "--advertise-client-urls", client],
     ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", "http://localhost:2380"],
     ...["--initial-cluster", "default=http://localhost:2380", "--logger", "zap"],
@@ -405,7 +404,7 @@ async function serveRestored(data: string): Promise<string> {
     const env = { ETCDCTL_API: "3" };
     const ask = ["--endpoints", client, "get", "in-snapshot", "--print-value-only"];
     for (let attempt = 0; attempt < 5; attempt++) {
-      const answer = await run("etcdctl", ask, { env });
+      const answer = await run(ETCDCTL, ask, { env });
       if (answer.code === 0) return answer.stdout;
     }
     return `etcd did not serve the restored data:\n${etcd.stderr.slice(-2_000)}`;

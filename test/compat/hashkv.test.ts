@@ -7,7 +7,8 @@ import { test } from "node:test";
 import { MemoryBackend } from "../../src/backend/index.ts";
 import { Prng } from "../../src/base/index.ts";
 import { openStore } from "../../src/mvcc/index.ts";
-import { hasEtcd, type Server, start } from "../harness/process.ts";
+import { etcdBinaries } from "../harness/etcd-binaries.ts";
+import { type Server, start } from "../harness/process.ts";
 
 function base64(text: string): string {
   return Buffer.from(text, "latin1").toString("base64");
@@ -42,7 +43,7 @@ function randomKey(prng: Prng): string {
 }
 
 test("hashKv: random histories and compactions → etcd's value at each revision (MA-06 AP-09)", {
-  skip: hasEtcd() ? false : "etcd is not installed",
+  skip: etcdBinaries().skip,
   timeout: 120_000,
 }, async () => {
   const prng = new Prng(7);

@@ -1,6 +1,9 @@
 /**
  * The same requests to real etcd and to Holdfast, then both logs side by side: our codecs give back
  * etcd's bytes, and both logs hold the same requests, byte for byte, ids and stamps aside.
+ *
+ * Bytes are compared with 3.4, whose protobuf encoder we follow. The newest etcd orders fields
+ * differently and omits some zeros, so its requests are compared after decoding.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -23,9 +26,10 @@ import {
   STAMP_BYTES,
 } from "../../src/wire/index.ts";
 import { METHODS, TestClient } from "../harness/client.ts";
-import { hasEtcd, type Kind, type Server, start } from "../harness/process.ts";
+import { etcdBinaries, type EtcdSeries, NEWEST_SERIES } from "../harness/etcd-binaries.ts";
+import { type Kind, type Server, start } from "../harness/process.ts";
 
-const skip = hasEtcd() ? false : "etcd is not installed";
+const { skip } = etcdBinaries("3.4");
 const HEADER_FIELD = 100;
 const CLUSTER_VERSION_FIELD = 1300;
 const LEASE = 0x7fff_0000_0000_0101n;
@@ -90,8 +94,8 @@ interface Log {
 let etcd: Log;
 let holdfast: Log;
 
-async function logOf(kind: Kind): Promise<Log> {
-  const server: Server = await start(kind);
+async function logOf(kind: Kind, series: EtcdSeries = "3.4"): Promise<Log> {
+  const server: Server = await start(kind, { series });
   try {
     const client = new TestClient(server.address);
     await write(client);
@@ -203,6 +207,18 @@ test("our log: the same requests as in etcd's, in the same bytes, ids and stamps
 }, () => {
   assert.ok(etcd.bodies.length >= 18);
   assert.deepEqual(holdfast.bodies, etcd.bodies);
+});
+
+test("the newest etcd's log: decoded → the same requests as in ours (WL-03, RA-10)", {
+  skip: skip || etcdBinaries(NEWEST_SERIES).skip,
+}, async () => {
+  const operationsOf = ({ entries }: Log): unknown[] =>
+    entries
+      .filter((entry) => bodyOf(entry) !== undefined)
+      .map((entry) => decodeRaftRequest(entry.data).operation);
+  const theirs = operationsOf(await logOf("etcd", NEWEST_SERIES));
+  assert.ok(theirs.length >= 18);
+  assert.deepEqual(operationsOf(holdfast), theirs);
 });
 
 test("both logs: begin with the founding member and the empty entry of the term (RA-06, RA-07)", {

@@ -7,11 +7,12 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { type Answer, METHODS, type TestClient } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
 import type * as m from "../harness/messages.ts";
 import { freePort } from "../harness/ports.ts";
-import { hasEtcd, type Kind, poll } from "../harness/process.ts";
+import { compatFlags, type Kind, poll } from "../harness/process.ts";
 
-const skip = hasEtcd() ? false : "etcd is not installed";
+const { skip } = etcdBinaries();
 /**
  * Nothing listens there, and no server of a test is given the port. Another one each time: a URL
  * that was removed in this second would give the id that was removed.
@@ -40,7 +41,7 @@ class Side {
   }
 
   static async start(kind: Kind): Promise<Side> {
-    const flags = kind === "holdfast" ? ["--compat", "3.4"] : [];
+    const flags = compatFlags(kind);
     const cluster = await Cluster.start(kind, { members: 3, flags });
     return new Side(cluster, await cluster.leader());
   }
@@ -251,32 +252,37 @@ test(
   },
 );
 
-test("membership: what differs from etcd 3.4 on purpose (CL-02, CL-06)", options, async () => {
-  const [etcd, holdfast] = await bothTold(async (side) => {
-    const { client } = await side.cluster.leader();
-    const learner = await side.doneOnceHealthy("add learner", async () =>
-      client.call(METHODS.memberAdd, { peerUrls: [await freshUrl()], isLearner: true }),
-    );
-    const id = learner.member?.id ?? 0n;
-    const moved = { id, peerUrls: [await freshUrl()] };
-    side.note("update learner", await client.call(METHODS.memberUpdate, moved));
-    await client.must(METHODS.memberRemove, { id });
-    await side.doneOnceHealthy("add voter", async () =>
-      client.call(METHODS.memberAdd, { peerUrls: [await freshUrl()] }),
-    );
-    const second = { peerUrls: [await freshUrl()] };
-    side.note("add second voter", await client.call(METHODS.memberAdd, second));
-  });
-  const three = "follower=url-of-follower follower=url-of-follower leader=url-of-leader";
-  const added = `add learner: ok ${three} unstarted(learner)=new-url`;
-  const voter = `add voter: ok ${three} unstarted=new-url`;
-  assert.deepEqual(holdfast, [
-    added,
-    `update learner: ok ${three} unstarted(learner)=new-url`,
-    voter,
-    `add second voter: ok ${three} unstarted=new-url unstarted=new-url`,
-  ]);
-  // The consensus goes on taking it for a learner, the list does not.
-  const shownAsVoter = `update learner: ok ${three} unstarted=new-url`;
-  assert.deepEqual(etcd, [added, shownAsVoter, voter, `add second voter: ${UNHEALTHY}`]);
-});
+test(
+  "membership: updating a learner, and adding two voters in a row (CL-02, CL-06)",
+  options,
+  async () => {
+    const [etcd, holdfast] = await bothTold(async (side) => {
+      const { client } = await side.cluster.leader();
+      const learner = await side.doneOnceHealthy("add learner", async () =>
+        client.call(METHODS.memberAdd, { peerUrls: [await freshUrl()], isLearner: true }),
+      );
+      const id = learner.member?.id ?? 0n;
+      const moved = { id, peerUrls: [await freshUrl()] };
+      side.note("update learner", await client.call(METHODS.memberUpdate, moved));
+      await client.must(METHODS.memberRemove, { id });
+      await side.doneOnceHealthy("add voter", async () =>
+        client.call(METHODS.memberAdd, { peerUrls: [await freshUrl()] }),
+      );
+      const second = { peerUrls: [await freshUrl()] };
+      side.note("add second voter", await client.call(METHODS.memberAdd, second));
+    });
+    const three = "follower=url-of-follower follower=url-of-follower leader=url-of-leader";
+    const added = `add learner: ok ${three} unstarted(learner)=new-url`;
+    const voter = `add voter: ok ${three} unstarted=new-url`;
+    assert.deepEqual(holdfast, [
+      added,
+      `update learner: ok ${three} unstarted(learner)=new-url`,
+      voter,
+      `add second voter: ok ${three} unstarted=new-url unstarted=new-url`,
+    ]);
+    if (COMPARED_SERIES !== "3.4") return assert.deepEqual(etcd, holdfast);
+    // In 3.4, Raft still treats it as a learner, but the member list does not.
+    const shownAsVoter = `update learner: ok ${three} unstarted=new-url`;
+    assert.deepEqual(etcd, [added, shownAsVoter, voter, `add second voter: ${UNHEALTHY}`]);
+  },
+);

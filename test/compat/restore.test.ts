@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { runUtl } from "../../src/utl/index.ts";
+import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
 import { freePort } from "../harness/ports.ts";
 import {
   etcdctl,
@@ -14,6 +15,7 @@ import {
   temporaryDirectory,
 } from "../harness/process.ts";
 
+const { etcdutl: ETCDUTL, skip } = etcdBinaries();
 const root = temporaryDirectory("restore");
 const theirs = join(root, "theirs.db");
 let reference: State;
@@ -96,6 +98,7 @@ async function ports(): Promise<Ports> {
 }
 
 before(async () => {
+  if (skip !== false) return;
   const etcd = await start("etcd");
   try {
     await fill(etcd);
@@ -114,14 +117,16 @@ after(async () => {
   await own?.dispose();
 });
 
-test("restore: real etcd's snapshot → Holdfast has its keys, leases, revision and hash (UT-03, UT-04, DB-01, DB-04)", async () => {
+test("restore: real etcd's snapshot → Holdfast has its keys, leases, revision and hash (UT-03, UT-04, DB-01, DB-04)", {
+  skip,
+}, async () => {
   const directory = join(root, "from-etcd");
   const at = await ports();
   await restore(theirs, directory, at);
   own = await start("holdfast", {
     dataDirectory: directory,
     ports: at,
-    flags: ["--compat", "3.4"],
+    flags: ["--compat", COMPARED_SERIES],
   });
   assert.deepEqual(await stateOf(own, reference.revision), reference);
   const members = await ctl(own, "member", "list");
@@ -132,13 +137,15 @@ test("restore: real etcd's snapshot → Holdfast has its keys, leases, revision 
   own = await start("holdfast", {
     dataDirectory: directory,
     ports: at,
-    flags: ["--compat", "3.4"],
+    flags: ["--compat", COMPARED_SERIES],
   });
   assert.deepEqual((await stateOf(own, reference.revision)).hash, reference.hash);
   assert.equal((await ctl(own, "get", "new", "--print-value-only")).trim(), "1");
 });
 
-test("utl: hashkv of real etcd's snapshot → what etcd says of itself, at the newest and earlier revisions (UT-05)", async () => {
+test("utl: hashkv of real etcd's snapshot → what etcd says of itself, at the newest and earlier revisions (UT-05)", {
+  skip,
+}, async () => {
   const hashAt = async (...revision: string[]): Promise<{ hash: number; hashRevision: number }> =>
     JSON.parse((await utl("hashkv", theirs, "-w", "json", ...revision)).stdout);
   const newest = await hashAt();
@@ -148,23 +155,26 @@ test("utl: hashkv of real etcd's snapshot → what etcd says of itself, at the n
   }
 });
 
-test("restore: Holdfast's snapshot → real etcdctl restores it, real etcd has the same hash (MA-07, UT-02, SN-03)", async () => {
+test("restore: Holdfast's snapshot → real etcdctl restores it, real etcd has the same hash (MA-07, UT-02, SN-03)", {
+  skip,
+}, async () => {
   assert.ok(own !== undefined);
   const ours = join(root, "ours.db");
   await ctl(own, "snapshot", "save", ours);
   const wanted = await stateOf(own);
-  const status = await run("etcdctl", ["snapshot", "status", ours, "-w", "json"], {
+  const status = await run(ETCDUTL, ["snapshot", "status", ours, "-w", "json"], {
     env: { ETCDCTL_API: "3" },
   });
   const theirs = JSON.parse(status.stdout) as object;
   const found = JSON.parse((await utl("snapshot", "status", ours, "-w", "json")).stdout) as object;
-  // 3.4 counts the rows of all buckets as keys, later versions do not.
-  assert.deepEqual({ ...found, totalKey: 0 }, { ...theirs, totalKey: 0, version: "" });
+  // 3.4 counts the rows of all buckets as keys, and reports no version.
+  const of34 = COMPARED_SERIES === "3.4" ? { totalKey: 0, version: "" } : {};
+  assert.deepEqual({ ...found, ...of34 }, { ...theirs, ...of34 });
   const at = await ports();
   const peer = `http://127.0.0.1:${at.peer}`;
   const directory = join(root, "to-etcd");
   const restored = await run(
-    "etcdctl",
+    ETCDUTL,
     [
       ...["snapshot", "restore", ours, "--data-dir", directory, "--name", "default"],
       ...["--initial-cluster", `default=${peer}`, "--initial-advertise-peer-urls", peer],
@@ -180,7 +190,9 @@ test("restore: Holdfast's snapshot → real etcdctl restores it, real etcd has t
   }
 });
 
-test("restore: --bump-revision → the revision is raised, everything before is compacted (UT-03, UT-04)", async () => {
+test("restore: --bump-revision → the revision is raised, everything before is compacted (UT-03, UT-04)", {
+  skip,
+}, async () => {
   const directory = join(root, "bumped");
   const at = await ports();
   const bump = ["--bump-revision", "1000000", "--mark-compacted"];
@@ -206,7 +218,9 @@ test("restore: --bump-revision → the revision is raised, everything before is 
   }
 });
 
-test("restore: three members from one file → one cluster with the keys of the snapshot (UT-04, RA-06)", async () => {
+test("restore: three members from one file → one cluster with the keys of the snapshot (UT-04, RA-06)", {
+  skip,
+}, async () => {
   const members = await Promise.all(
     ["a", "b", "c"].map(async (name) => ({ name, at: await ports() })),
   );
@@ -220,7 +234,7 @@ test("restore: three members from one file → one cluster with the keys of the 
         ...["--initial-cluster", cluster, "--initial-advertise-peer-urls", peer],
       );
       assert.equal(answer.code, 0, answer.stderr);
-      const flags = ["--name", name, "--initial-cluster", cluster, "--compat", "3.4"];
+      const flags = ["--name", name, "--initial-cluster", cluster, "--compat", COMPARED_SERIES];
       return start("holdfast", { dataDirectory, ports: at, flags, isReadyAwaited: false });
     }),
   );
@@ -243,7 +257,9 @@ test("restore: three members from one file → one cluster with the keys of the 
  * The log of a restored member began with the founding entries. One that joined was sent these,
  * and nothing of the store: it came up empty and believed itself up to date.
  */
-test("restore: a member that joins the restored cluster → is sent the store (UT-04, RA-05)", async () => {
+test("restore: a member that joins the restored cluster → is sent the store (UT-04, RA-05)", {
+  skip,
+}, async () => {
   const directory = join(root, "joined");
   const at = await ports();
   await restore(theirs, directory, at);
@@ -268,7 +284,9 @@ test("restore: a member that joins the restored cluster → is sent the store (U
   }
 });
 
-test("restore: a damaged or cut file → refused, and nothing is left (UT-03, UT-04)", async () => {
+test("restore: a damaged or cut file → refused, and nothing is left (UT-03, UT-04)", {
+  skip,
+}, async () => {
   const bytes = readFileSync(theirs);
   const damaged = join(root, "damaged.db");
   const directory = join(root, "never");

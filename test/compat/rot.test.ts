@@ -8,9 +8,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
-import { hasEtcd, type Kind, poll } from "../harness/process.ts";
+import { etcdBinaries } from "../harness/etcd-binaries.ts";
+import { type Kind, poll } from "../harness/process.ts";
 
-const skip = hasEtcd() ? false : "etcd is not installed";
+const { skip } = etcdBinaries();
 const KEY = Buffer.from("colour");
 const RIGHT = Buffer.from("the sky is blue, the grass is green");
 const WRONG = Buffer.from("the sky is blue, the grass is grezn");

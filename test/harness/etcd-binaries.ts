@@ -16,6 +16,16 @@ export type EtcdSeries = "3.4" | BuiltSeries;
 
 export const NEWEST_SERIES = "3.7";
 
+/** The release that the differential tests compare with, unless a test names one. */
+export const COMPARED_SERIES: EtcdSeries = seriesFromEnvironment();
+
+function seriesFromEnvironment(): EtcdSeries {
+  const wanted = process.env.COMPARE_WITH || NEWEST_SERIES;
+  const series = (["3.4", ...BUILT_SERIES] as const).find((known) => known === wanted);
+  if (series === undefined) throw new RangeError(`COMPARE_WITH="${wanted}" is not 3.4 to 3.7`);
+  return series;
+}
+
 export interface EtcdBinaries {
   readonly series: EtcdSeries;
   /** Absolute paths. The files exist unless `skip` is set. */
@@ -45,7 +55,7 @@ export function binaryDirectory(series: BuiltSeries): string {
   return join(cache, "holdfast", "etcd", pinnedVersion(series));
 }
 
-export function etcdBinaries(series: EtcdSeries = NEWEST_SERIES): EtcdBinaries {
+export function etcdBinaries(series: EtcdSeries = COMPARED_SERIES): EtcdBinaries {
   const directory = series === "3.4" ? "/usr/bin" : binaryDirectory(series);
   const etcd = join(directory, "etcd");
   const etcdctl = join(directory, "etcdctl");

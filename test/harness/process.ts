@@ -2,13 +2,13 @@
  * Servers as processes: real etcd and Holdfast, started alike, so that a test can put the same
  * questions to both. Each gets ports of its own and a data directory that goes with it.
  */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { etcdBinaries, type EtcdSeries } from "./etcd-binaries.ts";
+import { COMPARED_SERIES, etcdBinaries, type EtcdSeries } from "./etcd-binaries.ts";
 import { freePort } from "./ports.ts";
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
@@ -273,7 +273,7 @@ export function serverCommand(
   options: { series?: EtcdSeries | undefined; root?: string | undefined } = {},
 ): { program: string; args: string[] } {
   if (kind === "holdfast") return holdfastCommand(options.root);
-  return { program: etcdBinaries(options.series ?? "3.4").etcd, args: [] };
+  return { program: etcdBinaries(options.series).etcd, args: [] };
 }
 
 function flagsFor(kind: Kind, directory: string, ports: Ports): string[] {
@@ -292,9 +292,14 @@ function flagsFor(kind: Kind, directory: string, ports: Ports): string[] {
   return flags;
 }
 
-/** Starts what is under test as etcd 3.4 answers, for comparisons with Debian's. */
-export async function startAs34(): Promise<Server> {
-  return await start(UNDER_TEST, { flags: UNDER_TEST === "etcd" ? [] : ["--compat", "3.4"] });
+/** The flags that make a server behave as the etcd release that it is compared with. */
+export function compatFlags(kind: Kind): string[] {
+  return kind === "etcd" ? [] : ["--compat", COMPARED_SERIES];
+}
+
+/** Starts the server under test, to behave as the etcd release that it is compared with. */
+export async function startUnderTest(): Promise<Server> {
+  return await start(UNDER_TEST, { flags: compatFlags(UNDER_TEST) });
 }
 
 export async function start(kind: Kind, options: StartOptions = {}): Promise<Server> {
@@ -371,7 +376,8 @@ export function etcdctl(
   args: readonly string[],
   options: { input?: string; deadlineMs?: number; series?: EtcdSeries } = {},
 ): Promise<CommandResult> {
-  const program = etcdBinaries(options.series ?? "3.4").etcdctl;
+  // A test that only needs a client also runs on a machine that has Debian's etcdctl but no Go.
+  const program = etcdBinaries(options.series ?? (hasEtcd() ? COMPARED_SERIES : "3.4")).etcdctl;
   const all = ["--endpoints", server.address, ...args];
   return run(program, all, { ...options, env: { ETCDCTL_API: "3" } });
 }
@@ -425,13 +431,9 @@ export class Background {
   }
 }
 
-/**
- * Whether real etcd and etcdctl are here; the suites that compare say so and are skipped if not.
- */
+/** Whether the etcd release to compare with is installed. */
 export function hasEtcd(): boolean {
-  return (
-    spawnSync("etcd", ["--version"]).status === 0 && spawnSync("etcdctl", []).error === undefined
-  );
+  return etcdBinaries().skip === false;
 }
 
 /** An integer from the environment, for run counts and seeds. */

@@ -54,7 +54,8 @@ function eventFields(event: WatchEvent, style: WatchStyle): string {
 function watchJson({ header, events, end }: Shown, minor: number): GoJson {
   return {
     Header: headerJson(header),
-    Events: events.map(eventJson),
+    // etcdctl 3.7 leaves an empty list nil.
+    Events: minor >= 7 && events.length === 0 ? null : events.map(eventJson),
     CompactRevision: end?.compactRevision ?? 0,
     Canceled: end !== undefined,
     Created: false,
