@@ -131,6 +131,8 @@ spec:
             - --peer-key-file=/tls/peer/tls.key
             - --peer-trusted-ca-file=/tls/peer/ca.crt
             - --peer-client-cert-auth=true
+            # A wildcard certificate matches a pod only through reverse DNS, which lags a restart.
+            - --peer-skip-client-san-verification=true
             - --quota-backend-bytes=8589934592
           ports:
             - name: client

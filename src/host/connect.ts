@@ -1,11 +1,12 @@
 import { connect as connectSocket, type Socket } from "node:net";
-import type { ConnectionOptions } from "node:tls";
+import type { ConnectionOptions, SecureContext } from "node:tls";
 import type { Connection } from "../io/index.ts";
 import { failureOf, HostError } from "./host-error.ts";
 import { parseListenUrl, serverNameOf } from "./listen-url.ts";
 import { NameLookup } from "./name-lookup.ts";
 import { SocketConnection } from "./socket-connection.ts";
 import { holdingTimers } from "./timers.ts";
+import { refuseEncryptedKey, trusting } from "./trust-store.ts";
 
 export interface ConnectOptions {
   /** For https and unixs URLs; ALPN is set to h2. */
@@ -20,9 +21,22 @@ const CONNECT_TIMEOUT_MS = 5_000;
 /** Shared, since all clients of a process wait for the same few look-ups of the system. */
 const names = new NameLookup();
 
-/** Loaded when it is wanted: it is a third of what a short command over plain TCP would cost. */
-function connectTls(options: ConnectionOptions): Socket {
-  return process.getBuiltinModule("node:tls").connect(options);
+/** Building a context parses every trusted certificate, so it is done once per set of options. */
+const contexts = new WeakMap<ConnectionOptions, SecureContext>();
+const NO_OPTIONS: ConnectionOptions = {};
+
+function connectTls(where: ConnectionOptions, options: ConnectionOptions = NO_OPTIONS): Socket {
+  // Loaded on demand: it would be a third of the time of a short command over plain TCP.
+  const tls = process.getBuiltinModule("node:tls");
+  let secureContext = contexts.get(options);
+  if (secureContext === undefined) {
+    const { key, ca, rejectUnauthorized } = options;
+    if (typeof key === "string" || Buffer.isBuffer(key)) refuseEncryptedKey(key, "the private key");
+    const trust = rejectUnauthorized === false ? {} : trusting(ca, tls.rootCertificates);
+    secureContext = tls.createSecureContext({ ...options, ...trust });
+    contexts.set(options, secureContext);
+  }
+  return tls.connect({ ...where, ALPNProtocols: ["h2"], ...options, secureContext });
 }
 
 /**
@@ -39,14 +53,14 @@ export function connect(
       ? { path: address.path }
       : { host: address.host, port: address.port, lookup: names.lookup };
   const socket: Socket = address.isTls
-    ? connectTls({ ...where, ...serverNameOf(address), ALPNProtocols: ["h2"], ...options.tls })
+    ? connectTls({ ...where, ...serverNameOf(address) }, options.tls)
     : connectSocket({ ...where, noDelay: true });
   return new Promise((resolve, reject) => {
     const timeoutMs = options.timeoutMs ?? CONNECT_TIMEOUT_MS;
-    const tooLong = (): void => fail(new Error(`no answer within ${timeoutMs} ms`));
+    const tooLong = (): void => fail(new Error(`no response within ${timeoutMs} ms`));
     const limit = holdingTimers.after(timeoutMs, tooLong);
     const { signal } = options;
-    const giveUp = (): void => fail(new Error("given up"));
+    const giveUp = (): void => fail(new Error("aborted"));
     const fail = (error: Error): void => {
       limit.cancel();
       signal?.removeEventListener("abort", giveUp);

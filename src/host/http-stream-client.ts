@@ -2,8 +2,9 @@
 import type { ClientRequest, ClientRequestArgs, IncomingMessage } from "node:http";
 import { connect as connectSocket, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, type TLSSocket } from "node:tls";
 import type { HttpClient, HttpClientRequest, HttpClientResponse } from "../io/index.ts";
+import { isValidForHost } from "./certificate-names.ts";
 import { HostError } from "./host-error.ts";
 import { failed, IncomingBody, joinHeaders } from "./http-body.ts";
 import { type ListenAddress, parseListenUrl, serverNameOf } from "./listen-url.ts";
@@ -16,6 +17,8 @@ export interface HttpClientOptions {
   readonly tls?: TlsMaterial;
   /** The other side's certificate is not checked: it signed it itself (--peer-auto-tls). */
   readonly isUnverified?: boolean;
+  /** The name that a server's certificate must have, instead of the host in its URL. */
+  readonly serverName?: string | undefined;
 }
 
 const KEEP_ALIVE_DELAY_MS = 10_000;
@@ -101,7 +104,7 @@ class PeerAgent extends Agent {
       address.kind === "unix"
         ? { path: address.path }
         : { host: address.host, port: address.port, lookup };
-    const { tls, isUnverified } = this.#options;
+    const { tls, isUnverified, serverName } = this.#options;
     if (!address.isTls) return connected(connectSocket(where), "connect", timeoutMs);
     if (tls === undefined && isUnverified !== true) {
       throw new HostError(
@@ -110,17 +113,36 @@ class PeerAgent extends Agent {
     }
     await tls?.refresh();
     const socket = connectTls({
-      ...tls?.context,
+      ...(tls && { secureContext: tls.clientContext }),
       ...where,
       ...serverNameOf(address),
       rejectUnauthorized: isUnverified !== true,
+      // Node's check accepts a common name and partial wildcards. Go's follows the handshake.
+      ...(address.kind === "tcp" && { checkServerIdentity: () => undefined }),
     });
     await connected(socket, "secureConnect", timeoutMs);
-    const refusal = isUnverified === true ? undefined : tls?.refusalOfServer(socket);
+    if (tls === undefined || isUnverified === true) return socket;
+    const host = address.kind === "tcp" ? (serverName ?? address.host) : undefined;
+    const refusal = refusalOfServer(socket, tls, host);
     if (refusal === undefined) return socket;
     socket.destroy();
     throw new HostError(`${address.url}: ${refusal}`);
   }
+}
+
+/** Why a server whose chain was verified is still not the right one, or undefined. */
+function refusalOfServer(
+  socket: TLSSocket,
+  tls: TlsMaterial,
+  host: string | undefined,
+): string | undefined {
+  const leaf = socket.getPeerX509Certificate();
+  if (leaf === undefined) return "server didn't provide a certificate";
+  if (host !== undefined && !isValidForHost(leaf, host)) {
+    const names = leaf.subjectAltName ?? "no subject alternative name";
+    return `certificate is not valid for ${host}: it has ${names}`;
+  }
+  return tls.disallowedName(leaf);
 }
 
 function connected(socket: Socket, event: string, timeoutMs: number): Promise<Socket> {

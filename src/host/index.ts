@@ -12,7 +12,7 @@ export { explainFileError } from "./file-error.ts";
 export { failureOf, HostError } from "./host-error.ts";
 export { type HttpClientOptions, openHttpClient } from "./http-stream-client.ts";
 export { listen, type ListenOptions } from "./listen.ts";
-export { type ListenAddress, parseListenUrl } from "./listen-url.ts";
+export { boundHost, type ListenAddress, parseListenUrl } from "./listen-url.ts";
 export { type HostLogger, LOG_LEVELS, type LogOptions, openLog } from "./log.ts";
 export {
   checkMemberAccess,

@@ -23,17 +23,26 @@ export function parseListenUrl(url: string): ListenAddress {
   const match = URL_FORM.exec(url);
   if (match === null) {
     throw new HostError(
-      `URL "${url}" is not understood: it must begin with http://, https://, unix:// or unixs://`,
+      `URL "${url}" is invalid: it must begin with http://, https://, unix:// or unixs://`,
     );
   }
   const scheme = match[1] as string;
   const rest = match[2] as string;
   const isTls = scheme.endsWith("s");
   if (scheme.startsWith("unix")) {
-    if (rest === "") throw new HostError(`URL "${url}" names no socket file`);
+    if (rest === "") throw new HostError(`URL "${url}" has no socket path`);
     return { kind: "unix", url, isTls, path: rest };
   }
   return { kind: "tcp", url, isTls, ...splitAuthority(url, rest) };
+}
+
+/**
+ * The address that a host binds, as in Go: every wildcard is "::" and covers IPv4 and IPv6, and
+ * localhost is its IPv4 address.
+ */
+export function boundHost(host: string): string {
+  if (host === "" || host === "0.0.0.0" || /^[0:]+:[0:]*$/.test(host)) return "::";
+  return host === "localhost" ? "127.0.0.1" : host;
 }
 
 function splitAuthority(url: string, rest: string): { host: string; port: number } {

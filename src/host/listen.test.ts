@@ -429,3 +429,17 @@ test("connection: a reader that stops → write tells to wait, drain follows whe
   assert.equal(connection.bufferedBytes, 0);
   socket.destroy();
 });
+
+test("listen: two names for one address → one socket serves both URLs", async (t) => {
+  const options = { gate: new ConnectionGate(9), logger: quiet };
+  const [probe] = await listen({ ...options, urls: ["http://127.0.0.1:0"] });
+  const port = new URL(probe?.url ?? "").port;
+  await probe?.close();
+  const urls = [`http://localhost:${port}`, `http://127.0.0.1:${port}`];
+  const listeners = await listen({ ...options, urls });
+  t.after(() => Promise.all(listeners.map((listener) => listener.close())));
+  assert.deepEqual(
+    listeners.map((listener) => listener.url),
+    urls,
+  );
+});

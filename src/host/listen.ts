@@ -7,16 +7,16 @@
  */
 import { rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
-import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
 import type { Connection, HttpHandler, HttpStreamHandler, Listener, Logger } from "../io/index.ts";
 import { type ConnectionGate } from "./connection-gate.ts";
 import { failureOf, HostError } from "./host-error.ts";
 import type { AcceptedServer } from "./accepted-server.ts";
 import { HttpStreamServer } from "./http-stream-server.ts";
 import { Http1Server } from "./http1.ts";
-import { type ListenAddress, parseListenUrl } from "./listen-url.ts";
+import { boundHost, type ListenAddress, parseListenUrl } from "./listen-url.ts";
 import { sniff } from "./sniff.ts";
 import { SocketConnection } from "./socket-connection.ts";
+import { acceptTls } from "./tls-handshake.ts";
 import { type TlsMaterial } from "./tls-material.ts";
 
 /** As etcd's (FR-12). Also bounds the wait for the first bytes of a connection. */
@@ -65,7 +65,7 @@ export async function listen(options: ListenOptions): Promise<Listener[]> {
     for (const place of placesOf(options.urls)) {
       if (place.isTls && options.tls === undefined) {
         throw new HostError(
-          `${place.urls.join(", ")}: a TLS listener needs --cert-file and --key-file, or --auto-tls (TL-06)`,
+          `${place.urls.join(", ")}: a TLS listener needs --cert-file and --key-file, or --auto-tls`,
         );
       }
       listeners.push(...(await front.bind(place)));
@@ -83,7 +83,7 @@ function placesOf(urls: readonly string[]): Place[] {
   let unnamed = 0;
   for (const url of urls) {
     const address = parseListenUrl(url);
-    let key = address.kind === "unix" ? address.path : `${address.host}:${address.port}`;
+    let key = address.kind === "unix" ? address.path : `${boundHost(address.host)}:${address.port}`;
     // Port 0 asks for a port of its own each time.
     if (address.kind === "tcp" && address.port === 0) key += `#${unnamed++}`;
     const place = places.get(key) ?? { address, urls: [], isPlain: false, isTls: false };
@@ -99,47 +99,15 @@ function placesOf(urls: readonly string[]): Place[] {
 class Front {
   readonly #options: ListenOptions;
   readonly #http1: AcceptedServer | undefined;
-  readonly #tls: TlsServer | undefined;
-  #tlsGeneration = 0;
-  /** Of sockets under a handshake: one that was cut no longer knows. */
-  readonly #addresses = new WeakMap<object, string | undefined>();
   #boundCount = 0;
 
   constructor(options: ListenOptions) {
     this.#options = options;
-    const { http, streams, logger, tls, httpBodyBytesMax: bodyBytesMax } = options;
+    const { http, streams, logger, httpBodyBytesMax: bodyBytesMax } = options;
     const headersTimeoutMs = options.headersTimeoutMs ?? HEADERS_TIMEOUT_MS;
     if (streams) this.#http1 = new HttpStreamServer(streams, { headersTimeoutMs, logger }).server;
     else if (http)
       this.#http1 = new Http1Server(http, { headersTimeoutMs, bodyBytesMax, logger }).server;
-    if (tls) this.#tls = this.#tlsServer(tls);
-  }
-
-  #tlsServer(material: TlsMaterial): TlsServer {
-    const { onConnection, logger } = this.#options;
-    const hasHttp1 = this.#http1 !== undefined;
-    const server = createTlsServer({
-      ALPNProtocols: [...(onConnection ? ["h2"] : []), ...(hasHttp1 ? ["http/1.1"] : [])],
-      requestCert: material.asksForCertificate,
-      rejectUnauthorized: material.asksForCertificate,
-      handshakeTimeout: this.#options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
-    });
-    server.on("secureConnection", (socket) => {
-      socket.on("error", ignore);
-      const refusal = material.refusal(socket);
-      if (refusal === undefined) return this.#sniff(socket, false);
-      logger.warn("rejected connection", { "remote-addr": socket.remoteAddress, error: refusal });
-      socket.destroy();
-    });
-    server.on("tlsClientError", (error, socket) => {
-      logger.warn("rejected connection", {
-        "remote-addr": socket.remoteAddress ?? this.#addresses.get(parentOf(socket)),
-        // Of a certificate that was refused it says why. OpenSSL ends its texts with a newline.
-        error: socket.authorizationError ?? error.message.trimEnd(),
-      });
-      socket.destroy();
-    });
-    return server;
   }
 
   async bind(place: Place): Promise<Listener[]> {
@@ -171,18 +139,14 @@ class Front {
   }
 
   async #secure(socket: Socket): Promise<void> {
-    const material = this.#options.tls as TlsMaterial;
-    const server = this.#tls as TlsServer;
-    socket.on("error", ignore);
-    this.#addresses.set(socket, socket.remoteAddress);
-    await material.refresh();
-    if (socket.destroyed) return;
-    socket.off("error", ignore);
-    if (this.#tlsGeneration !== material.generation) {
-      server.setSecureContext(material.context);
-      this.#tlsGeneration = material.generation;
-    }
-    server.emit("connection", socket);
+    const { tls, onConnection, logger, handshakeTimeoutMs } = this.#options;
+    const secured = await acceptTls(socket, {
+      material: tls as TlsMaterial,
+      alpnProtocols: [...(onConnection ? ["h2"] : []), ...(this.#http1 ? ["http/1.1"] : [])],
+      timeoutMs: handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
+      logger,
+    });
+    if (secured !== undefined) this.#sniff(secured, false);
   }
 
   #sniff(socket: Socket, mayBeTls: boolean): void {
@@ -210,11 +174,6 @@ class Front {
     this.#http1?.closeIdle();
     this.#http1?.close();
   }
-}
-
-/** The socket under a TLS socket, which Node keeps but does not declare; else the socket itself. */
-function parentOf(socket: Socket): object {
-  return (socket as { readonly _parent?: object })._parent ?? socket;
 }
 
 /** One per URL; the socket closes with the last of them. */
@@ -245,12 +204,8 @@ async function bindServer(server: Server, place: Place, reusePort: boolean): Pro
     return start(server, address.url, { path: address.path });
   }
   const port = address.port;
-  const isEverywhere = address.host === "0.0.0.0" || address.host === "";
-  if (!isEverywhere) {
-    // Go's listener prefers IPv4 for this name, and clients of etcd count on it.
-    const host = address.host === "localhost" ? "127.0.0.1" : address.host;
-    return start(server, address.url, { host, port, reusePort });
-  }
+  const host = boundHost(address.host);
+  if (host !== "::") return start(server, address.url, { host, port, reusePort });
   try {
     // As Go does: every interface means both IPv4 and IPv6 where there is IPv6.
     await start(server, address.url, { host: "::", port, reusePort });
@@ -282,11 +237,11 @@ function reasonOf(error: NodeJS.ErrnoException): string {
     case "EADDRINUSE":
       return "the address is already in use by another process";
     case "EADDRNOTAVAIL":
-      return "the address does not belong to this machine";
+      return "the address is not assigned to any interface of this machine";
     case "EACCES":
       return "permission denied";
     case "ENOTFOUND":
-      return "the host name is not known";
+      return "the host name cannot be resolved";
     default:
       return failureOf(error);
   }
@@ -307,6 +262,3 @@ async function removeStaleSocket(path: string, url: string): Promise<void> {
   }
   if (code === "ECONNREFUSED") rmSync(path, { force: true });
 }
-
-/** The close event that follows is enough. */
-function ignore(): void {}

@@ -42,7 +42,7 @@ export class NameLookup {
   async #answer(name: string, options: LookupOptions, callback: Callback): Promise<void> {
     let found: readonly LookupAddress[];
     try {
-      found = await this.#addresses(name);
+      found = await this.addresses(name);
     } catch (error) {
       return callback(error as NodeJS.ErrnoException, "");
     }
@@ -53,7 +53,8 @@ export class NameLookup {
     else callback(null, first.address, first.family);
   }
 
-  #addresses(name: string): Promise<readonly LookupAddress[]> {
+  /** All addresses of `name`. Rejects if it has none. */
+  addresses(name: string): Promise<readonly LookupAddress[]> {
     const running = this.#running.get(name) ?? this.#begin(name);
     const known = this.#known.get(name);
     if (known === undefined) return running;

@@ -2,10 +2,11 @@
  * Self-signed certificates for `--auto-tls` (TL-05): ECDSA on P-256, SHA-256, made with node:crypto
  * and a hand-written DER encoding (RFC 5280), kept in `cert.pem` and `key.pem` of a directory.
  */
-import { generateKeyPairSync, randomBytes, sign } from "node:crypto";
+import { generateKeyPairSync, randomBytes, sign, X509Certificate } from "node:crypto";
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
+import type { Logger } from "../io/index.ts";
 import { der, derOid, derPositive, derSequence, derTime, DerTag, writePem } from "./der.ts";
 
 const OID = {
@@ -18,6 +19,8 @@ const OID = {
   serverAuth: "1.3.6.1.5.5.7.3.1",
   clientAuth: "1.3.6.1.5.5.7.3.2",
 } as const;
+
+const RENEWAL_MARGIN_MS = 2 * 3_600_000;
 
 const CONTEXT_CONSTRUCTED = 0xa0;
 const CONTEXT_PRIMITIVE = 0x80;
@@ -101,24 +104,39 @@ export function makeSelfSigned(options: SelfSignedOptions): { cert: string; key:
   };
 }
 
-/** The pair kept in `directory`, made at the first call. It is not renewed by itself (TL-05). */
+/**
+ * The key pair in `directory`, generated if it is missing or about to expire. Clients may have
+ * pinned the certificate, so it is not renewed any earlier. Call it at least once an hour.
+ */
 export async function keepSelfSigned(
   directory: string,
-  options: SelfSignedOptions,
+  options: SelfSignedOptions & { readonly logger?: Logger },
 ): Promise<CertificateFiles> {
   const files = { certFile: join(directory, "cert.pem"), keyFile: join(directory, "key.pem") };
   try {
-    await Promise.all([readFile(files.certFile), readFile(files.keyFile)]);
-    return files;
+    const [cert] = await Promise.all([readFile(files.certFile), readFile(files.keyFile)]);
+    if (!expiresBefore(cert, options.now.getTime() + RENEWAL_MARGIN_MS)) return files;
+    options.logger?.warn("self-signed certificate has expired or is about to; renewing it", {
+      "cert-file": files.certFile,
+    });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
   await mkdir(directory, { recursive: true, mode: 0o700 });
   const { cert, key } = makeSelfSigned(options);
-  // The certificate last: a crash in between leaves a key alone, which the next start replaces.
+  // The certificate last: after a crash in between, the next start generates both again.
   await writeWhole(files.keyFile, key);
   await writeWhole(files.certFile, cert);
   return files;
+}
+
+function expiresBefore(pem: Buffer, timeMs: number): boolean {
+  try {
+    return Date.parse(new X509Certificate(pem).validTo) < timeMs;
+  } catch {
+    // A damaged file is left alone. Loading it reports the damage with the file's name.
+    return false;
+  }
 }
 
 async function writeWhole(path: string, text: string): Promise<void> {

@@ -1,93 +1,130 @@
 /**
- * What a TLS listener shows and asks for, kept up to date with its files.
+ * A certificate, its key, the trusted CAs and the revocation list, kept up to date with their
+ * files.
  *
- * Before each handshake the files are looked at (one stat each, off the event loop, shared by the
- * handshakes that arrive meanwhile) and read again when one has changed: certificate, key, CA
- * bundle and revocation list alike (TL-01, TL-02). A slow disk delays a handshake by
- * REFRESH_WAIT_MS_MAX at most; it then goes on with what was read last. Files that do not fit
- * together, as in the middle of a rotation, leave the last good ones in use and are told once.
- *
- * No DNS on this path (TL-03): the caller's certificate is judged by its chain, the revocation list
- * and the allowed names alone, never by a look-up of its address.
+ * Before each handshake the files are checked with one asynchronous stat each, shared by concurrent
+ * handshakes, and reloaded if one has changed (TL-01, TL-02). Files that do not match, as in the
+ * middle of a rotation, are reported once and leave the last good ones in use.
  */
-import { X509Certificate } from "node:crypto";
+import { constants, X509Certificate } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";
-import { isIP } from "node:net";
-import { createSecureContext, type SecureContextOptions, type TLSSocket } from "node:tls";
+import {
+  createSecureContext,
+  type SecureContext,
+  type SecureContextOptions,
+  type TLSSocket,
+} from "node:tls";
 import type { Logger } from "../io/index.ts";
+import { warnOfExpiry } from "./certificate-expiry.ts";
+import { commonNameOf, isValidForHost } from "./certificate-names.ts";
+import { readPem } from "./der.ts";
 import { failureOf, HostError } from "./host-error.ts";
 import { readRevokedSerials, serialKey } from "./revocations.ts";
-import { opensslCiphers, tlsVersion } from "./tls-names.ts";
+import { protocolOptions, type TlsProtocol } from "./tls-names.ts";
+import { refuseEncryptedKey, trusting } from "./trust-store.ts";
 
-/** What a handshake waits for a look at the files. Beyond: the material read last is used. */
+/** How long a handshake waits for a slow disk before it uses the files that were read last. */
 const REFRESH_WAIT_MS_MAX = 250;
 
-export interface TlsOptions {
+export interface TlsOptions extends TlsProtocol {
   readonly certFile: string;
   readonly keyFile: string;
-  /** Signs the certificates of clients. With it every client must show one. */
+  /** Every certificate in it is a trust anchor. If set, clients must present a certificate. */
   readonly trustedCaFile?: string;
+  /** Require client certificates; without `trustedCaFile`, from the system's trust store. */
   readonly clientCertAuth?: boolean;
   readonly crlFile?: string;
-  /** Clients' certificates must be good for one of these; never both lists. */
+  /** The other side's certificate must match one of these. At most one list may be set. */
   readonly allowedCommonNames?: readonly string[];
   readonly allowedHostnames?: readonly string[];
-  /** Go's names. */
-  readonly cipherSuites?: readonly string[];
-  /** "TLS1.2", "TLS1.3" or "". */
-  readonly minVersion?: string;
-  readonly maxVersion?: string;
+  /** Check a client's source address against its certificate, as etcd does for peers (TL-03). */
+  readonly checksClientAddress?: boolean;
 }
 
 interface Loaded {
   readonly stamp: string;
-  readonly context: SecureContextOptions;
+  /** Without the trusted CAs. */
+  readonly identity: SecureContextOptions;
+  readonly ca: Buffer | undefined;
+  readonly chain: readonly X509Certificate[];
+  readonly anchors: readonly X509Certificate[];
   readonly revokedSerials: ReadonlySet<string>;
-  readonly expiresAtMs: number;
+  /** Built at the first use, since loading the system's trust store takes a while. */
+  serverContext?: SecureContext;
+  clientContext?: SecureContext;
 }
 
 export class TlsMaterial {
   readonly asksForCertificate: boolean;
+  readonly checksClientAddress: boolean;
   readonly #options: TlsOptions;
   readonly #logger: Logger;
-  readonly #fixed: SecureContextOptions;
+  readonly #protocol: SecureContextOptions;
   #loaded: Loaded;
-  /** Bumped whenever new files came into use. */
-  generation = 1;
   #refreshing: Promise<void> | undefined;
-  /** What was told last of files that cannot be used, and of which. */
-  #told = "";
+  /** The last reload failure that was logged, so that it is not logged at every handshake. */
+  #loggedFailure = "";
 
   private constructor(
     options: TlsOptions,
     logger: Logger,
-    fixed: SecureContextOptions,
+    protocol: SecureContextOptions,
     loaded: Loaded,
   ) {
     this.#options = options;
     this.#logger = logger;
-    this.#fixed = fixed;
+    this.#protocol = protocol;
     this.#loaded = loaded;
-    this.asksForCertificate = needsClientCertificate(options);
+    this.asksForCertificate = options.clientCertAuth === true || loaded.ca !== undefined;
+    this.checksClientAddress = options.checksClientAddress === true;
   }
 
-  /** Reads everything once. Throws HostError naming the flag's file that is wrong. */
+  /** Reads all files once. Throws HostError naming the file that is wrong. */
   static async load(options: TlsOptions, logger: Logger): Promise<TlsMaterial> {
-    const fixed = fixedOptions(options);
-    const loaded = await load(options, fixed, await stampOf(options));
-    return new TlsMaterial(options, logger, fixed, loaded);
+    const { allowedCommonNames = [], allowedHostnames = [] } = options;
+    if (allowedCommonNames.length > 0 && allowedHostnames.length > 0) {
+      throw new HostError("allowed common names and allowed hostnames are mutually exclusive");
+    }
+    const protocol = protocolOptions(options, logger);
+    const loaded = await load(options, protocol, await stampOf(options));
+    return new TlsMaterial(options, logger, protocol, loaded);
   }
 
-  get context(): SecureContextOptions {
-    return this.#loaded.context;
+  /** For accepted connections. */
+  get serverContext(): SecureContext {
+    const loaded = this.#loaded;
+    // A resumed session has no certificate chain, so it would escape the revocation check.
+    const secureOptions = this.#options.crlFile ? constants.SSL_OP_NO_TICKET : 0;
+    loaded.serverContext ??= createSecureContext({
+      ...loaded.identity,
+      ...(this.asksForCertificate && trusting(loaded.ca)),
+      secureOptions,
+      honorCipherOrder: true,
+      sessionIdContext: "holdfast",
+    });
+    return loaded.serverContext;
   }
 
-  /** When the certificate that is shown ends, Unix milliseconds. */
+  /** For dialed connections. */
+  get clientContext(): SecureContext {
+    const loaded = this.#loaded;
+    loaded.clientContext ??= createSecureContext({ ...loaded.identity, ...trusting(loaded.ca) });
+    return loaded.clientContext;
+  }
+
+  /** When our own certificate expires, in Unix milliseconds. */
   get expiresAtMs(): number {
-    return this.#loaded.expiresAtMs;
+    return Date.parse((this.#loaded.chain[0] as X509Certificate).validTo);
   }
 
-  /** Resolves when the files were looked at, or that takes too long. Never rejects. */
+  /** Logs a warning for each certificate in the files that has expired or soon will. */
+  warnOfExpiry(nowMs: number): void {
+    const { certFile, trustedCaFile = "" } = this.#options;
+    for (const own of this.#loaded.chain) warnOfExpiry(own, certFile, nowMs, this.#logger);
+    for (const ca of this.#loaded.anchors) warnOfExpiry(ca, trustedCaFile, nowMs, this.#logger);
+  }
+
+  /** Reloads the files if they have changed, waiting only briefly. Never rejects. */
   async refresh(): Promise<void> {
     this.#refreshing ??= this.#reload().finally(() => {
       this.#refreshing = undefined;
@@ -104,79 +141,50 @@ export class TlsMaterial {
     let stamp = "";
     try {
       stamp = await stampOf(this.#options);
-      if (stamp === this.#loaded.stamp) {
-        this.#told = "";
-        return;
+      if (stamp !== this.#loaded.stamp) {
+        this.#loaded = await load(this.#options, this.#protocol, stamp);
+        this.#logger.info("reloaded TLS files", { "cert-file": this.#options.certFile });
+        this.warnOfExpiry(Date.now());
       }
-      this.#loaded = await load(this.#options, this.#fixed, stamp);
-      this.generation += 1;
-      this.#told = "";
-      this.#logger.info("TLS files changed and are in use", {
-        "cert-file": this.#options.certFile,
-      });
+      this.#loggedFailure = "";
     } catch (error) {
       const { message } = error as Error;
-      const told = `${stamp} ${message}`;
-      if (told === this.#told) return;
-      this.#told = told;
-      this.#logger.error("TLS files changed but cannot be used; the former ones stay in use", {
+      const failure = `${stamp} ${message}`;
+      if (failure === this.#loggedFailure) return;
+      this.#loggedFailure = failure;
+      this.#logger.error("TLS files changed but cannot be used; keeping the previous ones", {
         error: message,
       });
     }
   }
 
-  /** Why the client of a finished handshake is not welcome; undefined when it is. */
-  refusal(socket: TLSSocket): string | undefined {
-    if (!this.asksForCertificate) return undefined;
-    const leaf = socket.getPeerX509Certificate();
-    if (leaf === undefined) return "no client certificate";
-    for (let at: X509Certificate | undefined = leaf; at; at = issuerOf(at)) {
-      if (this.#loaded.revokedSerials.has(serialKey(at.serialNumber))) {
-        return `certificate serial ${at.serialNumber} is revoked`;
-      }
-    }
-    return this.#unwelcomeName(leaf);
+  /** Says which of the presented certificates is revoked, or returns undefined. */
+  revocationIn(chain: readonly X509Certificate[]): string | undefined {
+    const { revokedSerials } = this.#loaded;
+    const revoked = chain.find(({ serialNumber }) => revokedSerials.has(serialKey(serialNumber)));
+    return revoked && `certificate serial ${revoked.serialNumber} is revoked`;
   }
 
-  /** Why the server of a finished handshake that we began is not the right one. */
-  refusalOfServer(socket: TLSSocket): string | undefined {
-    const leaf = socket.getPeerX509Certificate();
-    return leaf === undefined ? "no server certificate" : this.#unwelcomeName(leaf);
-  }
-
-  #unwelcomeName(leaf: X509Certificate): string | undefined {
-    const { allowedCommonNames = [], allowedHostnames = [] } = this.#options;
-    if (allowedCommonNames.length > 0 && !allowedCommonNames.some((name) => hasName(leaf, name))) {
-      return "certificate common name is not allowed";
+  /** Says why the allowed names exclude the other side's certificate, or returns undefined. */
+  disallowedName(leaf: X509Certificate): string | undefined {
+    const { allowedCommonNames: commonNames = [], allowedHostnames: hosts = [] } = this.#options;
+    if (commonNames.length > 0 && !commonNames.includes(commonNameOf(leaf))) {
+      return `certificate common name is not allowed: ${commonNameOf(leaf)}`;
     }
-    if (allowedHostnames.length > 0 && !allowedHostnames.some((name) => isGoodFor(leaf, name))) {
-      return "certificate is not good for an allowed hostname";
+    if (hosts.length > 0 && !hosts.some((host) => isValidForHost(leaf, host))) {
+      return `certificate is not valid for an allowed hostname (${hosts.join(", ")})`;
     }
     return undefined;
   }
 }
 
-function needsClientCertificate(options: TlsOptions): boolean {
-  return options.clientCertAuth === true || (options.trustedCaFile ?? "") !== "";
-}
-
-function fixedOptions(options: TlsOptions): SecureContextOptions {
-  const minVersion = tlsVersion("tls-min-version", options.minVersion ?? "") ?? "TLSv1.2";
-  const maxVersion = tlsVersion("tls-max-version", options.maxVersion ?? "") ?? "TLSv1.3";
-  if (minVersion > maxVersion) {
-    throw new HostError("--tls-min-version must not be above --tls-max-version");
+/** The certificates that the other side sent, leaf first. Node yields the chain only once. */
+export function presentedChain(socket: TLSSocket): X509Certificate[] {
+  const chain: X509Certificate[] = [];
+  for (let at = socket.getPeerX509Certificate(); at !== undefined; at = at.issuerCertificate) {
+    chain.push(at);
   }
-  if (
-    (options.allowedCommonNames ?? []).length > 0 &&
-    (options.allowedHostnames ?? []).length > 0
-  ) {
-    throw new HostError("allowed common names and allowed hostnames exclude each other (TL-04)");
-  }
-  const ciphers = opensslCiphers(options.cipherSuites ?? []);
-  if (ciphers !== "" && minVersion === "TLSv1.3") {
-    throw new HostError("--cipher-suites cannot be chosen when --tls-min-version is TLS1.3");
-  }
-  return { minVersion, maxVersion, ...(ciphers === "" ? {} : { ciphers }) };
+  return chain;
 }
 
 function pathsOf(options: TlsOptions): string[] {
@@ -184,17 +192,19 @@ function pathsOf(options: TlsOptions): string[] {
   return [certFile, keyFile, trustedCaFile, crlFile];
 }
 
-/** Changes whenever one of the files does: through a link too, and when it is replaced. */
+function unreadable(path: string): (error: unknown) => never {
+  return (error) => {
+    throw new HostError(`TLS file ${path} cannot be read: ${failureOf(error)}`, error);
+  };
+}
+
+/** Changes whenever one of the files is modified or replaced, also behind a symbolic link. */
 async function stampOf(options: TlsOptions): Promise<string> {
   const stamps = await Promise.all(
     pathsOf(options).map(async (path) => {
       if (path === "") return "";
-      const { ino, size, mtimeNs, ctimeNs } = await stat(path, { bigint: true }).catch(
-        (error: unknown) => {
-          throw new HostError(`TLS file ${path} cannot be read: ${failureOf(error)}`, error);
-        },
-      );
-      return `${ino}.${size}.${mtimeNs}.${ctimeNs}`;
+      const file = await stat(path, { bigint: true }).catch(unreadable(path));
+      return `${file.ino}.${file.size}.${file.mtimeNs}.${file.ctimeNs}`;
     }),
   );
   return stamps.join("/");
@@ -202,29 +212,30 @@ async function stampOf(options: TlsOptions): Promise<string> {
 
 async function load(
   options: TlsOptions,
-  fixed: SecureContextOptions,
+  protocol: SecureContextOptions,
   stamp: string,
 ): Promise<Loaded> {
+  const { certFile, keyFile, trustedCaFile, crlFile } = options;
   const [cert, key, ca, crl] = (await Promise.all(
-    pathsOf(options).map(async (path) => {
-      if (path === "") return undefined;
-      return readFile(path).catch((error: unknown) => {
-        throw new HostError(`TLS file ${path} cannot be read: ${failureOf(error)}`, error);
-      });
-    }),
+    pathsOf(options).map(async (path) =>
+      path === "" ? undefined : await readFile(path).catch(unreadable(path)),
+    ),
   )) as [Buffer, Buffer, Buffer | undefined, Buffer | undefined];
-  const context: SecureContextOptions = { ...fixed, cert, key, ...(ca ? { ca } : {}) };
-  const expiresAtMs = attempt(`certificate ${options.certFile}`, () =>
-    Date.parse(new X509Certificate(cert).validTo),
-  );
-  if (ca) attempt(`CA bundle ${options.trustedCaFile}`, () => new X509Certificate(ca));
-  attempt(`certificate ${options.certFile} with key ${options.keyFile}`, () =>
-    createSecureContext(context),
-  );
+  refuseEncryptedKey(key, `the private key ${keyFile}`);
+  const identity: SecureContextOptions = { ...protocol, cert, key };
+  const chain = attempt(`certificate ${certFile}`, () => certificatesIn(cert));
+  const anchors = ca ? attempt(`CA bundle ${trustedCaFile}`, () => certificatesIn(ca)) : [];
+  attempt(`certificate ${certFile} with key ${keyFile}`, () => createSecureContext(identity));
   const revokedSerials = crl
-    ? attempt(`revocation list ${options.crlFile}`, () => readRevokedSerials(crl))
+    ? attempt(`revocation list ${crlFile}`, () => readRevokedSerials(crl))
     : new Set<string>();
-  return { stamp, context, revokedSerials, expiresAtMs };
+  return { stamp, identity, ca, chain, anchors, revokedSerials };
+}
+
+/** At least one. */
+function certificatesIn(pem: Buffer): X509Certificate[] {
+  const blocks = readPem(pem.toString("latin1"), "CERTIFICATE");
+  return (blocks.length === 0 ? [pem] : blocks).map((block) => new X509Certificate(block));
 }
 
 function attempt<T>(what: string, run: () => T): T {
@@ -233,20 +244,4 @@ function attempt<T>(what: string, run: () => T): T {
   } catch (error) {
     throw new HostError(`${what} is not usable: ${(error as Error).message}`, error);
   }
-}
-
-function issuerOf(certificate: X509Certificate): X509Certificate | undefined {
-  const issuer = certificate.issuerCertificate;
-  return issuer === undefined || issuer.fingerprint256 === certificate.fingerprint256
-    ? undefined
-    : issuer;
-}
-
-function hasName(certificate: X509Certificate, commonName: string): boolean {
-  return certificate.subject.split("\n").includes(`CN=${commonName}`);
-}
-
-function isGoodFor(certificate: X509Certificate, hostname: string): boolean {
-  if (isIP(hostname) !== 0) return certificate.checkIP(hostname) !== undefined;
-  return certificate.checkHost(hostname) !== undefined;
 }

@@ -18,7 +18,9 @@ import { after, before, test, type TestContext } from "node:test";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { promisify } from "node:util";
 import type { Connection, Logger } from "../io/index.ts";
+import { addressMismatch, type NameResolver } from "./certificate-names.ts";
 import {
+  connect,
   ConnectionGate,
   keepSelfSigned,
   listen,
@@ -283,7 +285,7 @@ test("tls: a revoked certificate is refused from the next handshake on, PEM or D
   await assert.rejects(ask(port, client("bob")), "the last good list stays in use");
 });
 
-test("tls: SANs that do not match the caller's address are no reason to refuse: no DNS (TL-03)", async (t) => {
+test("tls: a client's address is not checked unless asked for (TL-03)", async (t) => {
   const { port } = await secured(t, { ...serverFiles(), trustedCaFile: pki.path("ca.pem") });
   assert.match((await ask(port, client("alice"))).text, /hello alice/);
 });
@@ -309,7 +311,7 @@ test("tls: allowed hostnames and common names are lists that exclude each other 
       { ...serverFiles(), allowedCommonNames: ["a"], allowedHostnames: ["b"] },
       logger,
     ),
-    /exclude each other/,
+    /mutually exclusive/,
   );
 });
 
@@ -318,15 +320,15 @@ test("tls: versions and cipher suites by Go's names; unknown ones refused by nam
   const { port } = await secured(t, {
     ...serverFiles(),
     maxVersion: "TLS1.2",
-    cipherSuites: [suite],
+    cipherSuites: [suite, "TLS_RSA_WITH_3DES_EDE_CBC_SHA", "TLS_AES_128_GCM_SHA256"],
   });
   assert.equal((await ask(port)).cipher, suite);
   await assert.rejects(ask(port, { minVersion: "TLSv1.3" }));
   const bad = (options: Partial<TlsOptions>): Promise<unknown> =>
     TlsMaterial.load({ ...serverFiles(), ...options }, logger);
   await assert.rejects(
-    bad({ cipherSuites: ["TLS_RSA_WITH_RC4_128_SHA"] }),
-    /TLS_RSA_WITH_RC4_128_SHA/,
+    bad({ cipherSuites: ["TLS_BOGUS"] }),
+    /unexpected TLS cipher suite "TLS_BOGUS"/,
   );
   await assert.rejects(bad({ minVersion: "TLS1.1" }), /--tls-min-version: unexpected .*"TLS1.1"/);
   await assert.rejects(bad({ minVersion: "TLS1.3", maxVersion: "TLS1.2" }), /must not be above/);
@@ -351,6 +353,9 @@ test("tls: a refused connection → one line with the address and OpenSSL's reas
   const trustedCaFile = pki.path("ca.pem");
   const { port } = await secured(t, { ...serverFiles(), trustedCaFile, clientCertAuth: true });
   const from = logged.length;
+  // One that closes before its first byte gets no warning.
+  const probe = connectSocket({ port, host: "127.0.0.1" }).end().resume();
+  await once(probe, "close");
   await assert.rejects(ask(port));
   const plain = connectSocket({ port, host: "127.0.0.1" });
   plain.on("error", () => {});
@@ -419,6 +424,63 @@ test("self-signed: good for its names, with openssl and node:tls, and kept over 
   const { port } = await secured(t, files);
   const seen = await ask(port, { ca: readFileSync(files.certFile), servername: "localhost" });
   assert.equal(seen.certificate?.fingerprint256, certificate.fingerprint256);
+});
+
+test("self-signed: expired, or about to → renewed, and used from the next handshake on (TL-05)", async (t) => {
+  const directory = pki.path("aged");
+  const options = { hosts: ["127.0.0.1"], validYears: 1, logger };
+  const files = await keepSelfSigned(directory, { ...options, now: new Date(0) });
+  const { port } = await secured(t, files);
+  await assert.rejects(ask(port, { ca: readFileSync(files.certFile) }), /has expired/);
+  await keepSelfSigned(directory, { ...options, now: new Date() });
+  assert.match((await ask(port, { ca: readFileSync(files.certFile) })).text, /hello/);
+  assert.ok(logged.some((line) => line.includes("renewing it")));
+});
+
+test("tls: a certificate or CA near or past its end → a warning with its file", async () => {
+  const options = { ...serverFiles(), trustedCaFile: pki.path("ca.pem") };
+  const material = await TlsMaterial.load(options, logger);
+  const warningsAfter = (days: number): string[] => {
+    const from = logged.length;
+    material.warnOfExpiry(Date.now() + days * 86_400_000);
+    return logged.slice(from).map((line) => line.replace(/ \{"file":"[^"]*\/([\w.]+)".*/s, " $1"));
+  };
+  assert.deepEqual(warningsAfter(20), []);
+  assert.deepEqual(warningsAfter(28), [
+    "TLS certificate expires soon server.pem",
+    "TLS certificate expires soon ca.pem",
+  ]);
+  assert.match(warningsAfter(31).join(), /^TLS certificate has expired.* server\.pem,/);
+  assert.match(warningsAfter(-1).join(), /is not valid yet/);
+});
+
+test("tls: an encrypted key → an error that says so, in server and client", async () => {
+  const keyFile = pki.path("encrypted.key");
+  for (const form of [[], ["-traditional"]]) {
+    const files = ["-in", pki.path("server.key"), "-out", keyFile];
+    execFileSync("openssl", ["pkey", ...files, ...form, "-aes128", "-passout", "pass:secret"]);
+    const loading = TlsMaterial.load({ ...serverFiles(), keyFile }, logger);
+    await assert.rejects(loading, /private key .*encrypted\.key is encrypted/);
+    const tls = { cert: pki.read("server.pem"), key: readFileSync(keyFile) };
+    const url = `unixs://${pki.path("no.sock")}`;
+    await assert.rejects(async () => await connect(url, { tls }), /private key is encrypted/);
+  }
+});
+
+test("tls: a peer's address → matched by IP address, forward lookup or reverse lookup (TL-03)", async () => {
+  const resolver: NameResolver = {
+    addressesOf: async (name) =>
+      name === "alice.example" ? ["10.0.0.1"] : Promise.reject(new Error(`no such host ${name}`)),
+    namesOf: async (address) => (address === "10.0.0.2" ? ["a.pods.example."] : ["other.example"]),
+  };
+  const check = (name: string, address: string): Promise<string | undefined> =>
+    addressMismatch(new X509Certificate(pki.read(`${name}.pem`)), address, resolver);
+  assert.equal(await check("server", "::ffff:127.0.0.1"), undefined);
+  assert.equal(await check("alice", "10.0.0.1"), undefined);
+  assert.equal(await check("alice", "10.0.0.2"), undefined);
+  assert.equal(await check("ca", "10.0.0.3"), undefined, "no names at all");
+  assert.match((await check("alice", "10.0.0.3")) ?? "", /not 10\.0\.0\.3; add the peer's/);
+  assert.match((await check("bob", "10.0.0.2")) ?? "", /\(no such host bob\.example\)/);
 });
 
 test("self-signed: valid beyond 2049 → GeneralizedTime, still read by others (TL-05)", () => {

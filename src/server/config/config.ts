@@ -11,6 +11,8 @@ export interface TlsSide {
   readonly dialling: TlsOptions | undefined;
   /** Generate a certificate under `<data-dir>/fixtures` if `files` is undefined. */
   readonly isAuto: boolean;
+  /** Also applies to a generated certificate. */
+  readonly protocol: Pick<TlsOptions, "cipherSuites" | "minVersion" | "maxVersion">;
 }
 
 /**

@@ -4,6 +4,7 @@ import type { ServerConfig } from "./config.ts";
 import { ConfigError, UsageError } from "./config-error.ts";
 import { type Flag, FLAGS } from "./flag-table.ts";
 import { resolveConfig } from "./server-config.ts";
+import { checkListenOverlap } from "./url-flags.ts";
 
 function resolve(flags: Record<string, string>): ServerConfig {
   return resolveConfig(new Map(Object.entries(flags))).config;
@@ -170,6 +171,23 @@ test("config: times and URLs are checked as etcd does", () => {
   assert.deepEqual(config.listenClientUrls, several.split(","));
 });
 
+test("config: listen URLs that take each other's port → an error that names both", () => {
+  const check = (client: string, more: Record<string, string> = {}): void =>
+    checkListenOverlap(
+      resolve({ "advertise-client-urls": "http://h:1", "listen-client-urls": client, ...more }),
+    );
+  check("http://0.0.0.0:1,http://[::]:1");
+  check("http://localhost:1,http://127.0.0.1:1,http://127.0.0.2:1");
+  check("http://0.0.0.0:0,http://127.0.0.1:0");
+  check("http://0.0.0.0:1,http://127.0.0.1:1", { "socket-reuse-port": "true" });
+  assert.throws(
+    () => check("http://0.0.0.0:1,http://127.0.0.1:1"),
+    /0\.0\.0\.0:1 and --listen-client-urls http:\/\/127\.0\.0\.1:1 overlap/,
+  );
+  assert.throws(() => check("http://127.0.0.1:2380"), /--listen-peer-urls .*:2380 overlap/);
+  assert.throws(() => check("unix://a", { "listen-metrics-urls": "unix://a" }), /overlap/);
+});
+
 test("config: https without a certificate is refused, half of one too (TL-06)", () => {
   const https = {
     "listen-client-urls": "https://127.0.0.1:1",
@@ -181,8 +199,8 @@ test("config: https without a certificate is refused, half of one too (TL-06)", 
   assert.deepEqual(config.clientTls.files?.cipherSuites, ["A", "B"]);
   assert.equal(resolve({ ...https, "auto-tls": "true" }).clientTls.isAuto, true);
   assert.match(
-    refusal({ ...https, "auto-tls": "true", "trusted-ca-file": "x" }),
-    /--auto-tls cannot/,
+    warningsOf({ ...https, "auto-tls": "true", "trusted-ca-file": "x" }).join(),
+    /--trusted-ca-file has no effect with --auto-tls/,
   );
   const mixed = resolveConfig(
     new Map([

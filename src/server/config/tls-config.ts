@@ -8,16 +8,7 @@ type Prefix = "" | "peer-";
 
 /** Throws ConfigError. */
 export function tlsOf(flags: Flags): { clientTls: TlsSide; peerTls: TlsSide } {
-  const clientTls = sideOf(flags, "");
-  const verifiesClients =
-    flags["trusted-ca-file"] !== "" || flags["client-crl-file"] !== "" || flags["client-cert-auth"];
-  if (clientTls.isAuto && clientTls.files === undefined && verifiesClients) {
-    throw new ConfigError(
-      "--auto-tls cannot verify client certificates: set --cert-file and --key-file, or remove " +
-        "--trusted-ca-file, --client-cert-auth and --client-crl-file",
-    );
-  }
-  return { clientTls, peerTls: sideOf(flags, "peer-") };
+  return { clientTls: sideOf(flags, ""), peerTls: sideOf(flags, "peer-") };
 }
 
 function keyPairOf(
@@ -47,7 +38,12 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
     );
   }
   const isAuto = flags[`${prefix}auto-tls`];
-  if (serving === undefined) return { files: undefined, dialling: undefined, isAuto };
+  const protocol = {
+    cipherSuites: flags["cipher-suites"],
+    minVersion: flags["tls-min-version"],
+    maxVersion: flags["tls-max-version"],
+  };
+  if (serving === undefined) return { files: undefined, dialling: undefined, isAuto, protocol };
   const files: TlsOptions = {
     ...serving,
     trustedCaFile: flags[`${prefix}trusted-ca-file`],
@@ -55,28 +51,40 @@ function sideOf(flags: Flags, prefix: Prefix): TlsSide {
     crlFile: flags[`${side}-crl-file`],
     allowedCommonNames,
     allowedHostnames,
-    cipherSuites: flags["cipher-suites"],
-    minVersion: flags["tls-min-version"],
-    maxVersion: flags["tls-max-version"],
+    checksClientAddress: isPeer && !flags["peer-skip-client-san-verification"],
+    ...protocol,
   };
-  return { files, dialling: { ...files, ...dialling }, isAuto };
+  return { files, dialling: { ...files, ...dialling }, isAuto, protocol };
 }
 
 /** Rejects https URLs without a certificate, and warns of http URLs beside one. */
 export function checkTls(config: ServerConfig, warnings: string[]): void {
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPeerUrls } = config;
   const clientUrls = [...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls];
-  checkSide("", clientUrls, config.clientTls, warnings);
-  checkSide("peer-", listenPeerUrls, config.peerTls, warnings);
+  checkSide("", clientUrls, config, warnings);
+  checkSide("peer-", listenPeerUrls, config, warnings);
 }
 
 function checkSide(
   prefix: Prefix,
   urls: readonly string[],
-  tls: TlsSide,
+  config: ServerConfig,
   warnings: string[],
 ): void {
   const what = prefix === "" ? "client" : "peer";
+  const { flags } = config;
+  const tls = config[`${what}Tls`];
+  const verifying = [
+    `${prefix}trusted-ca-file`,
+    `${prefix}client-cert-auth`,
+    `${what}-crl-file`,
+  ] as const;
+  for (const name of verifying) {
+    if (!tls.isAuto || tls.files !== undefined || !flags[name]) continue;
+    warnings.push(
+      `--${name} has no effect with --${prefix}auto-tls, as in etcd: ${what} certificates are not verified`,
+    );
+  }
   if (tls.isAuto && tls.files !== undefined) {
     warnings.push(`ignoring --${prefix}auto-tls since certificates were given`);
   }

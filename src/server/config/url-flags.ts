@@ -1,6 +1,7 @@
 /** Validation of the flags that list URLs. */
-import { parseListenUrl } from "../../host/index.ts";
+import { boundHost, parseListenUrl } from "../../host/index.ts";
 import { ConfigError } from "./config-error.ts";
+import type { ServerConfig } from "./config.ts";
 import type { Flags } from "./flag-table.ts";
 
 /** URLs to bind, which must have an IP address, localhost or a socket path. Throws ConfigError. */
@@ -32,6 +33,36 @@ export function advertiseUrlsOf(
     }
   }
   return flags[name];
+}
+
+/**
+ * Rejects listen URLs that would take each other's port, which the kernel reports as if another
+ * process had it. URLs of one flag that bind the same address share a socket. Throws ConfigError.
+ */
+export function checkListenOverlap(config: ServerConfig): void {
+  if (config.flags["socket-reuse-port"]) return;
+  const all = Object.entries({
+    "listen-client-urls": config.listenClientUrls,
+    "listen-client-http-urls": config.listenClientHttpUrls,
+    "listen-metrics-urls": config.listenMetricsUrls,
+    "listen-peer-urls": config.listenPeerUrls,
+  }).flatMap(([name, urls]) =>
+    urls.flatMap((url) => {
+      const address = parsed(name, url);
+      if (address.kind === "unix") return { name, url, host: "", port: address.path };
+      const port = String(address.port);
+      return address.port === 0 ? [] : { name, url, host: boundHost(address.host), port };
+    }),
+  );
+  for (const [position, a] of all.entries()) {
+    for (const b of all.slice(position + 1).filter(({ port }) => port === a.port)) {
+      const overlaps = a.host === b.host ? a.name !== b.name : a.host === "::" || b.host === "::";
+      if (!overlaps) continue;
+      throw new ConfigError(
+        `--${a.name} ${a.url} and --${b.name} ${b.url} overlap; remove one or change its port`,
+      );
+    }
+  }
 }
 
 function parsed(name: string, url: string): ReturnType<typeof parseListenUrl> {

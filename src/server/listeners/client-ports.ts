@@ -30,7 +30,8 @@ export interface ClientPorts {
 
 export async function bindClientPorts(config: ServerConfig, logger: Logger): Promise<ClientPorts> {
   const gate = new ConnectionGate(connectionsMaxOf(descriptorLimit()), logger);
-  const tls = (await loadTls(config, "client", logger))?.listening;
+  const pair = await loadTls(config, "client", logger);
+  const tls = pair?.listening;
   const door = new ClientListener();
   const metricsDoor = new ClientListener();
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config;
@@ -48,6 +49,7 @@ export async function bindClientPorts(config: ServerConfig, logger: Logger): Pro
     await Promise.all(listeners.splice(0).map((listener) => listener.close()));
   };
   const close = async (): Promise<void> => {
+    pair?.close();
     await stopAccepting();
     await gate.emptied(LAST_BYTES_MS);
     gate.destroyAll();

@@ -5,6 +5,7 @@
 import { ConnectionGate, listen, openHttpClient, type TlsMaterial } from "../../host/index.ts";
 import type { HttpClient, HttpStreamHandler, Logger } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";
+import { checkListenOverlap } from "../config/url-flags.ts";
 import { loadTls } from "./tls-files.ts";
 
 /** Each other member holds a handful. Beyond: peers wait, then are closed. */
@@ -26,6 +27,8 @@ export interface PeerPorts {
 const NOT_READY = "503 the member is starting\n";
 
 export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promise<PeerPorts> {
+  // Peer ports are the first to be bound.
+  checkListenOverlap(config);
   const pair = await loadTls(config, "peer", logger);
   const gate = new ConnectionGate(CONNECTIONS_MAX, logger);
   let handle: HttpStreamHandler = (_request, response) =>
@@ -38,6 +41,9 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     firstBytesTimeoutMs: FIRST_BYTES_TIMEOUT_MS,
     ...(pair && { tls: pair.listening }),
     streams: (request, response) => handle(request, response),
+  }).catch((error: unknown) => {
+    pair?.close();
+    throw error;
   });
   const http = openHttpClient({
     ...(pair && { tls: pair.dialling, isUnverified: pair.isSelfSigned }),
@@ -50,6 +56,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
       handle = opened;
     },
     close: async () => {
+      pair?.close();
       await Promise.all(listeners.map((listener) => listener.close()));
       gate.destroyAll();
       http.close();

@@ -1,40 +1,74 @@
-/** The certificate of one kind of port: as given, or made here (TL-05). */
-import { keepSelfSigned, systemClock, TlsMaterial, type TlsOptions } from "../../host/index.ts";
+/** Loads the certificates of the client side or the peer side, and watches their expiry. */
+import {
+  keepSelfSigned,
+  parseListenUrl,
+  systemClock,
+  systemTimers,
+  TlsMaterial,
+} from "../../host/index.ts";
 import type { Logger } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";
 
+const HOUR_MS = 3_600_000;
+const WARNING_PERIOD_MS = 24 * HOUR_MS;
+
 export interface TlsPair {
   readonly listening: TlsMaterial;
-  /** What a member shows when it dials another. */
+  /** For connections to other members. */
   readonly dialling: TlsMaterial;
-  /** Made here: nobody can check the others' certificates. */
+  /** The certificate was generated here, so other members' certificates cannot be verified. */
   readonly isSelfSigned: boolean;
+  /** Stops watching the expiry. */
+  close(): void;
 }
 
-/** Undefined when neither files nor an own certificate were asked for. Throws HostError. */
+/** Undefined if this side has neither certificate files nor auto TLS. Throws HostError. */
 export async function loadTls(
   config: ServerConfig,
   side: "client" | "peer",
   logger: Logger,
 ): Promise<TlsPair | undefined> {
-  const { files, dialling, isAuto } = side === "client" ? config.clientTls : config.peerTls;
-  if (files !== undefined) {
-    const listening = await TlsMaterial.load(files, logger);
-    const isSame = dialling === undefined || dialling.certFile === files.certFile;
-    return {
-      listening,
-      dialling: isSame ? listening : await TlsMaterial.load(dialling, logger),
-      isSelfSigned: false,
-    };
-  }
-  if (!isAuto) return undefined;
-  const urls = side === "client" ? config.listenClientUrls : config.listenPeerUrls;
-  const made = await keepSelfSigned(`${config.dataDirectory}/fixtures/${side}`, {
-    hosts: [...new Set(urls.map((url) => new URL(url).hostname || "localhost"))],
-    validYears: config.flags["self-signed-cert-validity"],
-    now: new Date(systemClock.wallMs()),
+  const { files, dialling, isAuto, protocol } = config[`${side}Tls`];
+  if (files === undefined && !isAuto) return undefined;
+  const generate = (): ReturnType<typeof keepSelfSigned> =>
+    keepSelfSigned(`${config.dataDirectory}/fixtures/${side}`, {
+      hosts: hostsOf(config, side),
+      validYears: config.flags["self-signed-cert-validity"],
+      now: new Date(systemClock.wallMs()),
+      logger,
+    });
+  const listening = await TlsMaterial.load(files ?? { ...protocol, ...(await generate()) }, logger);
+  const isSame = dialling === undefined || dialling.certFile === files?.certFile;
+  const all = isSame ? [listening] : [listening, await TlsMaterial.load(dialling, logger)];
+
+  const warn = async (): Promise<void> => {
+    for (const material of all) {
+      await material.refresh();
+      material.warnOfExpiry(systemClock.wallMs());
+    }
+  };
+  const renew = (): void =>
+    void generate().catch((error: Error) =>
+      logger.error("cannot renew the self-signed certificate", { error: error.message }),
+    );
+  await warn();
+  const timers = [systemTimers.every(WARNING_PERIOD_MS, () => void warn())];
+  if (files === undefined) timers.push(systemTimers.every(HOUR_MS, renew));
+  return {
+    listening,
+    dialling: all.at(-1) ?? listening,
+    isSelfSigned: files === undefined,
+    close: () => timers.forEach((timer) => timer.cancel()),
+  };
+}
+
+function hostsOf(config: ServerConfig, side: "client" | "peer"): string[] {
+  const { listenClientUrls, listenClientHttpUrls, listenPeerUrls } = config;
+  const urls = side === "client" ? [...listenClientUrls, ...listenClientHttpUrls] : listenPeerUrls;
+  const hosts = urls.map(parseListenUrl).map((address) => {
+    if (address.kind === "tcp") return address.host || "localhost";
+    // A client of unixs://name:1 expects the certificate of "name".
+    return /^[\w.-]+(?=:\d+$|$)/.exec(address.path)?.[0] ?? "localhost";
   });
-  const options: TlsOptions = { certFile: made.certFile, keyFile: made.keyFile };
-  const material = await TlsMaterial.load(options, logger);
-  return { listening: material, dialling: material, isSelfSigned: true };
+  return [...new Set(hosts)];
 }

@@ -107,6 +107,5 @@ export const TLS_FLAGS = {
     kind: "bool",
     default: "false",
     help: "Do not check that a connecting member's address matches the subject alternative names of its certificate.",
-    ignored: "addresses are not checked",
   },
 } as const satisfies FlagSpecs;
