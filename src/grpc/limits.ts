@@ -1,5 +1,5 @@
 /** Limits of the gRPC layer, each with what happens when it is reached. */
-import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX } from "../base/index.ts";
+import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX } from "../base/index.ts";
 import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from "../http2/index.ts";
 
 export interface GrpcLimits {
@@ -22,7 +22,7 @@ export interface GrpcLimits {
 
 export const GRPC_LIMITS_DEFAULT: GrpcLimits = {
   receiveMessageBytesMax: REQUEST_BYTES_MAX + GRPC_OVERHEAD_BYTES,
-  sendMessageBytesMax: 0x7fff_ffff,
+  sendMessageBytesMax: RESPONSE_BYTES_MAX,
   bufferedBytesMax: 256 * 1024 * 1024,
   httpBodyBytesMax: 4 * 1024 * 1024,
   socketBytesPause: 1024 * 1024,

@@ -57,6 +57,8 @@ export function makePlan(options: PlanOptions): Plan {
         intervalMs: store.pick([100, 500, 5_000]),
         operations: store.pick([10, 1_000, 10_000]),
       },
+      // With 1, nearly every delete and transaction takes several slices.
+      applySliceUnits: store.pick([1, 1_024]),
     },
     diskDelayMaxMs: shape.pick([0, 0.5, 5]),
     drift: shape.pick([0.01, 0.1, 2, 15]),
