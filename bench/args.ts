@@ -43,7 +43,7 @@ export const USAGE = `npm run bench -- [flags]
   --no-null          leave out the generator's own ceiling (its run against a null server)
   --json FILE        all figures of all rounds as JSON
   --from A,B         run nothing: the tables of figures that --json wrote, put together
-  --write            put the tables into bench/RESULTS.md
+  --write            write the report to .cache/bench/report.md
   --profile DIR      write Holdfast's CPU profiles there (they slow it down a little)
   --directory DIR    where the data directories are made (default: the temporary directory)
   --etcd FILE        etcd's program (default: the one that "npm run build:etcd" builds)

@@ -8,7 +8,7 @@
  *
  * Puts of 256 B over all members. The first program is what the others are compared with: geometric
  * means of the ratios, and their standard errors. On a virtual machine the same again by how much
- * of the processors its host took in a round (decision 0050).
+ * of the processors its host took in a round (docs/performance.md).
  */
 import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
 import type { Figures } from "./cases.ts";

@@ -367,7 +367,7 @@ describe("etcdctl's commands of the v2 API", {
     await cluster?.dispose();
   });
 
-  test("cluster-health, member list: plain and with --debug (EQ-d2)", async () => {
+  test("cluster-health, member list: plain and with --debug", async () => {
     await same(one, ["cluster-health"], v2);
     await same(one, ["--debug", "cluster-health"], v2);
     await same(one, ["member", "list"], v2);
@@ -410,7 +410,7 @@ describe("etcdctl's commands of the v2 API", {
     });
   });
 
-  test("cluster-health: one down, two down, all down → degraded, unavailable, not listed (EQ-d2)", async () => {
+  test("cluster-health: one down, two down, all down → degraded, unavailable, not listed", async () => {
     await cluster.member(2).kill();
     await same(one, ["cluster-health"], v2);
     await cluster.member(1).kill();

@@ -138,7 +138,7 @@ function isRequest(entry: Entry): boolean {
 
 function bodyOf(entry: Entry): string | undefined {
   if (!isRequest(entry)) return undefined;
-  // A stamp is what a leader of ours adds, where etcd passes it over (decision 0028).
+  // A stamp is what a leader of ours adds, where etcd passes it over (docs/design/integrity.md).
   const stamped = readStamp(entry.data) === undefined ? 0 : STAMP_BYTES;
   const fields = fieldsOf(entry.data.subarray(0, entry.data.length - stamped)) as Field[];
   const body = fields.filter(({ field }) => field !== HEADER_FIELD);

@@ -1,5 +1,5 @@
 /**
- * A value rots in the file of a member that is down (E4): what each program makes of it. bbolt's
+ * A value rots in the file of a member that is down: what each program makes of it. bbolt's
  * data pages have no checksum, so that etcd serves the wrong value; Holdfast never does, and mends.
  */
 import assert from "node:assert/strict";
@@ -70,12 +70,12 @@ async function readAfterRot(
   }
 }
 
-test("rot: a value in etcd's store → served as it is (E4)", { skip }, async () => {
+test("rot: a value in etcd's store → served as it is", { skip }, async () => {
   const { answers } = await readAfterRot("etcd");
   assert.deepEqual(answers, [WRONG.toString()]);
 });
 
-test("rot: a value in Holdfast's store → refused, then right; writes go on (E4, BT-f3)", {
+test("rot: a value in Holdfast's store → refused, then right; writes go on", {
   skip,
 }, async () => {
   const { answers, refusals, isWritable } = await readAfterRot("holdfast");
