@@ -1,7 +1,7 @@
 /** The manual: its links resolve, what it names exists, and its marked examples run. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { readCommandLine } from "../src/server/config/command-line.ts";
@@ -63,6 +63,16 @@ test("docs: source paths that pages name exist", () => {
     named.map(([, path = ""]) => path).filter((path) => !resolves(path)),
     [],
   );
+});
+
+test("docs: pages that code and deployment files name exist", () => {
+  const patterns = ["{src,test,tools,bench}/**/*.{ts,mjs}", "bin/*", "deploy/*/*"];
+  const broken = globSync(patterns, { cwd: ROOT, exclude: ["test/docs.test.ts"] }).flatMap((path) =>
+    [...readFileSync(join(ROOT, path), "utf8").matchAll(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g)]
+      .filter(([target]) => !resolves(target))
+      .map(([target]) => `${path}: ${target}`),
+  );
+  assert.deepEqual(broken, []);
 });
 
 test("docs: metrics that the operating pages name are in the reference", () => {
