@@ -154,8 +154,7 @@ export class Host {
       this.#auditDueMs = clock.monotonicMs() + RETRY_MS;
     }
     const { manages } = this.#options;
-    if (manages !== undefined && datapath?.needsAudit === false)
-      await this.#publish(isAudit, manages);
+    if (manages !== undefined && datapath?.isConfigured) await this.#publish(isAudit, manages);
     if (isAudit && (this.isReady || manages === undefined)) await this.check.run(this.state);
     if (manages === undefined) this.isReady = this.check.subnets !== undefined;
   }

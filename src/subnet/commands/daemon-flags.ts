@@ -59,7 +59,7 @@ export const WATCHDOG_FLAGS: readonly FlagSpec[] = [
   durationFlag("grace-period", "25s", "how long new hosts wait after the store lost its data"),
   textFlag("watchdog-address", "127.0.0.1:10007", "address of the watchdog's health endpoint"),
   textFlag("statsd-address", "", "host:port to send flannel_watchdog.flanneldown to"),
-  countFlag("v", 0, "log level; 1 or more adds debug messages"),
+  countFlag("v", 0, "log level; 1 or more also logs every change to routes and devices"),
 ];
 
 export const AGENT_FLAGS: readonly FlagSpec[] = [

@@ -60,7 +60,7 @@ async function runDaemon(io: SubnetProcess, flags: Flags, daemon: Daemon): Promi
   const level = flags.count("v") > 0 ? "debug" : "info";
   const root = openLog({ level, format: "json", outputs: ["stderr"] });
   const log = root.child("subnet");
-  const [clock, timers, kernel] = [systemClock, holdingTimers, new LinuxKernel()];
+  const [clock, timers, kernel] = [systemClock, holdingTimers, new LinuxKernel(log)];
   const ports = { clock, timers, entropy: systemEntropy, log, files: systemFiles, kernel };
   const problems = new Problems(clock, log);
   const end = Promise.withResolvers<{ readonly error: unknown } | undefined>();

@@ -38,6 +38,8 @@ type Planned = readonly (readonly [key: string, entry: TableEntry])[] | string;
 export class Datapath {
   /** Leases that have no route, each with the reason. */
   readonly skipped = new Map<string, string>();
+  /** The devices have been set up. A peer's route that the kernel refuses does not change this. */
+  isConfigured = false;
   readonly #kernel: Kernel;
   readonly #clock: Clock;
   readonly #local: Local;
@@ -79,6 +81,7 @@ export class Datapath {
       if (this.#wanted.has(key) || isManaged(local, entry)) installed.set(key, entry);
     }
     this.#installed = installed;
+    this.isConfigured = true;
     if (believed === undefined) return [];
     const drifted = [...this.#wanted.keys()].filter(
       (key) => targetOf(installed.get(key)) !== targetOf(believed.get(key)),

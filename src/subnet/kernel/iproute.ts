@@ -1,5 +1,6 @@
 /** The Kernel on Linux, through iproute2's JSON output and batch mode. */
 import { writeFile } from "node:fs/promises";
+import type { Logger } from "../../io/index.ts";
 import { parseAddress, parseCidr } from "../format/address.ts";
 import { messageOf } from "../format/json-fields.ts";
 import { Firewall } from "./firewall.ts";
@@ -174,6 +175,11 @@ async function ignoreRouterAdvertisements(device: string): Promise<void> {
 
 export class LinuxKernel implements Kernel {
   readonly #firewall = new Firewall();
+  readonly #log: Logger;
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
 
   async read(): Promise<KernelState> {
     const [jsonLinks, routes, neighbors] = (await query("ip", ["-details"], READ_ALL)) as [
@@ -210,6 +216,7 @@ export class LinuxKernel implements Kernel {
     }
     const failures: string[] = [];
     for (const { program, text } of batches) {
+      this.#log.debug("changing the kernel", { program, commands: text });
       await runTool(program, ["-force", "-batch", "-"], text).catch((error: unknown) => {
         const failed = text.split("\n")[Number(/failed -:(\d+)/.exec(messageOf(error))?.[1]) - 1];
         failures.push(messageOf(error) + (failed === undefined ? "" : ` (${failed})`));

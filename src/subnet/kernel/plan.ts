@@ -150,7 +150,12 @@ export function peerEntries(
     const isV4 = destination.family === 4;
     const remote = parseAddress(isV4 ? lease.publicIp : lease.publicIpv6);
     if (remote === undefined) return "it has no PublicIPv6";
-    const isAdjacent = onLink.some((network) => contains(network, remote));
+    if (remote.address === underlay.localV6) return "it has this host's IPv6 address";
+    const link = onLink.find((network) => contains(network, remote));
+    if (isV4 && link?.last === remote.first && link.prefixLength < 31) {
+      return `${remote.address} is a broadcast address`;
+    }
+    const isAdjacent = link !== undefined;
     if (backend.type === "vxlan" && !(backend.directRouting && isAdjacent)) {
       const mac = isV4 ? lease.mac : lease.macV6;
       if (mac === undefined) return "it has no VtepMAC";

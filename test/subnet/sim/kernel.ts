@@ -31,6 +31,8 @@ export class SimulatedKernel {
   /** Every change that was applied. */
   changes: Change[] = [];
   reads = 0;
+  /** The destination of a route that cannot be set. */
+  refused: string | undefined;
   readonly #address: string;
 
   constructor(address: string) {
@@ -70,6 +72,7 @@ export class SimulatedKernel {
     this.changes.push(change);
     if ("entry" in change) {
       const { entry } = change;
+      if (keyOf(entry) === this.refused) throw new KernelError("invalid gateway");
       if (entry.device !== undefined) this.#link(entry.device);
       if (change.action === "set") this.entries.set(keyOf(entry), entry);
       else if (!this.entries.delete(keyOf(entry))) throw new KernelError("no such entry");
