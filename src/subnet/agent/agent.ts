@@ -123,7 +123,9 @@ export class Agent {
   /** Waits for calls in progress; close the store as well to cut them short. */
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.#registry.disconnect();
     await Promise.all([this.#storeLoop.stop(), this.#kernelLoop.stop()]);
+    // The last step may have started another watch.
     this.#registry.disconnect();
     await this.#save(true);
   }

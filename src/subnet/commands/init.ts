@@ -70,6 +70,8 @@ async function write(store: Store, config: NetworkConfig, flags: Flags, io: CliI
     const id = systemEntropy.bytes(16).toString("hex");
     const epoch: Epoch = { id, generation: 0, incarnation: listing.incarnation };
     puts.push({ key: EPOCH_KEY, value: JSON.stringify(epoch), leaseId: 0n });
+  } else if (flags.on("no-grace")) {
+    io.stderr("Warning: --no-grace has no effect, because the network already has keys\n");
   }
   const conditions = puts.map(({ key }) => ({ key, modRevision: table.revisionOf(key) }));
   if ((await store.commit([{ conditions, puts }])) === undefined) {
