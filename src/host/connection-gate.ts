@@ -2,8 +2,8 @@ import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Logger } from "../io/index.ts";
 
-/** Descriptors left for files and everything else (FR-07). */
-const DESCRIPTORS_RESERVED = 150;
+/** Descriptors for files, threads, listeners and connections to other members. */
+const DESCRIPTORS_RESERVED = 80;
 /** Connections kept waiting, unread, when all places are taken. Beyond: closed at once. */
 const WAITING_MAX = 64;
 /** Refusals are logged together, this often at most. */
@@ -20,9 +20,26 @@ export function descriptorLimit(): number {
   }
 }
 
-/** Connections that the descriptor limit leaves room for (FR-07). */
-export function connectionsMaxOf(limit: number): number {
-  return Math.max(limit - DESCRIPTORS_RESERVED, 16);
+/** What one kind of listener may hold; each connection takes a descriptor. */
+export interface ConnectionShare {
+  readonly open: number;
+  readonly waiting: number;
+}
+
+export type ConnectionShares = Readonly<Record<"clients" | "peers" | "metrics", ConnectionShare>>;
+
+/** Divides the limit of open files, so that no kind of listener can starve another or the store. */
+export function connectionsMaxOf(limit: number): ConnectionShares {
+  const peers = shareOf(Math.min(128, Math.max(32, Math.floor(limit / 16))));
+  const metrics = shareOf(Math.min(256, Math.max(8, Math.floor(limit / 64))));
+  const taken = DESCRIPTORS_RESERVED + peers.open + peers.waiting + metrics.open + metrics.waiting;
+  const left = Math.max(20, limit - taken);
+  const waiting = Math.min(WAITING_MAX, Math.floor(left / 5));
+  return { clients: { open: left - waiting, waiting }, peers, metrics };
+}
+
+function shareOf(open: number): ConnectionShare {
+  return { open, waiting: Math.floor(open / 4) };
 }
 
 /**
@@ -39,11 +56,13 @@ export class ConnectionGate {
   readonly #open = new Set<Socket>();
   #onEmpty: (() => void) | undefined;
   #waiting: { socket: Socket; admit: (socket: Socket) => void }[] = [];
+  readonly #waitingMax: number;
   readonly #logger: Logger | undefined;
   #refusedLogged = 0;
   #isQuiet = false;
 
-  constructor(connectionsMax: number, logger?: Logger) {
+  constructor(connectionsMax: number, logger?: Logger, waitingMax = WAITING_MAX) {
+    this.#waitingMax = waitingMax;
     this.connectionsMax = connectionsMax;
     this.#logger = logger;
   }
@@ -55,7 +74,7 @@ export class ConnectionGate {
   arrived(socket: Socket, admit: (socket: Socket) => void): void {
     if (this.#open.size < this.connectionsMax) {
       this.#let(socket, admit);
-    } else if (this.#waiting.length < WAITING_MAX) {
+    } else if (this.#waiting.length < this.#waitingMax) {
       socket.on("error", ignore);
       this.#waiting.push({ socket, admit });
     } else {

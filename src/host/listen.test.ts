@@ -262,10 +262,18 @@ test("listen: far more connections than the cap → the rest are closed at once 
   for (const socket of sockets) socket.destroy();
 });
 
-test("listen: the cap is the limit of open files less 150 (FR-07)", () => {
+test("listen: clients, peers and metrics together stay below the limit of open files (FR-07)", () => {
   assert.ok(descriptorLimit() > 0);
-  assert.equal(connectionsMaxOf(1024), 874);
-  assert.equal(connectionsMaxOf(100), 16);
+  for (const limit of [150, 256, 1_024, 65_536]) {
+    const shares = Object.values(connectionsMaxOf(limit));
+    assert.ok(shares.every(({ open }) => open >= 8));
+    assert.equal(
+      shares.reduce((sum, { open, waiting }) => sum + open + waiting, 0),
+      limit - 80,
+    );
+  }
+  assert.equal(connectionsMaxOf(100).clients.open, 16);
+  assert.equal(connectionsMaxOf(Number.POSITIVE_INFINITY).peers.open, 128);
 });
 
 test("listen: unix sockets, also named as host:port, a stale file replaced, a live one refused", async (t) => {

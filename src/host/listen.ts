@@ -20,11 +20,11 @@ import { acceptTls } from "./tls-handshake.ts";
 import { type TlsMaterial } from "./tls-material.ts";
 
 /** As etcd's (FR-12). Also bounds the wait for the first bytes of a connection. */
-const HEADERS_TIMEOUT_MS = 5 * 60 * 1000;
+export const HEADERS_TIMEOUT_MS = 5 * 60 * 1000;
 /**
  * Most of a TLS handshake is round trips; a client that takes longer only holds a place (FR-12).
  */
-const HANDSHAKE_TIMEOUT_MS = 10_000;
+export const HANDSHAKE_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_DELAY_MS = 30_000;
 const BACKLOG = 4096;
 

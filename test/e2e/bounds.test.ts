@@ -1,11 +1,24 @@
 /** No request and no signal takes a real member down, or makes it use unbounded disk or memory. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { statSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { BULK_TXN_PUTS, bulkPut } from "../harness/bulk-put.ts";
 import { METHODS, TestClient } from "../harness/client.ts";
-import { poll, start, type StartOptions } from "../harness/process.ts";
+import { freePort } from "../harness/ports.ts";
+import {
+  cleanEnv,
+  holdfastCommand,
+  http,
+  poll,
+  Server,
+  start,
+  type StartOptions,
+  temporaryDirectory,
+} from "../harness/process.ts";
 
 const IS_LONG = process.env["LONG_SUITE"] !== undefined;
 const SLOW = { deadlineMs: 1_200_000 };
@@ -76,4 +89,33 @@ test("compaction: every second record is removed → the file grows by less than
   t.diagnostic(`the file had ${before} bytes before the compaction and ${after} after it`);
   assert.ok(after < 1.1 * before);
   assert.equal(await countKeys(client), count / 2 + 1);
+});
+
+test("descriptors: idle clients take all that they may → the metrics and peer ports answer", async (t) => {
+  const metricsUrl = `http://127.0.0.1:${await freePort()}`;
+  const command = holdfastCommand();
+  const limited = ["-c", 'ulimit -n 256 && exec "$@"', "sh", command.program, ...command.args];
+  const ports = { client: await freePort(), peer: await freePort() };
+  const [clientUrl, peerUrl] = [ports.client, ports.peer].map((port) => `http://127.0.0.1:${port}`);
+  const path = temporaryDirectory("descriptors");
+  const flags = [
+    `--data-dir=${path}`,
+    `--listen-client-urls=${clientUrl}`,
+    `--advertise-client-urls=${clientUrl}`,
+    `--listen-peer-urls=${peerUrl}`,
+    `--listen-metrics-urls=${metricsUrl}`,
+  ];
+  const child = spawn("sh", [...limited, ...flags], { env: cleanEnv() });
+  const server = new Server("holdfast", child, { path, isOurs: true }, ports);
+  t.after(() => server.dispose());
+  await server.ready();
+  const idle = Array.from({ length: 300 }, () => connect(ports.client, "127.0.0.1"));
+  t.after(() => idle.forEach((socket) => socket.destroy()));
+  // The member resets those that it has no room for, and all of them when it is killed.
+  for (const socket of idle) socket.on("error", () => socket.destroy());
+  await Promise.all(idle.map((socket) => once(socket, "connect")));
+  await server.says(/refused connections/);
+  for (const url of [`${metricsUrl}/livez`, `${metricsUrl}/metrics`, `${peerUrl}/version`]) {
+    await poll(url, async () => (await http(url).catch(() => undefined))?.status === 200);
+  }
 });

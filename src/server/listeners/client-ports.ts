@@ -29,7 +29,9 @@ export interface ClientPorts {
 }
 
 export async function bindClientPorts(config: ServerConfig, logger: Logger): Promise<ClientPorts> {
-  const gate = new ConnectionGate(connectionsMaxOf(descriptorLimit()), logger);
+  const { clients, metrics } = connectionsMaxOf(descriptorLimit());
+  const gate = new ConnectionGate(clients.open, logger, clients.waiting);
+  const metricsGate = new ConnectionGate(metrics.open, logger, metrics.waiting);
   const pair = await loadTls(config, "client", logger);
   const tls = pair?.listening;
   const door = new ClientListener();
@@ -39,7 +41,7 @@ export async function bindClientPorts(config: ServerConfig, logger: Logger): Pro
   const listeners: Listener[] = [];
   const bind = async (
     urls: readonly string[],
-    doors: Pick<ListenOptions, "onConnection" | "http">,
+    doors: Partial<Pick<ListenOptions, "onConnection" | "http" | "gate">>,
   ): Promise<string[]> => {
     const bound = await listen({ urls, gate, logger, reusePort, ...(tls && { tls }), ...doors });
     listeners.push(...bound);
@@ -51,8 +53,9 @@ export async function bindClientPorts(config: ServerConfig, logger: Logger): Pro
   const close = async (): Promise<void> => {
     pair?.close();
     await stopAccepting();
-    await gate.emptied(LAST_BYTES_MS);
+    await Promise.all([gate.emptied(LAST_BYTES_MS), metricsGate.emptied(LAST_BYTES_MS)]);
     gate.destroyAll();
+    metricsGate.destroyAll();
   };
   try {
     const { onConnection, http } = door;
@@ -62,7 +65,10 @@ export async function bindClientPorts(config: ServerConfig, logger: Logger): Pro
       hasOwnHttp ? { onConnection } : { onConnection, http },
     );
     await bind(listenClientHttpUrls, { http });
-    const metricsUrls = await bind(listenMetricsUrls, { http: metricsDoor.http });
+    const metricsUrls = await bind(listenMetricsUrls, {
+      http: metricsDoor.http,
+      gate: metricsGate,
+    });
     return { door, metricsDoor, gate, clientUrls, metricsUrls, tls, stopAccepting, close };
   } catch (error) {
     await close();
