@@ -9,6 +9,7 @@
  * Covers AP-01 to AP-08.
  */
 import type { AlarmSet } from "../alarm/index.ts";
+import { applyAuthRequest, Authorizer, AuthStore, type Caller, needsRoot } from "../auth/index.ts";
 import type { Backend } from "../backend/index.ts";
 import { type Sliced, SlicedTask, WorkBudget } from "../base/index.ts";
 import { Code, EtcdError, errors } from "../errors/index.ts";
@@ -16,6 +17,7 @@ import type { Lessor } from "../lease/index.ts";
 import type { RevisionChanges, Store, WriteTransaction } from "../mvcc/index.ts";
 import type {
   AlarmRequest,
+  AuthRequest,
   CompactionRequest,
   ConfState,
   DeleteRangeRequest,
@@ -70,6 +72,8 @@ export function createMachine(parts: MachineParts): Machine {
 }
 
 class StateMachine implements Machine {
+  readonly auth: AuthStore;
+  readonly authorizer: Authorizer;
   readonly #backend: Backend;
   readonly #store: Store;
   readonly #lessor: Lessor;
@@ -89,6 +93,8 @@ class StateMachine implements Machine {
     this.#alarms = parts.alarms;
     this.#settings = parts.settings ?? DEFAULT_APPLY_SETTINGS;
     this.#budget = new WorkBudget(this.#settings.sliceUnits);
+    this.auth = new AuthStore(parts.backend);
+    this.authorizer = new Authorizer(this.auth, (id) => parts.store.leasedKeys(id) ?? []);
     this.#members = new MemberTable(parts.backend);
     this.#clusterVersion = parts.backend.get("cluster", CLUSTER_VERSION)?.toString();
     this.#incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
@@ -110,7 +116,7 @@ class StateMachine implements Machine {
   #start(index: number, term: number, request: RaftRequest, isWaited: boolean): Applying {
     this.#budget.reset();
     if (index <= this.#backend.applied.index) return ALREADY_APPLIED;
-    const outcome = this.#dispatch(request, isWaited);
+    const outcome = this.#dispatch(index, request, isWaited);
     if (Symbol.iterator in outcome) return SlicedTask.start(this.#complete(index, term, outcome));
     this.#backend.setApplied({ index, term });
     return outcome;
@@ -168,22 +174,26 @@ class StateMachine implements Machine {
   }
 
   /** No `default`: an operation without a case must not compile. `header` names the caller. */
-  #dispatch({ operation }: RaftRequest, isWaited: boolean): ApplyOutcome | Sliced<ApplyOutcome> {
+  #dispatch(
+    index: number,
+    { header, operation }: RaftRequest,
+    isWaited: boolean,
+  ): ApplyOutcome | Sliced<ApplyOutcome> {
     switch (operation.kind) {
       case "put":
-        return this.#put(operation.put, isWaited);
+        return this.#put(operation.put, header, isWaited);
       case "deleteRange":
-        return this.#deleteRange(operation.deleteRange, isWaited);
+        return this.#deleteRange(operation.deleteRange, header, isWaited);
       case "txn":
-        return this.#txn(operation.txn, isWaited);
+        return this.#txn(operation.txn, header, isWaited);
       case "range":
-        return this.#range(operation.range, isWaited);
+        return this.#range(operation.range, header, isWaited);
       case "compaction":
         return this.#compact(operation.compaction);
       case "leaseGrant":
         return this.#grant(operation.leaseGrant);
       case "leaseRevoke":
-        return this.#revoke(operation.leaseRevoke.id);
+        return this.#revoke(operation.leaseRevoke.id, header);
       case "leaseCheckpoint":
         this.#lessor.checkpoint(operation.checkpoints);
         return { kind: "leaseCheckpoint" };
@@ -195,14 +205,18 @@ class StateMachine implements Machine {
         return this.#setAttributes(operation.memberId, operation.attributes);
       case "downgradeInfoSet":
         return this.#setDowngrade(operation.enabled, operation.version);
+      case "auth":
+        return this.#changeAuth(index, operation.auth, header);
       case "unknown":
         return errors.NotCapable;
     }
   }
 
-  #put(put: PutRequest, isWaited: boolean): ApplyOutcome {
+  #put(put: PutRequest, caller: Caller, isWaited: boolean): ApplyOutcome {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
     if (this.#alarms.isCapped) return errors.NoSpace;
+    const denial = this.authorizer.checkPut(caller, put);
+    if (denial !== undefined) return denial;
     if (put.key === "") return errors.EmptyKey;
     if (put.lease !== 0n && !this.#lessor.has(put.lease)) return errors.LeaseNotFound;
     if (put.ignoreValue || put.ignoreLease) {
@@ -214,8 +228,14 @@ class StateMachine implements Machine {
     return { kind: "put", put: response };
   }
 
-  *#deleteRange(request: DeleteRangeRequest, isWaited: boolean): Sliced<ApplyOutcome> {
+  *#deleteRange(
+    request: DeleteRangeRequest,
+    caller: Caller,
+    isWaited: boolean,
+  ): Sliced<ApplyOutcome> {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
+    const denial = this.authorizer.checkDelete(caller, request);
+    if (denial !== undefined) return denial;
     if (request.key === "") return errors.EmptyKey;
     const records = this.#recordsFor(isWaited);
     const tx = this.#store.begin();
@@ -225,7 +245,7 @@ class StateMachine implements Machine {
     return withinLimits({ kind: "deleteRange", deleteRange }, records);
   }
 
-  *#txn(request: TxnRequest, isWaited: boolean): Sliced<ApplyOutcome> {
+  *#txn(request: TxnRequest, caller: Caller, isWaited: boolean): Sliced<ApplyOutcome> {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
     const store = this.#store;
     const budget = this.#budget;
@@ -233,6 +253,8 @@ class StateMachine implements Machine {
     if (!(yield* decide(path, viewOf(store), request, budget))) return errors.TooManyOps;
     // Only now, since the cost goes as deep into the request as it nests.
     if (this.#alarms.isCapped && costOfTxn(request) > 0) return errors.NoSpace;
+    const denial = this.authorizer.checkTxn(caller, request);
+    if (denial !== undefined) return denial;
     const records = this.#recordsFor(isWaited);
     const run = new TxnRun({ store, leases: this.#lessor, path, records, budget });
     const refusal = run.check(request);
@@ -245,8 +267,10 @@ class StateMachine implements Machine {
     return withinLimits({ kind: "txn", txn }, records);
   }
 
-  *#range(request: RangeRequest, isWaited: boolean): Sliced<ApplyOutcome> {
+  *#range(request: RangeRequest, caller: Caller, isWaited: boolean): Sliced<ApplyOutcome> {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
+    const denial = this.authorizer.checkRange(caller, "read", request.key, request.rangeEnd);
+    if (denial !== undefined) return denial;
     if (request.key === "") return errors.EmptyKey;
     if (!hasKnownSort(request)) return errors.InvalidSortOption;
     const view = viewOf(this.#store);
@@ -292,14 +316,21 @@ class StateMachine implements Machine {
     };
   }
 
-  *#revoke(id: bigint): Sliced<ApplyOutcome> {
+  *#revoke(id: bigint, caller: Caller): Sliced<ApplyOutcome> {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
+    const denial = this.authorizer.checkLease(caller, "write", id);
+    if (denial !== undefined) return denial;
     if (!this.#lessor.startRevoke(id)) return errors.LeaseNotFound;
     const tx = this.#store.begin();
     yield* tx.deleteLeased(id, this.#budget);
     this.#lessor.finishRevoke(id);
     this.#publish(tx);
     return { kind: "leaseRevoke", revision: this.#store.currentRevision };
+  }
+
+  #changeAuth(index: number, request: AuthRequest, caller: Caller): ApplyOutcome {
+    const denial = needsRoot(request) ? this.authorizer.checkRoot(caller) : undefined;
+    return denial ?? applyAuthRequest(this.auth, request) ?? { kind: "auth", index };
   }
 
   #alarm(request: AlarmRequest): ApplyOutcome {

@@ -3,6 +3,7 @@
  * may change the result.
  */
 import type { SlicedTask } from "../base/index.ts";
+import type { Authorizer, AuthReader } from "../auth/index.ts";
 import type { EtcdError } from "../errors/index.ts";
 import type { RevisionChanges } from "../mvcc/index.ts";
 import type {
@@ -32,6 +33,8 @@ export type ApplyResponse =
   | { readonly kind: "leaseRevoke"; readonly revision: number }
   | { readonly kind: "leaseCheckpoint" }
   | { readonly kind: "alarm"; readonly alarms: AlarmMember[]; readonly revision: number }
+  /** `index` is that of the entry; it is part of a simple token. */
+  | { readonly kind: "auth"; readonly index: number }
   | { readonly kind: "clusterVersionSet" }
   | { readonly kind: "memberAttributesSet" }
   | { readonly kind: "downgradeInfoSet" };
@@ -83,6 +86,9 @@ export interface Machine {
   /** "3.7.0"; undefined until the cluster has decided. */
   readonly clusterVersion: string | undefined;
   readonly downgrade: DowngradeInfo;
+  /** Users and roles, and the permission checks that follow from them. */
+  readonly auth: AuthReader;
+  readonly authorizer: Authorizer;
   /**
    * Random, 16 hex digits: tells one life of a cluster from the next, when ids and revisions are
    * the same. Another one after a restore (docs/operating/backup.md); undefined until decided.

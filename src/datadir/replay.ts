@@ -12,6 +12,7 @@ import {
   type Machine,
   type MemberRecord,
 } from "../apply/index.ts";
+import { migrateAuthMode } from "../auth/index.ts";
 import { type Backend, shouldCommit } from "../backend/index.ts";
 import { MalformedError } from "../base/index.ts";
 import { openLessor } from "../lease/index.ts";
@@ -37,6 +38,7 @@ export class Replay {
 
   /** Reads the whole store. Throws what openStore does for a damaged one. */
   static async open(backend: Backend, turn: () => Promise<void>): Promise<Replay> {
+    migrateAuthMode(backend);
     const lessor = openLessor(backend);
     const store = await openStore(backend, { yieldToLoop: turn });
     const machine = createMachine({ backend, store, lessor, alarms: openAlarms(backend) });

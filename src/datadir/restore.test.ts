@@ -10,6 +10,7 @@ import { walExists } from "../wal/index.ts";
 import { findDataDirectory, openDataDirectory, RESTORE_UNFINISHED } from "./data-directory.ts";
 import { fill, imageBytes, openDiskBackend, pair, revisionKey, timers } from "./fixture.test.ts";
 import { restoreSnapshot, type RestoreOptions } from "./restore.ts";
+import { migrateAuthMode, readAuthMode } from "../auth/index.ts";
 
 const IMAGE = "/s.db";
 
@@ -124,13 +125,19 @@ test("restore: the newest revisions were deletions, and are compacted → the re
   assert.equal((await openStore(backend, { yieldToLoop })).currentRevision, 120);
 });
 
-test("restore: authentication was turned on → refused, unless it is said that anyone may come in", async () => {
-  const source = new MemoryBackend();
-  fill(source, 5, { index: 9, term: 1 });
-  source.put("auth", Buffer.from("authEnabled"), Buffer.of(1));
-  const disk = new SimulatedDisk();
-  disk.place(IMAGE, await imageBytes(source, true));
-  await assert.rejects(restoreSnapshot(options(disk)), /--without-auth/);
-  assert.deepEqual(await disk.list("/data"), []);
-  await restoreSnapshot(options(disk, { acceptsOpenAccess: true }));
-});
+for (const [acceptsOpenAccess, mode] of [
+  [false, "on"],
+  [true, "off"],
+] as const) {
+  test(`restore: authentication was on, --without-auth=${acceptsOpenAccess} → it is ${mode}`, async () => {
+    const source = new MemoryBackend();
+    fill(source, 5, { index: 9, term: 1 });
+    source.put("auth", Buffer.from("authEnabled"), Buffer.of(1));
+    const disk = new SimulatedDisk();
+    disk.place(IMAGE, await imageBytes(source, true));
+    await restoreSnapshot(options(disk, { acceptsOpenAccess }));
+    const backend = await openDiskBackend(disk, "/data/member/store");
+    migrateAuthMode(backend);
+    assert.equal(readAuthMode(backend), mode);
+  });
+}

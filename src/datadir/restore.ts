@@ -12,6 +12,7 @@
  * The log is made last and at once: a data directory without one is no member.
  */
 import { encodeConfStateRow, encodeMemberRecord, META_CONF_STATE } from "../apply/index.ts";
+import { readAuthMode, writeAuthMode } from "../auth/index.ts";
 import { type Backend, META_DIGEST } from "../backend/index.ts";
 import type { Clock, Digests, Disk, Timers } from "../io/index.ts";
 import { openStore } from "../mvcc/index.ts";
@@ -55,7 +56,7 @@ export interface RestoreOptions {
   readonly clusterToken: string;
   /** Takes a file without a checksum, or with a wrong one: a copy of etcd's `db` has none. */
   readonly skipHashCheck: boolean;
-  /** Takes a state that asks for users and passwords, though nobody here will. */
+  /** Disables authentication in the restored state; users and roles stay. */
   readonly acceptsOpenAccess: boolean;
   /**
    * Raises the revision by so much and counts everything before as compacted, so that clients which
@@ -224,14 +225,14 @@ async function restoreStore(
       if (table === "meta" && isCompactRevision(key)) {
         revision = Math.max(revision, Number(value.readBigUInt64BE(0)));
       }
-      if (table === "auth" && key.latin1Slice() === "authEnabled" && value[0] === 1) {
-        if (!options.acceptsOpenAccess) throw new DataDirectoryError(NO_AUTH);
-      }
       // The history begins anew, and what the state comes to with it.
       if (table === "meta") return !key.equals(META_CONF_STATE) && !key.equals(META_DIGEST);
       return table !== "members" && table !== "members_removed" && table !== "cluster";
     },
     finish: (backend) => {
+      const mode = readAuthMode(backend);
+      if (mode !== "off" && options.acceptsOpenAccess) writeAuthMode(backend, "off");
+      else if (mode === "on") writeAuthMode(backend, "on");
       for (const member of members) putMember(backend, member);
       const voters = members.map(({ id }) => id);
       const confState = encodeConfStateRow({ ...emptyConfState(), voters });
@@ -249,11 +250,6 @@ async function restoreStore(
   });
   return { revision, hasBumpRecord };
 }
-
-const NO_AUTH =
-  "the snapshot was made with authentication turned on, which Holdfast does not have yet: whoever " +
-  "reaches the restored cluster could read and write everything; --without-auth restores it all " +
-  "the same";
 
 function isCompactRevision(key: Buffer): boolean {
   const name = key.latin1Slice();

@@ -140,6 +140,7 @@ const rows = {
     Code.UNKNOWN,
     "auth: authentication failed, password was given for no password user",
   ],
+  TokenVerifyOnly: [Code.UNKNOWN, "auth: token signing attempted with verify-only key"],
   PasswordTooLong: [Code.UNKNOWN, "bcrypt: password length exceeds 72 bytes"],
 
   // Election and lock

@@ -24,3 +24,4 @@ export { isMountPoint } from "./mounts.ts";
 export { giveOwner } from "./owner.ts";
 export { type CertificateFiles, keepSelfSigned, makeSelfSigned } from "./self-signed.ts";
 export { TlsMaterial, type TlsOptions } from "./tls-material.ts";
+export { JWT_METHODS, type JwtOptions, openJwtSigner } from "./jwt.ts";

@@ -48,6 +48,10 @@ export interface PeerMember {
   readonly staysLearner?: boolean;
 }
 
+/** What Holdfast 0.1.0 lacks, and every member must have before the cluster uses it. */
+export const PEER_FEATURES = ["auth"] as const;
+export type PeerFeature = (typeof PEER_FEATURES)[number];
+
 export interface PeerVersions {
   /** "3.7.1" */
   readonly server: string;
@@ -96,12 +100,14 @@ export interface PeerNetwork {
   takesStores?(id: bigint): boolean;
   /** Whether the member is known to be of our own kind, and not etcd's. */
   isHoldfast(id: bigint): boolean;
+  /** Whether the member announced `feature`, which etcd never does. Undefined until it connects. */
+  supports(id: bigint, feature: PeerFeature): boolean | undefined;
   /** Monotonic ms since when messages flow to the member; undefined = they do not. */
   connectedSinceMs(id: bigint): number | undefined;
   versions(id: bigint): Promise<PeerVersions>;
   keepAlive(id: bigint, leaseId: bigint): Promise<number>;
   leaseTimes(id: bigint, leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer>;
-  promote(id: bigint, learnerId: bigint): Promise<readonly PeerMember[]>;
+  promote(id: bigint, learnerId: bigint, token?: string): Promise<readonly PeerMember[]>;
   hashKv(id: bigint, revision: number): Promise<PeerHash>;
   /** Missing = nobody can be asked. */
   replace?(id: bigint, lost: LostMember): Promise<readonly PeerMember[]>;

@@ -7,6 +7,7 @@ import type { Clock, Timers } from "../io/index.ts";
 import type { RevisionChanges } from "../mvcc/index.ts";
 import { NONE } from "../raft/index.ts";
 import type { Entry, RaftRequest } from "../wire/index.ts";
+import type { AuthService } from "./auth/auth-service.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";
 import type { RaftStorage } from "./log/raft-storage.ts";
 import type { MemberRepair } from "./repair/member-repair.ts";
@@ -25,6 +26,7 @@ export interface EntryApplierOptions {
   readonly proposer: Pick<Proposer, "isOfEarlierRun">;
   readonly consistency: Pick<Consistency, "entry">;
   readonly repair: Pick<MemberRepair, "recheckSpaceAlarm">;
+  readonly auth: Pick<AuthService, "applied">;
   readonly watch: Pick<WatchPump, "hub" | "step">;
   readonly settings: Pick<MemberSettings, "heartbeatMs" | "electionTimeoutMs">;
   readonly clock: Clock;
@@ -89,11 +91,13 @@ export class EntryApplier implements Applier {
 
   #applied({ header, operation }: RaftRequest, outcome: ApplyOutcome): void {
     if (outcome instanceof EtcdError) return;
-    const { state, cluster, proposer, repair } = this.#options;
+    const { state, cluster, proposer, repair, auth } = this.#options;
     if (operation.kind === "txn") this.operations.txns += 1;
     else if (operation.kind === "leaseGrant") this.operations.leasesGranted += 1;
     else if (operation.kind === "leaseRevoke") this.operations.leasesRevoked += 1;
     else if (operation.kind === "compaction") state.current.compactionWorker.wake();
+    else if (operation.kind === "auth")
+      auth.applied(operation.auth, state.current.machine.appliedIndex);
     else if (operation.kind === "downgradeInfoSet") cluster.versions.wake();
     else if (operation.kind === "alarm" && proposer.isOfEarlierRun(header)) {
       repair.recheckSpaceAlarm();

@@ -5,3 +5,4 @@ export { checkPeerUrls } from "./cluster/peer-urls.ts";
 export type { RaftMember } from "./raft-member.ts";
 export type { MemberSettings, Retention } from "./settings.ts";
 export type * from "./types.ts";
+export type { AuthSettings } from "./auth/auth-service.ts";

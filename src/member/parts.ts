@@ -29,6 +29,7 @@ import type {
 import type { Evidence } from "../raft/index.ts";
 import { RangeReader, type Wal } from "../wal/index.ts";
 import type { Snapshot } from "../wire/index.ts";
+import { AuthService, type AuthSettings } from "./auth/auth-service.ts";
 import { ClusterService } from "./cluster/cluster-service.ts";
 import { EntryApplier } from "./entry-applier.ts";
 import { LeaseService } from "./leases/lease-service.ts";
@@ -92,6 +93,7 @@ export interface RecoveredMember {
 
 /** What the member's owner provides, and is notified of. */
 export interface MemberOwner {
+  readonly auth: AuthSettings;
   readonly progressIntervalMs: number;
   readonly openBackend: SnapshotsOptions["openBackend"];
   readonly openStore: (backend: Backend) => Promise<LocalStore>;
@@ -123,6 +125,7 @@ export class MemberParts {
   readonly maintenance: Maintenance;
   readonly watch: WatchPump;
   readonly reads: LocalReads;
+  readonly auth: AuthService;
   readonly applier: EntryApplier;
   readonly stalls: StallDetector;
   readonly leases: LeaseService;
@@ -170,6 +173,7 @@ export class MemberParts {
 
     this.watch = this.#newWatchPump();
     this.reads = new LocalReads({ state, integrity: this.repair, watch: this.watch });
+    this.auth = this.#newAuth();
     this.applier = this.#newApplier();
     this.stalls = this.#newStallDetector();
     this.leases = this.#newLeaseService(forwarder);
@@ -291,9 +295,9 @@ export class MemberParts {
   }
 
   #newApplier(): EntryApplier {
-    const { state, driver, storage, cluster, proposer, repair, watch } = this;
+    const { state, driver, storage, cluster, proposer, repair, watch, auth } = this;
     const { consistency } = this.stateRepair;
-    const parts = { state, driver, storage, cluster, proposer, consistency, repair, watch };
+    const parts = { state, driver, storage, cluster, proposer, consistency, repair, watch, auth };
     return new EntryApplier({ ...this.environment, ...parts });
   }
 
@@ -442,7 +446,13 @@ export class MemberParts {
     this.#owner.onFatal(error);
   }
 
-  /* Watches, leases and compaction */
+  /* Authentication, watches, leases and compaction */
+
+  #newAuth(): AuthService {
+    const { state, driver, proposer, barrier, network } = this;
+    const parts = { state, driver, proposer, barrier, network };
+    return new AuthService({ ...this.environment, ...parts, auth: this.#owner.auth });
+  }
 
   #newWatchPump(): WatchPump {
     const { timers, entropy, settings } = this.environment;

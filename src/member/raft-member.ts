@@ -3,6 +3,7 @@
  * order in which they start and stop. startup/open-member.ts creates one.
  */
 import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
+import type { Caller } from "../auth/index.ts";
 import type { AppliedPoint } from "../backend/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
 import type { RepairEventRow } from "../integrity/index.ts";
@@ -18,9 +19,9 @@ import { requestTimeoutMsOf } from "./settings.ts";
 import { publish } from "./startup/publish.ts";
 import type { Maintenance } from "./state/maintenance.ts";
 import type {
-  Caller,
   ClusterMember,
   Member,
+  MemberAuth,
   MemberCluster,
   MemberKv,
   MemberLeases,
@@ -32,6 +33,7 @@ import type {
 export class RaftMember implements Member {
   readonly id: bigint;
   readonly clusterId: bigint;
+  readonly auth: MemberAuth;
   readonly kv: MemberKv;
   readonly leases: MemberLeases;
   readonly cluster: MemberCluster;
@@ -51,6 +53,7 @@ export class RaftMember implements Member {
     this.parts = parts;
     this.id = id;
     this.clusterId = clusterId;
+    this.auth = parts.auth;
     this.kv = parts.reads;
     this.leases = parts.leases;
     this.cluster = cluster;
@@ -194,6 +197,7 @@ export class RaftMember implements Member {
     rollback.tick(nowMs);
     watch.hub.tick(nowMs);
     reads.tick(nowMs);
+    this.parts.auth.tick(nowMs);
     if (driver.reads.isBusy) driver.wake();
   }
 

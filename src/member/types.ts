@@ -3,6 +3,7 @@
  * than promises, which keeps the write path free of per-request allocations.
  */
 import type { ApplyResponse, DowngradeInfo, ReadTxnOutcome } from "../apply/index.ts";
+import type { Authorizer, AuthReader, Caller } from "../auth/index.ts";
 import type { Counter, Histogram, SlicedTask } from "../base/index.ts";
 import type { RepairEventKind, RepairEventRow } from "../integrity/index.ts";
 import type { EtcdError } from "../errors/index.ts";
@@ -11,6 +12,7 @@ import type { LeaseAnswer } from "../io/index.ts";
 import type { WatchSink, WatchStats, WatchStream } from "../watch/index.ts";
 import type {
   AlarmMember,
+  AuthRequest,
   RangeRequest,
   RangeResponse,
   RaftOperation,
@@ -112,13 +114,6 @@ export interface ClusterMetrics {
   readonly snapshotsBeingApplied: number;
 }
 
-/** Who sent a request. It is written into the log entry, so that every member applies it alike. */
-export interface Caller {
-  readonly username: string;
-  /** The revision of the auth store when the caller was authenticated. */
-  readonly authRevision: number;
-}
-
 /** The member's identity and its view of the cluster. All reads are local. */
 export interface MemberInfo {
   readonly id: bigint;
@@ -183,7 +178,7 @@ export interface MemberCluster {
   remove(id: bigint, waiter: Waiter<MembershipChange>): void;
   update(id: bigint, peerUrls: readonly string[], waiter: Waiter<MembershipChange>): void;
   /** Forwarded to the leader, which knows whether the learner has caught up (CL-08). */
-  promote(id: bigint, waiter: Waiter<MembershipChange>): void;
+  promote(id: bigint, waiter: Waiter<MembershipChange>, token?: string): void;
   /** Fails with NotLeader on any member but the leader (MA-08). */
   moveLeader(target: bigint, waiter: Waiter<void>): void;
 }
@@ -198,7 +193,28 @@ export interface MemberMaintenance {
   compactionFinished(): Promise<void>;
 }
 
+/** Authentication. Promises reject with an EtcdError. */
+export interface MemberAuth {
+  /** Users and roles as applied on this member. */
+  readonly store: AuthReader;
+  readonly authorizer: Authorizer;
+  /** Undefined for an invalid token. Call `prepare` first. */
+  callerOf(token: string): Caller | undefined;
+  /** Verifies the signature of a new token, or waits for the entry that issued it, if need be. */
+  prepare(token: string): Promise<void> | undefined;
+  /** Resolves to a new token. `isAbandoned` lets a queued password check be skipped. */
+  login(name: string, password: string, isAbandoned: () => boolean): Promise<string>;
+  /** Like `login`, but against the local state, and without a token or a log entry. */
+  checkPassword(name: string, password: string, isAbandoned: () => boolean): Promise<Caller>;
+  hashPassword(password: string): Promise<Buffer>;
+  /** Replicates a change. Fails while some member could not apply it. */
+  change(request: AuthRequest, caller: Caller): Promise<void>;
+  /** Calls `listener` when a permission may have been lost. Returns a function to unsubscribe. */
+  onChange(listener: () => void): () => void;
+}
+
 export interface Member extends MemberInfo, MemberDiagnostics {
+  readonly auth: MemberAuth;
   readonly kv: MemberKv;
   readonly leases: MemberLeases;
   readonly cluster: MemberCluster;

@@ -1,6 +1,6 @@
 /** What the parts of the room share: its options with their defaults, and the common headers. */
 import { formatId } from "../datadir/index.ts";
-import type { HttpHeaders } from "../io/index.ts";
+import { type HttpHeaders, PEER_FEATURES } from "../io/index.ts";
 import { DIAL_TIMEOUT_MS, QUESTION_MS, READ_TIMEOUT_MS, WRITE_TIMEOUT_MS } from "./limits.ts";
 import type { PeerOptions } from "./types.ts";
 import { HEADER, MIN_CLUSTER_VERSION, STORE_FORMAT } from "./versions.ts";
@@ -33,6 +33,7 @@ export function requestHeaders(context: Context): Record<string, string> {
     [HEADER.clusterId]: formatId(handler.clusterId),
     [HEADER.peerUrls]: peerUrls.join(","),
     [HEADER.holdfastVersion]: holdfastVersion,
+    [HEADER.features]: PEER_FEATURES.join(","),
     [HEADER.snapshotsTaken]: STORE_FORMAT,
   };
 }
@@ -46,6 +47,7 @@ export function answerHeaders(context: Context): HttpHeaders {
     [HEADER.clusterId]: formatId(handler.clusterId),
     [HEADER.holdfastVersion]: holdfastVersion,
     [HEADER.memberId]: formatId(handler.id),
+    [HEADER.features]: PEER_FEATURES.join(","),
     [HEADER.snapshotsTaken]: STORE_FORMAT,
   };
 }

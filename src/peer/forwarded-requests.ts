@@ -26,6 +26,8 @@ interface Question {
   readonly method: "GET" | "POST";
   readonly target: string;
   readonly contentType?: string;
+  /** The auth token of the client on whose behalf the request is made. */
+  readonly token?: string | undefined;
   readonly body?: Buffer;
   readonly timeoutMs?: number;
   readonly answerBytesMax?: number;
@@ -90,9 +92,9 @@ export class ForwardedRequests {
     };
   }
 
-  async promote(learnerId: bigint): Promise<readonly PeerMember[]> {
+  async promote(learnerId: bigint, token?: string): Promise<readonly PeerMember[]> {
     const target = `/members/promote/${learnerId}`;
-    const answer = await this.#ask({ method: "POST", target });
+    const answer = await this.#ask({ method: "POST", target, token });
     const text = answer.body.toString("utf8");
     if (answer.status === 200) return decodeMembers(text);
     if (answer.status === 404) throw errors.MemberNotFound;
@@ -173,6 +175,7 @@ export class ForwardedRequests {
     for (const url of [...urls].sort((a, b) => Number(b === first) - Number(a === first))) {
       try {
         const headers = requestHeaders(this.#context);
+        if (question.token !== undefined) headers["authorization"] = question.token;
         if (contentType !== undefined) headers["content-type"] = contentType;
         const answer = await http.request({
           method,

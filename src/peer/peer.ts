@@ -36,6 +36,8 @@ export class Peer {
   activeSinceMs: number | undefined;
   /** One of our own kind. */
   isHoldfast = false;
+  /** As it last announced them; undefined until it has connected. */
+  features: readonly string[] | undefined;
   /** Takes a store's own file as a snapshot. */
   takesStores = false;
   readonly #context: Context;
@@ -107,6 +109,7 @@ export class Peer {
   /** What it says of itself: with another process it may become another. */
   know(headers: HttpHeaders): void {
     this.isHoldfast = headers[HEADER.holdfastVersion] !== undefined;
+    this.features = headers[HEADER.features]?.split(",") ?? [];
     this.takesStores = takesStores(headers);
   }
 

@@ -6,6 +6,7 @@ import type {
   LostMember,
   PeerHash,
   PeerMetrics,
+  PeerFeature,
   PeerMember,
   PeerNetwork,
   PeerVersions,
@@ -155,6 +156,10 @@ class Network implements PeerNetwork {
     return this.#peers.get(id)?.takesStores ?? false;
   }
 
+  supports(id: bigint, feature: PeerFeature): boolean | undefined {
+    return this.#peers.get(id)?.features?.includes(feature);
+  }
+
   isHoldfast(id: bigint): boolean {
     return this.#peers.get(id)?.isHoldfast ?? false;
   }
@@ -175,8 +180,8 @@ class Network implements PeerNetwork {
     return this.#ask(id).leaseTimes(leaseId, withKeys);
   }
 
-  async promote(id: bigint, learnerId: bigint): Promise<readonly PeerMember[]> {
-    return this.#ask(id).promote(learnerId);
+  async promote(id: bigint, learnerId: bigint, token?: string): Promise<readonly PeerMember[]> {
+    return this.#ask(id).promote(learnerId, token);
   }
 
   async replace(id: bigint, lost: LostMember): Promise<readonly PeerMember[]> {

@@ -20,6 +20,8 @@ export const HEADER = {
   peerUrls: "x-peerurls",
   /** Ours: shown by members that can go on with a snapshot that broke off. */
   holdfastVersion: "x-holdfast-version",
+  /** Ours: a comma-separated list of `PEER_FEATURES`. */
+  features: "x-holdfast-features",
   /** Who answers. */
   memberId: "x-holdfast-member-id",
   snapshotCold: "x-holdfast-cold",

@@ -1,26 +1,154 @@
-/**
- * etcdserverpb.Auth, as far as clients need it where nobody has to log in: those that have a name
- * and a password are told so, and go on without. Users and roles are not there yet.
- */
+/** etcdserverpb.Auth (AU-01 to AU-16): logins, and the management of users and roles. */
+import { PermissionType, ROOT, wirePermissions } from "../auth/index.ts";
 import { errors } from "../errors/index.ts";
-import type { Method } from "../grpc/index.ts";
-import { AuthStatusResponseSchema, encodeMessage } from "../wire/index.ts";
-import { coldHeader, failCall, type RpcContext } from "./context.ts";
+import type { Method, ServerStream } from "../grpc/index.ts";
+import {
+  type AuthRequest,
+  type AuthRequestType,
+  AuthChangeResponseSchema,
+  AuthenticateRequestSchema,
+  AuthenticateResponseSchema,
+  AuthRoleGetResponseSchema,
+  AuthRoleListResponseSchema,
+  AuthStatusResponseSchema,
+  AuthUserGetResponseSchema,
+  AuthUserListResponseSchema,
+  decodeAuthRequest,
+  decodeMessage,
+  encodeMessage,
+} from "../wire/index.ts";
+import { deny } from "./access.ts";
+import { answering, attemptAsync, coldHeader, type RpcContext } from "./context.ts";
 
-/** Of a cluster in which users and roles were never changed. */
-const FIRST_REVISION = 1n;
+/** Of a user's or a role's name, which is a key of the store. Beyond: `invalid auth management`. */
+const NAME_BYTES_MAX = 1_024;
+const ROOT_PERMISSIONS = [{ type: PermissionType.READWRITE, key: "", rangeEnd: "\0" }];
+
+const CHANGES: Readonly<Record<string, AuthRequestType>> = {
+  AuthEnable: "enable",
+  AuthDisable: "disable",
+  UserAdd: "userAdd",
+  UserDelete: "userDelete",
+  UserChangePassword: "userChangePassword",
+  UserGrantRole: "userGrantRole",
+  UserRevokeRole: "userRevokeRole",
+  RoleAdd: "roleAdd",
+  RoleDelete: "roleDelete",
+  RoleGrantPermission: "roleGrantPermission",
+  RoleRevokePermission: "roleRevokePermission",
+};
+
+/** Returns the encoded response. */
+type Read = (context: RpcContext, call: ServerStream, bytes: Buffer) => Buffer;
+
+const READS: Readonly<Record<string, Read>> = {
+  AuthStatus: status,
+  UserGet: getUser,
+  UserList: listUsers,
+  RoleGet: getRole,
+  RoleList: listRoles,
+};
 
 export function authMethods(context: RpcContext): [string, Method][] {
-  const status = () =>
-    encodeMessage(AuthStatusResponseSchema, {
-      header: coldHeader(context),
-      authRevision: FIRST_REVISION,
-    });
+  const unary = (name: string, handle: (call: ServerStream, bytes: Buffer) => void) =>
+    [`/etcdserverpb.Auth/${name}`, { kind: "unary", handle }] as [string, Method];
   return [
-    [
-      "/etcdserverpb.Auth/Authenticate",
-      { kind: "unary", handle: (call) => failCall(call, errors.AuthNotEnabled) },
-    ],
-    ["/etcdserverpb.Auth/AuthStatus", { kind: "unary", handle: (call) => call.respond(status()) }],
+    unary("Authenticate", (call, bytes) =>
+      attemptAsync(context, call, () => authenticate(context, call, bytes)),
+    ),
+    ...Object.entries(CHANGES).map(([name, type]) =>
+      unary(name, (call, bytes) =>
+        attemptAsync(context, call, () => change(context, call, decodeAuthRequest(type, bytes))),
+      ),
+    ),
+    ...Object.entries(READS).map(([name, read]) =>
+      unary(name, (call, bytes) =>
+        context.member.readIndex(
+          answering(context, call, () => call.respond(read(context, call, bytes))),
+        ),
+      ),
+    ),
   ];
+}
+
+async function authenticate(context: RpcContext, call: ServerStream, bytes: Buffer): Promise<void> {
+  const { name, password } = decodeMessage(AuthenticateRequestSchema, bytes);
+  const token = await context.member.auth.login(name, password, () => call.isOver);
+  call.respond(encodeMessage(AuthenticateResponseSchema, { header: coldHeader(context), token }));
+}
+
+async function change(
+  context: RpcContext,
+  call: ServerStream,
+  request: AuthRequest,
+): Promise<void> {
+  const { member, access } = context;
+  // The apply checks this too. Checking here keeps strangers out of bcrypt's queue and the log.
+  await new Promise<void>((done, refused) => member.readIndex({ done, refused }));
+  deny(member.auth.authorizer.checkRoot(access.callerOf(call)));
+  const isNew = request.type === "userAdd" || request.type === "roleAdd";
+  if (isNew && Buffer.byteLength(request.name) > NAME_BYTES_MAX) throw errors.InvalidAuthMgmt;
+  await member.auth.change(await withHashedPassword(context, request), access.callerOf(call));
+  call.respond(encodeMessage(AuthChangeResponseSchema, { header: coldHeader(context) }));
+}
+
+/** A password never enters the log (AU-05, AU-09). */
+async function withHashedPassword(
+  { member }: RpcContext,
+  request: AuthRequest,
+): Promise<AuthRequest> {
+  if (request.type !== "userAdd" && request.type !== "userChangePassword") return request;
+  const isNeeded =
+    request.type === "userAdd" ? request.options?.noPassword !== true : request.password !== "";
+  if (!isNeeded || (request.password === "" && request.hashedPassword !== "")) {
+    return { ...request, password: "" };
+  }
+  const hash = await member.auth.hashPassword(request.password);
+  return { ...request, password: "", hashedPassword: hash.toString("base64") };
+}
+
+function status(context: RpcContext, call: ServerStream): Buffer {
+  // Anyone may ask, but an invalid token is reported, as in etcd.
+  context.access.callerOf(call);
+  const { isEnabled: enabled, revision } = context.member.auth.store;
+  const response = { header: coldHeader(context), enabled, authRevision: BigInt(revision) };
+  return encodeMessage(AuthStatusResponseSchema, response);
+}
+
+function getUser(context: RpcContext, call: ServerStream, bytes: Buffer): Buffer {
+  const { name } = decodeAuthRequest("userGet", bytes);
+  const { store, authorizer } = context.member.auth;
+  const caller = context.access.callerOf(call);
+  if (name !== caller.username) deny(authorizer.checkRoot(caller));
+  const user = store.user(name);
+  if (user === undefined) throw errors.UserNotFound;
+  const response = { header: coldHeader(context), roles: [...user.roles] };
+  return encodeMessage(AuthUserGetResponseSchema, response);
+}
+
+function getRole(context: RpcContext, call: ServerStream, bytes: Buffer): Buffer {
+  const { role: name } = decodeAuthRequest("roleGet", bytes);
+  const { store, authorizer } = context.member.auth;
+  const caller = context.access.callerOf(call);
+  if (store.user(caller.username)?.roles.includes(name) !== true) {
+    deny(authorizer.checkRoot(caller));
+  }
+  const role = store.role(name);
+  if (role === undefined) throw errors.RoleNotFound;
+  const perm = wirePermissions(name === ROOT ? { permissions: ROOT_PERMISSIONS } : role);
+  return encodeMessage(AuthRoleGetResponseSchema, { header: coldHeader(context), perm });
+}
+
+function listUsers(context: RpcContext, call: ServerStream): Buffer {
+  const { store, authorizer } = context.member.auth;
+  deny(authorizer.checkRoot(context.access.callerOf(call)));
+  const response = { header: coldHeader(context), users: store.userNames() };
+  return encodeMessage(AuthUserListResponseSchema, response);
+}
+
+function listRoles(context: RpcContext, call: ServerStream): Buffer {
+  const { store, authorizer } = context.member.auth;
+  deny(authorizer.checkRoot(context.access.callerOf(call)));
+  const response = { header: coldHeader(context), roles: store.roleNames() };
+  return encodeMessage(AuthRoleListResponseSchema, response);
 }

@@ -16,6 +16,7 @@ import {
   MemberUpdateRequestSchema,
   MemberUpdateResponseSchema,
 } from "../wire/index.ts";
+import { tokenOf } from "./access.ts";
 import { answering, failCall, type RpcContext } from "./context.ts";
 
 type Handle = (context: RpcContext, call: ServerStream, bytes: Buffer) => void;
@@ -72,7 +73,7 @@ function memberPromote(context: RpcContext, call: ServerStream, bytes: Buffer): 
   const { ID } = decodeMessage(MemberPromoteRequestSchema, bytes);
   const encode = (change: MembershipChange) =>
     encodeMessage(MemberPromoteResponseSchema, listInit(context, change));
-  context.member.cluster.promote(ID, answer(context, call, encode));
+  context.member.cluster.promote(ID, answer(context, call, encode), tokenOf(call));
 }
 
 function answer(

@@ -3,12 +3,14 @@
  * answer as. Encoding into the scratch writer and `call.respond` happen in one go, so one writer
  * is enough for all calls.
  */
-import { type ByteWriter, MalformedError } from "../base/index.ts";
+import { type ByteWriter, MalformedError, toError } from "../base/index.ts";
 import { Code, EtcdError, errors } from "../errors/index.ts";
 import type { ServerCall } from "../grpc/index.ts";
+import { isDamage } from "../integrity/index.ts";
 import type { Member, Waiter } from "../member/index.ts";
 import type { Logger, Timers } from "../io/index.ts";
 import { type AlarmMember, AlarmType, type ResponseHeader } from "../wire/index.ts";
+import type { Access } from "./access.ts";
 
 export interface RpcOptions {
   readonly member: Member;
@@ -22,10 +24,13 @@ export interface RpcOptions {
   readonly keysOnlyWithLease: boolean;
   /** Streams that want a leader are ended after three of it without one (FR-21). */
   readonly electionTimeoutMs: number;
+  /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
+  readonly trustsCertificates: boolean;
 }
 
 export interface RpcContext extends RpcOptions {
   readonly writer: ByteWriter;
+  readonly access: Access;
 }
 
 export function headerOf(member: Member, revision: number): ResponseHeader {
@@ -106,27 +111,19 @@ export function answering<T>(
   };
 }
 
-/** Names of the errors that say: what is read is not what was written. */
-const DAMAGE: ReadonlySet<string> = new Set([
-  "CorruptRecord",
-  "DamagedTable",
-  "LostRecord",
-  "RecordsMissing",
-]);
-
 export function failThrown(context: RpcContext, call: ServerCall, error: unknown): void {
   if (error instanceof EtcdError) return refuseCall(context, call, error);
   if (error instanceof MalformedError) {
     call.fail(Code.INTERNAL, `grpc: error unmarshalling request: ${error.message}`);
     return;
   }
-  const cause = error instanceof Error ? error : new Error(String(error));
+  const cause = toError(error);
   context.logger.error("request failed", {
     path: call.path,
     error: cause.message,
     stack: cause.stack,
   });
-  if (DAMAGE.has(cause.name)) {
+  if (isDamage(error)) {
     context.member.reportCorruption(cause);
     return refuseCall(context, call, errors.Corrupt);
   }

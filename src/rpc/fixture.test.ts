@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
-import type { EtcdError } from "../errors/index.ts";
+import { type EtcdError, errors } from "../errors/index.ts";
 import { type ClientCall, ClientGroup, type GrpcClient, GrpcServer } from "../grpc/index.ts";
 import type {
   ClusterMember,
@@ -24,6 +24,8 @@ import {
 } from "../wire/index.ts";
 import type { WatchStream } from "../watch/index.ts";
 import { openRpc, type Rpc } from "./services.ts";
+import { Authorizer, AuthStore } from "../auth/index.ts";
+import { MemoryBackend } from "../backend/index.ts";
 
 const SILENT: Logger = {
   debug: () => undefined,
@@ -52,6 +54,7 @@ export function memberRow(id: bigint, more: Partial<ClusterMember> = {}): Cluste
 export class FakeMember implements Member {
   readonly id = 1n;
   readonly clusterId = 77n;
+  readonly auth = authOff();
   readonly kv = this;
   readonly cluster = this;
   readonly maintenance = this;
@@ -219,6 +222,21 @@ export class FakeMember implements Member {
   }
 }
 
+function authOff(): Member["auth"] {
+  const store = new AuthStore(new MemoryBackend());
+  return {
+    store,
+    authorizer: new Authorizer(store, () => []),
+    login: () => Promise.reject(errors.AuthNotEnabled),
+    onChange: () => () => undefined,
+    callerOf: unused,
+    prepare: unused,
+    checkPassword: unused,
+    hashPassword: unused,
+    change: unused,
+  };
+}
+
 function unused(): never {
   throw new Error("no test of this module needs it");
 }
@@ -238,6 +256,7 @@ export class Desk {
 
   constructor() {
     this.rpc = openRpc({
+      trustsCertificates: false,
       member: this.member,
       timers: this.time,
       logger: SILENT,

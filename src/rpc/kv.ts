@@ -113,7 +113,11 @@ function put(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodePutRequest(bytes);
   const refusal = checkPut(request);
   if (refusal !== undefined) return failCall(call, refusal);
-  context.member.propose({ kind: "put", put: request }, new WriteCall(context, call));
+  context.member.propose(
+    { kind: "put", put: request },
+    new WriteCall(context, call),
+    context.access.callerOf(call),
+  );
 }
 
 function deleteRange(context: RpcContext, call: ServerStream, bytes: Buffer): void {
@@ -121,7 +125,11 @@ function deleteRange(context: RpcContext, call: ServerStream, bytes: Buffer): vo
   const refusal = checkDeleteRange(request);
   if (refusal !== undefined) return failCall(call, refusal);
   const waiter = new WriteCall(context, call);
-  context.member.propose({ kind: "deleteRange", deleteRange: request }, waiter);
+  context.member.propose(
+    { kind: "deleteRange", deleteRange: request },
+    waiter,
+    context.access.callerOf(call),
+  );
 }
 
 function range(context: RpcContext, call: ServerStream, bytes: Buffer): void {
@@ -155,6 +163,7 @@ class RangeCall implements Waiter<void> {
 }
 
 function serveRange(context: RpcContext, call: ServerStream, request: RangeRequest): void {
+  context.access.requireRange(call, request);
   const isOfMany = request.rangeEnd.length > 0 && !request.countOnly;
   if (isOfMany && isStreamable(request)) return serveLargeRange(context, call, request);
   if (isOfMany) {
@@ -176,7 +185,11 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const refusal = checkTxn(request, context.txnOpsMax);
   if (refusal !== undefined) return failCall(call, refusal);
   if (!isReadOnlyTxn(request)) {
-    context.member.propose({ kind: "txn", txn: request }, new WriteCall(context, call));
+    context.member.propose(
+      { kind: "txn", txn: request },
+      new WriteCall(context, call),
+      context.access.callerOf(call),
+    );
     return;
   }
   const serve = () => serveReadTxn(context, call, request);
@@ -186,6 +199,7 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 
 function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
   if (call.isOver) return;
+  context.access.requireTxn(call, request);
   const answer = (outcome: ReadTxnOutcome): void =>
     "code" in outcome ? refuseCall(context, call, outcome) : respondTxn(context, call, outcome);
   const started = context.member.kv.readTxn(request);

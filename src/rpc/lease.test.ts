@@ -14,6 +14,7 @@ import {
 import type { RpcContext } from "./context.ts";
 import { Desk, FakeMember, seen } from "./fixture.test.ts";
 import { leaseMethods } from "./lease.ts";
+import { Access } from "./access.ts";
 
 const renewal = (id: bigint) => marshal(encodeLeaseKeepAliveRequest, { id });
 
@@ -60,7 +61,9 @@ test("keep-alive: a client that reads no answers → nothing more is taken from 
     pauseMessages: () => void (state.isPaused = true),
     resumeMessages: () => void (state.isPaused = false),
   } as unknown as ServerStream;
-  const context = { member: new FakeMember(), writer: new ByteWriter() } as unknown as RpcContext;
+  const member = new FakeMember();
+  const access = new Access(member.auth, false);
+  const context = { member, access, writer: new ByteWriter() } as unknown as RpcContext;
   const method = new Map(leaseMethods(context)).get("/etcdserverpb.Lease/LeaseKeepAlive");
   assert.ok(method?.kind === "stream");
   method.handle(call);

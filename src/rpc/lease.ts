@@ -82,6 +82,7 @@ function revoke(context: RpcContext, call: ServerStream, bytes: Buffer): void {
       encodeLeaseRevokeResponse(writer, headerOf(member, response.revision));
       call.respond(writer.view());
     }),
+    context.access.callerOf(call),
   );
 }
 
@@ -101,6 +102,7 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
   };
   call.onMessage = (bytes) => {
     const { id } = decodeLeaseKeepAliveRequest(bytes);
+    context.access.requireLeases(call, "write", [id]);
     pending += 1;
     if (pending >= KEEP_ALIVES_PENDING_MAX) call.pauseMessages();
     // The header is taken before the renewal (LE-04).
@@ -136,7 +138,9 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
 function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { member } = context;
   const request = decodeMessage(LeaseTimeToLiveRequestSchema, bytes);
-  const waiter = answering(context, call, (times: LeaseAnswer) =>
+  const waiter = answering(context, call, (times: LeaseAnswer) => {
+    // The leader's keys are checked, not this member's, which may lag.
+    if (request.keys) context.access.requireKeys(call, times.keys);
     call.respond(
       encodeMessage(LeaseTimeToLiveResponseSchema, {
         header: coldHeader(context),
@@ -145,8 +149,8 @@ function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): voi
         grantedTTL: BigInt(times.grantedTtlSeconds),
         keys: times.keys.map(bytesFromLatin1),
       }),
-    ),
-  );
+    );
+  });
   member.leases.times(request.ID, request.keys, {
     done: waiter.done,
     // So it comes from another member (LE-05).
@@ -156,10 +160,12 @@ function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): voi
 }
 
 function leases(context: RpcContext, call: ServerStream): void {
+  const ids = context.member.leases.list();
+  context.access.requireLeases(call, "read", ids);
   call.respond(
     encodeMessage(LeaseLeasesResponseSchema, {
       header: coldHeader(context),
-      leases: context.member.leases.list().map((id) => ({ ID: id })),
+      leases: ids.map((id) => ({ ID: id })),
     }),
   );
 }

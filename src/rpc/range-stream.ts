@@ -28,7 +28,10 @@ export function serveRangeStream(context: RpcContext, call: ServerStream, bytes:
   const refusal = checkRange(request) ?? checkStreamable(request);
   if (refusal !== undefined) return failCall(call, refusal);
   // Made only when it may read: it takes the revision of that moment.
-  const start = (): void => new RangeStream(context, call, request).start();
+  const start = (): void => {
+    context.access.requireRange(call, request);
+    new RangeStream(context, call, request).start();
+  };
   if (request.serializable) return start();
   context.member.readIndex(answering(context, call, start));
 }

@@ -11,6 +11,7 @@ import {
   type MethodTable,
   type ServerStream,
 } from "../grpc/index.ts";
+import { Access } from "./access.ts";
 import { authMethods } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { Gate } from "./gate.ts";
@@ -18,6 +19,7 @@ import { clusterMethods } from "./cluster.ts";
 import { concurrencyMethods } from "./concurrency.ts";
 import {
   attempt,
+  attemptAsync,
   quarantineErrorOf,
   failCall,
   failThrown,
@@ -42,7 +44,8 @@ export interface Rpc {
 }
 
 export function openRpc(options: RpcOptions): Rpc {
-  const context: RpcContext = { ...options, writer: new ByteWriter(64 * 1024) };
+  const access = new Access(options.member.auth, options.trustsCertificates);
+  const context: RpcContext = { ...options, access, writer: new ByteWriter(64 * 1024) };
   const health = new HealthService(
     () => quarantineErrorOf(options.member) !== errors.MemberQuarantined,
   );
@@ -88,10 +91,28 @@ function addIncarnation({ member }: RpcContext, call: ServerStream): void {
   call.addHeader(INCARNATION_FIELD, member.incarnation ?? "");
 }
 
+/** Continues a call once its token can be resolved. */
+function afterPreparing(
+  context: RpcContext,
+  call: ServerStream,
+  preparing: Promise<void>,
+  next: () => void,
+): void {
+  attemptAsync(context, call, async () => {
+    await preparing;
+    if (!call.isOver) next();
+  });
+}
+
 function guarded(context: RpcContext, { versions, gate }: Guards, method: Method): Method {
+  const { access } = context;
   if (method.kind !== "stream") {
     const { kind, handle } = method;
     const isUnary = kind === "unary";
+    const admit = (call: ServerStream, request: Buffer): void => {
+      access.admit(call, request);
+      handle(call, request);
+    };
     return {
       kind,
       handle: (call, request) => {
@@ -101,7 +122,9 @@ function guarded(context: RpcContext, { versions, gate }: Guards, method: Method
             (isUnary ? gate.unary(call, request) : gate.stream(call));
           if (refusal !== undefined) return failCall(call, refusal);
           addIncarnation(context, call);
-          handle(call, request);
+          const preparing = access.prepare(call);
+          if (preparing === undefined) admit(call, request);
+          else afterPreparing(context, call, preparing, () => admit(call, request));
         } catch (error) {
           failThrown(context, call, error);
         }
@@ -118,7 +141,15 @@ function guarded(context: RpcContext, { versions, gate }: Guards, method: Method
       handle(call);
       const onMessage = call.onMessage;
       if (onMessage === undefined) return;
-      call.onMessage = (message) => attempt(context, call, () => onMessage(message));
+      call.onMessage = (message) =>
+        attempt(context, call, () => {
+          access.admit(call, undefined);
+          onMessage(message);
+        });
+      const preparing = access.prepare(call);
+      if (preparing === undefined) return;
+      call.pauseMessages();
+      afterPreparing(context, call, preparing, () => call.resumeMessages());
     },
   };
 }

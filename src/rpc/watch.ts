@@ -2,16 +2,19 @@
  * etcdserverpb.Watch: one hub stream per gRPC stream. The hub decides what is sent and when; this
  * file turns it into WatchResponse messages and the connection's room into `ready`.
  */
+import { EtcdError, errors, statusText } from "../errors/index.ts";
 import type { Method, ServerStream } from "../grpc/index.ts";
 import type { WatchSink, WatchStream } from "../watch/index.ts";
 import {
   decodeWatchRequest,
   encodeWatchResponse,
   encodeWatchResponseHead,
+  type WatchCreateRequest,
   type WatchId,
 } from "../wire/index.ts";
 import { headerOf, type RpcContext } from "./context.ts";
 import { HeaderCache } from "./header-cache.ts";
+import { type WatchedKeys, WatchPermissions } from "./watch-permissions.ts";
 
 /** Events from this size on are handed over without being copied into a message first. */
 const EVENTS_BYTES_IN_PLACE = 16 * 1024;
@@ -29,6 +32,11 @@ class WatchCall implements WatchSink {
   readonly #stream: WatchStream;
   /** The last fragment of a response is still to come. */
   #isInFragments = false;
+  readonly #permissions = new WatchPermissions();
+  /** Of the watch that is being created. */
+  #creating: WatchedKeys | undefined;
+  /** Set while watches are canceled because their permission is gone. */
+  #cancelReason = "";
 
   constructor(context: RpcContext, headers: HeaderCache, call: ServerStream) {
     this.#context = context;
@@ -44,14 +52,18 @@ class WatchCall implements WatchSink {
       if (!this.#isInFragments) call.resumeMessages();
       this.#stream.ready();
     };
-    call.atEnd(() => this.#stream.close());
+    const unsubscribe = this.#context.member.auth.onChange(() => this.#cancelDenied());
+    call.atEnd(() => {
+      unsubscribe();
+      this.#stream.close();
+    });
   }
 
   #onMessage(bytes: Buffer): void {
     const request = decodeWatchRequest(bytes);
     switch (request.kind) {
       case "create":
-        return this.#stream.create(request.create);
+        return this.#create(request.create);
       case "cancel":
         return this.#stream.cancel(request.watchId);
       case "progress":
@@ -61,11 +73,35 @@ class WatchCall implements WatchSink {
     }
   }
 
+  /** A denial ends that watch and not the stream (WA-07). */
+  #create(request: WatchCreateRequest): void {
+    const { access, member } = this.#context;
+    const range = { key: request.key === "" ? "\0" : request.key, rangeEnd: request.rangeEnd };
+    try {
+      this.#creating = { ...range, username: access.requireRange(this.#call, range).username };
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      this.refused(statusText(error), member.currentRevision);
+      return;
+    }
+    this.#stream.create(request);
+  }
+
+  /** Runs inside the apply of the change, so no later event reaches these watches. */
+  #cancelDenied(): void {
+    this.#cancelReason = statusText(errors.PermissionDenied);
+    for (const id of this.#permissions.denied(this.#context.member.auth.store)) {
+      this.#stream.cancel(id);
+    }
+    this.#cancelReason = "";
+  }
+
   hasRoom(): boolean {
     return this.#call.hasRoom();
   }
 
   created(watchId: WatchId, revision: number): boolean {
+    if (this.#creating !== undefined) this.#permissions.add(watchId, this.#creating);
     return this.#respond(watchId, revision, { created: true, canceled: false });
   }
 
@@ -74,7 +110,13 @@ class WatchCall implements WatchSink {
   }
 
   canceled(watchId: WatchId, revision: number, compactRevision: number): boolean {
-    return this.#respond(watchId, revision, { created: false, canceled: true, compactRevision });
+    this.#permissions.delete(watchId);
+    return this.#respond(watchId, revision, {
+      created: false,
+      canceled: true,
+      compactRevision,
+      cancelReason: this.#cancelReason,
+    });
   }
 
   progress(watchId: WatchId, revision: number): boolean {

@@ -28,3 +28,4 @@ export {
 } from "./simulated-network.ts";
 export { SimulatedProcess } from "./simulated-process.ts";
 export { Http2Recorder } from "./http2-recorder.ts";
+export { plainHasher } from "./passwords.ts";

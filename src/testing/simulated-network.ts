@@ -486,6 +486,10 @@ class EndpointNetwork implements PeerNetwork {
     sendSimulatedSnapshot(this.#network, this.#endpoint, message, image);
   }
 
+  supports(id: bigint): boolean {
+    return this.isHoldfast(id);
+  }
+
   isHoldfast(id: bigint): boolean {
     return this.#endpoint.peers.has(id);
   }

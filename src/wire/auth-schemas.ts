@@ -18,7 +18,7 @@ export const AuthRoleGetRequestSchema = message("etcdserverpb.AuthRoleGetRequest
   role: [1, "string"],
 });
 
-const PermissionSchema = message("authpb.Permission", {
+export const PermissionSchema = message("authpb.Permission", {
   permType: [1, "enum"],
   key: [2, "bytes"],
   rangeEnd: [3, "bytes"],
@@ -61,7 +61,7 @@ export const AuthStatusResponseSchema = message("etcdserverpb.AuthStatusResponse
   authRevision: [3, "uint64"],
 });
 
-const UserAddOptionsSchema = message("authpb.UserAddOptions", {
+export const UserAddOptionsSchema = message("authpb.UserAddOptions", {
   noPassword: [1, "bool"],
 });
 
@@ -119,4 +119,9 @@ export const AuthenticateRequestSchema = message("etcdserverpb.AuthenticateReque
 export const AuthenticateResponseSchema = message("etcdserverpb.AuthenticateResponse", {
   header: [1, ResponseHeaderSchema],
   token: [2, "string"],
+});
+
+/** The responses to all changes of users and roles have this shape. */
+export const AuthChangeResponseSchema = message("etcdserverpb.AuthEnableResponse", {
+  header: [1, ResponseHeaderSchema],
 });

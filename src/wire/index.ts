@@ -135,3 +135,11 @@ export {
   type MemberEpoch,
   type PeerNote,
 } from "./peer-note.ts";
+export {
+  type AuthRequest,
+  type AuthRequestType,
+  AuthRoleRowSchema,
+  AuthUserRowSchema,
+  decodeAuthRequest,
+  encodeAuthRequest,
+} from "./auth-operations.ts";

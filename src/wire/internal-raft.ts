@@ -9,6 +9,12 @@
  */
 import { ByteReader, type ByteWriter, MalformedError } from "../base/index.ts";
 import { encodeAlarmRequest, readAlarmRequest } from "./alarm.ts";
+import {
+  authRequestField,
+  authRequestTypeOf,
+  decodeAuthRequest,
+  encodeAuthRequest,
+} from "./auth-operations.ts";
 import { fieldBig, fieldBool, fieldUint, fieldUtf8 } from "./fields.ts";
 import {
   emptyDeleteRangeRequest,
@@ -81,7 +87,7 @@ export function encodeRaftRequest(writer: ByteWriter, request: RaftRequest): voi
     encodeHeaderField(writer, request.header);
     return;
   }
-  const field = operation.kind === "unknown" ? operation.tag : FIELD_OF[operation.kind];
+  const field = fieldOf(operation);
   if (field > HEADER_FIELD) encodeHeaderField(writer, request.header);
   if (field > 0) {
     writer.uint(field * 8 + 2);
@@ -90,6 +96,11 @@ export function encodeRaftRequest(writer: ByteWriter, request: RaftRequest): voi
     writer.endMessage(mark);
   }
   if (field <= HEADER_FIELD) encodeHeaderField(writer, request.header);
+}
+
+function fieldOf(operation: RaftOperation): number {
+  if (operation.kind === "auth") return authRequestField(operation.auth.type);
+  return operation.kind === "unknown" ? operation.tag : FIELD_OF[operation.kind];
 }
 
 function encodePutOperation(writer: ByteWriter, put: PutRequest): void {
@@ -140,6 +151,9 @@ function encodeOperation(writer: ByteWriter, operation: RaftOperation): void {
     case "downgradeInfoSet":
       fieldBool(writer, 8, operation.enabled); // 1 enabled
       fieldUtf8(writer, 18, operation.version); // 2 ver
+      return;
+    case "auth":
+      writer.raw(encodeAuthRequest(operation.auth));
       return;
     case "unknown":
       return;
@@ -354,8 +368,22 @@ function readRareOperation(
       return set;
     }
     default:
-      return before.kind === "unknown" ? { kind: "unknown", tag: field } : before;
+      return readAuthOrUnknown(reader, field, before);
   }
+}
+
+function readAuthOrUnknown(
+  reader: ByteReader,
+  field: number,
+  before: RaftOperation,
+): RaftOperation {
+  const type = authRequestTypeOf(field);
+  if (type === undefined)
+    return before.kind === "unknown" ? { kind: "unknown", tag: field } : before;
+  return {
+    kind: "auth",
+    auth: decodeAuthRequest(type, reader.buffer.subarray(reader.pos, reader.end)),
+  };
 }
 
 function readClusterVersionSet(

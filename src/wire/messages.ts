@@ -8,6 +8,7 @@
  * An `EncodedKeyValue` is a marshalled mvccpb.KeyValue. The store encodes a pair once, when it is
  * written; reads, watch events and snapshots pass the bytes on as they are.
  */
+import type { AuthRequest } from "./auth-operations.ts";
 import type { Key } from "../base/index.ts";
 import type { StateDigest } from "./state-digest.ts";
 
@@ -223,6 +224,7 @@ export type RaftOperation =
   | { kind: "clusterVersionSet"; version: string; incarnation?: string }
   | { kind: "memberAttributesSet"; memberId: bigint; attributes: MemberAttributes }
   | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
+  | { kind: "auth"; auth: AuthRequest }
   /** An operation that this version does not know; applied as a refusal, the same everywhere. */
   | { kind: "unknown"; tag: number };
 

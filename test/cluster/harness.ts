@@ -22,6 +22,7 @@ import {
 import { Invariants } from "./invariants.ts";
 import { type ClusterMember, ClusterNode, ProcessGone } from "./node.ts";
 import { Trace } from "./trace.ts";
+import { systemCaller } from "../../src/member/auth/auth-service.ts";
 
 export const SETTINGS: MemberSettings = {
   quotaBytes: 0,
@@ -329,7 +330,9 @@ export class Cluster {
   }
 
   propose(node: ClusterNode, operation: RaftOperation): Promise<ApplyResponse> {
-    return this.ask(node, (member, waiter) => member.propose(operation, waiter));
+    return this.ask(node, (member, waiter) =>
+      member.propose(operation, waiter, systemCaller(member.auth.store)),
+    );
   }
 
   /** Answers the revision. */

@@ -5,6 +5,7 @@ import { systemDigests } from "../../src/host/index.ts";
 import { type StartMode, type MemberSettings, openMember } from "../../src/member/index.ts";
 import type { Disk, LogFields, Logger } from "../../src/io/index.ts";
 import {
+  plainHasher,
   DiskCrashed,
   type DiskImage,
   type ManualTime,
@@ -170,6 +171,7 @@ export class ClusterNode {
     const disk = this.disk.session();
     const entropy = new Prng(this.prng.uint32());
     const opened = openMember({
+      auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },
       dataDirectory: DATA,
       walDirectory: undefined,
       name: this.host,

@@ -666,8 +666,7 @@ function makeOperation(prng: Prng): wire.RaftOperation {
       enabled: prng.chance(0.5),
       version: make.text(prng),
     }),
-    // auth_enable, auth_status: messages without fields, so an empty one is the whole of it.
-    () => ({ kind: "unknown", tag: prng.pick([1000, 1013]) }),
+    () => ({ kind: "auth", auth: { type: prng.pick(["enable", "status"] as const) } }),
   ];
   return prng.pick(operations)();
 }
@@ -716,6 +715,11 @@ function operationFrom(m: InternalRaftRequest): wire.RaftOperation | null {
     const { enabled, ver } = m.downgradeInfoSet;
     found.push({ kind: "downgradeInfoSet", enabled, version: ver });
   }
+  if (m.authEnable) found.push({ kind: "auth", auth: { type: "enable" } });
+  if (m.authStatus) found.push({ kind: "auth", auth: { type: "status" } });
+  // The other auth requests are schema-driven, and test/compat/auth.test.ts sends them to etcd.
+  const others = Object.entries(m).filter(([name]) => /^auth(?!Enable|Status)/.test(name));
+  if (others.some(([, value]) => value !== undefined)) return null;
   return found.length > 1 ? null : (found[0] ?? { kind: "unknown", tag: 0 });
 }
 
@@ -729,8 +733,7 @@ const requestRow = row(InternalRaftRequestSchema, {
     },
     operation: makeOperation(prng),
   }),
-  // Operations that are not here yet.
-  omits: (fieldNumber) => fieldNumber >= 1000 && (fieldNumber < 1300 || fieldNumber > 1302),
+  omits: (fieldNumber) => fieldNumber > 1302,
   encode: wire.encodeRaftRequest,
   decode: wire.decodeRaftRequest,
   // Which operation is unknown is for the decoder alone to say.

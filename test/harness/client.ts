@@ -216,9 +216,11 @@ export class TestClient {
     return this.#duplex(method("Watch/Watch", m.WatchRequest, m.WatchResponse), metadata);
   }
 
-  keepAlive(): Duplex<m.LeaseIdRequest, m.LeaseKeepAliveResponse> {
+  keepAlive(
+    metadata: Readonly<Record<string, string>> = {},
+  ): Duplex<m.LeaseIdRequest, m.LeaseKeepAliveResponse> {
     const keepAlive = method("Lease/LeaseKeepAlive", m.LeaseIdRequest, m.LeaseKeepAliveResponse);
-    return this.#duplex(keepAlive, {});
+    return this.#duplex(keepAlive, metadata);
   }
 
   /** Server streaming: everything that came, and how it ended. */

@@ -250,11 +250,12 @@ export class Cluster {
     place: Place,
     initialCluster: string,
     state: "new" | "existing",
+    kind = this.kind,
   ): ClusterMember {
     const { options } = { options: this.#options };
-    const parent = options.directoryOf?.(name) || temporaryDirectory(this.kind);
+    const parent = options.directoryOf?.(name) || temporaryDirectory(kind);
     mkdirSync(parent, { recursive: true });
-    return new ClusterMember(this.kind, name, place, {
+    return new ClusterMember(kind, name, place, {
       directory: join(parent, "data"),
       initialCluster,
       state,
@@ -343,7 +344,7 @@ export class Cluster {
   }
 
   /** Tells the cluster of a new member and makes it, without starting it. */
-  async register(isLearner: boolean): Promise<ClusterMember> {
+  async register(isLearner: boolean, kind = this.kind): Promise<ClusterMember> {
     const name = this.#nextName();
     const place = await this.#network.place();
     const peerUrls = [peerUrlOf(place)];
@@ -360,7 +361,7 @@ export class Cluster {
     const initial = list.map((member) =>
       member.peerUrls.map((url) => `${url === peerUrls[0] ? name : member.name}=${url}`),
     );
-    const member = this.#make(name, place, initial.flat().join(","), "existing");
+    const member = this.#make(name, place, initial.flat().join(","), "existing", kind);
     this.#members.push(member);
     return member;
   }

@@ -138,6 +138,22 @@ export const MEMBER: readonly Mutant[] = [
     },
   },
   {
+    name: "14571-permissions-not-restored-from-snapshot",
+    story:
+      "A member that catches up from a snapshot keeps the users and roles that it had before, and " +
+      "grants what the others deny (https://github.com/etcd-io/etcd/issues/14571).",
+    patches: [
+      {
+        file: "src/member/state/state-ref.ts",
+        search: "this.#current = next;",
+        replace: `this.#current = next;
+    const { auth, authorizer } = previous.machine;
+    Object.assign(next.machine, { auth, authorizer });`,
+      },
+    ],
+    trial: { kind: "test", file: "test/cluster/auth.test.ts" },
+  },
+  {
     name: "lease-ended-by-deposed-leader",
     story:
       "A leader of old goes on ending leases, of whose renewals under the new one it knows nothing.",

@@ -12,6 +12,7 @@ import { type MemberSettings, openMember, type RaftMember } from "../../src/memb
 import { openRpc, type Rpc } from "../../src/rpc/index.ts";
 import type { Logger, PeerNetwork, Timers } from "../../src/io/index.ts";
 import {
+  plainHasher,
   connectionPair,
   ManualTime,
   type PairedConnection,
@@ -71,6 +72,7 @@ const LONELY: PeerNetwork = {
   flush: () => undefined,
   sendSnapshot: (_message, image) => image.close(),
   isHoldfast: () => false,
+  supports: () => undefined,
   connectedSinceMs: () => undefined,
   versions: refuse,
   keepAlive: refuse,
@@ -131,6 +133,7 @@ export class Service {
     this.backend = new MemoryBackend({ medium: this.medium });
     this.member = await this.until(
       openMember({
+        auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },
         dataDirectory: "/data/default.etcd",
         walDirectory: undefined,
         name: "default",
@@ -159,6 +162,7 @@ export class Service {
     await this.until(this.member.published);
     await this.until(versionDecided(this.member, this.time));
     this.rpc = openRpc({
+      trustsCertificates: true,
       member: this.member,
       timers: this.time,
       logger: SILENT,

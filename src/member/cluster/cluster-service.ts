@@ -136,7 +136,8 @@ export class ClusterService implements MemberCluster {
     void this.stepAside().then(() => this.changes.remove(id, waiter));
   }
 
-  promote(id: bigint, waiter: Waiter<MembershipChange>): void {
+  /** `token` is the caller's, which a leader that runs etcd checks again. */
+  promote(id: bigint, waiter: Waiter<MembershipChange>, token?: string): void {
     const { forwarder, driver, network } = this.#options;
     forwarder.ask(
       {
@@ -146,7 +147,7 @@ export class ClusterService implements MemberCluster {
           return true;
         },
         there: async (leader) => {
-          const members = await network.promote(leader, id);
+          const members = await network.promote(leader, id, token);
           return { member: members.find((member) => member.id === id), members };
         },
       },

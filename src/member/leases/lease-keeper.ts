@@ -11,9 +11,10 @@ import { LEASE_CHECKPOINTS_MAX, LEASE_SCAN_INTERVAL_MS, LEASES_EXPIRED_MAX } fro
 import type { Proposer } from "../replication/proposer.ts";
 import type { CurrentState } from "../state/state-ref.ts";
 import { IGNORE_RESULT } from "../waiter.ts";
+import { systemCaller } from "../auth/auth-service.ts";
 
 export interface LeaseKeeperOptions {
-  readonly state: CurrentState<"lessor">;
+  readonly state: CurrentState<"lessor" | "machine">;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly proposer: Pick<Proposer, "proposeAsLeader">;
@@ -52,8 +53,13 @@ export class LeaseKeeper {
     const nowMs = this.#clock.monotonicMs();
     const expired = this.#lessor().expired(nowMs, LEASES_EXPIRED_MAX);
     this.#expired += expired.length;
+    const caller = systemCaller(this.#state.current.machine.auth);
     for (const id of expired)
-      this.#proposer.proposeAsLeader({ kind: "leaseRevoke", leaseRevoke: { id } }, IGNORE_RESULT);
+      this.#proposer.proposeAsLeader(
+        { kind: "leaseRevoke", leaseRevoke: { id } },
+        IGNORE_RESULT,
+        caller,
+      );
     this.#checkpoint(this.#lessor().dueCheckpoints(nowMs, LEASE_CHECKPOINTS_MAX));
   }
 

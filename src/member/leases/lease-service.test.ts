@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ApplyResponse } from "../../apply/index.ts";
+import type { ApplyResponse, Machine } from "../../apply/index.ts";
 import { MemoryBackend } from "../../backend/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import { openLessor } from "../../lease/index.ts";
@@ -11,6 +11,7 @@ import { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { LeaseService } from "./lease-service.ts";
 import { FORWARD_RETRY_MS } from "../limits.ts";
 import type { Waiter } from "../types.ts";
+import { AuthStore } from "../../auth/index.ts";
 
 const TTL_SECONDS = 60;
 const LEASE = 7n;
@@ -28,7 +29,13 @@ function setUp() {
   const answers: unknown[] = [];
   const times: LeaseAnswer = { ttlSeconds: 5, grantedTtlSeconds: 60, keys: [] };
   const service = new LeaseService({
-    state: { current: { lessor, leasedKeys: (id) => (id === LEASE ? ["a", "b"] : []) } },
+    state: {
+      current: {
+        machine: { auth: new AuthStore(new MemoryBackend()) } as unknown as Machine,
+        lessor,
+        leasedKeys: (id) => (id === LEASE ? ["a", "b"] : []),
+      },
+    },
     barrier: {
       get isPrimary() {
         return world.leader === 1n && lessor.isPrimary;

@@ -15,7 +15,7 @@ const TOO_MANY_KEYS = new EtcdError(
 );
 
 export interface LeaseServiceOptions {
-  readonly state: CurrentState<"lessor" | "leasedKeys">;
+  readonly state: CurrentState<"lessor" | "leasedKeys" | "machine">;
   readonly barrier: Pick<ReadBarrier, "isPrimary" | "readIndex">;
   /** After a stall another member may lead, and may have expired the lease (LE-04). */
   readonly stalls: { readonly isLeadershipUnconfirmed: boolean };

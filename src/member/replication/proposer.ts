@@ -3,6 +3,7 @@
  * early when the quota, the queue or the size limit is exceeded, or the member is stopping.
  */
 import { type ApplyResponse, costOfOperation } from "../../apply/index.ts";
+import { ANONYMOUS, type Caller } from "../../auth/index.ts";
 import { Code, EtcdError, errors } from "../../errors/index.ts";
 import type { Timers } from "../../io/index.ts";
 import {
@@ -15,7 +16,7 @@ import type { Lifecycle } from "../lifecycle.ts";
 import type { Driver } from "./driver.ts";
 import { PROPOSALS_MAX } from "../limits.ts";
 import type { CurrentState } from "../state/state-ref.ts";
-import type { Caller, Waiter } from "../types.ts";
+import type { Waiter } from "../types.ts";
 
 export interface ProposerOptions {
   readonly id: bigint;
@@ -35,8 +36,6 @@ const TOO_MANY_LEASES = new EtcdError(
   "holdfast: too many leases for this member's heap; share leases between keys, or raise " +
     "--max-old-space-size in NODE_OPTIONS on every member",
 );
-
-const ANONYMOUS: Caller = { username: "", authRevision: 0 };
 
 export class Proposer {
   readonly #options: ProposerOptions;
@@ -60,8 +59,12 @@ export class Proposer {
   }
 
   /** For decisions that only the leader may make: fails instead of going to another leader. */
-  proposeAsLeader(operation: RaftOperation, waiter: Waiter<ApplyResponse>): void {
-    this.#propose(operation, waiter, ANONYMOUS, true);
+  proposeAsLeader(
+    operation: RaftOperation,
+    waiter: Waiter<ApplyResponse>,
+    caller = ANONYMOUS,
+  ): void {
+    this.#propose(operation, waiter, caller, true);
   }
 
   #propose(

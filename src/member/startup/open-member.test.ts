@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { MemoryBackend } from "../../backend/index.ts";
 import { systemDigests, systemTimers } from "../../host/index.ts";
 import type { Timer, Timers } from "../../io/index.ts";
-import { ManualTime, SimulatedDisk } from "../../testing/index.ts";
+import { plainHasher, ManualTime, SimulatedDisk } from "../../testing/index.ts";
 import { LogLost } from "./abandon-log.ts";
 import { openMember, type OpenMemberOptions } from "./open-member.ts";
 
@@ -40,6 +40,7 @@ test("open member: it fails when the store is open → nothing goes on with that
   backend.setApplied({ index: 5, term: 1 });
   const nothing = (): void => undefined;
   const opened = openMember({
+    auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },
     dataDirectory: "/data",
     walDirectory: undefined,
     disk: new SimulatedDisk(),

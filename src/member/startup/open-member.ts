@@ -2,6 +2,7 @@
  * Opens a member from its data directory. A new member bootstraps a cluster or joins one; an
  * existing one resumes at its store's applied index, and Raft replays the rest of its WAL.
  */
+import { migrateAuthMode } from "../../auth/index.ts";
 import type { Backend } from "../../backend/index.ts";
 import { EventLog } from "../../integrity/index.ts";
 import {
@@ -46,6 +47,7 @@ import { RaftMember } from "../raft-member.ts";
 import { MemberParts } from "../parts.ts";
 import type { MemberSettings } from "../settings.ts";
 import type { SnapshotsOptions } from "../snapshot/snapshots.ts";
+import type { AuthSettings } from "../auth/auth-service.ts";
 
 export interface OpenMemberOptions {
   readonly dataDirectory: string;
@@ -61,6 +63,7 @@ export interface OpenMemberOptions {
   readonly serverVersion: string;
   readonly progressIntervalMs: number;
   readonly settings: MemberSettings;
+  readonly auth: AuthSettings;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -279,11 +282,12 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
   return parts;
 }
 
-function openLocalStore(
+async function openLocalStore(
   options: OpenMemberOptions,
   paths: DataDirectory,
   backend: Backend,
 ): Promise<LocalStore> {
+  migrateAuthMode(backend);
   return LocalStore.open(backend, { ...options, directory: paths.store });
 }
 

@@ -34,8 +34,6 @@ import { Quota } from "./quota.ts";
 import { CompactionWorker } from "./compaction-worker.ts";
 import { hashStore } from "./store-snapshot.ts";
 
-const AUTH_ENABLED_KEY = Buffer.from("authEnabled");
-
 /** Of table `local`: no member's store brings the row to another. */
 const REPLACEMENT_KEY = Buffer.from("cure");
 
@@ -105,12 +103,6 @@ export class LocalStore {
       checkpoint: { disk, directory },
       logger,
     });
-    if (backend.get("auth", AUTH_ENABLED_KEY)?.[0] === 1) {
-      logger.error(
-        "authentication is turned on in this state, and Holdfast does not have it yet: whoever " +
-          "reaches this member can read and write everything",
-      );
-    }
     return new LocalStore(backend, store, lessor, options);
   }
 

@@ -31,11 +31,11 @@ export function memberOptions(
   logger: Logger,
   ports: { readonly clients: ClientPorts; readonly peers: PeerPorts },
   ends: MemberEnds,
-): { readonly options: OpenMemberOptions; readonly network: { peers?: Peers } } {
+): { readonly options: Omit<OpenMemberOptions, "auth">; readonly network: { peers?: Peers } } {
   const { flags } = config;
   const serverVersion = serverVersionOf(config.minorVersion);
   const network: { peers?: Peers } = {};
-  const options: OpenMemberOptions = {
+  const options: Omit<OpenMemberOptions, "auth"> = {
     dataDirectory: config.dataDirectory,
     walDirectory: config.walDirectory,
     name: config.name,

@@ -47,6 +47,7 @@ import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { refuseSecondCopy } from "./duplicate-member.ts";
 import { systemResolve } from "./same-urls.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
+import { openAuthSettings } from "./auth-settings.ts";
 
 /** Calls under way get this long at a stop (FR-13); the whole stop stays under 5 s. */
 const DRAIN_MS = 3_000;
@@ -104,6 +105,7 @@ async function start(
   logger: Logger,
   undo: (() => Promise<void>)[],
 ): Promise<RunningMember> {
+  const auth = await openAuthSettings(config, logger);
   const isFresh = !isFounded(config.dataDirectory);
   if (isFresh) {
     refuseDiscoveryService(config);
@@ -137,7 +139,7 @@ async function start(
       onRemoved: () => failure.resolve(new MemberRemoved()),
     },
   );
-  const member = await openMember(options);
+  const member = await openMember({ ...options, auth });
   if (network.peers !== undefined) peerPorts.open(network.peers.handle);
   const backups = startBackups(config, logger, member);
   const { rpc, grpc } = serve(config, logger, member, ports, { peers: network.peers, backups });
@@ -202,6 +204,7 @@ function serve(
   const { minorVersion, flags } = config;
   const serverVersion = serverVersionOf(minorVersion);
   const rpc = openRpc({
+    trustsCertificates: config.flags["client-cert-auth"],
     member,
     timers: systemTimers,
     logger: logger.child("rpc"),

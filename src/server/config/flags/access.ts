@@ -5,20 +5,18 @@ export const ACCESS_FLAGS = {
   "auth-token": {
     kind: "string",
     default: "simple",
-    help: "Type of authentication tokens: simple, or jwt followed by its options.",
-    unsupported: "authentication is not implemented",
+    help: "Type of authentication tokens: simple, or jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=5m.",
   },
   "bcrypt-cost": {
     kind: "uint",
     default: "10",
     help: "Cost factor of the bcrypt hashes of passwords.",
-    ignored: "authentication is not implemented",
   },
   "auth-token-ttl": {
     kind: "uint",
     default: "300",
-    help: "Lifetime of a simple token in seconds.",
-    ignored: "authentication is not implemented",
+    help: "Seconds after which an unused simple token expires.",
+    zeroIsDefault: true,
   },
   cors: {
     kind: "list",

@@ -1,0 +1,94 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryBackend, META_DIGEST } from "../backend/index.ts";
+import { errors } from "../errors/index.ts";
+import { type AuthRequest, emptyPutRequest, encodeStateDigest } from "../wire/index.ts";
+import { Authorizer } from "./authorizer.ts";
+import { bcryptHasher } from "./bcrypt.ts";
+import { applyAuthRequest } from "./changes.ts";
+import { migrateAuthMode, readAuthMode } from "./enforcement.ts";
+import { AuthStore } from "./store.ts";
+
+/** ann may write the keys from "a" to "b". */
+function setUp() {
+  const backend = new MemoryBackend();
+  const store = new AuthStore(backend);
+  const user = { password: "", hashedPassword: "", options: undefined };
+  const perm = { permType: 1, key: Buffer.from("a"), rangeEnd: Buffer.from("b") };
+  const requests: AuthRequest[] = [
+    { type: "userAdd", name: "root", ...user },
+    { type: "userAdd", name: "ann", ...user },
+    { type: "roleAdd", name: "app" },
+    { type: "roleGrantPermission", name: "app", perm },
+    { type: "userGrantRole", user: "root", role: "root" },
+    { type: "userGrantRole", user: "ann", role: "app" },
+    { type: "enable" },
+  ];
+  for (const request of requests) assert.equal(applyAuthRequest(store, request), undefined);
+  return { backend, store };
+}
+
+test("auth store: opened again from its rows → the same users, rights and revision", () => {
+  const { backend, store } = setUp();
+  const again = new AuthStore(backend);
+  assert.deepEqual([again.isEnabled, again.revision], [true, store.revision]);
+  assert.deepEqual(again.userNames(), ["ann", "root"]);
+  assert.deepEqual(
+    [again.may("ann", "write", "a1", ""), again.may("ann", "read", "a1", "")],
+    [true, false],
+  );
+});
+
+test("authorizer: many puts on one lease → its keys are read once, until another user adds one", () => {
+  const { store } = setUp();
+  const keys: string[] = [];
+  let reads = 0;
+  const authorizer = new Authorizer(store, () => ((reads += 1), keys));
+  const put = (username: string, key: string, authRevision = store.revision) => {
+    const denial = authorizer.checkPut(
+      { username, authRevision },
+      { ...emptyPutRequest(), key, lease: 1n },
+    );
+    if (denial === undefined) keys.push(key);
+    return denial;
+  };
+  for (let count = 0; count < 100; count += 1) assert.equal(put("ann", `a${count}`), undefined);
+  assert.equal(reads, 1);
+  assert.equal(put("ann", "a", store.revision - 1), errors.AuthOldRevision);
+  assert.equal(put("root", "secret"), undefined);
+  assert.equal(put("ann", "a"), errors.PermissionDenied);
+});
+
+test("auth mode: etcd's row alone → enforced in a store of etcd's, suspended in one of 0.1.0", () => {
+  const modeWith = (digestIndex: number | undefined) => {
+    const backend = new MemoryBackend();
+    backend.put("auth", Buffer.from("authEnabled"), Buffer.of(1));
+    const putDigest = (index: number) =>
+      backend.put("meta", META_DIGEST, encodeStateDigest({ index, a: 0, b: 0 }));
+    if (digestIndex !== undefined) putDigest(digestIndex);
+    backend.setApplied({ index: 9, term: 1 });
+    migrateAuthMode(backend);
+    // The first decision stands when the member has written its own digest.
+    putDigest(9);
+    migrateAuthMode(backend);
+    return readAuthMode(backend);
+  };
+  assert.deepEqual([undefined, 4, 9].map(modeWith), ["on", "on", "suspended"]);
+});
+
+test("auth changes: a plain password from etcd 3.4 → the same valid hash on every member", async () => {
+  const [first, second] = [setUp(), setUp()].map(({ store }) => {
+    applyAuthRequest(store, {
+      type: "userChangePassword",
+      name: "ann",
+      password: "pw",
+      hashedPassword: "",
+    });
+    return store.user("ann")?.passwordHash ?? Buffer.alloc(0);
+  });
+  assert.deepEqual(first, second);
+  const hasher = bcryptHasher(4, 1);
+  assert.equal(await hasher.verify(Buffer.from("pw"), first as Buffer), true);
+  assert.equal(await hasher.verify(Buffer.from("pW"), first as Buffer), false);
+  assert.equal(await hasher.verify(Buffer.from(""), Buffer.from("not a hash")), false);
+});

@@ -1,0 +1,124 @@
+/**
+ * Decides whether a caller may run a request, with etcd's errors in etcd's order (AR-03 to AR-06).
+ * Every method returns undefined when the request is allowed, which it is while auth is off.
+ */
+import type { Key } from "../base/index.ts";
+import { type EtcdError, errors } from "../errors/index.ts";
+import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../wire/index.ts";
+import type { AuthReader } from "./store.ts";
+import type { Access, Caller } from "./types.ts";
+
+type Denial = EtcdError | undefined;
+
+/** The keys attached to a lease; none for a lease that does not exist. */
+export type LeaseKeys = (leaseId: bigint) => Iterable<Key>;
+
+/** Beyond this many entries the cache of checked leases starts again. */
+const CHECKED_LEASES_MAX = 10_000;
+
+export class Authorizer {
+  readonly #store: AuthReader;
+  readonly #leaseKeys: LeaseKeys;
+  /**
+   * For a lease, a user who may write all its keys at `#checkedRevision`. Without it, attaching n
+   * keys to one lease costs n^2 checks. Every key is attached by a put that passed `checkPut`, and
+   * only that method writes the cache, so it never changes a result.
+   */
+  readonly #checkedLeases = new Map<bigint, string>();
+  #checkedRevision = 0;
+
+  constructor(store: AuthReader, leaseKeys: LeaseKeys) {
+    this.#store = store;
+    this.#leaseKeys = leaseKeys;
+  }
+
+  checkRoot({ username }: Caller): Denial {
+    const store = this.#store;
+    if (!store.isEnabled) return undefined;
+    if (username === "") return errors.UserEmpty;
+    if (store.user(username) === undefined) return errors.UserNotFound;
+    return store.isRoot(username) ? undefined : errors.PermissionDenied;
+  }
+
+  checkRange(caller: Caller, access: Access, key: Key, rangeEnd: Key): Denial {
+    const store = this.#store;
+    if (!store.isEnabled) return undefined;
+    if (caller.authRevision === 0) return errors.UserEmpty;
+    if (caller.authRevision < store.revision) return errors.AuthOldRevision;
+    return store.may(caller.username, access, key, rangeEnd) ? undefined : errors.PermissionDenied;
+  }
+
+  /** Whoever renews, revokes or extends a lease decides the fate of all its keys (LE-12). */
+  checkLease(caller: Caller, access: Access, leaseId: bigint): Denial {
+    if (leaseId === 0n || this.checkRoot(caller) === undefined) return undefined;
+    if (access === "write" && this.#isChecked(caller, leaseId)) return undefined;
+    for (const key of this.#leaseKeys(leaseId)) {
+      const denial = this.checkRange(caller, access, key, "");
+      if (denial !== undefined) return denial;
+    }
+    return undefined;
+  }
+
+  /** Call it from the apply only, for every put. */
+  checkPut(caller: Caller, { key, lease, prevKv }: PutRequest): Denial {
+    if (!this.#store.isEnabled) return undefined;
+    const denial =
+      this.checkRange(caller, "write", key, "") ?? this.checkLease(caller, "write", lease);
+    if (denial !== undefined) return denial;
+    if (lease !== 0n) this.#noteChecked(caller, lease);
+    return prevKv ? this.checkRange(caller, "read", key, "") : undefined;
+  }
+
+  checkDelete(caller: Caller, { key, rangeEnd, prevKv }: DeleteRangeRequest): Denial {
+    const denial = this.checkRange(caller, "write", key, rangeEnd);
+    return denial ?? (prevKv ? this.checkRange(caller, "read", key, rangeEnd) : undefined);
+  }
+
+  /** Both branches at every depth, whichever of them would run. */
+  checkTxn(caller: Caller, { compare, success, failure }: TxnRequest): Denial {
+    if (!this.#store.isEnabled) return undefined;
+    for (const { key, rangeEnd } of compare) {
+      const denial = this.checkRange(caller, "read", key, rangeEnd);
+      if (denial !== undefined) return denial;
+    }
+    return this.#checkOps(caller, success) ?? this.#checkOps(caller, failure);
+  }
+
+  #checkOps(caller: Caller, ops: readonly RequestOp[]): Denial {
+    for (const op of ops) {
+      const denial = this.#checkOp(caller, op);
+      if (denial !== undefined) return denial;
+    }
+    return undefined;
+  }
+
+  #checkOp(caller: Caller, op: RequestOp): Denial {
+    switch (op.kind) {
+      case "range":
+        return this.checkRange(caller, "read", op.range.key, op.range.rangeEnd);
+      case "put":
+        return this.checkPut(caller, op.put);
+      case "deleteRange":
+        return this.checkDelete(caller, op.deleteRange);
+      case "txn":
+        return this.checkTxn(caller, op.txn);
+      case "none":
+        return undefined;
+    }
+  }
+
+  #isChecked({ username, authRevision }: Caller, leaseId: bigint): boolean {
+    const { revision } = this.#store;
+    const isCurrent = this.#checkedRevision === revision && authRevision >= revision;
+    return isCurrent && this.#checkedLeases.get(leaseId) === username;
+  }
+
+  #noteChecked({ username }: Caller, leaseId: bigint): void {
+    const { revision } = this.#store;
+    if (this.#checkedRevision !== revision || this.#checkedLeases.size > CHECKED_LEASES_MAX) {
+      this.#checkedLeases.clear();
+      this.#checkedRevision = revision;
+    }
+    this.#checkedLeases.set(leaseId, username);
+  }
+}

@@ -1,0 +1,36 @@
+/** Password hashes in the form that etcd stores. */
+import bcrypt from "bcrypt";
+import { xxh32 } from "../base/index.ts";
+import type { PasswordHasher } from "../io/index.ts";
+
+/** bcrypt ignores the rest of a longer password. */
+export const PASSWORD_BYTES_MAX = 72;
+const DEFAULT_COST = 10;
+
+/** Hashes on libuv's thread pool. */
+export function bcryptHasher(cost: number, concurrency: number): PasswordHasher {
+  return {
+    concurrency,
+    async hash(password: Buffer): Promise<Buffer> {
+      return Buffer.from(await bcrypt.hash(password, await bcrypt.genSalt(cost, "a")));
+    },
+    async verify(password: Buffer, hash: Buffer): Promise<boolean> {
+      // htpasswd and PHP call the same algorithm 2y, and etcd accepts that.
+      const known = hash.toString("latin1").replace(/^\$2y\$/, "$2b$");
+      return known !== "" && bcrypt.compare(password.subarray(0, PASSWORD_BYTES_MAX), known);
+    },
+  };
+}
+
+/**
+ * etcd 3.4 writes passwords into the log as they are, and each member hashes them while it applies
+ * the entry. Holdfast members must all store the same hash, so the salt is derived from `unique`.
+ * This blocks for about 60 ms, but only a WAL that is imported from etcd 3.4 has such entries.
+ */
+export function hashInApply(password: string, unique: string): Buffer {
+  const words = [1, 2, 3].map((seed) => xxh32(seed, Buffer.from(unique)) >>> 0);
+  // 22 characters of bcrypt's alphabet; the last one has only two significant bits.
+  const salt = `${words.map((word) => word.toString(36).padStart(7, ".")).join("")}.`;
+  const bytes = Buffer.from(password).subarray(0, PASSWORD_BYTES_MAX);
+  return Buffer.from(bcrypt.hashSync(bytes, `$2a$${DEFAULT_COST}$${salt}`));
+}

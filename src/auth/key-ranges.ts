@@ -1,0 +1,49 @@
+/** A set of keys, built from permissions, that answers whether it contains a whole range. */
+import type { Key } from "../base/index.ts";
+
+/** As in etcd's API: `rangeEnd` "" means the one key, and "\0" every key from `key` on. */
+export interface KeyRange {
+  readonly key: Key;
+  readonly rangeEnd: Key;
+}
+
+/** Keys are one-byte strings, so this sorts after all of them. */
+const INFINITY = "\u0100";
+
+function endOf(key: Key, rangeEnd: Key): Key {
+  if (rangeEnd === "") return `${key}\0`;
+  return rangeEnd === "\0" ? INFINITY : rangeEnd;
+}
+
+export class KeyRanges {
+  /** Sorted half-open intervals that neither overlap nor touch. */
+  readonly #intervals: { readonly start: Key; end: Key }[] = [];
+
+  constructor(ranges: readonly KeyRange[]) {
+    const sorted = ranges
+      .map(({ key, rangeEnd }) => ({ start: key, end: endOf(key, rangeEnd) }))
+      // etcd 3.4 stored such permissions, and they grant nothing.
+      .filter(({ start, end }) => start !== "" && start < end)
+      .sort((a, b) => (a.start < b.start ? -1 : Number(a.start > b.start)));
+    for (const interval of sorted) {
+      const last = this.#intervals.at(-1);
+      if (last === undefined || last.end < interval.start) this.#intervals.push(interval);
+      else if (last.end < interval.end) last.end = interval.end;
+    }
+  }
+
+  /** An empty range, whose end is not after its key, counts as that key alone, as in etcd. */
+  contains(key: Key, rangeEnd: Key): boolean {
+    const intervals = this.#intervals;
+    let lo = 0;
+    let hi = intervals.length;
+    while (lo < hi) {
+      const middle = (lo + hi) >>> 1;
+      if ((intervals[middle]?.start ?? "") <= key) lo = middle + 1;
+      else hi = middle;
+    }
+    const end = lo === 0 ? undefined : intervals[lo - 1]?.end;
+    if (end === undefined || end <= key) return false;
+    return rangeEnd === "" || endOf(key, rangeEnd) <= end;
+  }
+}

@@ -1,0 +1,92 @@
+/** JSON Web Tokens with etcd's claims and signing methods (AR-02). */
+import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { errorText } from "../base/index.ts";
+import type { TokenClaims, TokenSigner } from "../io/index.ts";
+import { HostError } from "./host-error.ts";
+
+export const JWT_METHODS: readonly string[] = [
+  ...["HS", "RS", "PS", "ES"].flatMap((family) => [256, 384, 512].map((bits) => family + bits)),
+  "EdDSA",
+];
+
+export interface JwtOptions {
+  /** One of `JWT_METHODS`. */
+  readonly method: string;
+  /** Paths of PEM files, or of the secret for HS*; empty when not given. */
+  readonly privateKeyFile: string;
+  readonly publicKeyFile: string;
+  readonly ttlMs: number;
+}
+
+interface Keys {
+  readonly signing: KeyObject | Uint8Array | undefined;
+  readonly verifying: KeyObject | Uint8Array;
+}
+
+/** Rejects with a HostError when a key cannot be read or does not fit the method. */
+export async function openJwtSigner(options: JwtOptions): Promise<TokenSigner> {
+  const { method, ttlMs } = options;
+  const jose = await import("jose");
+  const { signing, verifying } = await readKeys(options);
+  const sign = ({ username, revision, expiresAtMs }: TokenClaims): Promise<string> => {
+    if (signing === undefined) return Promise.reject(new Error("there is no private key"));
+    return new jose.SignJWT({ username, revision })
+      .setProtectedHeader({ alg: method, typ: "JWT" })
+      .setExpirationTime(Math.floor(expiresAtMs / 1_000))
+      .sign(signing);
+  };
+  const verify = async (token: string): Promise<TokenClaims | undefined> => {
+    try {
+      const { payload } = await jose.jwtVerify(token, verifying, { algorithms: [method] });
+      const { username, revision, exp = Number.POSITIVE_INFINITY } = payload;
+      if (typeof username !== "string" || typeof revision !== "number") return undefined;
+      if (!Number.isSafeInteger(revision) || revision < 0) return undefined;
+      return { username, revision, expiresAtMs: exp * 1_000 };
+    } catch (error) {
+      if (error instanceof jose.errors.JOSEError) return undefined;
+      throw error;
+    }
+  };
+  // A key of the wrong type or size fails here, at startup, instead of at the first login.
+  const header = Buffer.from(JSON.stringify({ alg: method })).toString("base64url");
+  await verify(`${header}.e30.AA`).catch((error: unknown) => {
+    throw keyError(`the key does not fit sign-method=${method}: ${errorText(error)}`);
+  });
+  return { ttlMs, canSign: signing !== undefined, sign, verify };
+}
+
+async function readKeys({ method, privateKeyFile, publicKeyFile }: JwtOptions): Promise<Keys> {
+  if (method.startsWith("HS")) {
+    const secret = await readKey("priv-key", privateKeyFile, (bytes) => bytes);
+    if (secret === undefined || secret.length === 0) {
+      throw keyError(`${method} needs priv-key, a file that holds the shared secret`);
+    }
+    return { signing: secret, verifying: secret };
+  }
+  const signing = await readKey("priv-key", privateKeyFile, createPrivateKey);
+  const given = await readKey("pub-key", publicKeyFile, createPublicKey);
+  const verifying = signing === undefined ? given : createPublicKey(signing);
+  if (verifying === undefined) throw keyError(`${method} needs priv-key, pub-key or both`);
+  if (given?.equals(verifying) === false) {
+    throw keyError(`pub-key ${publicKeyFile} does not belong to priv-key ${privateKeyFile}`);
+  }
+  return { signing, verifying };
+}
+
+async function readKey<T>(
+  option: string,
+  path: string,
+  parse: (bytes: Buffer) => T,
+): Promise<T | undefined> {
+  if (path === "") return undefined;
+  try {
+    return parse(await readFile(path));
+  } catch (error) {
+    throw keyError(`cannot read a key from ${option}=${path}: ${errorText(error)}`);
+  }
+}
+
+function keyError(problem: string): HostError {
+  return new HostError(`--auth-token: ${problem}`);
+}

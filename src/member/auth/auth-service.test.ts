@@ -1,0 +1,139 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ANONYMOUS, applyAuthRequest, AuthStore } from "../../auth/index.ts";
+import { MemoryBackend } from "../../backend/index.ts";
+import { errors } from "../../errors/index.ts";
+import { systemDigests, systemEntropy } from "../../host/index.ts";
+import { ManualTime, plainHasher } from "../../testing/index.ts";
+import type { AuthRequest } from "../../wire/index.ts";
+import { AuthService, type AuthServiceOptions } from "./auth-service.ts";
+import { PASSWORD_CHECKS_WAITING_MAX, Passwords } from "./passwords.ts";
+
+const never = (): boolean => false;
+
+/** Member 1 of two; proposals are applied at once, after `world.beforeApply`. */
+function setUp() {
+  const world = { supports: true as boolean | undefined, nowMs: 0, beforeApply: () => {} };
+  const members = () => [1n, 2n].map((id) => ({ id, name: `m${id}` }));
+  const machine = { auth: new AuthStore(new MemoryBackend()), appliedIndex: 0, members };
+  let replaced = (_replacement: unknown): void => {};
+  const apply = (request: AuthRequest) => {
+    machine.appliedIndex += 1;
+    const error = applyAuthRequest(machine.auth, request);
+    if (error === undefined) service.applied(request, machine.appliedIndex);
+    return error;
+  };
+  const service: AuthService = new AuthService({
+    id: 1n,
+    auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 1_000 },
+    state: {
+      current: { machine },
+      onReplaced: (listener: typeof replaced) => void (replaced = listener),
+    },
+    driver: world,
+    proposer: {
+      propose: (
+        { auth }: { auth: AuthRequest },
+        waiter: { done(r: unknown): void; refused(e: unknown): void },
+      ) => {
+        world.beforeApply();
+        const error = apply(auth);
+        if (error === undefined) waiter.done({ kind: "auth", index: machine.appliedIndex });
+        else waiter.refused(error);
+      },
+    },
+    barrier: { readIndex: (waiter: { done(): void }) => waiter.done() },
+    network: { supports: () => world.supports, isHoldfast: () => true },
+    clock: new ManualTime(),
+    digests: systemDigests,
+    entropy: systemEntropy,
+    logger: { info() {}, warn() {} },
+  } as unknown as AuthServiceOptions);
+  const password = async (text: string) => ({
+    name: "root",
+    password: "",
+    hashedPassword: (await service.hashPassword(text)).toString("base64"),
+  });
+  const enable = async () => {
+    apply({ type: "userAdd", ...(await password("pw")), options: undefined });
+    apply({ type: "userGrantRole", user: "root", role: "root" });
+    apply({ type: "enable" });
+  };
+  const replace = (auth: AuthStore) => {
+    const previous = { machine: { ...machine } };
+    machine.auth = auth;
+    replaced({ previous });
+  };
+  return { world, service, apply, password, enable, replace };
+}
+
+test("auth service: a member lacks authentication, or was never reached → no change is proposed", async () => {
+  const { world, service } = setUp();
+  const addRole = (name: string) => service.change({ type: "roleAdd", name }, ANONYMOUS);
+  world.supports = false;
+  await assert.rejects(
+    service.change({ type: "enable" }, ANONYMOUS),
+    /m2 \(2\) runs a Holdfast without/,
+  );
+  world.supports = undefined;
+  await assert.rejects(addRole("a"), /m2 \(2\) has not been reached/);
+  world.supports = true;
+  await addRole("a");
+  // From then on a member that is down holds nothing up.
+  world.supports = undefined;
+  await addRole("b");
+  assert.deepEqual(service.store.roleNames(), ["a", "b"]);
+});
+
+test("auth service: a simple token → lasts while it is used, and expires when it is not (AR-01)", async () => {
+  const { world, service, enable } = setUp();
+  await enable();
+  const token = await service.login("root", "pw", never);
+  assert.match(token, /^[a-zA-Z]{16}\.3$/);
+  const users = [900, 1_800, 2_900].map(
+    (nowMs) => ((world.nowMs = nowMs), service.callerOf(token)?.username),
+  );
+  assert.deepEqual(users, ["root", "root", undefined]);
+});
+
+test("auth service: the password changes during a login → the old one gets no token", async () => {
+  const { world, service, apply, password, enable } = setUp();
+  await enable();
+  const changed = await password("new");
+  world.beforeApply = () => void apply({ type: "userChangePassword", ...changed });
+  await assert.rejects(service.login("root", "pw", never), errors.AuthFailed);
+});
+
+test("auth service: a snapshot brings a new password → old tokens end, and watches are checked", async () => {
+  const { service, enable, replace } = setUp();
+  await enable();
+  const token = await service.login("root", "pw", never);
+  const other = setUp();
+  await other.enable();
+  other.apply({ type: "userChangePassword", ...(await other.password("new")) });
+  let changes = 0;
+  service.onChange(() => void (changes += 1));
+  replace(other.service.store as AuthStore);
+  assert.deepEqual([service.callerOf(token), changes], [undefined, 1]);
+});
+
+test("passwords: a flood of guesses → one check at a time, a bounded queue, none for those who left", async () => {
+  const gate = Promise.withResolvers<boolean>();
+  let checks = 0;
+  const hasher = {
+    ...plainHasher(),
+    verify: () => {
+      checks += 1;
+      return gate.promise;
+    },
+  };
+  const passwords = new Passwords(hasher, systemDigests, systemEntropy);
+  const guess = (at: number) =>
+    passwords.matches(`${at}`, Buffer.from("h"), () => at > 1).catch((error) => error.id);
+  const guesses = Array.from({ length: PASSWORD_CHECKS_WAITING_MAX + 2 }, (_, at) => guess(at));
+  assert.equal(await guesses.at(-1), "TooManyRequests");
+  assert.equal(checks, 1);
+  gate.resolve(false);
+  assert.deepEqual((await Promise.all(guesses)).slice(0, 3), [false, false, "Timeout"]);
+  assert.equal(checks, 2);
+});

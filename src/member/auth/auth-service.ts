@@ -1,0 +1,265 @@
+/**
+ * The part of authentication that is not replicated state: passwords are checked and tokens are
+ * issued and resolved here. Users, roles and permissions are in auth/, inside the state machine.
+ */
+import type { ApplyResponse } from "../../apply/index.ts";
+import {
+  ANONYMOUS,
+  type Authorizer,
+  type AuthReader,
+  type Caller,
+  ROOT,
+} from "../../auth/index.ts";
+import { formatId } from "../../datadir/index.ts";
+import { Code, EtcdError, errors } from "../../errors/index.ts";
+import type {
+  Clock,
+  Digests,
+  Entropy,
+  Logger,
+  PasswordHasher,
+  PeerNetwork,
+  TokenSigner,
+} from "../../io/index.ts";
+import type { AuthRequest } from "../../wire/index.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { ReadBarrier } from "../replication/read-barrier.ts";
+import type { StateRef } from "../state/state-ref.ts";
+import type { MemberAuth } from "../types.ts";
+import { promised } from "../waiter.ts";
+import { Passwords } from "./passwords.ts";
+import { SignedTokens } from "./signed-tokens.ts";
+import { newTokenPrefix, simpleTokenOf, SimpleTokens, tokenIndexOf } from "./simple-tokens.ts";
+
+const SWEEP_INTERVAL_MS = 30_000;
+
+export interface AuthSettings {
+  readonly hasher: PasswordHasher;
+  /** Undefined for simple tokens. */
+  readonly signer: TokenSigner | undefined;
+  readonly simpleTokenTtlMs: number;
+}
+
+export interface AuthServiceOptions {
+  readonly id: bigint;
+  readonly auth: AuthSettings;
+  readonly state: Pick<StateRef, "current" | "onReplaced">;
+  readonly driver: { readonly nowMs: number };
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly barrier: Pick<ReadBarrier, "readIndex">;
+  readonly network: Pick<PeerNetwork, "isHoldfast" | "supports">;
+  readonly clock: Clock;
+  readonly digests: Digests;
+  readonly entropy: Entropy;
+  readonly logger: Logger;
+}
+
+/** The identity under which a member itself revokes expired leases. */
+export function systemCaller({ isEnabled, revision }: AuthReader): Caller {
+  return isEnabled ? { username: ROOT, authRevision: revision } : ANONYMOUS;
+}
+
+export class AuthService implements MemberAuth {
+  readonly #options: AuthServiceOptions;
+  readonly #passwords: Passwords;
+  readonly #simple: SimpleTokens;
+  readonly #signed: SignedTokens | undefined;
+  readonly #listeners = new Set<() => void>();
+  #sweepAtMs = 0;
+
+  constructor(options: AuthServiceOptions) {
+    this.#options = options;
+    const { auth, state, clock, digests, entropy } = options;
+    this.#passwords = new Passwords(auth.hasher, digests, entropy);
+    this.#simple = new SimpleTokens(auth.simpleTokenTtlMs);
+    this.#signed = auth.signer && new SignedTokens(auth.signer, clock);
+    state.onReplaced(({ previous }) => this.#stateReplaced(previous.machine.auth));
+    this.#warnIfSuspended();
+  }
+
+  get store(): AuthReader {
+    return this.#options.state.current.machine.auth;
+  }
+
+  get authorizer(): Authorizer {
+    return this.#options.state.current.machine.authorizer;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /* Tokens */
+
+  callerOf(token: string): Caller | undefined {
+    if (this.#signed !== undefined) return this.#signed.callerOf(token);
+    const username = this.#simple.use(token, this.#options.driver.nowMs);
+    return username === undefined ? undefined : { username, authRevision: this.store.revision };
+  }
+
+  prepare(token: string): Promise<void> | undefined {
+    const signed = this.#signed;
+    if (signed !== undefined) {
+      return signed.needsVerification(token) ? signed.verify(token) : undefined;
+    }
+    const { state, driver } = this.#options;
+    if (this.#simple.use(token, driver.nowMs) !== undefined) return undefined;
+    // Another member may have issued it in an entry that this one has not applied yet.
+    const isAhead = (tokenIndexOf(token) ?? 0) > state.current.machine.appliedIndex;
+    return isAhead ? this.#catchUp() : undefined;
+  }
+
+  #catchUp(): Promise<void> {
+    return promised((waiter) => this.#options.barrier.readIndex(waiter));
+  }
+
+  async login(name: string, password: string, isAbandoned: () => boolean): Promise<string> {
+    await this.#catchUp();
+    for (;;) {
+      const caller = await this.checkPassword(name, password, isAbandoned);
+      if (this.#signed !== undefined) return this.#signed.issue(caller);
+      const checked = this.store.user(name)?.passwordHash;
+      const simpleToken = newTokenPrefix(this.#options.entropy);
+      const index = await this.#propose({ type: "authenticate", name, simpleToken }, ANONYMOUS);
+      // A password change that was applied just before the entry would not revoke this token.
+      if (this.#hasPassword(name, checked)) return simpleTokenOf(simpleToken, index);
+    }
+  }
+
+  /* Passwords */
+
+  async checkPassword(name: string, password: string, isAbandoned: () => boolean): Promise<Caller> {
+    for (;;) {
+      if (!this.store.isEnabled) throw errors.AuthNotEnabled;
+      const user = this.store.user(name);
+      if (user?.options?.noPassword === true) throw errors.NoPasswordUser;
+      const hash = user?.passwordHash;
+      if (hash === undefined || !(await this.#passwords.matches(password, hash, isAbandoned))) {
+        // An unknown name is not logged: people type their password into the wrong field.
+        this.#options.logger.warn("invalid authentication was requested", {
+          user: user?.name ?? "(unknown)",
+        });
+        throw errors.AuthFailed;
+      }
+      if (this.#hasPassword(name, hash))
+        return { username: name, authRevision: this.store.revision };
+    }
+  }
+
+  #hasPassword(name: string, hash: Buffer | undefined): boolean {
+    return hash !== undefined && this.store.user(name)?.passwordHash.equals(hash) === true;
+  }
+
+  hashPassword(password: string): Promise<Buffer> {
+    return this.#passwords.hash(password);
+  }
+
+  /* Changes */
+
+  async change(request: AuthRequest, caller: Caller): Promise<void> {
+    this.#requireSupport();
+    await this.#propose(request, caller);
+  }
+
+  #requireSupport(): void {
+    const { id: self, state } = this.#options;
+    for (const { id, name } of state.current.machine.members()) {
+      const problem = id === self || name === "" ? undefined : this.#obstacleAt(id);
+      if (problem === undefined) continue;
+      const message = `etcdserver: not capable: member ${name} (${formatId(id)}) ${problem}`;
+      throw new EtcdError("AuthNotSupported", Code.FAILED_PRECONDITION, message);
+    }
+  }
+
+  /** Why a peer would not apply a change as this member does. */
+  #obstacleAt(id: bigint): string | undefined {
+    const { network } = this.#options;
+    const isSupported = network.supports(id, "auth");
+    if (isSupported ?? this.store.isUsed) return undefined;
+    if (isSupported === undefined) {
+      return "has not been reached, so it may lack authentication; start it or remove it first";
+    }
+    // etcd announces no features. Holdfast 0.1.0 would skip the entry, and enforce nothing.
+    return network.isHoldfast(id)
+      ? "runs a Holdfast without authentication; upgrade it first"
+      : undefined;
+  }
+
+  /** Resolves to the index of the entry. */
+  async #propose(auth: AuthRequest, caller: Caller): Promise<number> {
+    const response = await promised<ApplyResponse>((waiter) =>
+      this.#options.proposer.propose({ kind: "auth", auth }, waiter, caller),
+    );
+    if (response.kind !== "auth") throw errors.Stopped;
+    return response.index;
+  }
+
+  /** Called on every member for each auth request that succeeded, before the next entry. */
+  applied(request: AuthRequest, index: number): void {
+    const { driver, logger } = this.#options;
+    switch (request.type) {
+      case "authenticate":
+        if (this.#signed !== undefined) return;
+        return this.#simple.add(
+          simpleTokenOf(request.simpleToken, index),
+          request.name,
+          driver.nowMs,
+        );
+      case "disable":
+        logger.info("disabled authentication");
+        return this.#simple.revoke(() => true);
+      case "enable":
+        logger.info("enabled authentication");
+        return this.#notify();
+      case "userChangePassword":
+        return this.#simple.revoke((username) => username === request.name);
+      case "userDelete":
+        this.#simple.revoke((username) => username === request.name);
+        return this.#notify();
+      // A grant can replace READWRITE with WRITE.
+      case "roleGrantPermission":
+      case "roleRevokePermission":
+      case "roleDelete":
+      case "userRevokeRole":
+        return this.#notify();
+      case "status":
+      case "userAdd":
+      case "userGet":
+      case "userGrantRole":
+      case "userList":
+      case "roleAdd":
+      case "roleGet":
+      case "roleList":
+        return;
+    }
+  }
+
+  /** A snapshot can contain any change, without its entry ever being applied here. */
+  #stateReplaced(before: AuthReader): void {
+    this.#simple.revoke(
+      (name) => !this.store.isEnabled || !this.#hasPassword(name, before.user(name)?.passwordHash),
+    );
+    this.#warnIfSuspended();
+    this.#notify();
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
+  #warnIfSuspended(): void {
+    if (this.store.mode !== "suspended") return;
+    this.#options.logger.warn(
+      "authentication is not enforced: this store was restored with --without-auth, and any client " +
+        "can read and write every key; run `holdfast ctl auth enable` to enforce its users and " +
+        "roles, or `holdfast ctl auth disable` to end this warning",
+    );
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs < this.#sweepAtMs) return;
+    this.#sweepAtMs = nowMs + SWEEP_INTERVAL_MS;
+    this.#simple.dropExpired(nowMs);
+  }
+}

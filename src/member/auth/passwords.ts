@@ -1,0 +1,61 @@
+/** Hashes and verifies passwords through a bounded queue, and remembers recent successes. */
+import { PASSWORD_BYTES_MAX } from "../../auth/index.ts";
+import { errors } from "../../errors/index.ts";
+import type { Digests, Entropy, PasswordHasher } from "../../io/index.ts";
+import { BoundedQueue } from "./bounded-queue.ts";
+
+/** Beyond: `too many requests`. At the default cost the last one waits about half a minute. */
+export const PASSWORD_CHECKS_WAITING_MAX = 512;
+/** Beyond this many, the remembered successes start again. */
+const REMEMBERED_MAX = 10_000;
+
+export class Passwords {
+  readonly #hasher: PasswordHasher;
+  readonly #digests: Digests;
+  readonly #entropy: Entropy;
+  readonly #queue: BoundedQueue;
+  /**
+   * Salted digests of (hash, password) pairs that matched. The v2 API sends the password with every
+   * request, and clients that reconnect together log in together. A wrong guess always costs
+   * bcrypt.
+   */
+  readonly #matched = new Set<string>();
+  #salt: Buffer | undefined;
+
+  constructor(hasher: PasswordHasher, digests: Digests, entropy: Entropy) {
+    this.#hasher = hasher;
+    this.#digests = digests;
+    this.#entropy = entropy;
+    this.#queue = new BoundedQueue(hasher.concurrency, PASSWORD_CHECKS_WAITING_MAX);
+  }
+
+  async hash(password: string): Promise<Buffer> {
+    const bytes = Buffer.from(password);
+    if (bytes.length > PASSWORD_BYTES_MAX) throw errors.PasswordTooLong;
+    return this.#queue.run(() => this.#hasher.hash(bytes));
+  }
+
+  /** `isAbandoned` is asked when the check's turn comes: nobody may be waiting for it any more. */
+  async matches(password: string, hash: Buffer, isAbandoned: () => boolean): Promise<boolean> {
+    const bytes = Buffer.from(password).subarray(0, PASSWORD_BYTES_MAX);
+    const pair = this.#digestOf(hash, bytes);
+    if (this.#matched.has(pair)) return true;
+    return this.#queue.run(async () => {
+      if (isAbandoned()) throw errors.Timeout;
+      if (this.#matched.has(pair)) return true;
+      if (!(await this.#hasher.verify(bytes, hash))) return false;
+      if (this.#matched.size >= REMEMBERED_MAX) this.#matched.clear();
+      this.#matched.add(pair);
+      return true;
+    });
+  }
+
+  #digestOf(hash: Buffer, password: Buffer): string {
+    this.#salt ??= this.#entropy.bytes(32);
+    const digest = this.#digests.sha256();
+    for (const part of [this.#salt, Buffer.from(`${hash.length}:`), hash, password]) {
+      digest.update(part);
+    }
+    return digest.digest().toString("latin1");
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Who is calling, and whether they may. Writes carry the caller into the log and are authorized
+ * when they are applied; everything else is authorized here. Denials are thrown as EtcdErrors.
+ */
+import { ANONYMOUS, type Caller } from "../auth/index.ts";
+import type { Key } from "../base/index.ts";
+import { type EtcdError, errors } from "../errors/index.ts";
+import type { ServerCall } from "../grpc/index.ts";
+import type { MemberAuth } from "../member/index.ts";
+import {
+  AlarmAction,
+  decodeAlarmRequest,
+  type RangeRequest,
+  type TxnRequest,
+} from "../wire/index.ts";
+
+/** "handler": the method is public, or its handler or its apply checks the keys that it touches. */
+type Requirement = "handler" | "user" | "root";
+
+/** By method, or by service with a trailing slash. Whatever is missing here needs root. */
+const REQUIREMENTS: ReadonlyMap<string, Requirement> = new Map([
+  ["/etcdserverpb.KV/Range", "handler"],
+  ["/etcdserverpb.KV/RangeStream", "handler"],
+  ["/etcdserverpb.KV/Put", "handler"],
+  ["/etcdserverpb.KV/DeleteRange", "handler"],
+  ["/etcdserverpb.KV/Txn", "handler"],
+  ["/etcdserverpb.Watch/Watch", "handler"],
+  ["/etcdserverpb.Lease/LeaseGrant", "user"],
+  ["/etcdserverpb.Lease/LeaseRevoke", "user"],
+  ["/etcdserverpb.Lease/LeaseKeepAlive", "handler"],
+  ["/etcdserverpb.Lease/LeaseTimeToLive", "user"],
+  ["/etcdserverpb.Lease/LeaseLeases", "user"],
+  ["/etcdserverpb.Cluster/MemberList", "user"],
+  ["/etcdserverpb.Maintenance/Status", "user"],
+  ["/etcdserverpb.Auth/", "handler"],
+  ["/v3lockpb.Lock/", "handler"],
+  ["/v3electionpb.Election/", "handler"],
+  ["/grpc.health.v1.Health/", "handler"],
+]);
+
+const ALARM = "/etcdserverpb.Maintenance/Alarm";
+const BEARER = "Bearer ";
+
+export class Access {
+  readonly #auth: MemberAuth;
+  readonly #trustsCertificates: boolean;
+
+  /** `trustsCertificates`: a verified client certificate's common name is a user (AR-07). */
+  constructor(auth: MemberAuth, trustsCertificates: boolean) {
+    this.#auth = auth;
+    this.#trustsCertificates = trustsCertificates;
+  }
+
+  /** Undefined when `callerOf` can answer now; otherwise it can once this has resolved. */
+  prepare(call: ServerCall): Promise<void> | undefined {
+    const token = this.#auth.store.isEnabled ? tokenOf(call) : undefined;
+    return token === undefined ? undefined : this.#auth.prepare(token);
+  }
+
+  /** `ANONYMOUS` without credentials, and while authentication is off. */
+  callerOf(call: ServerCall): Caller {
+    const { store } = this.#auth;
+    if (!store.isEnabled) return ANONYMOUS;
+    const token = tokenOf(call);
+    if (token !== undefined) {
+      const caller = this.#auth.callerOf(token);
+      if (caller === undefined) throw errors.InvalidAuthToken;
+      return caller;
+    }
+    const username = this.#trustsCertificates ? call.peer.certificateCommonName : undefined;
+    // Behind a JSON gateway the certificate would be the gateway's, not the client's.
+    if (username === undefined || call.metadata("grpcgateway-accept") !== undefined) {
+      return ANONYMOUS;
+    }
+    return { username, authRevision: store.revision };
+  }
+
+  /** The check of a method that does not depend on keys (CL-09, MA-10). */
+  admit(call: ServerCall, request: Buffer | undefined): void {
+    if (!this.#auth.store.isEnabled) return;
+    const requirement = requirementOf(call.path, request);
+    if (requirement === "user") this.requireUser(call);
+    else if (requirement === "root") deny(this.#auth.authorizer.checkRoot(this.callerOf(call)));
+  }
+
+  requireUser(call: ServerCall): Caller {
+    const caller = this.callerOf(call);
+    if (caller === ANONYMOUS && this.#auth.store.isEnabled) throw errors.UserEmpty;
+    return caller;
+  }
+
+  /** Call it right before the read: after the ReadIndex round, if there is one. */
+  requireRange(
+    call: ServerCall,
+    { key, rangeEnd }: Pick<RangeRequest, "key" | "rangeEnd">,
+  ): Caller {
+    const caller = this.callerOf(call);
+    deny(this.#auth.authorizer.checkRange(caller, "read", key, rangeEnd));
+    return caller;
+  }
+
+  /** For a transaction that only reads. */
+  requireTxn(call: ServerCall, request: TxnRequest): void {
+    deny(this.#auth.authorizer.checkTxn(this.callerOf(call), request));
+  }
+
+  /** The caller may read each of these keys, which are attached to a lease (LE-05). */
+  requireKeys(call: ServerCall, keys: readonly Key[]): void {
+    const { authorizer } = this.#auth;
+    const caller = this.requireUser(call);
+    if (authorizer.checkRoot(caller) === undefined) return;
+    for (const key of keys) deny(authorizer.checkRange(caller, "read", key, ""));
+  }
+
+  /** The caller may read, or write, every key of these leases (LE-06, LE-12). */
+  requireLeases(call: ServerCall, access: "read" | "write", ids: readonly bigint[]): void {
+    const caller = this.requireUser(call);
+    for (const id of ids) deny(this.#auth.authorizer.checkLease(caller, access, id));
+  }
+}
+
+/** The token in the metadata that etcd's clients and the JSON gateway send it in. */
+export function tokenOf(call: ServerCall): string | undefined {
+  const token = call.metadata("token") ?? call.metadata("authorization");
+  return token?.startsWith(BEARER) === true ? token.slice(BEARER.length) : token;
+}
+
+function requirementOf(path: string, request: Buffer | undefined): Requirement {
+  if (path === ALARM && request !== undefined) {
+    return decodeAlarmRequest(request).action === AlarmAction.GET ? "user" : "root";
+  }
+  const found = REQUIREMENTS.get(path);
+  return found ?? REQUIREMENTS.get(path.slice(0, path.lastIndexOf("/") + 1)) ?? "root";
+}
+
+export function deny(denial: EtcdError | undefined): void {
+  if (denial !== undefined) throw denial;
+}

@@ -1,0 +1,33 @@
+/** Remembers who opened each watch of a stream, to find those that a permission change ends. */
+import type { AuthReader } from "../auth/index.ts";
+import type { Key } from "../base/index.ts";
+import type { WatchId } from "../wire/index.ts";
+
+export interface WatchedKeys {
+  /** Empty for a watch that was opened while authentication was off. */
+  readonly username: string;
+  readonly key: Key;
+  readonly rangeEnd: Key;
+}
+
+export class WatchPermissions {
+  readonly #watches = new Map<WatchId, WatchedKeys>();
+
+  add(id: WatchId, watched: WatchedKeys): void {
+    this.#watches.set(id, watched);
+  }
+
+  delete(id: WatchId): void {
+    this.#watches.delete(id);
+  }
+
+  /** An expired token ends no watch; only the loss of the user or of its permission does. */
+  denied(store: AuthReader): WatchId[] {
+    if (!store.isEnabled) return [];
+    const ids: WatchId[] = [];
+    for (const [id, { username, key, rangeEnd }] of this.#watches) {
+      if (!store.may(username, "read", key, rangeEnd)) ids.push(id);
+    }
+    return ids;
+  }
+}

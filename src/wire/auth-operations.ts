@@ -1,0 +1,95 @@
+/** The auth requests of InternalRaftRequest, and the rows that store users and roles. */
+import {
+  AuthDisableRequestSchema,
+  AuthEnableRequestSchema,
+  AuthRoleAddRequestSchema,
+  AuthRoleDeleteRequestSchema,
+  AuthRoleGetRequestSchema,
+  AuthRoleGrantPermissionRequestSchema,
+  AuthRoleListRequestSchema,
+  AuthRoleRevokePermissionRequestSchema,
+  AuthStatusRequestSchema,
+  AuthUserAddRequestSchema,
+  AuthUserChangePasswordRequestSchema,
+  AuthUserDeleteRequestSchema,
+  AuthUserGetRequestSchema,
+  AuthUserGrantRoleRequestSchema,
+  AuthUserListRequestSchema,
+  AuthUserRevokeRoleRequestSchema,
+  PermissionSchema,
+  UserAddOptionsSchema,
+} from "./auth-schemas.ts";
+import { decodeMessage, encodeMessage } from "./cold.ts";
+import { message, type MessageShape, type Schema } from "./schema.ts";
+
+export const AuthUserRowSchema = message("authpb.User", {
+  name: [1, "string"],
+  password: [2, "bytes"],
+  roles: [3, "string", "list"],
+  options: [4, UserAddOptionsSchema],
+});
+
+export const AuthRoleRowSchema = message("authpb.Role", {
+  name: [1, "string"],
+  keyPermission: [2, PermissionSchema, "list"],
+});
+
+const InternalAuthenticateSchema = message("etcdserverpb.InternalAuthenticateRequest", {
+  name: [1, "string"],
+  simpleToken: [3, "string"],
+});
+
+/** Each request's field number in InternalRaftRequest, and its schema. */
+const REQUESTS = {
+  enable: [1000, AuthEnableRequestSchema],
+  disable: [1011, AuthDisableRequestSchema],
+  authenticate: [1012, InternalAuthenticateSchema],
+  status: [1013, AuthStatusRequestSchema],
+  userAdd: [1100, AuthUserAddRequestSchema],
+  userDelete: [1101, AuthUserDeleteRequestSchema],
+  userGet: [1102, AuthUserGetRequestSchema],
+  userChangePassword: [1103, AuthUserChangePasswordRequestSchema],
+  userGrantRole: [1104, AuthUserGrantRoleRequestSchema],
+  userRevokeRole: [1105, AuthUserRevokeRoleRequestSchema],
+  userList: [1106, AuthUserListRequestSchema],
+  roleList: [1107, AuthRoleListRequestSchema],
+  roleAdd: [1200, AuthRoleAddRequestSchema],
+  roleDelete: [1201, AuthRoleDeleteRequestSchema],
+  roleGet: [1202, AuthRoleGetRequestSchema],
+  roleGrantPermission: [1203, AuthRoleGrantPermissionRequestSchema],
+  roleRevokePermission: [1204, AuthRoleRevokePermissionRequestSchema],
+} as const;
+
+export type AuthRequestType = keyof typeof REQUESTS;
+
+/** `AuthRequest<"userAdd">` is one request; `AuthRequest` is the union of all. */
+export type AuthRequest<T extends AuthRequestType = AuthRequestType> = {
+  [K in T]: { type: K } & MessageShape<(typeof REQUESTS)[K][1]["fields"]>;
+}[T];
+
+const TYPE_OF_FIELD: ReadonlyMap<number, AuthRequestType> = new Map(
+  Object.entries(REQUESTS).map(([type, [field]]) => [field, type as AuthRequestType]),
+);
+
+export function authRequestField(type: AuthRequestType): number {
+  return REQUESTS[type][0];
+}
+
+/** Undefined when the field of InternalRaftRequest is not an auth request. */
+export function authRequestTypeOf(field: number): AuthRequestType | undefined {
+  return TYPE_OF_FIELD.get(field);
+}
+
+export function encodeAuthRequest(request: AuthRequest): Buffer {
+  const schema: Schema = REQUESTS[request.type][1];
+  return encodeMessage(schema, request as object);
+}
+
+/** Byte fields are views into `bytes`. Throws MalformedError. */
+export function decodeAuthRequest<T extends AuthRequestType>(
+  type: T,
+  bytes: Buffer,
+): AuthRequest<T> {
+  const schema: Schema = REQUESTS[type][1];
+  return { ...decodeMessage(schema, bytes), type } as AuthRequest<T>;
+}

@@ -1,0 +1,182 @@
+/** Authentication beside real etcd: the same results, one mixed cluster, and etcd's snapshots. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { Prng } from "../../src/base/index.ts";
+import { decodeMessage, HashKVResponseSchema } from "../../src/wire/index.ts";
+import {
+  AuthClient,
+  authRequest,
+  DENIED,
+  grant,
+  loginRequest,
+  NO_USER,
+  READWRITE,
+  type Reply,
+  request,
+  type Request,
+  tokenIn,
+} from "../harness/auth.ts";
+import { METHODS } from "../harness/client.ts";
+import { Cluster } from "../harness/cluster.ts";
+import { etcdBinaries } from "../harness/etcd-binaries.ts";
+import {
+  etcdctl,
+  holdfastCommand,
+  numberFromEnv,
+  poll,
+  run,
+  start,
+  temporaryDirectory,
+} from "../harness/process.ts";
+import { dataRequest, managementRequest, USERS } from "./auth-requests.ts";
+
+const { skip } = etcdBinaries("3.7");
+const SEED = numberFromEnv("SEED", 1);
+const STEPS = Math.min(20_000, numberFromEnv("DIFF_RUNS", 1_500));
+const flags = ["--bcrypt-cost", "4"];
+/** etcd otherwise waits five seconds before it admits a member. */
+const MIXED = [...flags, "--strict-reconfig-check=false"];
+const put = (key: string): Request => request(METHODS.put, { key: Buffer.from(key) });
+
+/** One server's view of the run: the tokens that it has issued. */
+class Side {
+  readonly client: AuthClient;
+  readonly #tokens = new Map<string, string>([["forged", "abcdefghijklmnop.1"]]);
+
+  constructor(address: string) {
+    this.client = new AuthClient(address);
+  }
+
+  async login(name: string, password: string): Promise<string> {
+    const reply = await this.client.send(loginRequest(name, password));
+    if (reply.status === "OK") this.#tokens.set(name, tokenIn(reply));
+    return reply.status;
+  }
+
+  async send(sent: Request, user: string): Promise<string> {
+    return shown(sent, await this.client.send(sent, this.#tokens.get(user)));
+  }
+}
+
+/** The header, the first field, has each server's own ids. */
+function shown({ path }: Request, { status, bytes }: Reply): string {
+  const isCompared = path.includes(".Auth/") || path.endsWith("/Range") || path.endsWith("/Put");
+  return isCompared ? `${status} ${bytes.toString("hex", 2 + (bytes[1] ?? 0))}` : status;
+}
+
+/** Runs one random step on every side, and returns what each of them said. */
+async function step(prng: Prng, sides: readonly Side[]): Promise<[string, string[]]> {
+  const choice = prng.below(100);
+  const user = prng.pick([...USERS, ...USERS, "nobody", "forged"]);
+  if (choice < 10) {
+    const password = choice === 0 ? "wrong" : `${user}-secret`;
+    return [`login ${user}`, await Promise.all(sides.map((side) => side.login(user, password)))];
+  }
+  const toggle = authRequest({ type: prng.below(8) === 0 ? "disable" : "enable" });
+  const sent = choice < 14 ? toggle : choice < 40 ? managementRequest(prng) : dataRequest(prng);
+  const sender = choice < 34 ? "root" : user;
+  const what = `${sender} ${sent.path} ${sent.bytes.toString("hex")}`;
+  return [what, await Promise.all(sides.map((side) => side.send(sent, sender)))];
+}
+
+test(`auth: ${STEPS} random requests by random users → etcd's results (AU-01, AR-05)`, {
+  skip,
+}, async (t) => {
+  const servers = await Promise.all([start("etcd", { flags }), start("holdfast", { flags })]);
+  const sides = servers.map(({ address }) => new Side(address));
+  t.after(() => sides.forEach(({ client }) => client.close()));
+  t.after(() => Promise.all(servers.map((server) => server.dispose())));
+  for (const side of sides) {
+    await side.client.enable();
+    await side.login("root", "root-secret");
+  }
+  const prng = new Prng(SEED);
+  const seen = new Set<string>();
+  for (let count = 0; count < STEPS; count += 1) {
+    const [what, [theirs = "", ours]] = await step(prng, sides);
+    assert.equal(ours, theirs, `SEED=${SEED}, step ${count}: ${what}`);
+    if (!what.startsWith("root")) seen.add(theirs.replace(/ [0-9a-f]*$/, ""));
+  }
+  for (const status of ["OK", DENIED, NO_USER]) assert.ok(seen.has(status), status);
+});
+
+test("auth: Holdfast joins an etcd cluster that has it on → enforces it, and stays equal (AP-04)", {
+  skip,
+}, async (t) => {
+  const cluster = await Cluster.start("etcd", { members: 2, flags: MIXED });
+  t.after(() => cluster.dispose());
+  const joiner = await cluster.register(false, "holdfast");
+  const etcd = new AuthClient(cluster.member(0).address);
+  const ours = new AuthClient(joiner.address);
+  t.after(() => [etcd, ours].forEach((client) => client.close()));
+  const root = await etcd.enable();
+  await etcd.addUser("ann", root);
+  await etcd.must(grant("ann", READWRITE, "a"), root);
+  const ann = await etcd.login("ann");
+  assert.equal(await etcd.status(put("denied"), ann), DENIED);
+  await joiner.start();
+
+  assert.equal(await ours.status(put("a")), NO_USER);
+  const again = await etcd.login("ann");
+  assert.equal(await ours.status(put("b"), again), DENIED);
+  await ours.must(put("a"), again);
+  const issuedHere = await ours.login("ann");
+  // etcd does not wait for the entry that issued a token; a write through it makes it catch up.
+  await etcd.must(put("a"), again);
+  await etcd.must(put("a"), issuedHere);
+
+  const prng = new Prng(SEED);
+  const sides = [cluster.member(0), joiner].map(({ address }) => new Side(address));
+  t.after(() => sides.forEach(({ client }) => client.close()));
+  for (const side of sides) await side.login("root", "root-secret");
+  for (let count = 0; count < 400; count += 1) await step(prng, [prng.pick(sides)]);
+  await etcd.send(authRequest({ type: "enable" }));
+  const login = await etcd.send(loginRequest("root", "root-secret"));
+  const token = login.status === "OK" ? tokenIn(login) : undefined;
+  const stateOf = async (client: AuthClient): Promise<unknown[]> => {
+    const reads = [authRequest({ type: "status" }), authRequest({ type: "userList" })];
+    for (const role of ["r1", "r2", "r3"]) reads.push(authRequest({ type: "roleGet", role }));
+    const state: unknown[] = [];
+    for (const read of reads) state.push(shown(read, await client.send(read, token)));
+    const { bytes } = await client.must(request(METHODS.hashKv, {}), token);
+    return [...state, decodeMessage(HashKVResponseSchema, bytes).hash];
+  };
+  assert.deepEqual(await stateOf(ours), await stateOf(etcd));
+});
+
+test("auth: a snapshot of etcd with users → restored with them, or open with --without-auth", {
+  skip,
+}, async (t) => {
+  const server = await start("etcd", { flags });
+  const etcd = new AuthClient(server.address);
+  t.after(() => etcd.close());
+  t.after(() => server.dispose());
+  const root = await etcd.enable();
+  await etcd.addUser("ann", root);
+  await etcd.must(grant("ann", READWRITE, "a"), root);
+  const directory = temporaryDirectory("auth-snapshot");
+  const file = join(directory, "etcd.db");
+  await poll(
+    "a snapshot",
+    async () =>
+      (await etcdctl(server, ["--user=root:root-secret", "snapshot", "save", file])).code === 0,
+  );
+  for (const extra of [[], ["--without-auth"]]) {
+    const dataDirectory = join(directory, `data${extra.length}`);
+    const { program, args } = holdfastCommand();
+    const restore = ["utl", "snapshot", "restore", file, "--data-dir", dataDirectory, ...extra];
+    assert.equal((await run(program, [...args, ...restore])).code, 0);
+    const restored = await start("holdfast", { dataDirectory });
+    const ours = new AuthClient(restored.address);
+    t.after(() => ours.close());
+    t.after(() => restored.dispose());
+    assert.equal(await ours.status(put("a")), extra.length === 0 ? NO_USER : "OK");
+    if (extra.length > 0) await ours.must(authRequest({ type: "enable" }));
+    const ann = await ours.login("ann");
+    assert.deepEqual(
+      [await ours.status(put("a"), ann), await ours.status(put("b"), ann)],
+      ["OK", DENIED],
+    );
+  }
+});
