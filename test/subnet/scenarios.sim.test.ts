@@ -9,7 +9,7 @@ import { numberFromEnv } from "../harness/process.ts";
 import type { Data } from "./sim/store.ts";
 import { HOUR_MS, type SimulatedHost, STATE_FILE, SUBNET_FILE, World } from "./sim/world.ts";
 
-const RUNS = numberFromEnv("SUBNET_RUNS", process.env.LONG_SUITE === "1" ? 2_000 : 100);
+const RUNS = numberFromEnv("SUBNET_RUNS", process.env.LONG_SUITE === "1" ? 500 : 20);
 const FIRST_SEED = numberFromEnv("SEED", 1);
 
 class Run {

@@ -43,6 +43,8 @@ export class Registry {
   readonly #onChange: () => void;
   #epoch: Epoch | undefined;
   #unrestored: Map<string, Lease>;
+  /** The same array until something changes. */
+  #leases: readonly Lease[] | undefined;
   #watch: { cancel(): void } | undefined;
   #isLive = false;
   #ownEpochId: string | undefined;
@@ -83,8 +85,11 @@ export class Registry {
   }
 
   /** The leases to route to: those in the store, corrected by those it has lost. */
-  get leases(): Lease[] {
-    return [...new Map([...this.table.leases, ...this.#unrestored]).values()];
+  get leases(): readonly Lease[] {
+    if (this.#leases !== undefined) return this.#leases;
+    const stored = [...this.table.leases.values()].filter(({ key }) => !this.#unrestored.has(key));
+    this.#leases = [...stored, ...this.#unrestored.values()];
+    return this.#leases;
   }
 
   get epochId(): string | undefined {
@@ -252,6 +257,7 @@ export class Registry {
 
   #changed(): void {
     this.version += 1;
+    this.#leases = undefined;
     this.#readConfig();
     for (const lease of this.#unrestored.values()) {
       if (!this.#needsRestoring(lease)) this.#unrestored.delete(lease.key);

@@ -49,6 +49,7 @@ export class Datapath {
   #wanted = new Map<string, TableEntry>();
   /** What the kernel is believed to hold; undefined before the first audit and after a failure. */
   #installed: Map<string, TableEntry> | undefined;
+  #convergedTo: readonly Lease[] | undefined;
   readonly #unwantedSinceMs = new Map<string, number>();
 
   constructor(kernel: Kernel, clock: Clock, local: Local, ownsDevices: boolean) {
@@ -67,6 +68,7 @@ export class Datapath {
     const local = this.#local;
     const believed = this.#installed;
     this.#installed = undefined;
+    this.#convergedTo = undefined;
     const repairs = this.#ownsDevices ? deviceChanges(local, state) : [];
     const changes = [...repairs, ...bridgeChanges(local, state)];
     if (changes.length > 0) await this.#kernel.apply(changes);
@@ -97,7 +99,9 @@ export class Datapath {
   async converge(leases: readonly Lease[], settledMs: number): Promise<void> {
     const installed = this.#installed;
     if (installed === undefined) return;
+    if (leases === this.#convergedTo && this.#unwantedSinceMs.size === 0) return;
     const wanted = this.#plan(leases);
+    this.#convergedTo = leases;
     this.#wanted = wanted;
     const sets = [...wanted].filter(([key, entry]) => {
       const present = installed.get(key);
