@@ -21,12 +21,15 @@ const AGENTS = 200;
 const LEASES = 1_000;
 const IDLE_MS = 20_000;
 
-/** The agents share this process. Each has its own connection, and a kernel and files in memory. */
+/**
+ * The agents share this process. Each has its own connection, and a kernel and files in memory. The
+ * backend is alloc, because routing would put the work of 200 hosts on one thread.
+ */
 async function stampede(): Promise<void> {
   const server = await start("holdfast");
   const endpoints = [server.address];
   const client = connect({ endpoints });
-  const config = { Network: "10.255.0.0/16", Backend: { Type: "vxlan" } };
+  const config = { Network: "10.255.0.0/16", Backend: { Type: "alloc" } };
   await client.kv.put(`${DEFAULT_PREFIX}/config`, JSON.stringify(config));
   await client.kv.put(`${DEFAULT_PREFIX}/_meta/epoch`, '{"id":"bench","generation":0}');
   const log = openLog({ level: "error", format: "json", outputs: ["stderr"] });
