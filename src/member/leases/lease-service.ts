@@ -8,6 +8,9 @@ import type { ReadBarrier } from "../replication/read-barrier.ts";
 import type { CurrentState } from "../state/state-ref.ts";
 import type { MemberLeases, Waiter } from "../types.ts";
 
+/** The shortest TTL, in election timeouts. */
+export const LEASE_TTL_ELECTIONS_MIN = 1.5;
+
 const TOO_MANY_KEYS = new EtcdError(
   "TooManyLeaseKeys",
   Code.RESOURCE_EXHAUSTED,
@@ -57,7 +60,9 @@ export class LeaseService implements MemberLeases {
 
   /** At least one and a half elections, in whole seconds (LE-02). */
   effectiveTtlSeconds(ttlSeconds: number): number {
-    const leastSeconds = Math.ceil((1.5 * this.#options.electionTimeoutMs) / 1000);
+    const leastSeconds = Math.ceil(
+      (LEASE_TTL_ELECTIONS_MIN * this.#options.electionTimeoutMs) / 1000,
+    );
     return Math.max(ttlSeconds, leastSeconds);
   }
 

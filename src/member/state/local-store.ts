@@ -38,7 +38,7 @@ import { hashStore } from "./store-snapshot.ts";
 const REPLACEMENT_KEY = Buffer.from("cure");
 
 /** V8 heap set aside for each lease, and for each key in a response. */
-const HEAP_BYTES_PER_OBJECT = 768;
+export const HEAP_BYTES_PER_OBJECT = 768;
 
 export interface LocalStoreOptions {
   readonly directory: string;
