@@ -38,7 +38,7 @@ export interface WatchedRange {
   readonly startRevision: number;
 }
 
-/** Every method rejects with the EtcdError that the client would have got. */
+/** Every method rejects with an EtcdError that has the text that the client would have got. */
 export class CallerClient {
   readonly #methods: MethodTable;
   readonly #call: ServerStream;
@@ -127,6 +127,7 @@ export class CallerClient {
   }
 }
 
+/** etcd reports these errors as Unknown. Unavailable stays, so that clients try another member. */
 function statusError(code: Code, message: string): EtcdError {
-  return new EtcdError("LocalCallFailed", code, message);
+  return new EtcdError("LocalCallFailed", code === Code.UNAVAILABLE ? code : Code.UNKNOWN, message);
 }
