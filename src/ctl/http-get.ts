@@ -1,5 +1,5 @@
-/** GET over HTTP/1.1 with a bound, told in Go's words when it fails. */
-import type { IncomingMessage } from "node:http";
+/** One HTTP/1.1 request, a GET by default, with a time limit and Go's error messages. */
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { TlsOptions } from "../client/index.ts";
 
 /** Pages are small; whoever sends more is no member. */
@@ -7,12 +7,22 @@ const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface HttpGetOptions {
   readonly tls: TlsOptions | undefined;
-  /** From the call to the last byte. */
+  /** From the call to the last byte; may be Infinity. */
   readonly timeoutMs: number;
+  readonly method?: string;
+  /** Path and query, instead of the URL's. */
+  readonly path?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string;
+  readonly bodyBytesMax?: number;
+  readonly signal?: AbortSignal;
+  /** Called before the body is read. */
+  readonly onHeaders?: (headers: IncomingHttpHeaders) => void;
 }
 
 export interface HttpPage {
   readonly status: number;
+  readonly headers: IncomingHttpHeaders;
   readonly body: string;
 }
 
@@ -29,7 +39,8 @@ export class HttpGetError extends Error {
 }
 
 /** Resolves with any answer, whatever its status. Rejects with HttpGetError. */
-export function httpGet(url: string, { tls, timeoutMs }: HttpGetOptions): Promise<HttpPage> {
+export function httpGet(url: string, given: HttpGetOptions): Promise<HttpPage> {
+  const { tls, timeoutMs, onHeaders, bodyBytesMax = BODY_BYTES_MAX, body: sent, ...http } = given;
   let target: Target;
   try {
     target = targetOf(url);
@@ -39,7 +50,7 @@ export function httpGet(url: string, { tls, timeoutMs }: HttpGetOptions): Promis
   const { page, socketPath } = target;
   const isTls = page.protocol === "https:";
   return new Promise((resolve, reject) => {
-    const options = { agent: false, socketPath, ...(isTls && tlsOptions(tls)) };
+    const options = { ...http, agent: false, socketPath, ...(isTls && tlsOptions(tls)) };
     // Not by an import, which would load all of fetch with it (docs/design/runtime.md).
     const { request } = process.getBuiltinModule(isTls ? "node:https" : "node:http");
     const call = request(page, options);
@@ -48,15 +59,18 @@ export function httpGet(url: string, { tls, timeoutMs }: HttpGetOptions): Promis
       call.destroy();
       reject(new HttpGetError(goText(target, error), error.code ?? ""));
     };
-    const limit = setTimeout(() => fail(new TimedOut()), timeoutMs);
+    const limit = Number.isFinite(timeoutMs)
+      ? setTimeout(() => fail(new TimedOut()), timeoutMs)
+      : undefined;
     call.on("error", fail);
     call.on("response", (response) => {
-      readBody(response).then((body) => {
+      onHeaders?.(response.headers);
+      readBody(response, bodyBytesMax).then((body) => {
         clearTimeout(limit);
-        resolve({ status: response.statusCode ?? 0, body });
+        resolve({ status: response.statusCode ?? 0, headers: response.headers, body });
       }, fail);
     });
-    call.end();
+    call.end(sent);
   });
 }
 
@@ -86,13 +100,12 @@ function tlsOptions(tls: TlsOptions | undefined): object {
   return { ca, cert, key, rejectUnauthorized: insecureSkipVerify !== true };
 }
 
-async function readBody(response: IncomingMessage): Promise<string> {
+async function readBody(response: IncomingMessage, bytesMax: number): Promise<string> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of response) {
     bytes += (chunk as Buffer).length;
-    if (bytes > BODY_BYTES_MAX)
-      throw new Error(`the response is larger than ${BODY_BYTES_MAX} bytes`);
+    if (bytes > bytesMax) throw new Error(`the response is larger than ${bytesMax} bytes`);
     chunks.push(chunk as Buffer);
   }
   return Buffer.concat(chunks).toString("utf8");

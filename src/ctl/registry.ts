@@ -8,6 +8,7 @@ import type { Context } from "./context.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
 import { CLUSTER_COMMANDS, CLUSTER_COMMANDS_V2 } from "./registry-cluster.ts";
 import { V2_FLAGS } from "./v2/flags.ts";
+import { KEY_ENTRIES_V2 } from "./v2/key-entries.ts";
 
 function row(
   group: Group,
@@ -230,7 +231,7 @@ export const COMMANDS: readonly Entry[] = [
  * Commands as etcdctl has them with ETCDCTL_API=2, called so or with --compat. They get the global
  * flags of the third API, and flags of their own.
  */
-export const COMMANDS_V2: readonly Entry[] = CLUSTER_COMMANDS_V2;
+export const COMMANDS_V2: readonly Entry[] = [...KEY_ENTRIES_V2, ...CLUSTER_COMMANDS_V2];
 
 export const CTL: Program<Context> = {
   name: "etcdctl",

@@ -88,7 +88,7 @@ test("CT names: no command → said, exit code 1", async () => {
 });
 
 test("CT ETCDCTL_API=2: a command that only the third API has → said clearly", async () => {
-  const { code, stderr } = await run(["get", "a"], { ETCDCTL_API: "2" });
+  const { code, stderr } = await run(["put", "a", "b"], { ETCDCTL_API: "2" });
   assert.equal(code, 1);
   assert.match(stderr, /not available with the v2 API \(ETCDCTL_API=2 or --compat\)/);
   assert.equal((await run(["get"], { ETCDCTL_API: "4" })).stderr, "unsupported API version 4\n");

@@ -1,4 +1,4 @@
-/** Flags that the second API's commands have beside those of the third. */
+/** Flags that the v2 commands have in addition to the global ones. */
 import { type FlagSpec, switchFlag, textFlag } from "../../cli/index.ts";
 
 export const V2_FLAGS: readonly FlagSpec[] = [
@@ -9,7 +9,7 @@ export const V2_FLAGS: readonly FlagSpec[] = [
   { ...textFlag("peers", "", "same as --endpoints"), short: "C" },
   switchFlag("no-sync", "use only the given endpoints, not the cluster's member list"),
   {
-    ...textFlag("output", "simple", "accepted for compatibility and ignored", [
+    ...textFlag("output", "simple", "output format of the key commands", [
       "simple",
       "extended",
       "json",
@@ -27,6 +27,6 @@ export const V2_FLAGS: readonly FlagSpec[] = [
     name: "total-timeout",
     kind: "duration",
     initial: "5s",
-    help: "timeout for listing or changing the members",
+    help: "timeout for a key request, and for listing or changing the members",
   },
 ];

@@ -21,6 +21,7 @@ export interface V2Session {
   /** URLs. */
   readonly endpoints: readonly string[];
   readonly tls: TlsOptions | undefined;
+  readonly user: { readonly name: string; readonly password: string } | undefined;
   /** For one member. */
   readonly timeoutMs: number;
   /** For the command. */
@@ -57,6 +58,7 @@ export async function openV2(context: Context, flags: Flags): Promise<V2Session>
     client,
     endpoints: client.endpoints,
     tls,
+    user,
     timeoutMs: flags.durationMs("timeout"),
     totalTimeoutMs: flags.durationMs("total-timeout"),
     debug: (line) => {
