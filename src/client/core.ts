@@ -3,6 +3,7 @@ import { Code } from "../errors/index.ts";
 import type { HeaderList } from "../http2/index.ts";
 import type { Clock, Timers } from "../io/index.ts";
 import type { Balancer } from "./balancer.ts";
+import type { CallContext, CoreOptions } from "./call-context.ts";
 import { ClientError, closing, isRefusal } from "./error.ts";
 import type { StreamMethod, UnaryMethod } from "./method.ts";
 import { METHODS } from "./methods.ts";
@@ -10,25 +11,10 @@ import { type DuplexCall, StreamOpener } from "./duplex.ts";
 import type { CallOptions } from "./types.ts";
 import { UnaryCall, type UnaryOptions } from "./unary-call.ts";
 
-export interface CoreOptions {
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly balancer: Balancer;
-  readonly jitter: (ms: number) => number;
-  readonly timeoutMs: number;
-  readonly sendBytesMax: number;
-  readonly credentials: { readonly name: string; readonly password: string } | undefined;
-  /** A token that was got elsewhere; it is not renewed. */
-  readonly token: string | undefined;
-  readonly requireLeader: boolean;
-  /** Makes an endpoint's URL whole. */
-  readonly endpointUrl: (endpoint: string) => string;
-}
-
 const LEADER_FIELD = ["hasleader", "true"];
 const NO_FIELDS: HeaderList = [];
 
-export class Core {
+export class Core implements CallContext {
   readonly options: CoreOptions;
   readonly clock: Clock;
   readonly timers: Timers;

@@ -3,7 +3,7 @@ import { Code } from "../errors/index.ts";
 import { type ClientCall, type GrpcClient, INCARNATION_FIELD } from "../grpc/index.ts";
 import type { Timer } from "../io/index.ts";
 import type { Waiter } from "./balancer.ts";
-import type { Core } from "./core.ts";
+import type { CallContext } from "./call-context.ts";
 import { cancelled, ClientError, deadlineExceeded } from "./error.ts";
 import { STREAM_MESSAGES_MAX } from "./limits.ts";
 import type { Link } from "./link.ts";
@@ -14,7 +14,7 @@ import type { CallOptions, Duplex } from "./types.ts";
 export class StreamOpener<Q, R> implements Waiter {
   readonly endpoint: string | undefined;
   readonly failFast: boolean;
-  readonly #core: Core;
+  readonly #core: CallContext;
   readonly #method: StreamMethod<Q, R>;
   readonly #options: CallOptions;
   readonly #resolve: (stream: DuplexCall<Q, R>) => void;
@@ -23,7 +23,7 @@ export class StreamOpener<Q, R> implements Waiter {
   #isDone = false;
 
   constructor(
-    core: Core,
+    core: CallContext,
     method: StreamMethod<Q, R>,
     options: CallOptions,
     resolve: (stream: DuplexCall<Q, R>) => void,
@@ -151,7 +151,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
 
   send(request: Q): Promise<void> {
     if (this.#end !== undefined) {
-      const text = "the stream is over";
+      const text = "the stream has ended";
       return Promise.reject(this.#end.error ?? new ClientError(Code.CANCELLED, text));
     }
     if (this.#call.send(this.#method.encode(request))) return Promise.resolve();
@@ -171,7 +171,10 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
     try {
       message = this.#method.decode(bytes);
     } catch (error) {
-      this.#ended(Code.INTERNAL, `an answer of ${this.#method.path}: ${String(error)}`);
+      this.#ended(
+        Code.INTERNAL,
+        `cannot decode a response of ${this.#method.path}: ${String(error)}`,
+      );
       this.#call.cancel();
       return;
     }

@@ -8,7 +8,7 @@ import { Code, errors } from "../errors/index.ts";
 import { type ClientCall, INCARNATION_FIELD } from "../grpc/index.ts";
 import type { Timer } from "../io/index.ts";
 import type { Waiter } from "./balancer.ts";
-import type { Core } from "./core.ts";
+import type { CallContext } from "./call-context.ts";
 import { cancelled, ClientError, deadlineExceeded } from "./error.ts";
 import { ATTEMPTS_MAX, RETRY_MS_MAX, RETRY_MS_MIN } from "./limits.ts";
 import type { Link } from "./link.ts";
@@ -39,7 +39,7 @@ export interface UnaryOptions extends CallOptions {
 export class UnaryCall<Q, R> implements Waiter {
   readonly endpoint: string | undefined;
   readonly failFast: boolean;
-  readonly #core: Core;
+  readonly #core: CallContext;
   readonly #method: UnaryMethod<Q, R>;
   readonly #bytes: Buffer;
   readonly #options: UnaryOptions;
@@ -58,7 +58,7 @@ export class UnaryCall<Q, R> implements Waiter {
   #lastError: ClientError | undefined = undefined;
 
   constructor(
-    core: Core,
+    core: CallContext,
     method: UnaryMethod<Q, R>,
     bytes: Buffer,
     options: UnaryOptions,
@@ -171,7 +171,7 @@ export class UnaryCall<Q, R> implements Waiter {
     try {
       response = this.#method.decode(bytes);
     } catch (error) {
-      const text = `the answer of ${this.#method.path} cannot be read: ${String(error)}`;
+      const text = `cannot decode the response of ${this.#method.path}: ${String(error)}`;
       this.#fail(this.#error(Code.INTERNAL, text, false));
       return;
     }

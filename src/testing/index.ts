@@ -18,10 +18,9 @@ export {
   uint32,
 } from "./http2-frames.ts";
 export { ManualTime } from "./manual-time.ts";
+export type { LinkConditions, NetworkFate } from "./network-fabric.ts";
 export {
-  type LinkConditions,
   type NetworkEvent,
-  type NetworkFate,
   QUIET_LINK,
   SimulatedNetwork,
   type SimulatedNetworkOptions,

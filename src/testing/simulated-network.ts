@@ -17,21 +17,17 @@ import {
   MessageType,
 } from "../wire/index.ts";
 import type { ManualTime } from "./manual-time.ts";
+import {
+  type Endpoint,
+  type LinkConditions,
+  type NetworkFabric,
+  type NetworkFate,
+  type NumberedMessage,
+  type OpenEndpointOptions,
+  SimulatedLink,
+} from "./network-fabric.ts";
 import { askPeer } from "./simulated-question.ts";
-import type { SimulatedProcess } from "./simulated-process.ts";
 import { sendSimulatedSnapshot } from "./simulated-snapshot.ts";
-
-/** What one direction of a link is like. Rates are chances in [0, 1]. */
-export interface LinkConditions {
-  readonly delayMinMs: number;
-  readonly delayMaxMs: number;
-  readonly lossRate: number;
-  readonly duplicateRate: number;
-  /** Messages that may overtake others; all else arrives in the order of sending. */
-  readonly reorderRate: number;
-  /** For each chunk of a snapshot: the chance that its connection breaks there. */
-  readonly snapshotBreakRate: number;
-}
 
 export const QUIET_LINK: LinkConditions = {
   delayMinMs: 0.1,
@@ -41,9 +37,6 @@ export const QUIET_LINK: LinkConditions = {
   reorderRate: 0,
   snapshotBreakRate: 0,
 };
-
-/** What became of a message. */
-export type NetworkFate = "sent" | "delivered" | "lost" | "refused";
 
 export interface NetworkEvent {
   readonly fate: NetworkFate;
@@ -62,58 +55,16 @@ export interface SimulatedNetworkOptions {
   readonly observe?: (event: NetworkEvent) => void;
 }
 
-export interface OpenEndpointOptions {
-  /** Names its links. */
-  readonly host: string;
-  /** Where it listens for peers. */
-  readonly urls: readonly string[];
-  readonly process: SimulatedProcess;
-  readonly handler: PeerHandler;
-}
-
 /** Messages on their way in one direction. Beyond: dropped, and the sender told. */
 const IN_FLIGHT_MAX = 4_096;
 /** How long after a cut, or after the end of a process, the other side takes notice. */
 const NOTICE_MS = 5;
 const FORWARD_TIMEOUT_MS = 1_000;
 
-/** One direction of a link. */
-export class SimulatedLink {
-  readonly from: string;
-  readonly to: string;
-  conditions: LinkConditions;
-  isCut = false;
-  changedMs: number;
-  inFlight = 0;
-  /** Nothing that keeps its order arrives before what was sent before it. */
-  lastArrivalMs = 0;
-
-  constructor(from: string, to: string, conditions: LinkConditions, nowMs: number) {
-    this.from = from;
-    this.to = to;
-    this.conditions = conditions;
-    this.changedMs = nowMs;
-  }
-}
-
-/** A member that listens, in one life of its process. */
-export interface Endpoint extends OpenEndpointOptions {
-  readonly openedMs: number;
-  readonly peers: Map<bigint, readonly string[]>;
-  /** Who was heard from and is no member here: they say where they are reached. */
-  readonly remotes: Map<bigint, readonly string[]>;
-  isListening: boolean;
-}
-
 /** Ends what two endpoints have open when a link, a process or a test breaks it. */
 export interface OpenExchange {
   readonly hosts: readonly [string, string];
   fail(error: Error): void;
-}
-
-interface NumberedMessage {
-  readonly number: number;
-  readonly message: Message;
 }
 
 /** A message on its way. */
@@ -124,7 +75,7 @@ interface Parcel {
   readonly number: number;
 }
 
-export class SimulatedNetwork {
+export class SimulatedNetwork implements NetworkFabric {
   readonly time: ManualTime;
   readonly prng: Prng;
   readonly digests: Digests;

@@ -1,11 +1,11 @@
 /** A member asks another one something and gets its answer, over simulated links. */
 import { EtcdError } from "../errors/index.ts";
 import type { PeerHandler } from "../io/index.ts";
-import type { Endpoint, SimulatedNetwork } from "./simulated-network.ts";
+import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
 
 /** Rejects as `PeerNetwork` says. The answer is a copy. */
 export async function askPeer<T>(
-  network: SimulatedNetwork,
+  network: NetworkFabric,
   from: Endpoint,
   id: bigint,
   question: (handler: PeerHandler) => T | Promise<T>,
@@ -28,7 +28,7 @@ export async function askPeer<T>(
 }
 
 async function travel<T>(
-  network: SimulatedNetwork,
+  network: NetworkFabric,
   from: Endpoint,
   urls: readonly string[],
   question: (handler: PeerHandler) => T | Promise<T>,
@@ -44,7 +44,7 @@ async function travel<T>(
 
 /** The listener that a connection from here gets to; rejects when there is none. */
 export async function reach(
-  network: SimulatedNetwork,
+  network: NetworkFabric,
   from: Endpoint,
   urls: readonly string[],
 ): Promise<Endpoint> {

@@ -2,7 +2,7 @@
 import { TransferChecksum } from "../base/index.ts";
 import type { SnapshotArrival, SnapshotImage } from "../io/index.ts";
 import { decodeRaftMessage, encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
-import type { Endpoint, SimulatedNetwork } from "./simulated-network.ts";
+import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
 import { reach, settledIn } from "./simulated-question.ts";
 
 /** Connections tried before the sender is told that it failed. */
@@ -12,7 +12,7 @@ const RETRY_MS = 50;
 const PIECE_BYTES = 8 * 1024;
 
 export function sendSimulatedSnapshot(
-  network: SimulatedNetwork,
+  network: NetworkFabric,
   from: Endpoint,
   message: Message,
   image: SnapshotImage,
@@ -37,7 +37,7 @@ interface Parcel {
 }
 
 /** Whether it failed. */
-async function send(network: SimulatedNetwork, from: Endpoint, parcel: Parcel): Promise<boolean> {
+async function send(network: NetworkFabric, from: Endpoint, parcel: Parcel): Promise<boolean> {
   for (let attempt = 1; attempt <= ATTEMPTS_MAX && from.isListening; attempt += 1) {
     const outcome = await attemptOnce(network, from, parcel).catch(() => "broken");
     if (outcome !== "broken") return outcome === "refused";
@@ -48,7 +48,7 @@ async function send(network: SimulatedNetwork, from: Endpoint, parcel: Parcel): 
 
 /** Rejects, or says so, when the connection broke; else what the receiver said. */
 async function attemptOnce(
-  network: SimulatedNetwork,
+  network: NetworkFabric,
   from: Endpoint,
   parcel: Parcel,
 ): Promise<"taken" | "refused" | "broken"> {
@@ -82,12 +82,12 @@ class Transfer implements SnapshotArrival {
   readonly offset: number;
   readonly chunks: AsyncIterable<Buffer>;
   isBroken = false;
-  readonly #network: SimulatedNetwork;
+  readonly #network: NetworkFabric;
   readonly #course: Course;
   readonly #image: SnapshotImage;
   #checksum: Buffer | undefined;
 
-  constructor(network: SimulatedNetwork, course: Course, parcel: Parcel) {
+  constructor(network: NetworkFabric, course: Course, parcel: Parcel) {
     this.#network = network;
     this.#course = course;
     this.#image = parcel.image;

@@ -7,23 +7,12 @@
  */
 import { type ChangeRef, join, refsOf } from "./events.ts";
 import type { WatchedStore } from "./types.ts";
-import type { Watch } from "./watch.ts";
+import type { FragmentedResponse } from "./watch.ts";
 
 /** What a response holds beside its events, at most: header, ids and flags. */
 export const OVERHEAD_BYTES = 64;
 /** Changes read at once; a fragment ends with them at the latest. */
 const SLICE_CHANGES = 1_024;
-
-export interface FragmentedResponse {
-  readonly watch: Watch;
-  /** What each of its fragments names. */
-  readonly revision: number;
-  /** Events still to be sent, at least one. */
-  eventsLeft: number;
-  /** The change to go on from. */
-  main: number;
-  sub: number;
-}
 
 export class Fragments {
   readonly #store: WatchedStore;

@@ -53,7 +53,7 @@ class Hub implements WatchHub, StreamHost {
     this.#history = new History(store);
     this.#delivery = new Delivery(store, options.fragmentBytesMax);
     this.#live = new LiveQueue(store, this.#index, this.#delivery, (watch) =>
-      this.#fallBehind(watch),
+      watch.stream.fallBehind(watch),
     );
     this.#laggards = new Laggards({
       history: this.#history,
@@ -164,10 +164,8 @@ class Hub implements WatchHub, StreamHost {
     this.#history.readersChanged(by, () => this.#live.undelivered());
   }
 
-  #fallBehind(watch: Watch): void {
-    watch.group.removeSynced(watch);
-    watch.stream.addBehind(watch);
-    this.#laggards.enqueue(watch.stream);
+  enqueue(stream: HubStream): void {
+    this.#laggards.enqueue(stream);
   }
 
   /** More waits than memory is set aside for: the history takes over. */
@@ -193,7 +191,7 @@ class Hub implements WatchHub, StreamHost {
       for (const watch of stream.watches()) {
         if (watch.syncedPosition < 0) continue;
         if (watch.nextRevision < lo) watch.nextRevision = lo;
-        if (watch.nextRevision <= this.#live.handedRevision) this.#fallBehind(watch);
+        if (watch.nextRevision <= this.#live.handedRevision) watch.stream.fallBehind(watch);
       }
     }
   }

@@ -10,12 +10,12 @@ import type { Key } from "../base/index.ts";
 import type { RevisionChanges } from "../mvcc/index.ts";
 import type { Delivery } from "./delivery.ts";
 import { type ChangeRef, EventLists, refsOf } from "./events.ts";
-import type { FragmentedResponse, Fragments } from "./fragments.ts";
+import type { Fragments } from "./fragments.ts";
 import type { GroupIndex } from "./group-index.ts";
 import type { History } from "./history.ts";
 import { LargeRevision } from "./large-revision.ts";
 import type { HubStream } from "./stream.ts";
-import type { Watch, WatchGroup } from "./watch.ts";
+import type { FragmentedResponse, Watch, WatchGroup } from "./watch.ts";
 
 /** Changes in a slice, adapted to what they weigh. */
 const SLICE_CHANGES_MIN = 1;

@@ -7,9 +7,14 @@ import { type Key, OPEN_END } from "../base/index.ts";
 import { errors } from "../errors/index.ts";
 import type { WatchCreateRequest, WatchId } from "../wire/index.ts";
 import type { ChangeRef } from "./events.ts";
-import type { FragmentedResponse } from "./fragments.ts";
 import type { WatchSink, WatchStream } from "./types.ts";
-import { Watch, type WatchGroup, type WatchShape } from "./watch.ts";
+import {
+  type FragmentedResponse,
+  Watch,
+  type WatchGroup,
+  type WatchOwner,
+  type WatchShape,
+} from "./watch.ts";
 
 const FILTER_NOPUT = 0;
 const FILTER_NODELETE = 1;
@@ -24,6 +29,8 @@ export interface StreamHost {
   dropGroup(group: WatchGroup): void;
   /** The stream may have work for `step`: watches behind and room, or an answer that waits. */
   wake(stream: HubStream): void;
+  /** A watch of the stream fell behind during a step. */
+  enqueue(stream: HubStream): void;
   progressWanted(stream: HubStream): void;
   streamClosed(stream: HubStream): void;
   watchCountChanged(by: number): void;
@@ -31,7 +38,7 @@ export interface StreamHost {
   historyReadersChanged(by: number): void;
 }
 
-export class HubStream implements WatchStream {
+export class HubStream implements WatchStream, WatchOwner {
   readonly sink: WatchSink;
   readonly progressJitterMs: number;
   /** Watches that wait for history; in no particular order. */
@@ -192,6 +199,12 @@ export class HubStream implements WatchStream {
     this.behind.length = 0;
     this.fragmented = undefined;
     this.#host.streamClosed(this);
+  }
+
+  fallBehind(watch: Watch): void {
+    watch.group.removeSynced(watch);
+    this.addBehind(watch);
+    this.#host.enqueue(this);
   }
 
   addBehind(watch: Watch): void {

@@ -7,7 +7,7 @@
 import type { Key } from "../base/index.ts";
 import type { WatchId } from "../wire/index.ts";
 import type { ChangeRef } from "./events.ts";
-import type { HubStream } from "./stream.ts";
+import type { WatchSink } from "./types.ts";
 
 export interface WatchShape {
   readonly key: Key;
@@ -16,6 +16,31 @@ export interface WatchShape {
   readonly dropsPuts: boolean;
   readonly dropsDeletes: boolean;
   readonly hasPrevKv: boolean;
+}
+
+export interface FragmentedResponse {
+  readonly watch: Watch;
+  /** What each of its fragments names. */
+  readonly revision: number;
+  /** Events still to be sent, at least one. */
+  eventsLeft: number;
+  /** The change to go on from. */
+  main: number;
+  sub: number;
+}
+
+/** The stream that a watch belongs to, as the code that delivers events sees it. */
+export interface WatchOwner {
+  readonly sink: WatchSink;
+  readonly isBlocked: boolean;
+  hasRoom: boolean;
+  sentRevision: number;
+  fragmented: FragmentedResponse | undefined;
+  beginFragments(watch: Watch, first: ChangeRef, count: number, revision: number): void;
+  cancelCompacted(watch: Watch): void;
+  /** The watch gets its next events from the history. */
+  fallBehind(watch: Watch): void;
+  removeBehind(watch: Watch): void;
 }
 
 export class WatchGroup {
@@ -60,7 +85,7 @@ export class WatchGroup {
 
 export class Watch {
   readonly id: WatchId;
-  readonly stream: HubStream;
+  readonly stream: WatchOwner;
   readonly group: WatchGroup;
   readonly isFragmenting: boolean;
   readonly wantsProgress: boolean;
@@ -81,7 +106,7 @@ export class Watch {
 
   constructor(
     id: WatchId,
-    stream: HubStream,
+    stream: WatchOwner,
     group: WatchGroup,
     nextRevision: number,
     options: { readonly isFragmenting: boolean; readonly wantsProgress: boolean },

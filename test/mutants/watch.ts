@@ -29,9 +29,9 @@ export const WATCH: readonly Mutant[] = [
       {
         file: HUB,
         search: `        if (watch.nextRevision < lo) watch.nextRevision = lo;
-        if (watch.nextRevision <= this.#live.handedRevision) this.#fallBehind(watch);`,
+        if (watch.nextRevision <= this.#live.handedRevision) watch.stream.fallBehind(watch);`,
         replace: `        watch.nextRevision = Math.max(1, Math.min(watch.nextRevision, lo) - 10);
-        this.#fallBehind(watch);`,
+        watch.stream.fallBehind(watch);`,
       },
     ],
     trial: { kind: "simulate", members: 3, faults: SNAPSHOTS, settings: SHORT_LOGS },

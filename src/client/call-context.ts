@@ -1,0 +1,34 @@
+/** What a call needs of the client that makes it. */
+import type { HeaderList } from "../http2/index.ts";
+import type { Clock, Timers } from "../io/index.ts";
+import type { Balancer } from "./balancer.ts";
+import type { ClientError } from "./error.ts";
+import type { CallOptions } from "./types.ts";
+
+export interface CoreOptions {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly balancer: Balancer;
+  readonly jitter: (ms: number) => number;
+  readonly timeoutMs: number;
+  readonly sendBytesMax: number;
+  readonly credentials: { readonly name: string; readonly password: string } | undefined;
+  /** A token that was got elsewhere; it is not renewed. */
+  readonly token: string | undefined;
+  readonly requireLeader: boolean;
+  /** Makes an endpoint's URL whole. */
+  readonly endpointUrl: (endpoint: string) => string;
+}
+
+export interface CallContext {
+  readonly options: CoreOptions;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly balancer: Balancer;
+  readonly isClosed: boolean;
+  readonly needsLogin: boolean;
+  metadata(options: CallOptions): HeaderList;
+  isTokenRefused(error: ClientError): boolean;
+  login(connected?: string): Promise<void>;
+  streamFailed(error: unknown, endpoint: string | undefined): ClientError;
+}
