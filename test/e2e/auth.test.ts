@@ -67,7 +67,7 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
     await server?.dispose();
   });
 
-  test("nested transactions, untaken branches and compares → checked like the rest", async () => {
+  test("nested transactions, untaken branches and compares → checked like the rest (TX-14)", async () => {
     const key = bytes("secret");
     const nested = (op: object) => ({
       success: [{ txn: { success: [{ txn: { failure: [op] } }] } }],
@@ -113,7 +113,7 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
     assert.equal((await renewal.untilEnd()).code, 7);
   });
 
-  test("maintenance and membership → root only; nothing without a user (CL-09, MA-10)", async () => {
+  test("maintenance and membership → root only; nothing without a user (CL-09, MA-10, CP-06, KV-11, RS-08, FR-20)", async () => {
     const rootOnly = [
       request(METHODS.compact, { revision: 1n }),
       request(METHODS.defragment, {}),
