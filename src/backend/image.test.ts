@@ -130,7 +130,7 @@ test("image: a flipped byte in the store → reading it rejects with table and k
   await backend.close();
 });
 
-test("image: the store or the image is closed while it is read → the reader is told, nothing hangs", async (t) => {
+test("image: the store or the snapshot is closed while it is read → the reader is told, nothing hangs", async (t) => {
   const backend = await filled(directoryOf(t));
   const image = await open(backend);
   const reading = image.read(0)[Symbol.asyncIterator]();

@@ -73,7 +73,7 @@ test("backups: the newest image is damaged, and moved away → the one before it
   const { images } = await fixture.chain();
   const path = `${DIRECTORY}/${images.at(-1)?.name}`;
   fixture.disk.flip(path, 5_000, 3);
-  await assert.rejects(fixture.restore({}), /is broken/);
+  await assert.rejects(fixture.restore({}), /is corrupt/);
   await fixture.disk.remove(path);
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });

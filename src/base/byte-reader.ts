@@ -30,7 +30,7 @@ export class ByteReader {
   /** Reads `buffer[lo, hi)`. */
   constructor(buffer: Buffer, lo = 0, hi = buffer.length) {
     if (lo < 0 || hi > buffer.length || lo > hi) {
-      throw new MalformedError("piece outside of its buffer", lo);
+      throw new MalformedError("range outside its buffer", lo);
     }
     this.buffer = buffer;
     this.pos = lo;
@@ -233,7 +233,7 @@ export class ByteReader {
         this.#take(4);
         return;
       default:
-        throw new MalformedError("group ends that never began", this.pos);
+        throw new MalformedError("end of a group without a start", this.pos);
     }
   }
 

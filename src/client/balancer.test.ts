@@ -56,7 +56,7 @@ test("failover: a host that takes connections and says nothing has failed in tim
   const world = new World(1, { connectTimeoutMs: 500 });
   world.server(0).isMute = true;
   const call = world.client.kv.get("k", { failFast: true });
-  await assert.rejects(world.end(call), /no answer within 500 ms/);
+  await assert.rejects(world.end(call), /no response within 500 ms/);
   await world.settle();
   assert.equal(world.server(0).connections, 0);
   world.client.close();

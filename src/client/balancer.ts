@@ -88,7 +88,7 @@ export class Balancer implements LinkEvents {
     for (const waiter of this.#waiters) {
       if (waiter.endpoint !== endpoint) continue;
       this.#waiters.delete(waiter);
-      const text = "too many endpoints are asked by name";
+      const text = "too many endpoints are addressed directly";
       const more = { endpoint, isUnprocessed: true };
       waiter.failed(new ClientError(Code.RESOURCE_EXHAUSTED, text, more));
     }

@@ -121,7 +121,7 @@ export class Link {
     const attempt = new AbortController();
     this.#attempt = attempt;
     this.#timer = timers.after(connectTimeoutMs, () => {
-      this.#fail(attempt, `no answer within ${connectTimeoutMs} ms`);
+      this.#fail(attempt, `no response within ${connectTimeoutMs} ms`);
     });
     open(this.endpoint, connectTimeoutMs, attempt.signal).then(
       (connection) => this.#opened(attempt, connection),

@@ -65,7 +65,7 @@ export async function openDataDirectory(
   await refuseUnfinished(disk, root);
   if (await disk.exists(`${root}/${RECOVERY_READY}`)) {
     throw new DataDirectoryError(
-      `the recovery of data directory ${root} was begun and not finished; finish it first: ` +
+      `the recovery of data directory ${root} was interrupted; finish it first: ` +
         `holdfast disaster recover ${root} --yes`,
     );
   }

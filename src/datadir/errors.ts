@@ -3,7 +3,7 @@ export class SnapshotRefused extends Error {
   readonly path: string;
 
   constructor(path: string, detail: string) {
-    super(`snapshot file ${path} cannot be taken: ${detail}; take another snapshot`);
+    super(`snapshot file ${path} cannot be used: ${detail}; take another snapshot`);
     this.name = "SnapshotRefused";
     this.path = path;
   }

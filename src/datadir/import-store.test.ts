@@ -67,25 +67,28 @@ test("import: the point that the sender names counts, one before the image's is 
   const later = { index: 501, term: 8 };
   assert.deepEqual(await importStore(options(place, { point: later })), later);
   const refused = importStore(options(place, { point: { index: 499, term: 7 } }));
-  await assert.rejects(refused, /holds index 500, and was sent as one of index 499/);
+  await assert.rejects(refused, /contains index 500, but its sender declared index 499/);
 });
 
 test("import: rows that no store can have → refused, with bucket and key", async (t) => {
   const cases: { change: (backend: Backend) => void; wanted: RegExp }[] = [
     {
       change: (b) => b.put("key", Buffer.from("short"), pair("a", 1)),
-      wanted: /bucket key, key 73686f7274: found no revision/,
+      wanted: /bucket key, key 73686f7274: invalid revision/,
     },
     {
       change: (b) => b.put("key", revisionKey(2 ** 50 * 16), pair("a", 1)),
-      wanted: /bucket key, .*: found no revision/,
+      wanted: /bucket key, .*: invalid revision/,
     },
     {
       change: (b) => b.put("key", revisionKey(9000), Buffer.from([10, 200, 1])),
-      wanted: /bucket key, .*: found no key-value pair/,
+      wanted: /bucket key, .*: invalid key-value record/,
     },
     { change: (b) => b.put("lease", Buffer.from("x"), Buffer.alloc(0)), wanted: /8 wanted/ },
-    { change: (b) => b.put("members", Buffer.from("8"), Buffer.from("{")), wanted: /no member/ },
+    {
+      change: (b) => b.put("members", Buffer.from("8"), Buffer.from("{")),
+      wanted: /invalid member record/,
+    },
     {
       change: (b) => b.put("meta", Buffer.from("scheduledCompactRev"), Buffer.from("1")),
       wanted: /scheduledCompactRev is 31/,
@@ -96,7 +99,7 @@ test("import: rows that no store can have → refused, with bucket and key", asy
     await assert.rejects(importStore(options(place)), (error: Error) => {
       assert.ok(error instanceof SnapshotRefused, String(error));
       assert.match(error.message, wanted);
-      assert.match(error.message, /^snapshot file .*image\.db cannot be taken: .*; take another/);
+      assert.match(error.message, /^snapshot file .*image\.db cannot be used: .*; take another/);
       return true;
     });
     const half = await openLmdb(place.directory);

@@ -163,7 +163,7 @@ class Import {
     if (found.index <= point.index) return point;
     throw new SnapshotRefused(
       imagePath,
-      `the snapshot holds index ${found.index}, and was sent as one of index ${point.index}`,
+      `the snapshot contains index ${found.index}, but its sender declared index ${point.index}`,
     );
   }
 

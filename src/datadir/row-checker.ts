@@ -52,7 +52,7 @@ export function checkRow(checker: RowChecker, table: EtcdTable, row: BucketRow):
       return checkLease(checker, key, value);
     case "members":
       if (decodeMemberRecord(value.toString()) === undefined) {
-        checker.refuse(table, key, "found no member");
+        checker.refuse(table, key, "invalid member record");
       }
       return;
     case "meta":
@@ -63,16 +63,16 @@ export function checkRow(checker: RowChecker, table: EtcdTable, row: BucketRow):
 
 function checkRevision(checker: RowChecker, key: Buffer, value: Buffer): void {
   const isTombstone = key.length === REVISION_BYTES + 1;
-  if (!isRevision(key) && !isTombstone) checker.refuse("key", key, "found no revision");
+  if (!isRevision(key) && !isTombstone) checker.refuse("key", key, "invalid revision");
   if (isTombstone && (key[REVISION_BYTES] !== TOMBSTONE || !isRevision(key.subarray(0, 17)))) {
-    checker.refuse("key", key, "found no revision");
+    checker.refuse("key", key, "invalid revision");
   }
   if (value.length === 0) return;
   try {
     keyValueKey(value);
   } catch (error) {
     if (!(error instanceof MalformedError)) throw error;
-    checker.refuse("key", key, "found no key-value pair");
+    checker.refuse("key", key, "invalid key-value record");
   }
 }
 
@@ -87,7 +87,7 @@ function checkLease(checker: RowChecker, key: Buffer, value: Buffer): void {
     decodeLeaseRecord(value);
   } catch (error) {
     if (!(error instanceof MalformedError)) throw error;
-    checker.refuse("lease", key, "found no lease");
+    checker.refuse("lease", key, "invalid lease record");
   }
 }
 

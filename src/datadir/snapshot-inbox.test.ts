@@ -82,9 +82,9 @@ test("inbox: other bytes than were sent, or the rest of what is not here → ref
     assert.ok(error instanceof ArrivalRefused);
     return error.message.includes(checksumOf(other).toString("hex"));
   });
-  await assert.rejects(inbox.receive(arrival({ offset: 10 })), /nothing is here/);
+  await assert.rejects(inbox.receive(arrival({ offset: 10 })), /there is no partial file/);
   await assert.rejects(inbox.receive(arrival({ breakAt: 500_000 })), /broke/);
-  await assert.rejects(inbox.receive(arrival({ offset: 2_000_000 })), /800000 are here/);
+  await assert.rejects(inbox.receive(arrival({ offset: 2_000_000 })), /has 800000 bytes/);
   assert.deepEqual(await disk.list(DIRECTORY), []);
 });
 

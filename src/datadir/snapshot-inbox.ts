@@ -142,7 +142,9 @@ export class SnapshotInbox {
     if (!isKept || arrival.offset === 0) {
       if (isKept) await this.#disk.remove(path);
       if (arrival.offset > 0) {
-        throw new ArrivalRefused(`the rest from byte ${arrival.offset} was sent, nothing is here`);
+        throw new ArrivalRefused(
+          `the transfer resumes at byte ${arrival.offset}, but there is no partial file`,
+        );
       }
       return this.#disk.open(path, "create");
     }
@@ -154,7 +156,9 @@ export class SnapshotInbox {
     }
     await file.close();
     await this.#disk.remove(path);
-    throw new ArrivalRefused(`the rest from byte ${arrival.offset} was sent, ${size} are here`);
+    throw new ArrivalRefused(
+      `the transfer resumes at byte ${arrival.offset}, but the partial file has ${size} bytes`,
+    );
   }
 
   async #take(arrival: Arrival, file: OpenFile, checksum: TransferChecksum): Promise<void> {
@@ -232,7 +236,7 @@ async function catchUp(
   for (let { offset } = checksum; offset < endOffset; ) {
     const wanted = Math.min(bytes.length, endOffset - offset);
     const count = await file.read(bytes.subarray(0, wanted), offset);
-    if (count === 0) throw new ArrivalRefused(`what was here has shrunk to ${offset} bytes`);
+    if (count === 0) throw new ArrivalRefused(`the partial file has shrunk to ${offset} bytes`);
     checksum.update(bytes.subarray(0, count));
     offset += count;
   }

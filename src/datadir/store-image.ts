@@ -125,7 +125,7 @@ class StoreImage implements SnapshotImage {
   }
 
   async #piece(offset: number, into: Buffer): Promise<Buffer> {
-    if (this.#isClosed) throw new Error("the image is closed");
+    if (this.#isClosed) throw new Error("the snapshot is closed");
     const storeBytes = this.#store.sizeBytes;
     const indexBytes = this.#index?.sizeBytes ?? 0;
     if (offset < storeBytes) {

@@ -154,9 +154,9 @@ test("store's own file: sent as of another point, cut, or no store at all → re
   const storeBytes = Number(whole.readBigUInt64LE(whole.length - FOOTER_BYTES + 8));
   const cases: { bytes: Buffer; point?: typeof POINT; wanted: RegExp }[] = [
     { bytes: whole, point: { index: 501, term: 7 }, wanted: /holds index 500 of term 7, and was/ },
-    { bytes: whole.subarray(0, -1), wanted: /found no store's file/ },
-    { bytes: whole.subarray(4096), wanted: /found no store's file/ },
-    { bytes: Buffer.alloc(0), wanted: /found no store's file/ },
+    { bytes: whole.subarray(0, -1), wanted: /not a Holdfast store file/ },
+    { bytes: whole.subarray(4096), wanted: /not a Holdfast store file/ },
+    { bytes: Buffer.alloc(0), wanted: /not a Holdfast store file/ },
     {
       bytes: Buffer.concat([Buffer.alloc(storeBytes), whole.subarray(storeBytes)]),
       wanted: /no LMDB meta page/,
@@ -190,7 +190,7 @@ test("store's own file: a row that no store can have → refused", async (t) => 
   stage.source.put("members", Buffer.from("8"), Buffer.from("{"));
   await stage.source.commit();
   await writeFile(stage.imagePath, await imageOf(stage));
-  await assert.rejects(takeStore(optionsOf(stage)), /bucket members.*no member/);
+  await assert.rejects(takeStore(optionsOf(stage)), /bucket members.*invalid member record/);
 });
 
 test("store's own file: a damaged index → all records are read instead", async (t) => {

@@ -84,7 +84,7 @@ async function split(options: TakeStoreOptions): Promise<StoreImageLayout> {
     const footer = Buffer.alloc(FOOTER_BYTES);
     const count = await file.read(footer, Math.max(0, size - FOOTER_BYTES));
     const layout = decodeFooter(footer.subarray(0, count), size);
-    if (layout === undefined) throw new SnapshotRefused(imagePath, "found no store's file");
+    if (layout === undefined) throw new SnapshotRefused(imagePath, "not a Holdfast store file");
     const { storeBytes, indexBytes, indexNumber } = layout;
     if (indexBytes > 0) {
       const target = await disk.open(`${directory}/${checkpointName(indexNumber)}`, "create");
@@ -160,7 +160,10 @@ function checkDigest(backend: Backend, { digest, imagePath }: TakeStoreOptions):
   const found = decodeStateDigest(backend.get("meta", META_DIGEST));
   if (digest === undefined || found === undefined || found.index !== digest.index) return;
   if (found.a === digest.a && found.b === digest.b) return;
-  throw new SnapshotRefused(imagePath, "the store's digest is not the one that was sent with it");
+  throw new SnapshotRefused(
+    imagePath,
+    "the store's digest does not match the digest in the snapshot message",
+  );
 }
 
 /** All but the row that names the index that came along. */

@@ -37,7 +37,7 @@ function pagesWith(bytes: Buffer, flag: number): number[] {
 async function refused(bytes: Buffer, found: RegExp, wanted?: RegExp): Promise<void> {
   await assert.rejects(readContent(memoryFile(bytes, "/s.db")), (error: Error) => {
     assert.equal(error.name, "SnapshotCorrupt", String(error));
-    assert.match(error.message, /^snapshot file \/s\.db is broken at offset \d+: found /);
+    assert.match(error.message, /^snapshot file \/s\.db is corrupt at offset \d+: found /);
     assert.match((error as Error & { found: string }).found, found);
     if (wanted !== undefined) assert.match((error as Error & { wanted: string }).wanted, wanted);
     return true;
@@ -116,11 +116,11 @@ test("bbolt reader: a page with wrong id, flags, count, overflow or order → re
   }
 });
 
-test("bbolt reader: a row beside the buckets → refused", async () => {
+test("bbolt reader: a key outside any bucket → refused", async () => {
   const bytes = await sample();
   const root = Number(bytes.readBigUInt64LE(16 + 16));
   bytes.writeUInt32LE(0, root * PAGE + 16);
-  await refused(bytes, /^a row beside the buckets/);
+  await refused(bytes, /^a key outside any bucket/);
 });
 
 test("bbolt reader: a root page in the metas → refused", async () => {

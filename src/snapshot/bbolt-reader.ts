@@ -38,7 +38,7 @@ export class BboltFile {
     for await (const { rows, page } of opened.#walk(await opened.#pages.read(rootPage, 0))) {
       for (const row of rows) {
         if (!row.isBucket || row.value.length < BUCKET_HEADER_BYTES) {
-          throw opened.#pages.fault(page, "a row beside the buckets", "a bucket");
+          throw opened.#pages.fault(page, "a key outside any bucket", "a bucket");
         }
         opened.#buckets.set(row.key.toString("utf8"), { value: Buffer.from(row.value), page });
       }
@@ -76,7 +76,7 @@ export class BboltFile {
   async lastKey(bucket: string): Promise<Buffer | undefined> {
     let page = await this.#rootOf(bucket);
     for (let depth = 0; page !== undefined && !page.isLeaf; depth += 1) {
-      if (page.count === 0) throw this.#pages.fault(page.id, "a branch of nothing", "a branch");
+      if (page.count === 0) throw this.#pages.fault(page.id, "an empty branch page", "a branch");
       if (depth > DEPTH_MAX) throw this.#pages.fault(page.id, "a tree too deep", "less");
       page = await this.#pages.read(childOf(this.#pages, page, page.count - 1), page.id);
     }

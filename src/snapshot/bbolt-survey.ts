@@ -204,7 +204,7 @@ class Survey implements BboltSurvey {
   async #bucket({ key, value, isBucket }: LeafRow, page: number): Promise<void> {
     const bucket = emptyBucket(key.toString("utf8"));
     if (!isBucket || value.length < BUCKET_HEADER_BYTES) {
-      throw this.#pages.fault(page, "a row beside the buckets", "a bucket");
+      throw this.#pages.fault(page, "a key outside any bucket", "a bucket");
     }
     this.buckets.push(bucket);
     const rootPage = getU64(value, 0);

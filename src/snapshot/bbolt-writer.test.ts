@@ -73,7 +73,7 @@ test("bbolt writer: rows that change between the passes → refused, not a broke
   const consume = async (): Promise<void> => {
     for await (const piece of writeBboltFile(sourceOf(many), plan)) assert.ok(piece.length > 0);
   };
-  await assert.rejects(consume(), /changed under it/);
+  await assert.rejects(consume(), /changed while its snapshot was written/);
 });
 
 test("bbolt tree: rows out of order, an empty key or one too long → refused", () => {

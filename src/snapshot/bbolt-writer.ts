@@ -115,7 +115,7 @@ export class BboltWriter {
       const found = `${sizeBytes} bytes with root ${rootPage}`;
       const wanted = `${plan.sizeBytes} with root ${plan.rootPage}`;
       throw new Error(
-        `the rows of a snapshot changed under it: found ${found}, planned were ${wanted}`,
+        `the store changed while its snapshot was written: found ${found}, expected ${wanted}`,
       );
     }
     return this.#out.takeAll();

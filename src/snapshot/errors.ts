@@ -9,7 +9,7 @@ export class SnapshotCorrupt extends Error {
   constructor(fault: { path: string; offset: number; found: string; wanted: string }) {
     const { path, offset, found, wanted } = fault;
     super(
-      `snapshot file ${path} is broken at offset ${offset}: found ${found}, wanted ${wanted}; ` +
+      `snapshot file ${path} is corrupt at offset ${offset}: found ${found}, wanted ${wanted}; ` +
         "take another snapshot",
     );
     this.name = "SnapshotCorrupt";

@@ -40,7 +40,7 @@ export async function verifySnapshotFile(file: OpenFile, hash: StreamHash): Prom
       path: file.path,
       offset: sizeBytes,
       found: `${sizeBytes} bytes`,
-      wanted: "whole pages and a checksum of 32 bytes: the file may be cut",
+      wanted: "whole pages and a checksum of 32 bytes: the file may be truncated",
     });
   }
   const bytes = Buffer.allocUnsafeSlow(READ_BYTES);

@@ -19,9 +19,9 @@ export class WalCorrupt extends Error {
 
   constructor(fault: WalFault) {
     super(
-      `write-ahead log ${fault.path} is broken at offset ${fault.offset}: ` +
+      `write-ahead log ${fault.path} is corrupt at offset ${fault.offset}: ` +
         `found ${fault.found}, wanted ${fault.wanted}; ` +
-        "put back a copy of the whole data directory",
+        "restore the whole data directory from a copy or a backup",
     );
     this.name = "WalCorrupt";
     this.path = fault.path;

@@ -103,7 +103,7 @@ export class PieceReader {
     const segment = new SegmentReader(file, { isLast: false, crc: undefined });
     await segment.open();
     await expect(segment, file, RecordType.CRC, "a crc record");
-    await expect(segment, file, RecordType.METADATA, "whose log it is");
+    await expect(segment, file, RecordType.METADATA, "a metadata record");
     const metadata = readHead(segment.data());
     if (metadata === undefined) throw segment.fault("no metadata", "member, cluster and a note");
     await expect(segment, file, RecordType.SNAPSHOT, "the point before the entries");
@@ -144,7 +144,7 @@ export class PieceReader {
     const segment = this.#segment;
     const { dataLo, dataHi } = segment.frame;
     const entry = readEntry(segment.window, dataLo, dataHi);
-    if (entry === undefined) throw segment.fault("bytes that are no entry", "a raftpb.Entry");
+    if (entry === undefined) throw segment.fault("an undecodable entry", "a raftpb.Entry");
     if (entry.index !== last.index + 1 || entry.term < last.term) {
       const found = `entry ${entry.index} of term ${entry.term}`;
       throw segment.fault(found, `entry ${last.index + 1} of term ${last.term} or later`);
@@ -165,7 +165,7 @@ export class PieceReader {
   }
 
   #cut(last: LogPoint): WalCorrupt {
-    const wanted = `a state that commits entry ${last.index}: the file may be cut`;
+    const wanted = `a state that commits entry ${last.index}: the file may be truncated`;
     return this.#segment.fault("no such end", wanted);
   }
 }

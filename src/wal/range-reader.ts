@@ -198,7 +198,7 @@ function take(segment: SegmentReader, search: Search): void {
 
 function takeEntry(segment: SegmentReader, search: Search): void {
   const entry = readEntry(segment.window, segment.frame.dataLo, segment.frame.dataHi);
-  if (entry === undefined) throw segment.fault("bytes that are no entry", "a raftpb.Entry");
+  if (entry === undefined) throw segment.fault("an undecodable entry", "a raftpb.Entry");
   const { index, term } = entry;
   if (index > search.newestIndex + 1) {
     throw segment.fault(`entry ${index}`, `entry ${search.newestIndex + 1} or one before it`);
@@ -218,6 +218,7 @@ function takeEntry(segment: SegmentReader, search: Search): void {
 /** A snapshot from elsewhere took the log's place. */
 function takeSnapshot(segment: SegmentReader, search: Search): void {
   const snapshot = readSnapshot(segment.window, segment.frame.dataLo, segment.frame.dataHi);
-  if (snapshot === undefined) throw segment.fault("bytes that are no snapshot", "index and term");
+  if (snapshot === undefined)
+    throw segment.fault("an undecodable snapshot record", "index and term");
   if (snapshot.index > search.newestIndex) search.newestIndex = snapshot.index;
 }

@@ -169,7 +169,7 @@ test("read: a directory without segments, or a log that begins too late → refu
   const late = await logOf([{ metadata: METADATA }, ...items(entries(50, 60))], 50);
   await assert.rejects(readAll(late, { index: 48, term: 1 }), {
     found: "a log that begins at index 50",
-    wanted: "one that holds index 49, where the store goes on",
+    wanted: "one that holds index 49, the first that the store has not applied",
   });
   const { entries: found } = await readAll(late, { index: 49, term: 1 });
   assert.equal(found.length, 10);

@@ -183,7 +183,7 @@ export class WalReader {
   #takeEntry(segment: SegmentReader): void {
     const { dataLo, dataHi } = segment.frame;
     const entry = readEntry(segment.window, dataLo, dataHi);
-    if (entry === undefined) throw segment.fault("bytes that are no entry", "a raftpb.Entry");
+    if (entry === undefined) throw segment.fault("an undecodable entry", "a raftpb.Entry");
     const { index, term } = entry;
     if (index > this.#newestIndex + 1) {
       throw segment.fault(`entry ${index}`, `entry ${this.#newestIndex + 1} or one before it`);
@@ -232,7 +232,7 @@ export class WalReader {
   #takeState(segment: SegmentReader): void {
     const { dataLo, dataHi } = segment.frame;
     const state = readHardState(segment.window, dataLo, dataHi);
-    if (state === undefined) throw segment.fault("bytes that are no state", "a raftpb.HardState");
+    if (state === undefined) throw segment.fault("an undecodable hard state", "a raftpb.HardState");
     if (state.term < this.hardState.term) {
       throw segment.fault(`a state of term ${state.term}`, `term ${this.hardState.term} or later`);
     }
@@ -242,8 +242,7 @@ export class WalReader {
   #takeMetadata(segment: SegmentReader): void {
     const { dataLo, dataHi } = segment.frame;
     const metadata = readMetadata(segment.window, dataLo, dataHi);
-    if (metadata === undefined)
-      throw segment.fault("bytes that are no metadata", "member and cluster");
+    if (metadata === undefined) throw segment.fault("undecodable metadata", "member and cluster");
     const known = this.metadata ?? metadata;
     if (known.nodeId !== metadata.nodeId || known.clusterId !== metadata.clusterId) {
       throw segment.fault(describe(metadata), describe(known));
@@ -254,7 +253,8 @@ export class WalReader {
   #takeSnapshot(segment: SegmentReader): void {
     const { dataLo, dataHi } = segment.frame;
     const snapshot = readSnapshot(segment.window, dataLo, dataHi);
-    if (snapshot === undefined) throw segment.fault("bytes that are no snapshot", "index and term");
+    if (snapshot === undefined)
+      throw segment.fault("an undecodable snapshot record", "index and term");
     this.snapshots.push(snapshot);
     if (this.snapshots.length > SNAPSHOTS_MAX) this.snapshots.shift();
     const { index, term } = snapshot;
@@ -262,7 +262,7 @@ export class WalReader {
     if (index <= this.#newestIndex && logTerm === term) return;
     // From elsewhere: it took the place of a log that was too short, or not the leader's.
     if (index > this.from.index) {
-      const wanted = `entry ${this.lastIndex + 1}, where the store goes on`;
+      const wanted = `entry ${this.lastIndex + 1}, the first that the store has not applied`;
       throw segment.fault(`a snapshot at index ${index}`, wanted);
     }
     const heldAfter = this.lastIndex - this.#held.length;
@@ -315,7 +315,7 @@ export async function readWal(
       path: first?.path ?? directory,
       offset: 0,
       found: first === undefined ? "no segment" : `a log that begins at index ${first.firstIndex}`,
-      wanted: `one that holds index ${from.index + 1}, where the store goes on`,
+      wanted: `one that holds index ${from.index + 1}, the first that the store has not applied`,
     });
   }
   return new WalReader({ disk, directory }, segments, from, termsFrom);

@@ -83,7 +83,7 @@ test("flipped bit: anywhere in the log → refused by file, offset, found and wa
         assert.ok(error instanceof WalCorrupt, `byte ${at} bit ${bit}: ${String(error)}`);
         assert.equal(error.path, path);
         assert.ok(error.offset <= at + 32 && error.found !== "" && error.wanted !== "");
-        assert.ok(error.message.includes(`${path} is broken at offset ${error.offset}: found `));
+        assert.ok(error.message.includes(`${path} is corrupt at offset ${error.offset}: found `));
         return true;
       });
     }

@@ -155,7 +155,7 @@ test("release: what a snapshot record covers → oldest segments go, `max-wals` 
   assert.deepEqual(reader.snapshots.at(-1), { index: point, term: 1, confState: undefined });
   await assert.rejects(readAll(disk), {
     name: "WalCorrupt",
-    wanted: "one that holds index 1, where the store goes on",
+    wanted: "one that holds index 1, the first that the store has not applied",
   });
 });
 

@@ -284,7 +284,7 @@ export class Wal {
     if (this.#failure !== undefined) return this.#failure;
     if (this.#closing !== undefined) return new WalFailed("the write-ahead log is closed");
     if (this.waitingBytes > WAITING_BYTES_MAX) {
-      return new WalFailed("the write-ahead log is too far behind to take more");
+      return new WalFailed("too many writes are waiting for the write-ahead log");
     }
     return undefined;
   }
@@ -447,7 +447,7 @@ export class Wal {
     const reason = cause instanceof Error ? cause.message : String(cause);
     this.#failure ??= new WalFailed(
       `cannot write the write-ahead log in ${this.#directory}: ${reason}; ` +
-        "what was not acknowledged may be lost, and this member must be started again",
+        "unacknowledged writes may be lost; fix the disk and restart this member",
       { cause },
     );
     for (const { settled } of [batch ?? this.#batch, this.#batch]) {

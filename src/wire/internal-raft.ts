@@ -229,7 +229,7 @@ function readRaftRequest(bytes: Buffer, lo: number, hi: number): RaftRequest {
       oldIdLo = reader.lo;
       oldIdHi = reader.hi;
     } else if (OPERATION_FIELDS.has(tag >>> 3)) {
-      throw new MalformedError("an operation that is no message", reader.pos);
+      throw new MalformedError("an operation field that is not a message", reader.pos);
     } else {
       reader.skip(tag);
     }

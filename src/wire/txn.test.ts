@@ -63,7 +63,7 @@ test("txn: 256 levels deep → read; one more, or a hundred thousand → refused
 test("txn: a million empty parts in two megabytes → refused, not built", () => {
   const bytes = Buffer.alloc(2_000_000);
   for (let at = 0; at < bytes.length; at += 2) bytes[at] = 10;
-  assert.throws(() => decodeTxnRequest(bytes), /transaction of too many parts/);
+  assert.throws(() => decodeTxnRequest(bytes), /transaction has too many operations/);
 });
 
 test("txn: an operation sent twice in one → merged; another kind → the last one (TX-01)", () => {

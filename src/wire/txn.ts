@@ -80,7 +80,8 @@ function readTxnLevel(
       continue;
     }
     budget.items -= 1;
-    if (budget.items < 0) throw new MalformedError("transaction of too many parts", reader.pos);
+    if (budget.items < 0)
+      throw new MalformedError("transaction has too many operations", reader.pos);
     const outer = reader.enter();
     if (tag === 10)
       request.compare.push(readCompare(reader)); // 1

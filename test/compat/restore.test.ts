@@ -304,11 +304,11 @@ test("restore: a damaged or cut file → refused, and nothing is left (UT-03, UT
       flags: [],
       wanted: /^Error: snapshot missing hash but --skip-hash-check=false$/m,
     },
-    { change: (copy) => copy.subarray(0, 10_000), flags: [], wanted: /the file may be cut/ },
+    { change: (copy) => copy.subarray(0, 10_000), flags: [], wanted: /the file may be truncated/ },
     {
       change: (copy) => copy.subarray(0, 8192),
       flags: ["--skip-hash-check"],
-      wanted: /^Error: snapshot file .* is broken at offset 0: found 8192 bytes/m,
+      wanted: /^Error: snapshot file .* is corrupt at offset 0: found 8192 bytes/m,
     },
     { change: () => Buffer.alloc(0), flags: ["--skip-hash-check"], wanted: /wanted a bbolt file/ },
   ];

@@ -51,7 +51,7 @@ test("catch-up: a member with an empty disk → the leader's own store and key i
   await leader.client.must(METHODS.deleteRange, { key: Buffer.from("key 7") });
 
   const first = await cluster.add();
-  await first.server.says(/"taking over a snapshot".*"format":"store"/);
+  await first.server.says(/"installing a snapshot".*"format":"store"/);
   await first.server.says(/"restored the key index".*"checkpoint-revision":[1-9]/);
   await assertSame(leader, first);
   await write(first, 1500, 20);
@@ -66,6 +66,6 @@ test("catch-up: a member with an empty disk → the leader's own store and key i
   await first.server.exited;
   await write(leader, 1520, 400);
   const second = await cluster.add();
-  await second.server.says(/"taking over a snapshot".*"format":"store"/);
+  await second.server.says(/"installing a snapshot".*"format":"store"/);
   await assertSame(leader, second);
 });

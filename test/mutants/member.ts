@@ -84,7 +84,7 @@ export const MEMBER: readonly Mutant[] = [
     patches: [
       {
         file: "src/member/snapshot/snapshots.ts",
-        search: 'if (this.#isTaken) throw new Error("another snapshot is being taken over");',
+        search: 'if (this.#isTaken) throw new Error("another snapshot is being installed");',
         replace: "",
       },
     ],

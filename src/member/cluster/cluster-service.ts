@@ -242,9 +242,12 @@ export class ClusterService implements MemberCluster {
   #leave(): void {
     const { id, driver, logger } = this.#options;
     if (driver.leader !== id && driver.leader !== NONE) return this.removed();
-    logger.info("removed from the cluster: this member stays until one that remains knows", {
-      "local-member-id": formatId(id),
-    });
+    logger.info(
+      "removed from the cluster; waiting for a remaining member to confirm before exiting",
+      {
+        "local-member-id": formatId(id),
+      },
+    );
   }
 
   /** A member that remains has applied it. Whoever asked for it here is answered first. */

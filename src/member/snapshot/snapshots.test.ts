@@ -227,6 +227,6 @@ test("snapshots: closed before another's store is put in place → the member's 
   opened.resolve();
   await snapshots.close();
   reached.resolve();
-  await assert.rejects(received, /keeps its own store/);
+  await assert.rejects(received, /does not need a repair/);
   assert.deepEqual(steps, []);
 });

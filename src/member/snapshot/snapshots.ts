@@ -50,7 +50,7 @@ const RESYNC = Buffer.from("resync", "latin1");
 
 class StoreNotWanted extends Error {
   constructor() {
-    super("this member keeps its own store");
+    super("snapshot rejected: this member does not need a repair");
   }
 }
 
@@ -178,7 +178,7 @@ export class Snapshots {
       const sent = isResync ? rateLimitedSnapshot(image, limit) : image;
       network.sendSnapshot({ ...named, snapshot }, sent);
     } catch (error) {
-      logger.error("cannot make a snapshot of the store", {
+      logger.error("failed to create a snapshot of the store", {
         error: errorText(error),
       });
       this.sent(to, true);
@@ -216,7 +216,7 @@ export class Snapshots {
     try {
       await this.#receive(arrival);
     } catch (error) {
-      this.#options.logger.warn("could not take over a snapshot; its sender may try again", {
+      this.#options.logger.warn("failed to receive a snapshot; the sender may retry", {
         error: errorText(error),
       });
       throw error;
@@ -248,7 +248,7 @@ export class Snapshots {
     });
     try {
       // There is one place for an incoming store: it stays with the first until that is done.
-      if (this.#isTaken) throw new Error("another snapshot is being taken over");
+      if (this.#isTaken) throw new Error("another snapshot is being installed");
       await this.#takeOver({ path, format }, message, metadata);
     } finally {
       await inbox.remove(path);
@@ -278,14 +278,15 @@ export class Snapshots {
   /** The log goes on from where it is; entries that the new store has are passed over. */
   async #replace(message: Message, point: AppliedPoint): Promise<void> {
     const { state, driver, changes, integrity, logger } = this.#options;
-    if (message.term < driver.term) throw new Error("the sender leads no more");
+    if (message.term < driver.term) throw new Error("the sender is no longer the leader");
     await integrity.reaches(point);
     const { index } = state.current.backend.applied;
-    if (point.index < index) throw new Error(`it is of index ${point.index}, here is ${index}`);
+    if (point.index < index)
+      throw new Error(`the snapshot's index ${point.index} is below the applied index ${index}`);
     // Whatever came meanwhile, a state that is sound again is not replaced.
     if (!integrity.wantsStore || this.#isClosed) throw new StoreNotWanted();
     await this.#swap(() => changes.confState, { keepsReplaced: true });
-    logger.info("took over the store of another member", {
+    logger.info("replaced the store with a peer's snapshot", {
       index: point.index,
       revision: state.current.store.currentRevision,
     });
@@ -298,7 +299,7 @@ export class Snapshots {
   ): Promise<void> {
     const { disk, timers, paths, openBackend, logger } = this.#options;
     const point = { index, term };
-    logger.info("taking over a snapshot", { ...point, format, path });
+    logger.info("installing a snapshot", { ...point, format, path });
     const options = { disk, imagePath: path, directory: paths.incoming, openBackend, point };
     if (format === "bbolt") await importStore({ ...options, timers });
     else {

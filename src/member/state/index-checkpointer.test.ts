@@ -88,5 +88,5 @@ test("index checkpointer: a disk that refuses is told, and the member goes on", 
   time.advance(CHECKPOINT_CHECK_MS);
   state.isDue = false;
   await checkpointer.close();
-  assert.deepEqual(state.warnings, ["the key index could not be written to its file"]);
+  assert.deepEqual(state.warnings, ["failed to write the key index checkpoint"]);
 });

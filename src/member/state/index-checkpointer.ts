@@ -75,7 +75,7 @@ export class IndexCheckpointer {
     try {
       await store.checkpoint(occasion === "routine" ? dutyCycle(clock, timers) : undefined);
     } catch (error) {
-      this.#options.logger.warn("the key index could not be written to its file", {
+      this.#options.logger.warn("failed to write the key index checkpoint", {
         error: error instanceof Error ? error.message : String(error),
       });
     }
