@@ -27,8 +27,11 @@ async function rewrite(member: ClusterMember): Promise<void> {
   const success = Array.from({ length: 100 }, (_, at) => ({
     put: { key: Buffer.from(`often ${at}`), value: Buffer.from("v") },
   }));
-  const all = Array.from({ length: 1_000 }, () => member.client.must(METHODS.txn, { success }));
-  await Promise.all(all);
+  // A few at a time: on a busy machine the last of 1 000 would time out.
+  for (let round = 0; round < 20; round += 1) {
+    const some = Array.from({ length: 50 }, () => member.client.must(METHODS.txn, { success }));
+    await Promise.all(some);
+  }
 }
 
 async function assertSame(one: ClusterMember, other: ClusterMember): Promise<void> {
