@@ -19,6 +19,7 @@ const DURABLE_AND_BELOW = ["raft", "wal", "backend", "snapshot"];
 /** Layers of ARCHITECTURE.md. A module imports what stands below it, and its listed friends. */
 export const MODULES: Readonly<Record<string, Module>> = {
   base: { layer: 0 },
+  diagnosis: { layer: 0, only: [] },
   errors: { layer: 0, friends: ["base"] },
   wire: { layer: 0, friends: ["base", "errors"] },
   io: { layer: 1 },

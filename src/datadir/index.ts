@@ -23,7 +23,14 @@ export {
   type StoredBootEpoch,
   writeBootEpoch,
 } from "./boot-epoch.ts";
-export { type Rejoin, REJOIN_NOTE, removeRejoin, resumeRejoin, writeRejoin } from "./rejoin.ts";
+export {
+  asideLabel,
+  type Rejoin,
+  REJOIN_NOTE,
+  removeRejoin,
+  resumeRejoin,
+  writeRejoin,
+} from "./rejoin.ts";
 export { type ImageOptions, openImage } from "./image.ts";
 export {
   importedPoint,

@@ -13,6 +13,8 @@ export interface KnownPeers {
   readonly id: bigint;
   /** This one among them. */
   readonly members: readonly PeerMember[];
+  /** Of the data in this directory. Missing until one is applied, and in the first release. */
+  readonly incarnation?: string | undefined;
 }
 
 /** Settles when it is durable. */
@@ -36,10 +38,11 @@ export async function readPeers(
   } catch {
     return undefined;
   }
-  const { clusterId, id, members } = parsed ?? {};
+  const { clusterId, id, members, incarnation } = parsed ?? {};
   if (!isId(clusterId) || !isId(id) || !Array.isArray(members)) return undefined;
   const rows = members.flatMap(memberOf);
-  return { clusterId: BigInt(`0x${clusterId}`), id: BigInt(`0x${id}`), members: rows };
+  const known = { clusterId: BigInt(`0x${clusterId}`), id: BigInt(`0x${id}`), members: rows };
+  return isId(incarnation) ? { ...known, incarnation } : known;
 }
 
 function memberOf(row: Partial<Record<keyof PeerMember, unknown>> | null): PeerMember[] {

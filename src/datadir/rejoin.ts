@@ -3,7 +3,8 @@
  * send it. Its old data is moved aside, never deleted at once:
  *
  *   <data>/rejoin.json                          as whom it comes back, sealed; until it does
- *   <data>/member.quarantine-<time>-<reason>    the old data; the newest three are kept
+ *   <data>/member.quarantine-<time>-<reason>    the old data; the newest three are kept, and all
+ *                                               of another incarnation
  *   <log>.quarantine-<time>-<reason>            segments of a log that has a directory of its own
  *
  * All are names in directories that exist, since a data directory is often a volume of its own. The
@@ -33,6 +34,19 @@ export interface Rejoin {
   readonly id: bigint;
   /** All members, as the leader told them. */
   readonly members: readonly PeerMember[];
+  /**
+   * Set when `id` has served before, and its votes and acknowledgements are lost: the member asks to
+   * be replaced, or goes on under that id because an operator has accepted the loss.
+   */
+  readonly recovery?: "replace" | "accept-loss";
+}
+
+/** A `Rejoin.label`. Data of another incarnation may be the only copy, and is never removed. */
+export function asideLabel(
+  wallMs: number,
+  reason: "time-travel" | "empty" | `incarnation-${string}`,
+): string {
+  return `${new Date(wallMs).toISOString().replaceAll(/[-:]|\.\d+/g, "")}-${reason}`;
 }
 
 export async function writeRejoin(disk: Disk, root: string, rejoin: Rejoin): Promise<void> {
@@ -79,7 +93,10 @@ async function moveAside(
   { name, label }: { readonly name: string; readonly label: string },
 ): Promise<void> {
   if (!(await disk.exists(`${directory}/${name}`))) return;
-  await disk.rename(`${directory}/${name}`, `${directory}/${name}${MARK}${label}`);
+  // Labels are exact to the second, within which a member can rejoin twice.
+  let target = `${directory}/${name}${MARK}${label}`;
+  while (await disk.exists(target)) target += "+";
+  await disk.rename(`${directory}/${name}`, target);
   await disk.syncDirectory(directory);
 }
 
@@ -89,7 +106,8 @@ async function dropOld(
   directory: string,
   isAside: (name: string) => boolean,
 ): Promise<void> {
-  const names = (await disk.list(directory)).filter(isAside);
+  const all = (await disk.list(directory)).filter(isAside);
+  const names = all.filter((name) => !name.includes("-incarnation-"));
   const labels = new Set(names.map((name) => name.slice(name.indexOf(MARK) + MARK.length)));
   const kept = [...labels].sort().slice(-KEPT_MAX);
   for (const name of names) {
@@ -111,12 +129,13 @@ async function readRejoin(disk: Disk, root: string): Promise<Rejoin | undefined>
       oldId: BigInt(parsed.oldId),
       id: BigInt(parsed.id),
       members: parsed.members.map((member) => ({ ...member, id: BigInt(member.id) })),
+      ...(parsed.recovery === undefined ? {} : { recovery: parsed.recovery }),
     };
   } catch (error) {
     throw new DataDirectoryError(
-      `${path} cannot be read (${(error as Error).message}); it says as whom this member comes ` +
-        "back to its cluster: remove the file, remove the member, add it anew and start it with " +
-        "an empty data directory",
+      `${path} cannot be read (${(error as Error).message}); it records the id under which this ` +
+        "member rejoins its cluster: if the other members are healthy, move the data directory " +
+        "aside and start with an empty one",
     );
   }
 }

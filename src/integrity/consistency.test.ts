@@ -23,6 +23,8 @@ function setUp(voters: readonly bigint[] = [1n, 2n, 3n], backend = new MemoryBac
     isLeader: () => state.isLeader,
     members: () => voters.map((id) => ({ id, isVoter: true })),
     quarantined: () => state.quarantined,
+    isAllStopped: () => false,
+    resume: () => void state.done.push("resume"),
     raise: (id) => void state.done.push(`raise ${id}`),
     handOver: (to) => void state.done.push(`hand over ${to.join()}`),
     resync: (id) => void state.done.push(`resync ${id}`),

@@ -4,7 +4,7 @@
  * Each member says in its answers to the leader what its state comes to (`report`). The leader
  * compares, and decides by majority: a member in the minority gets an alarm of its own, stops
  * serving, and is sent the leader's store; a leader in the minority stops serving and hands over;
- * where no majority is, the alarm is everybody's and writes stop until an operator has chosen.
+ * where no majority is, the alarm is everybody's and writes stop until all voters agree again.
  *
  * See docs/design/integrity.md.
  */
@@ -46,6 +46,10 @@ export interface ConsistencyOptions {
   readonly needsStore: (id: bigint) => boolean;
   /** The alarm of one member alone; 0n = of all, so that writes stop. May be called again. */
   readonly raise: (id: bigint) => void;
+  /** The CORRUPT alarm for all members is set. */
+  readonly isAllStopped: () => boolean;
+  /** Clears that alarm. May be called again. */
+  readonly resume: () => void;
   /** This member's state is wrong; these are right and should lead. May be called again. */
   readonly handOver: (to: readonly bigint[]) => void;
   /** The member is to get this member's store. */
@@ -72,6 +76,8 @@ export class Consistency {
   /** Newest index at which a leader's stamp was right. */
   #stampedAt = 0;
   #isSplitTold = false;
+  /** The applied index at which this leader first saw the alarm for all members. */
+  #stoppedAt: number | undefined;
 
   constructor(options: ConsistencyOptions) {
     this.#options = options;
@@ -120,12 +126,12 @@ export class Consistency {
     note({
       kind: isAlone ? "split" : "difference",
       found:
-        `at index ${stamp.index} this state has digest ${formatDigest(own)}, that of the leader ` +
-        `who wrote the log had ${formatDigest(stamp)}`,
-      why: "the same entries with the same effects have the same digest",
+        `state digest mismatch at index ${stamp.index}: local ${formatDigest(own)}, ` +
+        `recorded by the leader ${formatDigest(stamp)}`,
+      why: "applying the same entries must give the same state digest",
       done: isAlone
-        ? "writes stop: the log and the store contradict each other, and nobody else has either"
-        : "the leader of now compares all members",
+        ? "raising CORRUPT: the store does not match the WAL, and there is no peer to repair from"
+        : "the current leader compares all members",
     });
     if (isAlone) raise(0n);
   }
@@ -212,6 +218,23 @@ export class Consistency {
     if (chain().isKnown) this.#act(this.#verdict(), nowMs);
     else this.#learn();
     this.#resync(nowMs);
+    this.#resumeIfAllAgree();
+  }
+
+  /** Every voter must have confirmed the leader's state since the alarm; one alone proves nothing. */
+  #resumeIfAllAgree(): void {
+    const { id: self, isAllStopped, chain, members, doubts, resume } = this.#options;
+    if (!isAllStopped() || !chain().isKnown) {
+      this.#stoppedAt = undefined;
+      return;
+    }
+    const since = (this.#stoppedAt ??= chain().index);
+    const others = members().filter(({ id, isVoter }) => isVoter && id !== self);
+    const isAgreed = others.every(({ id }) => this.#comparison.agreedAt(id) >= since);
+    const isOpen = this.isSuspect || this.#quarantined.length > 0 || doubts().ids.length > 0;
+    if (others.length === 0 || !isAgreed || isOpen || this.#verdict().kind !== "alike") return;
+    this.#isSplitTold = false;
+    resume();
   }
 
   /**
@@ -240,6 +263,7 @@ export class Consistency {
     this.#comparison.clear();
     this.#resyncs.clear();
     this.#quarantined = [];
+    this.#stoppedAt = undefined;
     this.#undecidedSinceMs = undefined;
     this.#isSplitTold = false;
   }
@@ -283,7 +307,7 @@ export class Consistency {
     } else if (verdict.kind === "undecided") {
       this.#undecidedSinceMs ??= nowMs;
       if (nowMs - this.#undecidedSinceMs < UNDECIDED_MS_MAX) return;
-      this.#stopAll("too few members answer to tell who is right");
+      this.#stopAll("too few members respond for a majority digest");
     }
   }
 
@@ -294,8 +318,8 @@ export class Consistency {
       this.#options.note({
         kind: "difference",
         found: `the state of member ${id.toString(16)} differs: ${this.#digests()}`,
-        why: "a strict majority of the voters agrees on another",
-        done: "it gets the CORRUPT alarm for itself alone, and another member's store",
+        why: "a majority of the voters has a different state digest",
+        done: "raising CORRUPT for that member only, and sending it the leader's store",
       });
       const range = this.#comparison.range(id);
       if (range !== undefined) this.#options.diverged(id, range);
@@ -310,8 +334,8 @@ export class Consistency {
       this.#options.note({
         kind: "suspect",
         found: `this member's state differs: ${this.#digests()}`,
-        why: "a strict majority of the voters agrees on another",
-        done: "it serves nobody, hands the leadership over and waits for another member's store",
+        why: "a majority of the voters has a different state digest",
+        done: "quarantining this member, transferring leadership and waiting for a peer's store",
       });
     }
     // Whoever leads next sends it a store, even if it should not get round to comparing.
@@ -327,7 +351,7 @@ export class Consistency {
         kind: "split",
         found: `members' states differ: ${this.#digests()}`,
         why,
-        done: "writes stop until an operator has chosen which member is to be replaced",
+        done: "raising CORRUPT for all members until they agree or an operator removes one",
       });
     }
     this.#options.raise(0n);
@@ -337,11 +361,11 @@ export class Consistency {
   #digests(): string {
     const { id, chain } = this.#options;
     const own = chain().current;
-    const texts = [`${id.toString(16)} (this one) has ${formatDigest(own)} at ${own.index}`];
+    const texts = [`${id.toString(16)} (local) has ${formatDigest(own)} at ${own.index}`];
     for (const { id: other, reports, agrees } of this.#standings().others) {
       const last = reports.at(-1);
-      const said = last === undefined ? "nothing yet" : `${formatDigest(last)} at ${last.index}`;
-      const relation = agrees === undefined ? "" : agrees ? ", the same" : ", another";
+      const said = last === undefined ? "no digest yet" : `${formatDigest(last)} at ${last.index}`;
+      const relation = agrees === undefined ? "" : agrees ? " (matches)" : " (differs)";
       texts.push(`${other.toString(16)} has ${said}${relation}`);
     }
     return texts.join("; ");

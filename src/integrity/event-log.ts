@@ -1,9 +1,7 @@
 /**
- * What care has found, why it decided as it did, and what it has done: a line of the log each, and
- * a row in a file that outlives the member's other data and its restarts.
- *
- * Shape: `care.jsonl`, one JSON object a line, oldest first. When it has grown to twice what is
- *   kept it is written anew.
+ * Faults that were found and repairs that were made. Each event is a log line, and a row in a file
+ * that survives restarts: `care.jsonl`, one JSON object per line, oldest first. The file is
+ * rewritten when it has grown to twice the rows that are kept.
  */
 import { readWhole, writeWhole } from "../datadir/index.ts";
 import type { Clock, Disk, Logger } from "../io/index.ts";
@@ -46,6 +44,24 @@ export interface RepairEventRow extends RepairEvent {
   /** ISO 8601. */
   readonly at: string;
 }
+
+type Level = "info" | "warn" | "error";
+
+/** `warn`: a fault that the cluster repairs by itself. `error`: one that needs an operator. */
+const LEVELS: Readonly<Record<RepairEventKind, Level>> = {
+  difference: "warn",
+  suspect: "warn",
+  split: "error",
+  damage: "warn",
+  quarantined: "warn",
+  replaced: "info",
+  healed: "info",
+  space: "error",
+  room: "info",
+  "slow disk": "warn",
+  "time travel": "warn",
+  hardware: "error",
+};
 
 /** Rows that are kept. */
 export const EVENT_LOG_ROWS_MAX = 500;
@@ -105,13 +121,13 @@ export class EventLog {
     return this.#rows.filter((row) => row.kind === kind && Date.parse(row.at) >= sinceMs).length;
   }
 
-  note(event: RepairEvent): void {
+  /** `level`: of its log line, if not the usual one for its kind. */
+  note(event: RepairEvent, level: Level = LEVELS[event.kind]): void {
     const { clock, logger } = this.#options;
     const { kind } = event;
     const found = event.found.slice(0, TEXT_MAX);
     const row = { at: new Date(clock.wallMs()).toISOString(), ...event, found };
-    const isGood = kind === "healed" || kind === "replaced" || kind === "room";
-    logger[isGood ? "info" : "error"](`care: ${event.done}`, { kind, found, why: event.why });
+    logger[level](`integrity: ${event.done}`, { kind, found, why: event.why });
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     this.#rows = [...this.#rows.slice(1 - EVENT_LOG_ROWS_MAX), row];
     this.#unwritten.push(row);
@@ -135,7 +151,9 @@ export class EventLog {
       } catch (error) {
         this.#file = undefined;
         const text = error instanceof Error ? error.message : String(error);
-        this.#options.logger.warn("cannot write the care journal", { error: text });
+        this.#options.logger.warn("cannot write the integrity event log (care.jsonl)", {
+          error: text,
+        });
       }
     }
     this.#writing = undefined;

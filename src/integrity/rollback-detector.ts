@@ -195,7 +195,8 @@ export class RollbackDetector {
     const compared = voters.filter(({ id }) => this.#compared.has(id));
     const isAll = compared.length === voters.length;
     // A member that never lived before has promised nothing.
-    const isNew = life.epoch === 1;
+    // Nor has one with an empty log whose loss an operator accepted.
+    const isNew = life.epoch === 1 || (life.base > 0 && this.#options.view().lastIndex === 0);
     if (protection === "strict") return (isAll && isNew) || this.#isCovered(this.#options.view());
     return isAll || isNew || this.#nowMs - nowMs >= waitMs;
   }

@@ -22,11 +22,11 @@ test("floors: what an intact disk may show → no loss", () => {
 });
 
 test("floors: what no intact disk shows → the loss, in words", () => {
-  assert.match(loss({ epoch: 4 }) ?? "", /started 4 times, and its disk knows of 3/);
-  assert.match(loss({ epoch: 3, nonce: 31 }) ?? "", /start number 3 happened twice/);
-  assert.match(loss({ stable: 101 }) ?? "", /acknowledged index 101, and its log ends at 100/);
+  assert.match(loss({ epoch: 4 }) ?? "", /boot epoch 4, its local epoch is 3/);
+  assert.match(loss({ epoch: 3, nonce: 31 }) ?? "", /boot epoch 3 was used twice/);
+  assert.match(loss({ stable: 101 }) ?? "", /acknowledged index 101, but its log ends at 100/);
   assert.match(loss({ ackTerm: 5, match: 101 }) ?? "", /index 101 in term 5/);
-  assert.match(loss({ term: 6 }) ?? "", /was in term 6, and its disk knows of 5/);
+  assert.match(loss({ term: 6 }) ?? "", /saw term 6, its local term is 5/);
   assert.match(loss({ votedTerm: 5 }) ?? "", /voted in term 5/);
 });
 

@@ -166,21 +166,21 @@ export function lossOf(holdings: Holdings, floor: Watermark): string | undefined
   // Promises that an operator took back.
   const isCurrent = floor.base >= life.base;
   if (floor.epoch > life.epoch) {
-    return `it was started ${floor.epoch} times, and its disk knows of ${life.epoch}`;
+    return `peers saw boot epoch ${floor.epoch}, its local epoch is ${life.epoch}`;
   }
   if (floor.epoch === life.epoch && floor.nonce !== 0 && floor.nonce !== life.nonce) {
-    return `its start number ${life.epoch} happened twice, on two copies of its disk`;
+    return `boot epoch ${life.epoch} was used twice, by two copies of its disk`;
   }
   if (!isCurrent) return undefined;
   if (floor.stable > lastIndex) {
-    return `it acknowledged index ${floor.stable}, and its log ends at ${lastIndex}`;
+    return `it acknowledged index ${floor.stable}, but its log ends at ${lastIndex}`;
   }
   if (floor.ackTerm === term && floor.match > lastIndex) {
-    return `it acknowledged index ${floor.match} in term ${term}, and its log ends at ${lastIndex}`;
+    return `it acknowledged index ${floor.match} in term ${term}, but its log ends at ${lastIndex}`;
   }
-  if (floor.term > term) return `it was in term ${floor.term}, and its disk knows of ${term}`;
+  if (floor.term > term) return `peers saw term ${floor.term}, its local term is ${term}`;
   if (floor.votedTerm > votedTerm) {
-    return `it voted in term ${floor.votedTerm}, and its disk knows of no vote since ${votedTerm}`;
+    return `it voted in term ${floor.votedTerm}, but its last recorded vote is in term ${votedTerm}`;
   }
   return undefined;
 }

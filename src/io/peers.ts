@@ -52,6 +52,34 @@ export interface PeerMember {
 export const PEER_FEATURES = ["auth"] as const;
 export type PeerFeature = (typeof PEER_FEATURES)[number];
 
+/** What a member tells anyone who asks at its peer URL, whatever cluster the asker is in. */
+export interface PeerReport {
+  readonly clusterId: bigint;
+  /** 0n from etcd, which does not say. */
+  readonly id: bigint;
+  readonly members: readonly PeerMember[];
+  readonly isHoldfast: boolean;
+  /** 0n: it knows no leader. etcd and the first release only reveal whether they lead themselves. */
+  readonly leader: bigint;
+  readonly isLeader: boolean;
+  /** Undefined from etcd, from the first release, and from a member that has no data yet. */
+  readonly incarnation: string | undefined;
+  /** Undefined from etcd and from the first release. */
+  readonly data: { readonly keys: number; readonly revision: number } | undefined;
+  /** Former ids of members whose automatic replacement has not finished. */
+  readonly replacing: readonly bigint[];
+}
+
+/** Asks all URLs at once. Never rejects: a URL that does not respond has no report. */
+export type PeerSurvey = (urls: readonly string[]) => Promise<PeerReport[]>;
+
+/** The sender of a peer request, as its headers describe it. */
+export interface PeerCaller {
+  readonly id: bigint;
+  readonly peerUrls: readonly string[];
+  readonly incarnation: string | undefined;
+}
+
 export interface PeerVersions {
   /** "3.7.1" */
   readonly server: string;
@@ -136,6 +164,10 @@ export interface SnapshotArrival {
 export interface PeerHandler {
   readonly id: bigint;
   readonly clusterId: bigint;
+  readonly incarnation: string | undefined;
+  /** False: the caller is of another incarnation, and its request is to be refused. */
+  admits(caller: PeerCaller): boolean;
+  report(): PeerReport;
   /** Takes over the message and its buffers. */
   receive(message: Message): Receipt;
   /** Settles when the file is kept and the consensus has been told; rejects when it is refused. */

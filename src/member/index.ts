@@ -6,3 +6,5 @@ export type { RaftMember } from "./raft-member.ts";
 export type { MemberSettings, Retention } from "./settings.ts";
 export type * from "./types.ts";
 export type { AuthSettings } from "./auth/auth-service.ts";
+export { discover, type Discovery } from "./startup/discovery.ts";
+export { decideEmptyStart } from "./startup/empty-start.ts";

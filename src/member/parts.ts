@@ -14,7 +14,7 @@ import {
   type SnapshotInbox,
   writePeers,
 } from "../datadir/index.ts";
-import type { EventLog } from "../integrity/index.ts";
+import { type EventLog, IncarnationFilter } from "../integrity/index.ts";
 import type {
   Clock,
   Digests,
@@ -28,7 +28,7 @@ import type {
 } from "../io/index.ts";
 import type { Evidence } from "../raft/index.ts";
 import { RangeReader, type Wal } from "../wal/index.ts";
-import type { Snapshot } from "../wire/index.ts";
+import type { Message, Snapshot } from "../wire/index.ts";
 import { AuthService, type AuthSettings } from "./auth/auth-service.ts";
 import { ClusterService } from "./cluster/cluster-service.ts";
 import { EntryApplier } from "./entry-applier.ts";
@@ -58,6 +58,9 @@ import type { LocalStore } from "./state/local-store.ts";
 import { Maintenance } from "./state/maintenance.ts";
 import { StateRef } from "./state/state-ref.ts";
 import { WatchPump } from "./state/watch-pump.ts";
+import { IncarnationMonitor } from "./repair/incarnation-monitor.ts";
+import { SelfDiagnosis } from "./repair/self-diagnosis.ts";
+import type { Discovery } from "./startup/discovery.ts";
 
 /** What every component may use: the member's identity, its settings and the injected I/O. */
 export interface MemberEnvironment {
@@ -89,10 +92,14 @@ export interface RecoveredMember {
   readonly boot: BootState;
   /** Members known from outside the log, which a joining member needs to find the others. */
   readonly knownPeers: readonly PeerMember[];
+  /** The data directory's incarnation at startup, known even if the store was lost. */
+  readonly incarnation: string | undefined;
 }
 
 /** What the member's owner provides, and is notified of. */
 export interface MemberOwner {
+  readonly name: string;
+  readonly discovery?: Discovery;
   readonly auth: AuthSettings;
   readonly progressIntervalMs: number;
   readonly openBackend: SnapshotsOptions["openBackend"];
@@ -118,6 +125,8 @@ export class MemberParts {
   readonly cluster: ClusterService;
   readonly releaser: LogReleaser;
   readonly rollback: RollbackRecovery;
+  readonly incarnations: IncarnationMonitor;
+  readonly diagnosis: SelfDiagnosis;
   readonly barrier: ReadBarrier;
   readonly stateRepair: StateRepair;
   readonly repair: MemberRepair;
@@ -133,6 +142,9 @@ export class MemberParts {
   readonly environment: MemberEnvironment;
   readonly recovered: RecoveredMember;
   readonly #owner: MemberOwner;
+  readonly #filter: IncarnationFilter;
+  readonly incarnation = (): string | undefined =>
+    this.state.current.machine.incarnation ?? this.recovered.incarnation;
 
   constructor(environment: MemberEnvironment, recovered: RecoveredMember, owner: MemberOwner) {
     this.environment = environment;
@@ -153,7 +165,10 @@ export class MemberParts {
       this.storage,
       new RangeReader(environment.disk, recovered.wal),
     );
-    const peerSide = new PeerSide({ ...environment, state });
+    const { incarnation } = this;
+    const filter = new IncarnationFilter({ own: incarnation, unapplied: recovered.log.entries });
+    this.#filter = filter;
+    const peerSide = new PeerSide({ ...environment, incarnation, filter, state });
     this.network = owner.openNetwork(peerSide);
     this.driver = this.#newDriver();
     this.proposer = this.#newProposer();
@@ -168,6 +183,10 @@ export class MemberParts {
 
     this.stateRepair = this.#newStateRepair();
     this.repair = this.#newRepair();
+    this.incarnations = this.#newIncarnationMonitor();
+    const { incarnations, stateRepair } = this;
+    const diagnosed = { name: owner.name, state, filter, incarnations, rollback, stateRepair };
+    this.diagnosis = new SelfDiagnosis({ ...environment, ...diagnosed });
     this.snapshots = this.#newSnapshots();
     this.maintenance = new Maintenance({ ...environment, state, snapshots: this.snapshots });
 
@@ -180,7 +199,14 @@ export class MemberParts {
     this.autoCompactor = this.#newAutoCompactor();
 
     const { snapshots, leases } = this;
-    peerSide.attach({ driver, snapshots, cluster, leases, replacements: this.#newReplacements() });
+    peerSide.attach({
+      incarnations,
+      driver,
+      snapshots,
+      cluster,
+      leases,
+      replacements: this.#newReplacements(),
+    });
     this.#attachDriver();
     this.#followStateReplacements();
   }
@@ -231,13 +257,20 @@ export class MemberParts {
 
   #attachDriver(): void {
     const { state, stateRepair, snapshots, watch, reads } = this;
+    const { detector } = this.rollback;
     this.driver.attach({
       applier: this.applier,
       isHeldBack: () => state.current.backend.overlayBytes > OVERLAY_BYTES_MAX,
       isApplyHeld: () => stateRepair.isApplyHeld,
       isRead: () => watch.hub.hasWatchers || reads.isRecent,
       digests: stateRepair.consistency,
-      filter: this.rollback.detector,
+      filter: {
+        get mayStand() {
+          return detector.mayStand;
+        },
+        takes: (message) => detector.takes(message),
+        sends: (message) => detector.sends(this.#withClaim(message)),
+      },
       events: {
         leadershipChanged: () => this.#leadershipChanged(),
         evidence: (evidence) => this.#invariantViolated(evidence),
@@ -337,10 +370,34 @@ export class MemberParts {
 
   #newRollbackRecovery(): RollbackRecovery {
     const { boot, knownPeers, eventLog } = this.recovered;
-    const { state, driver, cluster, network, proposer } = this;
-    const { onReplaced, onRemoved } = this.#owner;
+    const { state, driver, cluster, proposer } = this;
+    const network: Pick<PeerNetwork, "replace" | "send"> = {
+      send: (message) => this.network.send(this.#withClaim(message)),
+      ...(this.network.replace && { replace: this.network.replace.bind(this.network) }),
+    };
+    const { onReplaced } = this.#owner;
+    const onRemoved = (): void => this.incarnations.checkRemoval(this.#owner.onRemoved);
     const parts = { state, driver, cluster, network, proposer, onReplaced, onRemoved };
     return new RollbackRecovery({ ...this.environment, ...parts, boot, knownPeers, eventLog });
+  }
+
+  #withClaim(message: Message): Message {
+    this.#filter.sends(message);
+    return message;
+  }
+
+  #newIncarnationMonitor(): IncarnationMonitor {
+    const { name, discovery, onReplaced } = this.#owner;
+    const { state, driver, incarnation: own } = this;
+    const parts = { name, discovery, onReplaced, state, driver, own, filter: this.#filter };
+    const dataDirectory = this.recovered.paths.root;
+    const isBeingReplaced = (): boolean => this.rollback.isBeingReplaced;
+    return new IncarnationMonitor({
+      ...this.environment,
+      ...parts,
+      dataDirectory,
+      isBeingReplaced,
+    });
   }
 
   #invariantViolated(evidence: Evidence): void {
@@ -396,7 +453,8 @@ export class MemberParts {
       wal,
       eventLog,
       diskPaths: [paths.wal, paths.store],
-      savePeers: (members) => writePeers(disk, paths, { clusterId, id, members }),
+      savePeers: (members) =>
+        writePeers(disk, paths, { clusterId, id, members, incarnation: this.incarnation() }),
       onFatal: (error) => this.#repairOrFail(error),
     });
   }

@@ -4,15 +4,17 @@ import { EtcdError, errors } from "../errors/index.ts";
 import type {
   LeaseAnswer,
   LostMember,
+  PeerCaller,
   PeerHandler,
   PeerHash,
   PeerMember,
+  PeerReport,
   PeerVersions,
   Receipt,
   SnapshotArrival,
   SnapshotFormat,
 } from "../io/index.ts";
-import { type Message, MessageType } from "../wire/index.ts";
+import { AlarmType, type Message, MessageType } from "../wire/index.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";
 import type { LeaseService } from "./leases/lease-service.ts";
 import type { Replacements } from "./repair/replacements.ts";
@@ -21,20 +23,25 @@ import type { Snapshots } from "./snapshot/snapshots.ts";
 import type { CurrentState } from "./state/state-ref.ts";
 import type { MembershipChange } from "./types.ts";
 import { promised } from "./waiter.ts";
+import type { IncarnationFilter } from "../integrity/index.ts";
+import type { IncarnationMonitor } from "./repair/incarnation-monitor.ts";
 
 export interface PeerSideOptions {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly serverVersion: string;
-  readonly state: CurrentState<"machine" | "store" | "hashKv">;
+  readonly state: CurrentState<"alarmSet" | "machine" | "store" | "hashKv">;
+  readonly incarnation: () => string | undefined;
+  readonly filter: Pick<IncarnationFilter, "of" | "takes">;
 }
 
 /** Components that send through the network, and so are built after it and after its handler. */
 export interface PeerServices {
-  readonly driver: Pick<Driver, "isLeader" | "receive" | "snapshotSent" | "unreachable">;
+  readonly driver: Pick<Driver, "isLeader" | "leader" | "receive" | "snapshotSent" | "unreachable">;
   readonly snapshots: Pick<Snapshots, "offset" | "receive" | "sent">;
   readonly cluster: Pick<ClusterService, "elections" | "promote" | "toldOfRemoval">;
   readonly leases: Pick<LeaseService, "renewHere" | "timesHere">;
+  readonly incarnations: Pick<IncarnationMonitor, "admits" | "checkRemoval">;
   readonly replacements: Pick<Replacements, "replaceOrForward">;
 }
 
@@ -56,7 +63,35 @@ export class PeerSide implements PeerHandler {
     this.#services = services;
   }
 
+  get incarnation(): string | undefined {
+    return this.#options.incarnation();
+  }
+
+  admits(caller: PeerCaller): boolean {
+    return this.#services.incarnations.admits(caller);
+  }
+
+  report(): PeerReport {
+    const { id, clusterId, incarnation } = this;
+    const { leader, isLeader } = this.#services.driver;
+    const { store, alarmSet } = this.#options.state.current;
+    const replacing = alarmSet.list().filter(({ alarm }) => alarm === AlarmType.TIME_TRAVEL);
+    return {
+      id,
+      clusterId,
+      incarnation,
+      leader,
+      isLeader,
+      isHoldfast: true,
+      members: this.members(),
+      data: { keys: store.keyCount, revision: store.currentRevision },
+      replacing: replacing.map(({ memberId }) => memberId),
+    };
+  }
+
   receive(message: Message): Receipt {
+    // First: a removal in this incarnation says nothing about a member of another.
+    if (!this.#options.filter.takes(message)) return "taken";
     if (this.isRemoved(message.from)) return "senderRemoved";
     // A snapshot message without its data would make Raft restore a state that never arrived.
     if (message.type === MessageType.SNAP) return "notForMe";
@@ -64,6 +99,9 @@ export class PeerSide implements PeerHandler {
   }
 
   receiveSnapshot(arrival: SnapshotArrival): Promise<void> {
+    if (!this.#options.filter.takes(arrival.message)) {
+      return Promise.reject(new Error("the snapshot is of another incarnation"));
+    }
     return this.#services.snapshots.receive(arrival);
   }
 
@@ -121,6 +159,10 @@ export class PeerSide implements PeerHandler {
   }
 
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
+    // Being replaced costs a member its data, so a cluster without an incarnation may not offer it.
+    const theirs = this.#options.filter.of(from);
+    if (theirs !== undefined && theirs !== this.incarnation)
+      return Promise.reject(errors.NotLeader);
     return this.#services.replacements.replaceOrForward(lost, from);
   }
 
@@ -138,6 +180,7 @@ export class PeerSide implements PeerHandler {
   }
 
   removedByPeers(): void {
-    this.#services.cluster.toldOfRemoval();
+    const { incarnations, cluster } = this.#services;
+    incarnations.checkRemoval(() => cluster.toldOfRemoval());
   }
 }

@@ -23,6 +23,7 @@ import type {
   Member,
   MemberAuth,
   MemberCluster,
+  MemberFinding,
   MemberKv,
   MemberLeases,
   MemberMetrics,
@@ -34,6 +35,7 @@ export class RaftMember implements Member {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly auth: MemberAuth;
+  readonly name: string;
   readonly kv: MemberKv;
   readonly leases: MemberLeases;
   readonly cluster: MemberCluster;
@@ -52,6 +54,7 @@ export class RaftMember implements Member {
     const { id, clusterId, timers, settings } = environment;
     this.parts = parts;
     this.id = id;
+    this.name = attributes.name;
     this.clusterId = clusterId;
     this.auth = parts.auth;
     this.kv = parts.reads;
@@ -144,6 +147,10 @@ export class RaftMember implements Member {
     return collectMetrics(this.parts);
   }
 
+  findings(): readonly MemberFinding[] {
+    return this.parts.diagnosis.findings();
+  }
+
   get repairEvents(): readonly RepairEventRow[] {
     return this.parts.recovered.eventLog.rows;
   }
@@ -195,6 +202,8 @@ export class RaftMember implements Member {
     cluster.tick(nowMs, deadlineMs);
     repair.tick(nowMs);
     rollback.tick(nowMs);
+    this.parts.incarnations.tick(nowMs);
+    this.parts.diagnosis.tick(nowMs);
     watch.hub.tick(nowMs);
     reads.tick(nowMs);
     this.parts.auth.tick(nowMs);
@@ -228,10 +237,12 @@ export class RaftMember implements Member {
     const { lifecycle, cluster } = parts;
     if (!lifecycle.hasFailed && !cluster.isRemoved) await this.stepAside();
     lifecycle.beginClose();
+    parts.incarnations.close();
     parts.leases.close();
     cluster.versions.close();
     parts.autoCompactor.close();
-    if (!lifecycle.hasFailed) await this.#drain();
+    // Nothing that a rolled-back member has proposed can complete.
+    if (!lifecycle.hasFailed && parts.rollback.quarantine === undefined) await this.#drain();
     for (const timer of this.#timers) timer.cancel();
     cluster.stop();
     parts.driver.stop();

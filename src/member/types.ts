@@ -19,6 +19,7 @@ import type {
   StateDigest,
   TxnRequest,
 } from "../wire/index.ts";
+import type { Finding } from "../diagnosis/index.ts";
 
 /** Exactly one of the two is called, once. */
 export interface Waiter<T> {
@@ -139,8 +140,18 @@ export interface MemberInfo {
   onLeaderChange(run: (leader: bigint) => void): () => void;
 }
 
+/** A finding, and whether clients should be sent elsewhere because of it. */
+export interface MemberFinding extends Finding {
+  readonly isBlocking: boolean;
+  /** Members of the other incarnation, whose names and client URLs this cluster may not know. */
+  readonly peers?: readonly Pick<ClusterMember, "name" | "peerUrls" | "clientUrls">[];
+}
+
 /** What the metrics and status pages report. */
 export interface MemberDiagnostics {
+  readonly name: string;
+  /** What is wrong with this member now, and what to do about it. */
+  findings(): readonly MemberFinding[];
   readonly measures: MemberMetrics;
   /** Faults found and repairs made, oldest first, across restarts. */
   readonly repairEvents: readonly RepairEventRow[];

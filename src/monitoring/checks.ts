@@ -2,6 +2,7 @@
 import type { HttpRequest, HttpResponse } from "../io/index.ts";
 import { AlarmType } from "../wire/index.ts";
 import { alarmsOf, linearizableRead, type Probe, serializableRead } from "./probe.ts";
+import { findingText, type StateName } from "../diagnosis/index.ts";
 
 /** Undefined = ok, else the reason. */
 type Check = (probe: Probe) => Promise<string | undefined> | string | undefined;
@@ -14,6 +15,7 @@ export const LIVE_CHECKS: Checks = new Map<string, Check>([["serializable_read",
 export const READY_CHECKS: Checks = new Map<string, Check>([
   ["data_corruption", dataCorruption],
   ["time_travel", timeTravel],
+  ["incarnation", incarnation],
   ["serializable_read", serializableRead],
   ["linearizable_read", linearizableRead],
   ["non_learner", nonLearner],
@@ -26,12 +28,30 @@ function localRead(probe: Probe): string | undefined {
 
 function dataCorruption({ member }: Probe): string | undefined {
   const isCorrupt = alarmsOf(member).some(({ alarm }) => alarm === AlarmType.CORRUPT);
-  return isCorrupt ? "alarm activated: CORRUPT" : undefined;
+  if (!isCorrupt) return undefined;
+  const advice = findingsText(member, ["store-repair", "faulty-hardware"]);
+  return `alarm activated: CORRUPT${advice === undefined ? "" : `; ${advice}`}`;
 }
 
-/** Shown when it fails: etcd has no such check. */
+/** etcd does not have these checks, so they are listed only when they fail. */
+const OWN_CHECKS: ReadonlySet<Check> = new Set([timeTravel, incarnation]);
+
 function timeTravel({ member }: Probe): string | undefined {
-  return member.timeTravel;
+  if (member.timeTravel === undefined) return undefined;
+  const states = ["rolled-back", "rolled-back-no-quorum", "empty", "empty-no-quorum"] as const;
+  return findingsText(member, [...states, "duplicate-member"]);
+}
+
+function incarnation({ member }: Probe): string | undefined {
+  return findingsText(member, ["incarnation-conflict"]);
+}
+
+/** The member's blocking findings among `states`, on one line. */
+function findingsText(member: Probe["member"], states: readonly StateName[]): string | undefined {
+  const found = member
+    .findings()
+    .filter(({ state, isBlocking }) => isBlocking && states.some((name) => name === state));
+  return found.length === 0 ? undefined : found.map(findingText).join(" ");
 }
 
 function nonLearner({ member }: Probe): string | undefined {
@@ -69,12 +89,16 @@ export async function runChecks(
   for (const [name, check] of checks) {
     if (excluded.has(name)) continue;
     const failure = await check(probe);
-    if (check === timeTravel && failure === undefined) continue;
+    if (OWN_CHECKS.has(check) && failure === undefined) continue;
     counts.note(type, name, failure === undefined);
     hasFailed ||= failure !== undefined;
     lines.push(failure === undefined ? `[+]${name} ok` : `[-]${name} failed: ${failure}`);
   }
-  const isVerbose = hasFailed || request.query.has("verbose");
+  // What needs attention but is no reason to send clients elsewhere.
+  const findings = checks === READY_CHECKS ? probe.member.findings() : [];
+  const warnings = findings.filter(({ isBlocking }) => !isBlocking);
+  for (const finding of warnings) lines.push(`[!]${finding.state}: ${findingText(finding)}`);
+  const isVerbose = hasFailed || warnings.length > 0 || request.query.has("verbose");
   const text = isVerbose ? `${lines.join("\n")}\n` : "";
   return {
     status: hasFailed ? 503 : 200,

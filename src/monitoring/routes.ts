@@ -93,6 +93,13 @@ function careOf(member: Member): unknown {
   const { stateDigest: digest } = member;
   return {
     memberId: member.id.toString(16),
+    name: member.name,
+    clusterId: member.clusterId.toString(16),
+    incarnation: member.incarnation ?? null,
+    keys: member.measures.keys,
+    revision: member.currentRevision,
+    members: member.members().map((row) => ({ ...row, id: row.id.toString(16) })),
+    findings: member.findings(),
     isQuarantined: member.isQuarantined,
     digest: digest === undefined ? null : { index: digest.index, value: formatDigest(digest) },
     log: member.repairEvents,

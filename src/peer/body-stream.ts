@@ -74,7 +74,7 @@ export class BodyStream {
     let missing = count;
     while (missing > 0) {
       const chunk = await this.next();
-      if (chunk === undefined) throw new Error("the body ends too early");
+      if (chunk === undefined) throw new Error("unexpected end of the body");
       const piece = chunk.subarray(0, missing);
       pieces.push(piece);
       missing -= piece.length;

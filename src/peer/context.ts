@@ -35,6 +35,7 @@ export function requestHeaders(context: Context): Record<string, string> {
     [HEADER.holdfastVersion]: holdfastVersion,
     [HEADER.features]: PEER_FEATURES.join(","),
     [HEADER.snapshotsTaken]: STORE_FORMAT,
+    ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
   };
 }
 
@@ -49,6 +50,7 @@ export function answerHeaders(context: Context): HttpHeaders {
     [HEADER.memberId]: formatId(handler.id),
     [HEADER.features]: PEER_FEATURES.join(","),
     [HEADER.snapshotsTaken]: STORE_FORMAT,
+    ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
   };
 }
 

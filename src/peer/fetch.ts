@@ -1,5 +1,5 @@
 /** What is asked of a cluster before one is a member of it (PV-04, PV-05). */
-import type { HttpClient, PeerMember, PeerVersions } from "../io/index.ts";
+import type { HttpClient, HttpHeaders, PeerMember, PeerVersions } from "../io/index.ts";
 import { readAll } from "./body.ts";
 import { decodeMembers } from "./members-json.ts";
 import { HEADER, parseId } from "./versions.ts";
@@ -13,6 +13,7 @@ export interface FetchOptions {
 export interface FetchedCluster {
   readonly clusterId: bigint;
   readonly members: readonly PeerMember[];
+  readonly headers: HttpHeaders;
 }
 
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
@@ -30,10 +31,10 @@ export async function fetchCluster(
     try {
       const { headers, text } = await get(options, url, "/members");
       const clusterId = headers["x-etcd-cluster-id"] ?? "";
-      if (!/^[0-9a-f]{1,16}$/i.test(clusterId)) throw new Error("the answer names no cluster id");
+      if (!/^[0-9a-f]{1,16}$/i.test(clusterId)) throw new Error("the response has no cluster id");
       const members = decodeMembers(text);
       if (members.length === 0) throw new Error("the list of members is empty");
-      return { clusterId: BigInt(`0x${clusterId}`), members };
+      return { clusterId: BigInt(`0x${clusterId}`), members, headers };
     } catch (error) {
       failures.push(`${url}: ${(error as Error).message}`);
     }
@@ -59,9 +60,18 @@ export async function fetchDowngradeEnabled(options: FetchOptions, url: string):
   return text.trim() === "true";
 }
 
+/**
+ * Whether a member that does not name its leader leads itself. It is asked to renew lease 0, which
+ * never exists: a follower rejects the request, and only a leader looks the lease up.
+ */
+export async function fetchIsLeader(options: FetchOptions, url: string): Promise<boolean> {
+  const { status, text } = await ask(options, url, "POST", "/leases");
+  return status === 200 || (status === 404 && text.includes("lease not found"));
+}
+
 export function decodeVersions(text: string): PeerVersions {
   const { etcdserver, etcdcluster, holdfast } = JSON.parse(text) as Record<string, unknown>;
-  if (typeof etcdserver !== "string") throw new Error("the answer names no version");
+  if (typeof etcdserver !== "string") throw new Error("the response has no version");
   return {
     server: etcdserver,
     cluster: typeof etcdcluster === "string" && etcdcluster !== "" ? etcdcluster : "not_decided",
@@ -69,19 +79,34 @@ export function decodeVersions(text: string): PeerVersions {
   };
 }
 
-async function get({ http, timeoutMs }: FetchOptions, url: string, target: string) {
-  const answer = await http.request({
-    method: "GET",
+async function get(options: FetchOptions, url: string, target: string): Promise<Fetched> {
+  const fetched = await ask(options, url, "GET", target);
+  if (fetched.status === 200) return fetched;
+  throw new Error(`status ${fetched.status}: ${fetched.text.trim().slice(0, 200)}`);
+}
+
+interface Fetched {
+  readonly status: number;
+  readonly headers: HttpHeaders;
+  readonly text: string;
+}
+
+async function ask(
+  { http, timeoutMs }: FetchOptions,
+  url: string,
+  method: "GET" | "POST",
+  target: string,
+): Promise<Fetched> {
+  const { status, headers, body } = await http.request({
+    method,
     url,
     target,
     headers: {},
+    ...(method === "POST" && { body: Buffer.alloc(0) }),
     connectTimeoutMs: timeoutMs,
     answerTimeoutMs: timeoutMs,
     isAlone: true,
   });
-  const text = (await readAll(answer.body, ANSWER_BYTES_MAX, timeoutMs)).toString("utf8");
-  if (answer.status !== 200) {
-    throw new Error(`status ${answer.status}: ${text.trim().slice(0, 200)}`);
-  }
-  return { headers: answer.headers, text };
+  const text = (await readAll(body, ANSWER_BYTES_MAX, timeoutMs)).toString("utf8");
+  return { status, headers, text };
 }

@@ -16,7 +16,9 @@ import type {
   LostMember,
   LogFields,
   Logger,
+  PeerCaller,
   PeerHandler,
+  PeerReport,
   PeerHash,
   PeerMember,
   PeerVersions,
@@ -118,6 +120,18 @@ export class RecordingHandler implements PeerHandler {
 
   constructor(id: bigint) {
     this.id = id;
+  }
+
+  incarnation: string | undefined;
+
+  admits(caller: PeerCaller): boolean {
+    return (caller.incarnation ?? this.incarnation) === this.incarnation;
+  }
+
+  report(): PeerReport {
+    const { id, clusterId, incarnation } = this;
+    const known = { id, clusterId, incarnation, members: this.members(), isHoldfast: true };
+    return { ...known, leader: 0n, isLeader: false, data: undefined, replacing: [] };
   }
 
   receive(message: Message): Receipt {

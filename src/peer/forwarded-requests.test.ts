@@ -192,7 +192,7 @@ test("questions: a member nobody knows, or that is not there → a plain error w
   a.peers.network.add(9n, ["http://127.0.0.1:1", "http://127.0.0.1:2"]);
   await assert.rejects(
     a.peers.network.keepAlive(9n, 1n),
-    /cannot be asked: http:\/\/127\.0\.0\.1:\d: ECONNREFUSED; .*ECONNREFUSED/,
+    /cannot reach the member: http:\/\/127\.0\.0\.1:\d: ECONNREFUSED; .*ECONNREFUSED/,
   );
 });
 
@@ -205,7 +205,7 @@ test("probe: a peer is asked for its clock now and then → round trip and diffe
   const a = await startTestMember(t, 0xan, { timers: often });
   const b = await startTestMember(t, 0xbn, { clock: ahead });
   a.peers.network.add(b.id, [b.url]);
-  await a.log.line("the clock of a peer differs");
+  await a.log.line("clock skew with a peer");
   const [row] = a.peers.measures();
   assert.ok((row?.roundTripSeconds.count ?? 0) >= 1);
   assert.ok(Math.abs((row?.clockDifferenceSeconds ?? 0) - 10) < 2);

@@ -140,7 +140,7 @@ export class ForwardedRequests {
     throw known(text) ?? unexpected(answer);
   }
 
-  /** In its turn. When the member cannot be asked, those that wait are told so with it. */
+  /** In its turn. When cannot reach the member, those that wait are told so with it. */
   async #ask(question: Question): Promise<Answer> {
     if (this.#underWay >= FORWARDED_CONCURRENCY) {
       await new Promise<void>((begin, fail) => this.#waiting.push({ begin, fail }));
@@ -192,7 +192,7 @@ export class ForwardedRequests {
         failures.push(`${url}: ${reasonOf(error)}`);
       }
     }
-    throw new Error(`the member cannot be asked: ${failures.join("; ") || "it has no peer URL"}`);
+    throw new Error(`cannot reach the member: ${failures.join("; ") || "it has no peer URL"}`);
   }
 }
 

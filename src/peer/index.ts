@@ -6,5 +6,6 @@ export {
   fetchVersions,
   type FetchOptions,
 } from "./fetch.ts";
+export { callerOf, surveyPeers } from "./report.ts";
 export { openPeers } from "./peers.ts";
 export type { PeerOptions, Peers } from "./types.ts";

@@ -140,7 +140,7 @@ test("stream writer: nothing taken for the write timeout → ended; slow progres
   writer.pulse(1110);
   assert.deepEqual(gone, []);
   writer.pulse(1220);
-  assert.deepEqual(gone, ["no byte taken for 100 ms"]);
+  assert.deepEqual(gone, ["write blocked for 100 ms"]);
   assert.equal(valve.isDestroyed, true);
   assert.equal(writer.send(small), false);
 });

@@ -35,7 +35,7 @@ export class Prober {
     try {
       await this.#probe(url);
     } catch (error) {
-      if (!this.#stop.signal.aborted) this.#tell("a peer is unhealthy", { error: reasonOf(error) });
+      if (!this.#stop.signal.aborted) this.#tell("peer probe failed", { error: reasonOf(error) });
     } finally {
       this.#isBusy = false;
     }
@@ -60,12 +60,14 @@ export class Prober {
     const roundTripMs = clock.monotonicMs() - startMs;
     const { OK: isWell, Now: now } = JSON.parse(text) as Record<string, unknown>;
     const theirMs = typeof now === "string" ? Date.parse(now) : Number.NaN;
-    if (isWell !== true || Number.isNaN(theirMs)) throw new Error("the answer is no health");
+    if (isWell !== true || Number.isNaN(theirMs)) throw new Error("invalid probe response");
     measures.roundTripSeconds.observe(roundTripMs / 1000);
     const difference = (theirMs - (clock.wallMs() - roundTripMs / 2)) / 1000;
     measures.clockDifferenceSeconds = difference;
     if (Math.abs(difference) > CLOCK_DIFFERENCE_SECONDS_MAX) {
-      this.#tell("the clock of a peer differs", { "clock-difference-seconds": difference });
+      this.#tell("clock skew with a peer exceeds the limit", {
+        "clock-difference-seconds": difference,
+      });
     } else this.#told = "";
   }
 

@@ -26,6 +26,7 @@ import type { Peer } from "./peer.ts";
 import { REPLACE_TARGET } from "./forwarded-requests.ts";
 import type { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { areCompatible, HEADER, parseId } from "./versions.ts";
+import { callerOf, reportHeaders } from "./report.ts";
 
 export interface RouterOptions {
   readonly context: Context;
@@ -82,6 +83,7 @@ export class Router {
 
   readonly handle: HttpStreamHandler = async (request, response) => {
     try {
+      this.#checkIncarnation(request);
       await this.#routeOf(request.path)(request, response);
     } catch (error) {
       const refused = error instanceof Refused ? error : refusalOf(error);
@@ -111,6 +113,15 @@ export class Router {
       throw new Refused(412, "incompatible version");
     }
     this.#checkCluster(headers[HEADER.clusterId] ?? "");
+  }
+
+  /** Before all else: not even a removal is told to a member of another incarnation. */
+  #checkIncarnation({ headers }: HttpStreamRequest): void {
+    const { handler } = this.#context;
+    const caller = callerOf(headers);
+    if (caller === undefined || handler.admits(caller)) return;
+    const text = `incarnation mismatch: local ${handler.incarnation}, remote ${caller.incarnation}`;
+    throw new Refused(412, text);
   }
 
   #checkCluster(given: string): void {
@@ -186,8 +197,9 @@ export class Router {
 
   #members(request: HttpStreamRequest, response: HttpStreamResponse): void {
     allow(request, "GET");
-    const members = encodeMembers(this.#context.handler.members());
-    response.send(200, this.#headers(JSON_TYPE), `${members}\n`);
+    const report = this.#context.handler.report();
+    const headers = this.#headers({ ...JSON_TYPE, ...reportHeaders(report) });
+    response.send(200, headers, `${encodeMembers(report.members)}\n`);
   }
 
   async #promote(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
@@ -203,7 +215,7 @@ export class Router {
     this.#checkSender(request);
     const body = await this.#question(request);
     const [lost] = listed(body.toString("utf8"));
-    if (lost === undefined) throw new Refused(400, "no member is named");
+    if (lost === undefined) throw new Refused(400, "the request lists no member");
     const from = parseId(request.headers[HEADER.from]);
     const members = await this.#context.handler.replaceForPeer(lost, from);
     response.send(200, this.#headers(JSON_TYPE), `${encodeMembers(members)}\n`);
@@ -298,7 +310,7 @@ function parseRevision(text: string): number {
     throw new Refused(400, "error reading the request");
   }
   if (typeof revision === "number" && Number.isSafeInteger(revision)) return revision;
-  throw new Refused(400, "the revision is no number");
+  throw new Refused(400, "the revision is not a number");
 }
 
 /** The status that members of etcd give each refusal, with the text they look for. */

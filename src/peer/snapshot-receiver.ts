@@ -60,9 +60,9 @@ export class SnapshotReceiver {
     const refuse = (status: number, text: string): void =>
       response.send(status, answerHeaders(this.#context), `${text}\n`);
     const offset = parseOffset(request.headers[HEADER.snapshotOffset]);
-    if (offset === undefined) return refuse(400, "the offset is no number");
+    if (offset === undefined) return refuse(400, "the offset is not a number");
     const format = parseFormat(request.headers[HEADER.snapshotFormat]);
-    if (format === undefined) return refuse(400, "a snapshot of this format is not taken");
+    if (format === undefined) return refuse(400, "unsupported snapshot format");
     const stream = new BodyStream(request.body, SNAPSHOT_SILENCE_MS);
     let message: Message;
     try {
@@ -135,7 +135,11 @@ export class SnapshotReceiver {
     const term = parseOffset(query.get("term") ?? "");
     const format = parseFormat(query.get("format") ?? undefined);
     if (from === 0n || index === undefined || term === undefined || format === undefined) {
-      return response.send(400, answerHeaders(this.#context), "from, index and term are needed\n");
+      return response.send(
+        400,
+        answerHeaders(this.#context),
+        "from, index and term are required\n",
+      );
     }
     await this.#endOlder(from);
     const offset = await this.#context.handler.snapshotOffset(from, index, term, format);

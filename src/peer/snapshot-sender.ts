@@ -114,7 +114,7 @@ export class SnapshotSender {
         this.#options.picker.unreachable(url);
         const isLast = attempt === SNAPSHOT_ATTEMPTS_MAX || !this.#options.isHoldfast();
         if (isLast || error instanceof Unwanted || this.#stop.signal.aborted) throw error;
-        this.#context.logger.warn("a snapshot broke off and is sent again", {
+        this.#context.logger.warn("snapshot transfer interrupted; retrying", {
           "remote-peer-id": formatId(this.#options.id),
           error: reasonOf(error),
         });
@@ -222,7 +222,7 @@ async function* bodyOf(
     if (keptBytes < chunk.length) yield chunk.subarray(keptBytes);
   }
   if (checksum.offset !== image.sizeBytes) {
-    throw new Error(`the image has ${checksum.offset} bytes instead of ${image.sizeBytes}`);
+    throw new Error(`the snapshot has ${checksum.offset} bytes instead of ${image.sizeBytes}`);
   }
 }
 

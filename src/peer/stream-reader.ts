@@ -123,7 +123,7 @@ export class StreamReader {
     }
     if (!speaksStreams(headers, serverVersion)) {
       body.destroy();
-      throw new Refusal(`version ${headers[HEADER.serverVersion]} is not known to have streams`);
+      throw new Refusal(`version ${headers[HEADER.serverVersion]} does not support Raft streams`);
     }
     this.#told = "";
     this.#body = body;
@@ -154,7 +154,7 @@ export class StreamReader {
       }
     };
     const onError = (error: Error): void => this.#onLost(malformed ?? reasonOf(error));
-    const onEnd = (): void => this.#onLost("the peer has ended it");
+    const onEnd = (): void => this.#onLost("closed by the peer");
     body.start({ onData, onEnd, onError }, this.#context.readTimeoutMs);
   }
 

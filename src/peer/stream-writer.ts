@@ -151,7 +151,7 @@ export class StreamWriter {
       return;
     }
     const timeoutMs = this.#options.writeTimeoutMs ?? WRITE_TIMEOUT_MS;
-    if (nowMs - this.#stuckSinceMs >= timeoutMs) this.#fail(`no byte taken for ${timeoutMs} ms`);
+    if (nowMs - this.#stuckSinceMs >= timeoutMs) this.#fail(`write blocked for ${timeoutMs} ms`);
   }
 
   get bufferedBytes(): number {

@@ -221,7 +221,7 @@ test("stream dial: an older member of a version without streams → not used (PE
   b.peers.network.add(a.id, [a.url]);
   b.route = (_request, response) => response.writeHead(200, { "x-server-version": "2.0.9" });
   a.peers.network.add(b.id, [b.url]);
-  await a.log.line("not known to have streams");
+  await a.log.line("does not support Raft streams");
   assert.equal(streamsOf(a, b.id), 0);
 });
 

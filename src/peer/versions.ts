@@ -24,6 +24,13 @@ export const HEADER = {
   features: "x-holdfast-features",
   /** Who answers. */
   memberId: "x-holdfast-member-id",
+  /** Of the sender, in requests and responses; missing while it has none. */
+  incarnation: "x-holdfast-incarnation",
+  /** In the response to /members (report.ts). */
+  leader: "x-holdfast-leader",
+  keys: "x-holdfast-keys",
+  revision: "x-holdfast-revision",
+  replacing: "x-holdfast-replacing",
   snapshotCold: "x-holdfast-cold",
   snapshotOffset: "x-holdfast-offset",
   snapshotChecksum: "x-holdfast-checksum",

@@ -68,6 +68,8 @@ export class FakeMember implements Member {
   isLearner = false;
   currentRevision = 42;
   incarnation: string | undefined;
+  readonly name = "fake";
+  readonly findings = () => [];
   clusterVersion: string | undefined = "3.7.0";
   downgrade: DowngradeInfo = { enabled: false, targetVersion: "" };
   rows: ClusterMember[] = [memberRow(1n), memberRow(2n), memberRow(3n)];

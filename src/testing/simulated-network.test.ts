@@ -4,7 +4,9 @@ import { Prng, TransferChecksum } from "../base/index.ts";
 import { errors } from "../errors/index.ts";
 import { systemDigests as digests } from "../host/index.ts";
 import type {
+  PeerCaller,
   PeerHandler,
+  PeerReport,
   PeerNetwork,
   Receipt,
   SnapshotArrival,
@@ -32,6 +34,18 @@ class Station implements PeerHandler {
     this.id = BigInt(id);
     this.host = `h${id}`;
     this.process = new SimulatedProcess(time);
+  }
+
+  incarnation: string | undefined;
+
+  admits(caller: PeerCaller): boolean {
+    return (caller.incarnation ?? this.incarnation) === this.incarnation;
+  }
+
+  report(): PeerReport {
+    const { id, clusterId, incarnation } = this;
+    const known = { id, clusterId, incarnation, members: this.members(), isHoldfast: true };
+    return { ...known, leader: 0n, isLeader: false, data: undefined, replacing: [] };
   }
 
   receive(message: Message): Receipt {

@@ -347,6 +347,8 @@ export interface Message {
    * likewise.
    */
   isUnread: boolean;
+  /** The sender's claim to an incarnation (integrity/incarnation-filter.ts); likewise. */
+  incarnation: string | undefined;
 }
 
 /** mvccpb.Event; `kv` of a DELETE holds only key and modRevision. */

@@ -288,6 +288,8 @@ function readSnapshot(reader: ByteReader, snapshot: Snapshot): void {
 
 /** Field 2004 of raftpb.Message, a varint that etcd passes over. */
 const UNREAD_TAG = 2004 << 3;
+/** Field 2005, a string, which etcd and the first release skip. */
+const INCARNATION_TAG = (2005 << 3) | 2;
 
 export function emptyRaftMessage(): Message {
   return {
@@ -307,6 +309,7 @@ export function emptyRaftMessage(): Message {
     digest: undefined,
     note: undefined,
     isUnread: false,
+    incarnation: undefined,
   };
 }
 
@@ -353,6 +356,10 @@ export function encodeRaftMessage(writer: ByteWriter, message: Message): void {
   if (message.isUnread) {
     writer.uint(UNREAD_TAG);
     writer.bool(true);
+  }
+  if (message.incarnation !== undefined) {
+    writer.uint(INCARNATION_TAG);
+    writer.utf8(message.incarnation);
   }
 }
 
@@ -419,6 +426,9 @@ function readMessageField(reader: ByteReader, message: Message, tag: number): vo
       return;
     case UNREAD_TAG:
       message.isUnread = reader.bool();
+      return;
+    case INCARNATION_TAG:
+      message.incarnation = reader.utf8();
       return;
     case PEER_NOTE_TAG:
       message.note = reader.bytes();

@@ -151,7 +151,7 @@ for (const { what, seed, options } of FORCED) {
         await cluster.settled(node.start());
         node.kill();
       }
-      const wanted = isStartedBefore ? /nothing to go on with/ : /\.wal/;
+      const wanted = isStartedBefore ? /needs data, but the store/ : /\.wal/;
       await assert.rejects(cluster.settled(node.start(options)), wanted);
       // Nothing was changed by that: the others may be found after all.
       if (!isStartedBefore)

@@ -2,7 +2,12 @@
 import { type Backend, MemoryMedium } from "../../src/backend/index.ts";
 import { Prng } from "../../src/base/index.ts";
 import { systemDigests } from "../../src/host/index.ts";
-import { type StartMode, type MemberSettings, openMember } from "../../src/member/index.ts";
+import {
+  type Discovery,
+  type StartMode,
+  type MemberSettings,
+  openMember,
+} from "../../src/member/index.ts";
 import type { Disk, LogFields, Logger } from "../../src/io/index.ts";
 import {
   plainHasher,
@@ -15,6 +20,7 @@ import {
 } from "../../src/testing/index.ts";
 import { type Invariants, WatchedBackend } from "./invariants.ts";
 import { canGoWrong, type Mistake, MISTAKES } from "./mistakes.ts";
+import { startAfterWipe, survey } from "./start-after-wipe.ts";
 
 export type ClusterMember = Awaited<ReturnType<typeof openMember>>;
 
@@ -40,12 +46,6 @@ export interface NodeContext {
   readonly log: (host: string, level: string, message: string, fields?: LogFields) => void;
 }
 
-/** How a member says that its disk went back in time. */
-const ACCUSED = "this member's disk went back in time";
-
-/** How it says that it waits, with `strict`, for all that were there. */
-const WAITS = "this member does not stand for election before";
-
 /** What a call of a disk says whose machine crashed meanwhile. */
 const CRASHED = new DiskCrashed().message;
 /** Findings of care that say that this member's own state or files are not right. */
@@ -58,6 +58,14 @@ interface Strike {
   readonly index: number;
   /** What it did; undefined until it is done. */
   effects: string | undefined;
+}
+
+export interface StartOptions {
+  readonly forceNewCluster?: boolean;
+  readonly acceptsRollback?: boolean;
+  readonly joinIncarnation?: string;
+  /** With --rollback-protection=detect, whatever the cluster's settings say. */
+  readonly detects?: boolean;
 }
 
 /** What a machine had at some moment. */
@@ -90,6 +98,10 @@ export class ClusterNode {
   /** Its disk has faults: that its member fails is no breach. */
   mayFail = false;
   beginning: (() => Promise<StartMode>) | undefined;
+  /** The other members' peer URLs in its --initial-cluster. */
+  listedUrls: readonly string[] = [];
+  /** It has lost its whole disk at least once. */
+  wasWiped = false;
   /** Its disk was put back to what it once was. */
   wentBack = false;
   /** An entry was applied wrongly on purpose; it stays so until the member is whole again. */
@@ -155,9 +167,7 @@ export class ClusterNode {
   }
 
   /** Starts a process; settles when the member runs. Rejects as `openMember`. */
-  async start(
-    options: { forceNewCluster?: boolean; acceptsRollback?: boolean; detects?: boolean } = {},
-  ): Promise<ClusterMember> {
+  async start(options: StartOptions = {}): Promise<ClusterMember> {
     const { time, network, settings, log } = this.#context;
     this.process = new SimulatedProcess(time);
     this.process.wallOffsetMs = this.wallOffsetMs;
@@ -170,6 +180,11 @@ export class ClusterNode {
     await this.disk.syncDirectory("/");
     const disk = this.disk.session();
     const entropy = new Prng(this.prng.uint32());
+    const discovery: Discovery = {
+      peerUrls: this.peerUrls,
+      hints: () => this.listedUrls,
+      survey: (urls) => survey(network, this.host, life, urls),
+    };
     const opened = openMember({
       auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },
       dataDirectory: DATA,
@@ -177,6 +192,8 @@ export class ClusterNode {
       name: this.host,
       clientUrls: this.clientUrls,
       clusterToken: "simulated",
+      discovery,
+      joinIncarnation: options.joinIncarnation,
       forceNewCluster: options.forceNewCluster === true,
       witnessDirectory: this.witnessDirectory,
       acceptsRollback: options.acceptsRollback === true,
@@ -200,9 +217,10 @@ export class ClusterNode {
         log(this.host, "info", "removed from the cluster");
         life.after(1, () => this.#end());
       },
-      beginning: () => {
+      beginning: async () => {
         if (this.beginning === undefined) throw new Error(`${this.host} has no beginning`);
-        return this.beginning();
+        const configured = await this.beginning();
+        return this.wasWiped ? startAfterWipe(configured, discovery) : configured;
       },
       openNetwork: (handler) =>
         network.open({ host: this.host, urls: this.peerUrls, process: life, handler }),
@@ -232,17 +250,18 @@ export class ClusterNode {
 
   #logged(message: string, fields: LogFields | undefined): void {
     const { counts } = this;
-    if (message.startsWith(ACCUSED)) {
+    const state = message === "no longer in this state" ? undefined : fields?.["state"];
+    if (state === "rolled-back" || state === "empty") {
       counts.disksFoundOld += 1;
-      if (!this.mayBeAccused) this.#accused(fields?.["reason"]);
+      if (!this.mayBeAccused) this.#accused(message);
     }
-    if (message.startsWith("this member is back as a ")) counts.comebacks += 1;
+    if (message.startsWith("integrity: rejoined as ")) counts.comebacks += 1;
     // As an operator does, who knows that those were removed and never come back.
-    if (message.startsWith(WAITS) && this.#context.areGone(fields?.["missing"])) {
+    if (state === "rollback-check-pending" && this.#context.areGone(fields?.["missing"])) {
       const life = this.process;
       life.after(1, () => void this.#reopen(life, { detects: true }));
     }
-    if (!message.startsWith("care: ")) return;
+    if (!message.startsWith("integrity: ")) return;
     // The process is gone in the middle of what it said.
     if (fields?.["found"] === CRASHED) return;
     const kind = fields?.["kind"];
@@ -344,6 +363,12 @@ export class ClusterNode {
     this.disk.putBack(disk, ["witness"]);
     this.#media.length = 0;
     for (const medium of media) this.#media.push(medium.image());
+  }
+
+  /** The host gets an empty disk; no process runs meanwhile. */
+  wipe(): void {
+    this.putBack({ disk: new SimulatedDisk().image(), media: [] });
+    this.wasWiped = true;
   }
 
   #onFatal(life: SimulatedProcess, error: Error): void {

@@ -46,7 +46,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     await cluster.settled(old.start());
     await cluster.until(() => old.member?.timeTravel !== undefined, "the finding");
     assert.ok(cluster.nowMs - atMs < 1_000, `found after ${cluster.nowMs - atMs} ms`);
-    assert.match(old.running.timeTravel ?? "", /acknowledged index \d+, and its log ends at \d+/);
+    assert.match(old.running.timeTravel ?? "", /acknowledged index \d+, but its log ends at \d+/);
     await recovered(cluster, old, id);
     assert.ok(cluster.nowMs - atMs < 10_000, `back after ${cluster.nowMs - atMs} ms`);
     assert.equal(cluster.leader(), leader);
@@ -193,7 +193,7 @@ for (const isInterrupted of [false, true]) {
       await cluster.untilLeader(leader);
       await cluster.settled(leader.start());
     }
-    const isBack = () => old.member?.repairEvents.at(-1)?.done.startsWith("it is a learner again");
+    const isBack = () => old.member?.repairEvents.at(-1)?.done.startsWith("rejoined as learner");
     await cluster.until(() => isBack() === true, "the learner to be back");
     await cluster.untilEven();
     assert.notEqual(old.id, id);
@@ -256,7 +256,7 @@ test("time travel: the only one who knows is dead, strict → nobody leads, it i
   assert.equal(cluster.leader(), undefined);
   assert.match(
     cluster.trace.last(200),
-    /does not stand for election before it was compared with more/,
+    /does not campaign until its disk is confirmed current by m\d/,
   );
   const { id } = old;
   await cluster.settled(leader.start());
@@ -410,7 +410,7 @@ test("time travel: the loss is accepted, the old leader comes back → its log d
   await cluster.untilLeader();
   await cluster.put("new", "history");
   await cluster.settled(leader.start());
-  const reason = /log diverges at index \d+: term 2 here, 3 there/;
+  const reason = /log diverges at index \d+: local term 2, leader's term 3/;
   await cluster.until(() => reason.test(leader.member?.timeTravel ?? ""), "the divergence");
   await recovered(cluster, leader, id);
   await cluster.untilEven();

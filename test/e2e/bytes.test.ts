@@ -122,7 +122,7 @@ describe(`bytes of a process's files, seed ${SEED}`, () => {
         if (isDown) victim.launch();
         const deaths = await untilWell(victim);
         await cluster.assertAlike();
-        const isHealed = /"care: /.test(victim.server.log);
+        const isHealed = /"integrity: /.test(victim.server.log);
         t.diagnostic(`${where}: ${deaths} ends${isHealed ? ", healed" : ""}`);
       } catch (error) {
         throw new Error(`seed ${SEED}, ${where}:\n${victim.server.tail()}`, { cause: error });

@@ -1,6 +1,5 @@
 /** Clusters of processes from outside: how they start, who may join, how members end. */
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
 import { after, describe, test } from "node:test";
 import { deriveClusterId, deriveMemberId } from "../../src/datadir/index.ts";
 import { systemDigests } from "../../src/host/index.ts";
@@ -167,18 +166,6 @@ describe("cluster of processes", () => {
     const { stdout } = await etcdctl(server, ["member", "list"]);
     assert.match(stdout, new RegExp(`^${id.toString(16)}, started, d, `, "m"));
     assert.equal(stdout.trim().split("\n").length, 4);
-  });
-
-  test("start refused: a founder whose data is gone while its cluster knows it", async () => {
-    const all = await places("a", "b", "c");
-    const servers = await Promise.all(all.map((one) => begin(one, { flags: flagsOf(one, all) })));
-    const [a] = all as [Wanted, Wanted, Wanted];
-    await servers[0]?.stop();
-    rmSync(servers[0]?.dataDirectory ?? "", { recursive: true });
-    assert.match(
-      await refusal(a, flagsOf(a, all)),
-      /member [0-9a-f]+ has already been bootstrapped/,
-    );
   });
 
   test("removed: the member ends by itself with code 0 and etcd's lines, at a restart again (PE-20)", async () => {

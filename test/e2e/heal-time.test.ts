@@ -128,7 +128,7 @@ test(`heal time: a value rots in a store of ${MEGABYTES} MB → another's store,
         `p99 ${before.toFixed(1)} ms before, ${during.toFixed(1)} ms meanwhile ` +
         `(${meanwhile.latencies.length} writes)`,
     );
-    await victim.server.says(/care: another member's store took the place/);
+    await victim.server.says(/integrity: installed a peer's store/);
     if (!IS_LIMITED) return;
     assert.ok(tookMs <= HEALED_MS_WANTED, `${tookMs} ms`);
     assert.ok(during <= SLOWER_MAX * before, `${during} ms, ${before} ms before`);

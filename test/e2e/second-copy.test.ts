@@ -22,7 +22,10 @@ test("cluster: a copy of a member that runs is started elsewhere → it ends, an
       const copy = await start("holdfast", options);
       const exit = await copy.exited;
       assert.equal(exit.code, 1);
-      assert.match(copy.tail(), new RegExp(`runs already, at ${follower.peerUrl}: .*is a copy`));
+      assert.match(
+        copy.tail(),
+        new RegExp(`is already running at ${follower.peerUrl}, from a copy`),
+      );
     } finally {
       rmSync(copied, { recursive: true, force: true });
     }

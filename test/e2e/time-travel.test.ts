@@ -38,7 +38,7 @@ describe("time travel", () => {
 
     const server = old.launch();
     const { pid } = server;
-    const found = /"this member's disk went back in time[^}]*"reason":"it[^}]*/;
+    const found = /disk rollback or WAL loss detected \([^}]*"state":"rolled-back"/;
     await poll("the finding", async () => found.test(server.log));
     await poll(
       "the return as a voter",

@@ -121,12 +121,12 @@ export class ClusterMember {
     return this.#client;
   }
 
-  /** Starts the process and returns at once. */
-  launch(): Server {
+  /** Starts the process and returns at once. `more` are flags for this start only. */
+  launch(more: readonly string[] = []): Server {
     if (this.isRunning) throw new Error(`${this.name} is running`);
     const { place } = this;
     const own = serverCommand(this.kind, { series: this.#series, root: this.#root });
-    const words = [...place.prefix, own.program, ...own.args, ...this.#flags];
+    const words = [...place.prefix, own.program, ...own.args, ...this.#flags, ...more];
     const [program = "", ...args] = words;
     const child = spawn(program, args, {
       env: cleanEnv(this.#env),

@@ -10,6 +10,7 @@ import type { Figures, Outcome } from "./outcome.ts";
 import type { Plan } from "./plan.ts";
 import { oneLine, Totals } from "./report.ts";
 import { simulate } from "./simulate.ts";
+import { simulateDiskLoss } from "./disk-loss.ts";
 
 const USAGE = `npm run sim -- [options]
   --seed N       the first seed (default 1, or the one after the last of --results)
@@ -18,6 +19,7 @@ const USAGE = `npm run sim -- [options]
   --members N    1, 3 or 5 (default: the seed chooses)
   --faults a,b   only these kinds: ${FAULT_KINDS.join(" ")}
                  (--faults none: none at all)
+  --disk-loss    instead of faults, wipe one disk, a majority or all, and follow the advice
   --trace FILE   every message, call, fault and log line of the (last) run
   --replay FILE  the run of a case that was kept, instead of seeds
   --results FILE one line for each run is added; the totals are of all its lines
@@ -35,6 +37,7 @@ function parse() {
       minutes: { type: "string", default: "1" },
       members: { type: "string" },
       faults: { type: "string" },
+      "disk-loss": { type: "boolean", default: false },
       trace: { type: "string" },
       replay: { type: "string" },
       results: { type: "string" },
@@ -147,7 +150,24 @@ async function runSeeds(flags: Flags): Promise<boolean> {
   return isClean;
 }
 
-const flags = parse();
-const isClean =
-  flags.replay === undefined ? await runSeeds(flags) : await replay(flags.replay, flags);
-process.exitCode = isClean ? 0 : 1;
+async function runDiskLoss(flags: Flags): Promise<boolean> {
+  const first = positive("seed", flags.seed ?? "1", USAGE);
+  const count = positive("runs", flags.runs, USAGE);
+  let failures = 0;
+  for (let seed = first; seed < first + count; seed += 1) {
+    const { story, failure } = await simulateDiskLoss(seed, flags.trace);
+    if (!flags.quiet || failure !== undefined) console.log(`seed ${seed}: ${story}`);
+    if (failure === undefined) continue;
+    failures += 1;
+    console.log(`  FAILED at ${Math.round(failure.atMs)} ms: ${failure.check}: ${failure.message}`);
+  }
+  console.log(`${count} runs, ${failures} failed`);
+  return failures === 0;
+}
+
+function run(flags: Flags): Promise<boolean> {
+  if (flags["disk-loss"]) return runDiskLoss(flags);
+  return flags.replay === undefined ? runSeeds(flags) : replay(flags.replay, flags);
+}
+
+process.exitCode = (await run(parse())) ? 0 : 1;

@@ -103,17 +103,19 @@ export class ClusterChanges {
     peerUrls: readonly string[],
     isLearner: boolean,
     waiter: Waiter<MembershipChange>,
-    isChecked = false,
+    isReplacement = false,
   ): void {
     const { clock, digests, learnersMax, newRequestId } = this.#options;
+    const learners = this.#members().filter((member) => member.isLearner).length;
     const plan = {
       requestId: newRequestId(),
       peerUrls,
       isLearner,
       unixSeconds: clock.wallMs() / 1000,
-      learnersMax,
+      // A replacement takes a place that the cluster already had, whatever other learners it has.
+      learnersMax: isReplacement ? Math.max(learnersMax, learners + 1) : learnersMax,
     };
-    const check = (view: ReconfigView) => (isChecked ? undefined : checkAdd(view, isLearner));
+    const check = (view: ReconfigView) => (isReplacement ? undefined : checkAdd(view, isLearner));
     this.#propose(planAdd(plan, digests), check, waiter);
   }
 

@@ -90,12 +90,12 @@ export class DiskMonitor {
     const { committed, ownMatch } = this.#options.driver;
     eventLog.note({
       kind: "slow disk",
-      found: `a write of this leader takes ${heldMs} ms and goes on`,
+      found: `a disk write on the leader has been pending for ${heldMs} ms`,
       why:
         ownMatch < committed
-          ? `the others have written up to index ${committed}, this member up to ${ownMatch}`
-          : "what clients ask for waits until the disk of its log, or of its store, has taken it",
-      done: "the leadership is handed over",
+          ? `followers have written up to index ${committed}, this member up to ${ownMatch}`
+          : "client requests are waiting for the WAL or the store",
+      done: "transferring leadership",
     });
     this.#handOver();
   }
@@ -138,10 +138,10 @@ export class DiskMonitor {
       eventLog.note({
         kind: "space",
         found: `${freeBytes} bytes are free on the disk of ${path}`,
-        why: `${reserveBytes} are kept for deletes, compactions and leases`,
+        why: `${reserveBytes} bytes are reserved for deletes, compactions and leases`,
         done: isOfOne
-          ? "the NOSPACE alarm is raised for this member alone: the others can go on without it"
-          : "the NOSPACE alarm is raised: what costs space is refused",
+          ? "the NOSPACE alarm is raised for this member only; a quorum of the others has space"
+          : "the NOSPACE alarm is raised: writes that need space are rejected",
       });
     }
     alarms.noRoom(isOfOne);
@@ -169,8 +169,8 @@ export class DiskMonitor {
     this.#startClearing(isOurs);
     eventLog.note({
       kind: "room",
-      found: "there is room on the disk again",
-      why: "it is half as much again as what is kept",
+      found: "the disk has free space again",
+      why: "free space is at least 1.5 times the reserve",
       done: isOurs
         ? "the NOSPACE alarm is cleared"
         : "the NOSPACE alarm stays: the quota is used up",

@@ -53,6 +53,7 @@ export class MemberRepair {
   readonly #scrubber: Scrubber;
   readonly #disk: DiskMonitor;
   #savedMembers: readonly ClusterMember[] | undefined;
+  #savedIncarnation: string | undefined;
   #isSavingMembers = false;
   #saveAtMs = Number.NEGATIVE_INFINITY;
 
@@ -133,8 +134,8 @@ export class MemberRepair {
     eventLog.note({
       kind: "damage",
       found: error.message,
-      why: "what stands in the log is not what was written",
-      done: "the log goes on in a new segment; the old ones go when the store has all of them",
+      why: "the WAL is corrupt",
+      done: "starting a new WAL segment; the old ones are purged once the store covers them",
     });
     try {
       await releaser.forsake();
@@ -156,8 +157,11 @@ export class MemberRepair {
   #saveMembers(nowMs: number): void {
     const { state, savePeers, logger } = this.#options;
     const members = state.current.machine.members();
-    if (members === this.#savedMembers || members.length === 0 || this.#isSavingMembers) return;
+    const { incarnation } = state.current.machine;
+    const isSaved = members === this.#savedMembers && incarnation === this.#savedIncarnation;
+    if (isSaved || members.length === 0 || this.#isSavingMembers) return;
     this.#savedMembers = members;
+    this.#savedIncarnation = incarnation;
     this.#isSavingMembers = true;
     const settled = (): void => {
       this.#isSavingMembers = false;

@@ -25,7 +25,7 @@ test("replacements: what the leader before began is applied meanwhile → a lear
     driver: { isLeader: true },
     state: { current: { alarmSet: { list: () => alarms }, machine: { members: () => members } } },
     network: { connectedSinceMs: () => 0 },
-    settings: { learnersMax: 1, electionTimeoutMs: 1_000 },
+    settings: { electionTimeoutMs: 1_000 },
     logger: { warn: () => undefined },
     detector: { silentMs: () => Number.POSITIVE_INFINITY },
     barrier: { readIndex: (waiter: Waiter<void>) => waiter.done() },
@@ -78,5 +78,5 @@ test("replacements: who asks is a copy, and the member is heard → nobody is re
     barrier: { readIndex: (waiter: Waiter<void>) => waiter.done() },
   } as unknown as ReplacementsOptions);
   const answer = replacements.replace({ id: 3n, peerUrls: [URL], isLearner: false });
-  await assert.rejects(answer, /member 3 runs elsewhere, and is well; stop this process/);
+  await assert.rejects(answer, /member 3 runs elsewhere and is healthy/);
 });

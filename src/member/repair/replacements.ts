@@ -21,6 +21,9 @@ import { quorumSize } from "../../base/index.ts";
 import { NONE } from "../../raft/index.ts";
 import type { ClusterMember, MembershipChange } from "../types.ts";
 
+/** In the refusal that a second process of a healthy member gets, which looks for these words. */
+export const RUNS_ELSEWHERE = "runs elsewhere";
+
 export interface ReplacementsOptions {
   readonly id: bigint;
   readonly state: CurrentState<"alarmSet" | "machine">;
@@ -31,7 +34,7 @@ export interface ReplacementsOptions {
   readonly detector: { silentMs(id: bigint): number };
   readonly barrier: Pick<ReadBarrier, "readIndex">;
   readonly proposer: Pick<Proposer, "propose">;
-  readonly settings: Pick<MemberSettings, "electionTimeoutMs" | "learnersMax">;
+  readonly settings: Pick<MemberSettings, "electionTimeoutMs">;
   readonly logger: Logger;
 }
 
@@ -77,7 +80,7 @@ export class Replacements {
     if (row === undefined && !isMarked) throw errors.MemberNotFound;
     if (row !== undefined) {
       this.#check(row);
-      logger.warn("a member lost what it had promised; a learner takes its place", {
+      logger.warn("replacing a member that lost acknowledged state with a learner", {
         "member-id": formatId(lost.id),
         "member-peer-urls": row.peerUrls,
       });
@@ -97,21 +100,16 @@ export class Replacements {
   /** It is removed only if the others can go on without it, and take the new one. */
   #check(row: ClusterMember): void {
     const { id: self, network, detector, settings } = this.#options;
-    const { learnersMax, electionTimeoutMs } = settings;
+    const { electionTimeoutMs } = settings;
     // Who asks is a copy of its data then, started a second time: nothing was lost.
     if (detector.silentMs(row.id) < electionTimeoutMs) {
-      throw new Error(
-        `member ${formatId(row.id)} runs elsewhere, and is well; stop this process, and remove the ` +
-          "copy of its data",
-      );
+      throw new Error(`member ${formatId(row.id)} ${RUNS_ELSEWHERE} and is healthy`);
     }
     const voters = this.#members().filter(({ isLearner }) => !isLearner);
     const others = voters.filter(
       ({ id }) => id !== row.id && (id === self || network.connectedSinceMs(id) !== undefined),
     );
     if (others.length < quorumSize(voters.length)) throw errors.Unhealthy;
-    const learners = this.#members().filter(({ id, isLearner }) => isLearner && id !== row.id);
-    if (learners.length >= learnersMax) throw errors.TooManyLearners;
   }
 
   /** A learner, which becomes what the lost one was. */

@@ -25,7 +25,6 @@ async function setUp({
   const paths = await openDataDirectory(disk, "/data");
   const told: string[] = [];
   const sent: number[] = [];
-  const errorsLogged: string[] = [];
   const nothing = (): void => undefined;
   const raft = { term: 1, vote: 1n, lastTerm: 1, lastIndex: 5, committed: 5, applied: 5 };
   const keeper = new RollbackRecovery({
@@ -33,10 +32,10 @@ async function setUp({
     clusterId: 9n,
     boot: { paths, stored: { epoch: 2, nonce: 7, base: 0 }, floors: [], rejoin: undefined },
     knownPeers,
-    settings: { rollbackProtection: "detect", heartbeatMs: 100 },
+    settings: { rollbackProtection: "detect", heartbeatMs: 100, electionTimeoutMs: 1_000 },
     disk,
     clock,
-    logger: { warn: nothing, error: (text: string) => void errorsLogged.push(text) },
+    logger: { warn: nothing, error: nothing },
     eventLog: { note: nothing },
     driver: { ...raft, forgetPromises: nothing },
     cluster: { changes: { confState: { ...emptyConfState(), voters } } },
@@ -57,7 +56,7 @@ async function setUp({
     for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     return told.splice(0);
   };
-  return { keeper, disk, sent, errorsLogged, tick };
+  return { keeper, disk, sent, tick };
 }
 
 // What it had to write down before it may ask did not fit on the disk, and it never tried again.
@@ -115,11 +114,11 @@ test("life keeper: a peer greets twice while its new life is on its way to the d
  * All were put back from copies of different moments: it was said to wait for the others, and later
  * to start the one with the newest data with the flag. Nobody may be able to accuse that one.
  */
-test("life keeper: the others answer, and nobody leads for long → the log says how to begin again", async () => {
-  const { keeper, tick, errorsLogged } = await setUp({ voters: [2n, 3n] });
+test("life keeper: the others answer, and nobody leads for long → the replacement is reported as blocked", async () => {
+  const { keeper, tick } = await setUp({ voters: [2n, 3n] });
   keeper.detector.prove("it acknowledged index 9, and its log ends at 5");
-  for (let count = 0; count < 45; count += 1) await tick();
-  const [first, ...later] = errorsLogged.filter((line) => line.includes("waits to be replaced"));
-  assert.match(first ?? "", /takes a quorum of the others/);
-  assert.match(later.at(-1) ?? "", /nobody can lead.*of those that say this.*--accept-rollback/);
+  for (let count = 0; count < 4; count += 1) await tick();
+  assert.equal(keeper.blockage, undefined);
+  for (let count = 0; count < 8; count += 1) await tick();
+  assert.equal(keeper.blockage, "no-quorum");
 });

@@ -12,6 +12,7 @@ import {
   type RollbackDetectorView,
 } from "../../integrity/index.ts";
 import {
+  asideLabel,
   formatId,
   bootEpochPaths,
   type Rejoin,
@@ -40,6 +41,12 @@ import type { Proposer } from "../replication/proposer.ts";
 import type { MemberSettings } from "../settings.ts";
 import { promised } from "../waiter.ts";
 import type { MembershipChange } from "../types.ts";
+import { RUNS_ELSEWHERE } from "./replacements.ts";
+
+/** `StoredBootEpoch.lost` of a member that has served before and started without any data. */
+export const EMPTY_DATA_DIRECTORY = "its data directory was empty";
+/** A replacement that takes longer than this many election timeouts is reported as blocked. */
+const BLOCKED_TIMEOUTS = 4;
 
 /** What a start found, and decided. */
 export interface BootState {
@@ -80,13 +87,16 @@ export class RollbackRecovery {
   #savedAtMs: number;
   #saving: Promise<boolean> = Promise.resolve(true);
   #askedAtMs = Number.NEGATIVE_INFINITY;
-  #toldAtMs: number;
+  readonly #startedAtMs: number;
   #isAsking = false;
-  /** All others answer, and have no leader: longer than an election takes. */
-  #leaderlessSinceMs: number | undefined;
+  /** Since when this member has asked in vain to be replaced. */
+  #refusedSinceMs: number | undefined;
+  /** Why the others refused its last request, except for not being the leader. */
+  refusals: readonly string[] = [];
   /** The next start would know of the quarantine. */
   #isMarked = false;
   #isReplaced = false;
+  #isUnknownToLeader = false;
   #rejoin: Rejoin | undefined;
   /** What the witness knows. */
   #witnessed: Watermark | undefined;
@@ -101,7 +111,7 @@ export class RollbackRecovery {
     this.#rejoin = boot.rejoin;
     this.#nowMs = clock.monotonicMs();
     this.#savedAtMs = this.#nowMs;
-    this.#toldAtMs = this.#nowMs;
+    this.#startedAtMs = this.#nowMs;
     this.#witnessedAtMs = Number.NEGATIVE_INFINITY;
     this.detector = new RollbackDetector({
       id,
@@ -129,6 +139,27 @@ export class RollbackRecovery {
 
   get quarantine(): string | undefined {
     return this.detector.quarantine;
+  }
+
+  get isBeingReplaced(): boolean {
+    return this.quarantine !== undefined && !this.#isUnknownToLeader;
+  }
+
+  get wasEmpty(): boolean {
+    return this.quarantine === EMPTY_DATA_DIRECTORY;
+  }
+
+  /** Why the replacement makes no progress; undefined while it may still come by itself. */
+  get blockage(): "no-quorum" | "duplicate" | undefined {
+    const waitedMs = this.#nowMs - (this.#refusedSinceMs ?? this.#nowMs);
+    if (waitedMs < BLOCKED_TIMEOUTS * this.#options.settings.electionTimeoutMs) return undefined;
+    return this.refusals.some((text) => text.includes(RUNS_ELSEWHERE)) ? "duplicate" : "no-quorum";
+  }
+
+  /** The voters that `strict` protection has long been waiting for; undefined if it is not. */
+  get awaited(): readonly bigint[] | undefined {
+    const isLong = this.#nowMs - this.#startedAtMs >= BLOCKED_REPEAT_MS;
+    return isLong && this.detector.isSuspect ? this.detector.missing : undefined;
   }
 
   #view(): RollbackDetectorView {
@@ -173,7 +204,7 @@ export class RollbackRecovery {
     } catch (error) {
       floors.isDirty = true;
       const text = (error as Error).message;
-      this.#options.logger.warn("cannot note what the others promised", { error: text });
+      this.#options.logger.warn("cannot write the peer watermark file", { error: text });
       return false;
     }
   }
@@ -196,7 +227,7 @@ export class RollbackRecovery {
     writeWatermarks(disk, path, [this.#witnessed])
       .catch((error: Error) => {
         this.#witnessed = undefined;
-        logger.warn("cannot write the witness", { path, error: error.message });
+        logger.warn("cannot write the rollback witness file", { path, error: error.message });
       })
       .finally(() => {
         this.#isWitnessing = false;
@@ -209,25 +240,22 @@ export class RollbackRecovery {
   evidence(evidence: Evidence): void {
     if (evidence.kind === "commitBeyondLog") {
       const { commit, lastIndex } = evidence;
-      this.detector.prove(`index ${commit} is committed here, and its log ends at ${lastIndex}`);
+      this.detector.prove(`index ${commit} is committed, but its log ends at ${lastIndex}`);
     } else if (evidence.kind === "conflictBelowCommit") {
       const { index, term, ownTerm } = evidence;
-      this.detector.prove(`log diverges at index ${index}: term ${ownTerm} here, ${term} there`);
+      this.detector.prove(
+        `log diverges at index ${index}: local term ${ownTerm}, leader's term ${term}`,
+      );
     }
   }
 
   #proven(why: string): void {
-    const { logger, boot } = this.#options;
-    logger.error(
-      "this member's disk went back in time: it takes part in nothing until it is replaced",
-      { reason: why },
-    );
-    if (boot.stored.lost === undefined) {
+    if (this.#options.boot.stored.lost === undefined) {
       this.#options.eventLog.note({
         kind: "time travel",
         found: why,
-        why: "no disk that kept all that was written to it shows this",
-        done: "the member takes part in nothing, and asks the others to be replaced",
+        why: "the disk lacks state that this member had acknowledged",
+        done: "disk rollback detected; leaving Raft and asking the leader to replace this member",
       });
     }
     if (!this.#isAsking) this.#run(this.#mark(why));
@@ -250,7 +278,6 @@ export class RollbackRecovery {
     const isDue =
       nowMs - this.#witnessedAtMs >= WATERMARKS_SAVE_MS && this.quarantine === undefined;
     if (witness !== undefined && isDue && !this.#isClosed) this.#witness(witness.path);
-    if (this.detector.isSuspect) this.#tellWaiting();
     if (floors.isDirty && nowMs - this.#savedAtMs >= WATERMARKS_SAVE_MS) void this.#save();
     if (nowMs - this.#askedAtMs < REPLACE_RETRY_MS || this.#isAsking || this.#isClosed) return;
     this.#askedAtMs = nowMs;
@@ -269,7 +296,7 @@ export class RollbackRecovery {
     const { logger } = this.#options;
     work
       .catch((error: Error) => {
-        logger.warn("the way back to the cluster is interrupted", { error: error.message });
+        logger.warn("cannot rejoin the cluster yet; retrying", { error: error.message });
       })
       .finally(() => {
         this.#isAsking = false;
@@ -285,7 +312,7 @@ export class RollbackRecovery {
     const rows = [...state.current.machine.members(), ...knownPeers];
     const { peerUrls = [], isLearner = false } = rows.find((row) => row.id === id) ?? {};
     const refusals: string[] = [];
-    let leaderless = 0;
+    let isBusy = false;
     // A copy from before it was told of any member has nobody but in that file.
     const asked = new Set([...this.#others(), ...knownPeers].map((other) => other.id));
     asked.delete(id);
@@ -295,56 +322,32 @@ export class RollbackRecovery {
         if (this.#isClosed) return;
         if (members !== undefined) return await this.#replaced(members);
       } catch (error) {
-        if (error === errors.MemberNotFound) return onRemoved();
-        if (error === errors.NotLeader) leaderless += 1;
-        else refusals.push((error as Error).message);
+        if (error === errors.MemberNotFound) {
+          this.#isUnknownToLeader = true;
+          return onRemoved();
+        }
+        if (error !== errors.NotLeader) refusals.push((error as Error).message);
+        isBusy ||= (error as Error).message.includes(errors.TooManyRequests.message);
       }
     }
-    if (leaderless === 0 || leaderless < asked.size) this.#leaderlessSinceMs = undefined;
-    else this.#leaderlessSinceMs ??= this.#nowMs;
-    this.#tellBlocked(refusals);
-  }
-
-  #tellWaiting(): void {
-    if (this.#nowMs - this.#toldAtMs < BLOCKED_REPEAT_MS) return;
-    this.#toldAtMs = this.#nowMs;
-    this.#options.logger.warn(
-      "this member does not stand for election before it was compared with more of the others, " +
-        "and has all that they had (--rollback-protection=strict); if they are gone for good and " +
-        "nobody leads, start it once with detect",
-      { missing: this.detector.missing.map(formatId) },
-    );
-  }
-
-  #tellBlocked(refusals: readonly string[]): void {
-    if (this.#nowMs - this.#toldAtMs < BLOCKED_REPEAT_MS) return;
-    this.#toldAtMs = this.#nowMs;
-    this.#options.logger.error(
-      this.#nowMs - (this.#leaderlessSinceMs ?? this.#nowMs) >= BLOCKED_REPEAT_MS
-        ? "this member waits to be replaced, and of the others, which answer, nobody can lead: too " +
-            "many went back in time; of those that say this, start the one with the newest data " +
-            "once with --accept-rollback, and what it lost is lost"
-        : "this member waits to be replaced, which takes a quorum of the others; if they never " +
-            "come back, --accept-rollback lets it go on with what it has, and what it lost is lost",
-      { reason: this.quarantine, refusals },
-    );
+    this.refusals = refusals;
+    this.#refusedSinceMs = isBusy ? undefined : (this.#refusedSinceMs ?? this.#nowMs);
   }
 
   async #replaced(members: readonly PeerMember[]): Promise<void> {
     const { id: oldId, clusterId, disk, clock, boot, logger, onReplaced } = this.#options;
     const [added] = members;
-    if (added === undefined) throw new Error("the answer names no member");
-    const time = new Date(clock.wallMs()).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+    if (added === undefined) throw new Error("the response lists no member");
     await writeRejoin(disk, boot.paths.root, {
       stage: "moving",
-      label: `${time}-time-travel`,
+      label: asideLabel(clock.wallMs(), this.wasEmpty ? "empty" : "time-travel"),
       clusterId,
       oldId,
       id: added.id,
       members,
     });
     this.#isReplaced = true;
-    logger.warn("this member comes back with an empty store, under another id", {
+    logger.warn("moving the data aside and rejoining under a new member id", {
       "old-member-id": formatId(oldId),
       "member-id": formatId(added.id),
     });
@@ -353,7 +356,7 @@ export class RollbackRecovery {
 
   /** As what it was, without the alarm, and then without the note. */
   async #comeBack(rejoin: Rejoin): Promise<void> {
-    const { id, cluster, state, proposer, disk, boot, logger } = this.#options;
+    const { id, cluster, state, proposer, disk, boot } = this.#options;
     const { changes, leadership } = cluster;
     if (leadership.leader === NONE) return;
     const isLearner = changes.confState.learners.includes(id);
@@ -377,18 +380,15 @@ export class RollbackRecovery {
     }
     await removeRejoin(disk, boot.paths.root);
     this.#rejoin = undefined;
-    this.#options.eventLog.note({
-      kind: "time travel",
-      found: `member ${formatId(rejoin.oldId)} had lost what it had promised`,
-      why: "it has the state of the others, and caught up with their log",
-      done:
-        `it ${isLearner ? "is a learner" : "votes"} again, as ${formatId(id)}; ` +
-        "its old data is beside the new",
-    });
-    logger.info(`this member is back as a ${isLearner ? "learner" : "voter"}`, {
-      "old-member-id": formatId(rejoin.oldId),
-      "member-id": formatId(id),
-    });
+    this.#options.eventLog.note(
+      {
+        kind: "time travel",
+        found: `member ${formatId(rejoin.oldId)} had lost its data or left another incarnation`,
+        why: "it has caught up with the leader",
+        done: `rejoined as ${isLearner ? "learner" : "voter"} ${formatId(id)}; any old data is in member.quarantine-*`,
+      },
+      "info",
+    );
   }
 
   async close(): Promise<void> {

@@ -18,6 +18,7 @@ import {
 import type { AppliedPoint } from "../../backend/index.ts";
 import { formatId } from "../../datadir/index.ts";
 import type { Disk, Logger, Timers } from "../../io/index.ts";
+import { AlarmType } from "../../wire/index.ts";
 import type { AlarmRaiser } from "../state/alarm-raiser.ts";
 import type { AppliedLog } from "../log/applied-log.ts";
 import type { ClusterService } from "../cluster/cluster-service.ts";
@@ -27,7 +28,7 @@ import type { CurrentState } from "../state/state-ref.ts";
 
 const POLL_MS = 20;
 /** So often within a day another store helps; after that what is wrong is not the data. */
-const REPLACED_MAX = 3;
+export const REPAIRS_PER_DAY_MAX = 3;
 const DAY_MS = 24 * 3_600_000;
 /** Of what is written down about states that differ. */
 const DIVERGENCE_ENTRIES_MAX = 1_000;
@@ -38,7 +39,7 @@ export interface StateRepairOptions {
   readonly state: CurrentState;
   readonly driver: Driver;
   readonly cluster: Pick<ClusterService, "changes" | "voters">;
-  readonly alarms: Pick<AlarmRaiser, "corrupt" | "healed" | "repeat">;
+  readonly alarms: Pick<AlarmRaiser, "allAgree" | "corrupt" | "healed" | "repeat">;
   /** A store is being put in the place of this one. */
   readonly isInstalling: () => boolean;
   /** Sends this member's store to another one. */
@@ -74,6 +75,12 @@ export class StateRepair {
       quarantined: () => state.current.alarmSet.scoped,
       needsStore: (other) => driver.progressOf(other)?.state === "snapshot",
       raise: (member) => alarms.corrupt(member),
+      isAllStopped: () =>
+        state.current.alarmSet.isCorrupt &&
+        state.current.alarmSet
+          .list()
+          .some((row) => row.memberId === 0n && row.alarm === AlarmType.CORRUPT),
+      resume: () => alarms.allAgree(),
       handOver: (to) => this.#handOver(to),
       resync,
       note: (event) => eventLog.note(event),
@@ -88,12 +95,12 @@ export class StateRepair {
 
   /** It would take another member's store now. */
   get wantsStore(): boolean {
-    return this.isApplyHeld && !this.#isHardware;
+    return this.isApplyHeld && !this.hasGivenUp;
   }
 
   /** Its store was replaced again and again: the machine is at fault, and a person is wanted. */
-  get #isHardware(): boolean {
-    return this.#options.eventLog.recent("replaced", DAY_MS) >= REPLACED_MAX;
+  get hasGivenUp(): boolean {
+    return this.#options.eventLog.recent("replaced", DAY_MS) >= REPAIRS_PER_DAY_MAX;
   }
 
   /** Nothing is applied to a state that is going to be replaced. */
@@ -109,8 +116,8 @@ export class StateRepair {
     this.#options.eventLog.note({
       kind: "damage",
       found: error.message,
-      why: "what stands in the store is not what was written",
-      done: "this member asks for another one's store",
+      why: "the store is corrupt",
+      done: "requesting a peer's store",
     });
   }
 
@@ -155,22 +162,22 @@ export class StateRepair {
     this.#repeatAtMs = isInTrouble ? nowMs + delayMs : undefined;
     if (isInTrouble) {
       const why = this.#isDivergent
-        ? "a majority of the members has another state"
-        : "its store is damaged or lost";
+        ? "its state differs from the majority's"
+        : "its store is corrupt or missing";
       eventLog.note({
         kind: "quarantined",
         found,
         why,
-        done: "this member serves no client until it has another one's store; it goes on voting",
+        done: "quarantined: serving no clients until a peer's store is installed; still voting",
       });
-      if (this.#isHardware) this.#tellHardware();
+      if (this.hasGivenUp) this.#tellHardware();
       return;
     }
     eventLog.note({
       kind: "healed",
       found,
-      why: "it has another member's store, and no alarm",
-      done: "this member serves clients again",
+      why: "a peer's store is installed and the alarm is cleared",
+      done: "repair complete; serving clients again",
     });
     // Entries may have come that were held.
     driver.storeCaughtUp();
@@ -179,10 +186,10 @@ export class StateRepair {
   #tellHardware(): void {
     this.#options.eventLog.note({
       kind: "hardware",
-      found: `its store was replaced ${REPLACED_MAX} times within a day`,
-      why: "data that rots again at once is a matter of memory, disk or controller",
+      found: `its store was replaced ${REPAIRS_PER_DAY_MAX} times within a day`,
+      why: "repeated corruption points to faulty memory, disk or controller",
       done:
-        "this member stays out; move it to another machine: " +
+        "staying in quarantine; move this member to another machine: " +
         `holdfast ctl member replace ${formatId(this.#options.id)}`,
     });
   }
@@ -218,10 +225,10 @@ export class StateRepair {
         entries,
         effects,
       });
-      logger.info("what the entries did here is written down", { path });
+      logger.info("wrote a divergence report", { path });
     } catch (error) {
       const text = error instanceof Error ? error.message : String(error);
-      logger.warn("cannot write down what the entries did here", { error: text });
+      logger.warn("cannot write the divergence report", { error: text });
     }
   }
 
@@ -235,7 +242,7 @@ export class StateRepair {
     if (await this.#within(ATTEST_WAIT_MS, () => consistency.isAttested(index, to))) return;
     const { isCorrupt } = this.#options.state.current.alarmSet;
     if (!consistency.isDoubted && (!isCorrupt || consistency.isUncontested(index, to))) return;
-    throw new Error(`the others have another state than this member's at index ${index}`);
+    throw new Error(`peers report a different state digest at index ${index}`);
   }
 
   /** Settles when the log here reaches `point`, so that a store of it can be gone on from. */
@@ -243,7 +250,9 @@ export class StateRepair {
     const { driver } = this.#options;
     const isThere = (): boolean => Math.min(driver.committed, driver.durableIndex) >= index;
     if (await this.#within(RESYNC_WAIT_MS, isThere)) return;
-    throw new Error(`the log reaches index ${driver.committed}, the store ${index}`);
+    throw new Error(
+      `the received store is at index ${index}, but the log only at ${driver.committed}`,
+    );
   }
 
   /** Whether `isSo` became true in that time. */
@@ -263,15 +272,13 @@ export class StateRepair {
 
   /** Another store took the place of this member's. */
   storeReplaced(): void {
-    const staysOut = this.#isInTrouble && this.#isHardware;
+    const staysOut = this.#isInTrouble && this.hasGivenUp;
     if (this.#isInTrouble) {
       this.#options.eventLog.note({
         kind: "replaced",
-        found: `its store is of index ${this.#options.state.current.backend.applied.index}`,
-        why: "this member's own was damaged, lost, or not the majority's",
-        done:
-          "another member's store took the place of this one's, which is kept beside it " +
-          "(store.damaged-*)",
+        found: `the new store is at index ${this.#options.state.current.backend.applied.index}`,
+        why: "the old store was corrupt, missing or divergent",
+        done: "installed a peer's store; the old one is kept as store.damaged-*",
       });
     }
     this.consistency.storeReplaced();

@@ -51,8 +51,8 @@ export async function abandonLog(options: AbandonLogOptions, cause: Error): Prom
   eventLog.note({
     kind: "damage",
     found: lost,
-    why: "without its log this member does not know what it promised",
-    done: "store and log are set aside; it asks the others to take it back under another id",
+    why: "without its WAL, this member's votes and acknowledgements are unknown",
+    done: "moving store and WAL aside, and asking the leader to replace this member",
   });
   if (await disk.exists(paths.store)) await setStoreAside(disk, paths);
   await setLogAside(disk, paths);

@@ -37,7 +37,7 @@ export async function beginLog(options: BeginLogOptions): Promise<void> {
     founding === undefined ? walOptions : { ...walOptions, founding };
   const wal = await createWal(disk, walDirectory, metadata, withFounding);
   await wal.close();
-  logger.info(beginning.kind === "join" ? "joining a cluster" : "founding a cluster", {
+  logger.info(beginning.kind === "join" ? "joining a cluster" : "bootstrapping a new cluster", {
     "local-member-id": formatId(metadata.nodeId),
     "cluster-id": formatId(metadata.clusterId),
   });
@@ -58,7 +58,7 @@ function found(
   const own = records.find((record) => record.name === name);
   if (own === undefined) {
     throw new DataDirectoryError(
-      `no founding member is called ${name}; name it in --initial-cluster`,
+      `member ${name} is not listed in --initial-cluster; add it there, or correct --name`,
     );
   }
   records.sort((a, b) => (a.id < b.id ? -1 : 1));

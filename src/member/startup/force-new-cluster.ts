@@ -36,11 +36,14 @@ export async function forceNewCluster(
   await wal.append(appended, hardState);
   const { terms } = found;
   for (const { index, term } of appended) terms.append(index, term);
-  logger.warn("forced a new cluster: every other member is removed", {
-    "local-member-id": formatId(id),
-    "commit-index": hardState.commit,
-    "dropped-entries": found.entries.length - kept.length,
-  });
+  logger.warn(
+    "forced a new cluster: all other members were removed; remove --force-new-cluster before the next start",
+    {
+      "local-member-id": formatId(id),
+      "commit-index": hardState.commit,
+      "dropped-entries": found.entries.length - kept.length,
+    },
+  );
   const isReplaced = appended.length > 0;
   return { entries: isReplaced ? [...kept, ...appended] : found.entries, hardState, terms };
 }

@@ -148,7 +148,7 @@ test("log found: a torn end → told, cut, and written on (WL-06)", async () => 
   await file.sync();
   const found = await recover(disk, { index: 2, term: 1 });
   assert.deepEqual(found.entries, run(3, 9));
-  assert.match(found.warnings[0]?.text ?? "", /cut the torn end of the log/);
+  assert.match(found.warnings[0]?.text ?? "", /truncated a torn write at the end of the WAL/);
   const again = await found.resume(walOptions);
   await again.append(run(9, 12), state(8));
   await again.close();
@@ -165,7 +165,7 @@ test("log found: store and log of different moments → refused by name (DB-02)"
   await wal.close();
   const refused = (text: RegExp): object => ({ name: "DataDirectoryError", message: text });
   await assert.rejects(recover(disk, EMPTY), refused(/the store is missing or empty/));
-  await assert.rejects(recover(disk, { index: 9, term: 1 }), refused(/stands at index 9/));
+  await assert.rejects(recover(disk, { index: 9, term: 1 }), refused(/is at index 9/));
   await assert.rejects(recover(disk, { index: 501, term: 1 }), refused(/ends at index 500/));
   await assert.rejects(recover(disk, { index: 470, term: 3 }), /term 1 .*wanted term 3/);
 });

@@ -59,12 +59,12 @@ export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogF
   }
   const { metadata, hardState, tail } = reader;
   if (metadata === undefined) {
-    throw new DataDirectoryError(`the log in ${walDirectory} does not say whose it is`);
+    throw new DataDirectoryError(`the WAL in ${walDirectory} has no member metadata`);
   }
   checkReach(reader, walDirectory);
   const torn = tail?.torn;
   if (torn !== undefined) {
-    logger.warn("cut the torn end of the log; what it held was never acknowledged", {
+    logger.warn("truncated a torn write at the end of the WAL; it was never acknowledged", {
       path: tail?.segments.at(-1)?.path,
       ...torn,
     });
@@ -79,7 +79,7 @@ export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogF
       const wal = await resumeWal(reader, walOptions);
       const cut = torn === undefined ? undefined : tail?.segments.at(-1);
       if (cut !== undefined && !(await disk.exists(brokenPath(cut.path)))) {
-        logger.warn("no room for a copy of the log's torn end: it is gone", { path: cut.path });
+        logger.warn("no space to keep a copy of the torn WAL tail", { path: cut.path });
       }
       return wal;
     },
@@ -104,10 +104,10 @@ export async function checkStartMode(
   const gap =
     storeIndex === 0
       ? "the store is missing or empty"
-      : `the store stands at index ${storeIndex}: it, or the log, is not the newest`;
+      : `the store is at index ${storeIndex} and is older than the WAL`;
   throw new StoreBehindLog(
-    `${gap}; the log in ${walDirectory} is there, but begins at index ${firstIndex} and counts on ` +
-      "the store for what came before; put the store back, or a copy of the whole data directory",
+    `${gap}; the WAL in ${walDirectory} begins at index ${firstIndex}, and earlier entries exist ` +
+      "only in the store; put back the matching store, or a copy of the whole data directory",
   );
 }
 
@@ -115,8 +115,8 @@ export async function checkStartMode(
 function checkReach(reader: WalReader, walDirectory: string): void {
   if (reader.lastIndex >= reader.from.index) return;
   throw new LogLost(
-    `the log in ${walDirectory} ends at index ${reader.lastIndex}, the store holds index ` +
-      `${reader.from.index}: the log was lost or put back from an older copy; put back log and ` +
-      "store of the same moment",
+    `the WAL in ${walDirectory} ends at index ${reader.lastIndex}, but the store is at index ` +
+      `${reader.from.index}: the WAL was lost or replaced by an older copy; put back a WAL and a ` +
+      "store from the same moment",
   );
 }

@@ -21,6 +21,8 @@ import {
   type StoredBootEpoch,
   writeBootEpoch,
   writePeers,
+  writeRejoin,
+  DataDirectoryError,
 } from "../../datadir/index.ts";
 import type {
   Clock,
@@ -39,7 +41,7 @@ import type { StartMode } from "./start-mode.ts";
 import { abandonLog, checkLost, isLogLost, LogLost, knownLoss } from "./abandon-log.ts";
 import { beginLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
-import type { BootState } from "../repair/rollback-recovery.ts";
+import { type BootState, EMPTY_DATA_DIRECTORY } from "../repair/rollback-recovery.ts";
 import { LocalStore } from "../state/local-store.ts";
 import { type OpenedStore, openStore } from "./open-store.ts";
 import { readRaftLog, StoreBehindLog } from "./log-recovery.ts";
@@ -48,6 +50,9 @@ import { MemberParts } from "../parts.ts";
 import type { MemberSettings } from "../settings.ts";
 import type { SnapshotsOptions } from "../snapshot/snapshots.ts";
 import type { AuthSettings } from "../auth/auth-service.ts";
+import { type Discovery, rejoinNote } from "./discovery.ts";
+import { refuseForceBesideLeader } from "./force-check.ts";
+import { planJoinIncarnation } from "./join-incarnation.ts";
 
 export interface OpenMemberOptions {
   readonly dataDirectory: string;
@@ -57,6 +62,10 @@ export interface OpenMemberOptions {
   /** Asked when there is no log yet, and only then. */
   readonly beginning: () => Promise<StartMode>;
   readonly clusterToken: string;
+  /** Asks peers about their cluster before this member is part of it. Missing: none is asked. */
+  readonly discovery?: Discovery;
+  /** Unless the data is of this incarnation, it is moved aside, and the member joins that one. */
+  readonly joinIncarnation?: string | undefined;
   /** The log is made to say that this member is alone, with all that was committed. */
   readonly forceNewCluster: boolean;
   /** "3.7.1": what peers are told, and what the cluster's version is decided from. */
@@ -94,6 +103,10 @@ export async function openMember(options: OpenMemberOptions): Promise<RaftMember
   try {
     return await open(options, place);
   } catch (error) {
+    if (error instanceof Rejoining) {
+      await eventLog.close();
+      return openMember(options);
+    }
     // The process ended while the segments were set aside: those that are left lead nowhere.
     const isRest = error instanceof StoreBehindLog && (await knownLoss(disk, paths)) !== undefined;
     // Who is forced to go on alone has nobody who would take it back, and who is to go on with what
@@ -104,6 +117,9 @@ export async function openMember(options: OpenMemberOptions): Promise<RaftMember
     return open(options, place);
   }
 }
+
+/** A rejoin note was written: the start begins again, and moves the data aside. */
+class Rejoining extends Error {}
 
 interface OpeningPlace {
   readonly paths: DataDirectory;
@@ -128,9 +144,11 @@ async function open(
   });
   let parts: MemberParts;
   try {
-    const boot = await beginBootEpoch(options, { paths, rejoin });
-    const knownPeers = await begin(options, opened, boot);
-    const place = { ...opened, paths, knownPeers, inbox, eventLog, boot };
+    const incarnation = await followOperator(options, opened, { paths, rejoin });
+    const mode = await chooseStartMode(options, opened, { paths, rejoin });
+    const boot = await beginBootEpoch(options, { paths, rejoin }, mode);
+    const knownPeers = await begin(options, opened, paths, mode);
+    const place = { ...opened, paths, knownPeers, incarnation, inbox, eventLog, boot };
     parts = await recover(options, place);
   } catch (error) {
     await opened.local.close(true);
@@ -139,31 +157,78 @@ async function open(
   return new RaftMember(parts, { name: options.name, clientUrls: [...options.clientUrls] });
 }
 
-/** Makes the log of a member that has none; the members that a joiner was told of. */
+/**
+ * Acts on --force-new-cluster and --join-incarnation, which both depend on what the peers say.
+ * Returns the incarnation of the data, which peers.json remembers when the store is lost.
+ */
+async function followOperator(
+  options: OpenMemberOptions,
+  { local: { machine, backend } }: OpenedStore,
+  { paths, rejoin }: Pick<BootState, "paths" | "rejoin">,
+): Promise<string | undefined> {
+  const { disk, discovery, settings, logger, joinIncarnation: wanted } = options;
+  const known = await readPeers(disk, paths);
+  const own = machine.incarnation ?? known?.incarnation;
+  if (discovery === undefined) return own;
+  const knownMembers = [...machine.members(), ...(known?.members ?? [])];
+  const asking = { ...options, discovery, knownMembers };
+  if (options.forceNewCluster) {
+    const { electionTimeoutMs } = settings;
+    await refuseForceBesideLeader({ ...asking, electionTimeoutMs, clusterId: known?.clusterId });
+  }
+  // A member that waits to be replaced is asked again: its cluster may have lost the quorum since.
+  const isWaiting = rejoin?.recovery === "replace" && known !== undefined;
+  const isUnderway = rejoin !== undefined && own === undefined && !isWaiting;
+  if (wanted === undefined || wanted === own || isUnderway) return own;
+  const hasData = backend.applied.index > 0 || own !== undefined;
+  const note = await planJoinIncarnation({ ...asking, wanted, own, hasData });
+  await writeRejoin(disk, paths.root, note);
+  logger.warn("moving this member's data aside to join another incarnation", {
+    "old-incarnation": own,
+    incarnation: wanted,
+    path: `${paths.root}/member.quarantine-${note.label}`,
+  });
+  throw new Rejoining();
+}
+
+/** Undefined for a member that has a WAL. */
+async function chooseStartMode(
+  options: OpenMemberOptions,
+  { local: { backend } }: OpenedStore,
+  { paths, rejoin }: Pick<BootState, "paths" | "rejoin">,
+): Promise<StartMode | undefined> {
+  const { disk } = options;
+  if (await walExists(disk, paths.wal)) return undefined;
+  if (backend.applied.index > 0) {
+    throw new LogLost(
+      `the store in ${paths.store} is at index ${backend.applied.index}, but there is no WAL in ` +
+        `${paths.wal}; check --wal-dir, or put back the WAL or a copy of the whole data directory`,
+    );
+  }
+  const mode: StartMode =
+    rejoin === undefined ? await options.beginning() : { kind: "join", ...rejoin };
+  if (mode.kind === "found") return mode;
+  if (options.forceNewCluster) {
+    throw new DataDirectoryError(
+      `--force-new-cluster needs data, and ${paths.root} is empty; use it on a member that has data`,
+    );
+  }
+  // Before the WAL, so that a member with a WAL always knows where its peers are.
+  const { clusterId, id, members } = mode;
+  await writePeers(disk, paths, { clusterId, id, members });
+  return mode;
+}
+
+/** Creates the WAL of a member that has none. Returns the members known from outside the store. */
 async function begin(
   options: OpenMemberOptions,
   { local: { backend }, loss }: OpenedStore,
-  { paths, rejoin }: BootState,
+  paths: DataDirectory,
+  beginning: StartMode | undefined,
 ): Promise<readonly PeerMember[]> {
-  const { disk } = options;
-  if (await walExists(disk, paths.wal)) {
-    // Of a store that is empty, since it or the log was lost, nothing can be learnt.
+  if (beginning === undefined) {
     if (loss === undefined && backend.applied.index > 0) return [];
-    return (await readPeers(disk, paths))?.members ?? [];
-  }
-  if (backend.applied.index > 0) {
-    throw new LogLost(
-      `the store in ${paths.store} stands at index ${backend.applied.index}, but there is no log ` +
-        `in ${paths.wal}; put the log back (is --wal-dir right?), or a copy of the whole data ` +
-        "directory",
-    );
-  }
-  const beginning: StartMode =
-    rejoin === undefined ? await options.beginning() : { kind: "join", ...rejoin };
-  if (beginning.kind === "join") {
-    // Before the log: whoever finds one and no store finds the others too, also on an old copy.
-    const { clusterId, id, members } = beginning;
-    await writePeers(disk, paths, { clusterId, id, members });
+    return (await readPeers(options.disk, paths))?.members ?? [];
   }
   await beginLog({
     ...options,
@@ -183,6 +248,7 @@ interface MemberPlace extends OpenedStore {
   readonly paths: DataDirectory;
   readonly eventLog: EventLog;
   readonly knownPeers: readonly PeerMember[];
+  readonly incarnation: string | undefined;
   readonly inbox: SnapshotInbox;
   readonly boot: BootState;
 }
@@ -190,7 +256,8 @@ interface MemberPlace extends OpenedStore {
 /** Durable before a word of it is said. */
 async function beginBootEpoch(
   options: OpenMemberOptions,
-  { paths, rejoin }: Pick<BootState, "paths" | "rejoin">,
+  { paths, rejoin: found }: Pick<BootState, "paths" | "rejoin">,
+  mode: StartMode | undefined,
 ): Promise<BootState> {
   const { disk, clock, entropy, logger, acceptsRollback, forceNewCluster } = options;
   const at = bootEpochPaths(paths);
@@ -199,8 +266,15 @@ async function beginBootEpoch(
   const { life: next, isDamaged } = await nextBootEpoch(disk, at.life, { nonce, wallMs });
   if (isDamaged)
     logger.warn("cannot read the boot epoch file; starting a new epoch", { path: at.life });
-  const isForced = acceptsRollback || forceNewCluster;
-  const stored = isForced ? renewed(next, wallMs) : next;
+  const join = mode?.kind === "join" ? mode : undefined;
+  const isForced = acceptsRollback || forceNewCluster || join?.recovery === "accept-loss";
+  const epoch = isForced ? renewed(next, wallMs) : next;
+  const stored = join?.recovery === "replace" ? { ...epoch, lost: EMPTY_DATA_DIRECTORY } : epoch;
+  let rejoin = found;
+  if (rejoin === undefined && join?.replaces !== undefined) {
+    rejoin = { ...rejoinNote(join, "empty"), stage: "joining" };
+    await writeRejoin(disk, paths.root, rejoin);
+  }
   await writeBootEpoch(disk, at.life, stored);
   const floors = await readWatermarks(disk, at.floors);
   if (floors === undefined) {
@@ -269,6 +343,7 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
       eventLog,
       boot,
       knownPeers,
+      incarnation: place.incarnation,
     },
     { ...options, openStore: (backend) => openLocalStore(options, paths, backend) },
   );

@@ -64,10 +64,8 @@ export async function openStore(options: OpenStoreOptions): Promise<OpenedStore>
     eventLog.note({
       kind: "damage",
       found: cause.message,
-      why: "the store cannot be opened, or is not the one that the log counts on",
-      done:
-        `it is set aside as ${place}; the state comes from ` +
-        (isWhole ? "the log, which has all of it" : "another member"),
+      why: "the store cannot be opened, or does not match the WAL",
+      done: `moved the store to ${place}; rebuilding it from ` + (isWhole ? "the WAL" : "a peer"),
     });
     const local = await options.openStore(await openBackend(paths.store));
     return { local, loss: { cause, base: isWhole ? undefined : base } };
@@ -97,12 +95,12 @@ async function checkWhole({ disk, paths, forceNewCluster }: OpenStoreOptions): P
   if (await tellsAll(disk, paths)) return;
   const [what, way] =
     forceNewCluster === true
-      ? ["a new cluster is to be forced", "force another member"]
-      : ["a rollback is to be accepted", "without --accept-rollback the others take it back"];
+      ? ["--force-new-cluster", "use the flag on another member"]
+      : ["--accept-rollback", "start without the flag to rejoin the others"];
   throw new DataDirectoryError(
-    `${what}, and there is nothing to go on with: the store in ${paths.store} is empty, and the ` +
-      `log in ${paths.wal} has not every entry; ${way}, or put back a copy of the whole data ` +
-      "directory (what was set aside is beside them)",
+    `${what} needs data, but the store in ${paths.store} is empty and the WAL in ${paths.wal} is ` +
+      `incomplete; ${way}, or put back a copy of the whole data directory (files that were moved ` +
+      "aside are named *.damaged-*)",
   );
 }
 
@@ -121,7 +119,7 @@ async function lostBefore(
     const base = (await readSnapshots(disk, paths.wal)).findLast(({ index }) => index > 0);
     if (base === undefined || !(await hasOthers(options, base))) return undefined;
     if (await tellsAll(disk, paths)) return undefined;
-    const text = `the store is empty, and the log in ${paths.wal} counts on one of index`;
+    const text = `the store is empty, but the WAL in ${paths.wal} needs one at index`;
     return { cause: new StoreBehindLog(`${text} ${base.index}`), base };
   } catch (error) {
     if (error instanceof WalCorrupt) return undefined;

@@ -9,11 +9,16 @@ export interface BootstrapMember {
 
 export type StartMode =
   /** A new cluster: every founder is given the same list (RA-06). */
-  | { readonly kind: "found"; readonly founders: readonly BootstrapMember[] }
-  /** One that exists: as its members told it (PV-04, PV-05). `id` is this member's row. */
-  | {
-      readonly kind: "join";
-      readonly clusterId: bigint;
-      readonly id: bigint;
-      readonly members: readonly PeerMember[];
-    };
+  { readonly kind: "found"; readonly founders: readonly BootstrapMember[] } | JoinMode;
+
+/** Joining a cluster that exists, as its members describe it. `id` is this member's row. */
+export interface JoinMode {
+  readonly kind: "join";
+  readonly clusterId: bigint;
+  readonly id: bigint;
+  readonly members: readonly PeerMember[];
+  /** The row has served before; see `Rejoin.recovery`. */
+  readonly recovery?: "replace" | "accept-loss";
+  /** The row is the learner that the cluster added to replace this id. */
+  readonly replaces?: bigint;
+}

@@ -102,6 +102,13 @@ export class AlarmRaiser {
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: true });
   }
 
+  /** All voters have the same state again: clears the CORRUPT alarm for all members. */
+  allAgree(): void {
+    if (this.#isRaising(AlarmType.CORRUPT, 0n)) return;
+    this.#options.logger.info("all voters have the same state digest; clearing the CORRUPT alarm");
+    this.#propose(AlarmAction.DEACTIVATE, { memberId: 0n, alarm: AlarmType.CORRUPT });
+  }
+
   /** This member has a sound state again. */
   healed(): void {
     const { id } = this.#options;

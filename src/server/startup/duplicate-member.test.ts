@@ -36,7 +36,9 @@ test("second copy: the member answers at one of its addresses → refused, and n
   const there = await url(t, 200, "cafe");
   await assert.rejects(refuse(t, ["http://127.0.0.1:1", there]), {
     name: "DataDirectoryError",
-    message: new RegExp(`^member cafe runs already, at ${there}: /data is a copy`),
+    message: new RegExp(
+      `^member cafe is already running at ${there}, from a copy of the data in /data`,
+    ),
   });
 });
 

@@ -32,9 +32,9 @@ export async function refuseSecondCopy(options: SecondCopyOptions): Promise<void
     const id = await fetchMemberId({ http, timeoutMs: ANSWER_MS_MAX }, url).catch(() => undefined);
     if (id !== own.id) return;
     throw new DataDirectoryError(
-      `member ${formatId(own.id)} runs already, at ${url}: ${dataDirectory} is a copy of its data; ` +
-        "stop that process first if this one is to go on in its place; if not, remove the copy " +
-        "(a further member begins with an empty directory and `member add`)",
+      `member ${formatId(own.id)} is already running at ${url}, from a copy of the data in ` +
+        `${dataDirectory}; stop that process first if this one is to replace it (an additional ` +
+        "member needs `member add` and an empty data directory)",
     );
   };
   await Promise.all(own.peerUrls.filter((url) => !listening.includes(url)).map(ask));

@@ -12,7 +12,7 @@ import {
 import type { MemberSettings, OpenMemberOptions } from "../../member/index.ts";
 import { openPeers, type Peers } from "../../peer/index.ts";
 import type { Logger, PeerHandler } from "../../io/index.ts";
-import { beginCluster } from "./start-mode.ts";
+import { beginCluster, discoveryOf } from "./start-mode.ts";
 import { advertised, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
@@ -29,7 +29,11 @@ export interface MemberEnds {
 export function memberOptions(
   config: ServerConfig,
   logger: Logger,
-  ports: { readonly clients: ClientPorts; readonly peers: PeerPorts },
+  ports: {
+    readonly clients: ClientPorts;
+    readonly peers: PeerPorts;
+    readonly callers: () => readonly string[];
+  },
   ends: MemberEnds,
 ): { readonly options: Omit<OpenMemberOptions, "auth">; readonly network: { peers?: Peers } } {
   const { flags } = config;
@@ -44,11 +48,14 @@ export function memberOptions(
       beginCluster({
         config,
         http: ports.peers.http,
+        callers: ports.callers,
         digests: systemDigests,
         resolve: systemResolve,
         logger,
       }),
     clusterToken: config.clusterToken,
+    discovery: discoveryOf({ config, http: ports.peers.http, callers: ports.callers }),
+    joinIncarnation: flags["join-incarnation"] || undefined,
     forceNewCluster: flags["force-new-cluster"],
     witnessDirectory: flags["witness-dir"] || undefined,
     acceptsRollback: flags["accept-rollback"],

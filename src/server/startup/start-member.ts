@@ -48,6 +48,7 @@ import { refuseSecondCopy } from "./duplicate-member.ts";
 import { systemResolve } from "./same-urls.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import { openAuthSettings } from "./auth-settings.ts";
+import { recordEarlyCallers } from "./early-callers.ts";
 
 /** Calls under way get this long at a stop (FR-13); the whole stop stays under 5 s. */
 const DRAIN_MS = 3_000;
@@ -66,7 +67,7 @@ export class MemberRemoved extends Error {
  */
 export class MemberReplaced extends Error {
   constructor() {
-    super("the member comes back under a new id");
+    super("the member is restarting to rejoin its cluster");
     this.name = "MemberReplaced";
   }
 }
@@ -119,6 +120,7 @@ async function start(
   await restoreInitially(config, logger);
   const peerPorts = await bindPeerPorts(config, logger);
   undo.push(() => peerPorts.close());
+  const callers = recordEarlyCallers(peerPorts);
   // One that is forced to be alone speaks with nobody.
   if (!config.flags["force-new-cluster"]) {
     const { dataDirectory } = config;
@@ -132,7 +134,7 @@ async function start(
   const { options, network } = memberOptions(
     config,
     logger,
-    { clients: ports, peers: peerPorts },
+    { clients: ports, peers: peerPorts, callers },
     {
       onFatal: (error) => failure.resolve(explainFileError(error, config.dataDirectory)),
       onReplaced: () => failure.resolve(new MemberReplaced()),

@@ -82,6 +82,7 @@ function begin(
       ...more,
     },
     http: network(remotes),
+    callers: () => [],
     digests,
     resolve: async (host) => (host === "c.example" ? "10.0.0.3" : Promise.reject(new Error(host))),
     logger,

@@ -1,18 +1,27 @@
 /**
- * How a member that has no log yet comes into its cluster: as one of its founders, or by asking the
- * members of one that exists (PV-04, PV-05). Refusals are in etcd's words.
+ * How a member without a WAL enters its cluster: it rejoins a running cluster that knows its peer
+ * URLs, or else bootstraps or joins as its flags say. Errors that etcd has too use etcd's words.
  */
-import { deriveMemberId, formatId } from "../../datadir/index.ts";
-import type { StartMode } from "../../member/index.ts";
-import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "../../peer/index.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { deriveClusterId, deriveMemberId, formatId } from "../../datadir/index.ts";
+import { decideEmptyStart, discover, type Discovery, type StartMode } from "../../member/index.ts";
+import {
+  fetchCluster,
+  fetchDowngradeEnabled,
+  fetchVersions,
+  surveyPeers,
+} from "../../peer/index.ts";
 import type { Digests, HttpClient, Logger, PeerMember } from "../../io/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { checkInitialCluster } from "../config/bootstrap-checks.ts";
 import { differenceOf, type Resolve } from "./same-urls.ts";
 
-/** A founder asks whether it has been here before, and this must not delay a start much. */
-const BOOTSTRAPPED_MS_MAX = 500;
+/** A peer that does not respond delays a start by this much. */
+const SURVEY_MS_MAX = 500;
+/** Members redial a peer every 100 ms, so a cluster that lists this address calls within this. */
+const CALLERS_WAIT_MS = 300;
+const LOCAL_URL = /^(unixs?:|https?:\/\/(localhost|127\.[\d.]+|\[::1\]):)/;
 const MEMBERS_MS_MAX = 5_000;
 const MINOR_VERSION_MIN = 0;
 /** Members of etcd before it end on entries that Holdfast writes. */
@@ -30,39 +39,74 @@ export interface StartModeParts {
     | "minorVersion"
   > & { readonly flags: Pick<ServerConfig["flags"], "max-learners"> };
   readonly http: HttpClient;
+  /** The peer URLs of members that have called this one. */
+  readonly callers: () => readonly string[];
   readonly digests: Digests;
   readonly resolve: Resolve;
   readonly logger: Logger;
+}
+
+export function discoveryOf(parts: Pick<StartModeParts, "callers" | "config" | "http">): Discovery {
+  const { config, http, callers } = parts;
+  const listed = config.initialCluster.find(({ name }) => name === config.name)?.peerUrls ?? [];
+  return {
+    peerUrls: [...new Set([...config.advertisePeerUrls, ...listed])],
+    hints: () => [...otherUrls(config), ...callers()],
+    survey: (urls) => surveyPeers({ http, timeoutMs: SURVEY_MS_MAX }, urls),
+  };
 }
 
 /** Rejects with ConfigError. */
 export async function beginCluster(parts: StartModeParts): Promise<StartMode> {
   const { config, resolve } = parts;
   await checkInitialCluster(config, resolve);
-  return config.initialClusterState === "new" ? found(parts) : join(parts);
+  const isNew = config.initialClusterState === "new";
+  const discovery = discoveryOf(parts);
+  const { peerUrls } = discovery;
+  const bootstrap = isNew ? bootstrapIds(parts) : undefined;
+  let reports = await discover(discovery);
+  // A lone member would serve an empty store at once, and a joining one would give up. On loopback
+  // the start is not delayed for that: member/repair/incarnation-monitor.ts corrects it afterwards.
+  const isAlone =
+    config.initialCluster.length === 1 && !peerUrls.every((url) => LOCAL_URL.test(url));
+  if (reports.length === 0 && (isAlone || !isNew)) {
+    await sleep(CALLERS_WAIT_MS);
+    reports = await discover({ ...discovery, hints: parts.callers });
+  }
+  // A cluster that calls a recycled address is not this member's, unless it also has its name.
+  const listed = otherUrls(config);
+  const related = reports.filter(
+    ({ clusterId, members }) =>
+      clusterId === bootstrap?.clusterId ||
+      members.some((row) => row.peerUrls.some((url) => listed.includes(url))) ||
+      (!isNew && members.some(({ name }) => name === config.name)),
+  );
+  const start = decideEmptyStart(related, { peerUrls, bootstrap });
+  switch (start.kind) {
+    case "configured":
+      return isNew ? { kind: "found", founders: config.initialCluster } : join(parts);
+    case "join":
+      return start;
+    case "removed":
+      throw new ConfigError(
+        `${config.name} was removed from cluster ${formatId(start.report.clusterId)}, which is ` +
+          `running; to add it again, run holdfast ctl member add ${config.name} ` +
+          `--peer-urls=${peerUrls.join(",")} and restart it`,
+      );
+    case "bootstrapped":
+      throw new ConfigError(
+        `member ${formatId(start.row.id)} has already been bootstrapped, but its data is not in ` +
+          `${config.dataDirectory}; put the data directory back, or replace the member (etcdctl ` +
+          "member remove, member add) and start it with --initial-cluster-state=existing",
+      );
+  }
 }
 
-async function found(parts: StartModeParts): Promise<StartMode> {
-  const { config, digests } = parts;
-  const mine = config.initialCluster.find(({ name }) => name === config.name);
-  const id = deriveMemberId(mine?.peerUrls ?? [], config.clusterToken, digests);
-  const others = await Promise.allSettled(
-    otherUrls(config).map((url) =>
-      fetchCluster({ http: parts.http, timeoutMs: BOOTSTRAPPED_MS_MAX }, [url]),
-    ),
-  );
-  for (const answer of others) {
-    if (answer.status === "rejected") continue;
-    const row = answer.value.members.find((member) => member.id === id);
-    // One that never served may begin anew (its disk was wiped before the cluster came about).
-    if (row === undefined || row.clientUrls.length === 0) continue;
-    throw new ConfigError(
-      `member ${formatId(id)} has already been bootstrapped: the cluster knows it and its data is ` +
-        `not in ${config.dataDirectory}; put the data directory back, or remove the member, add it ` +
-        "anew (etcdctl member remove, member add), and start it with --initial-cluster-state=existing",
-    );
-  }
-  return { kind: "found", founders: config.initialCluster };
+function bootstrapIds({ config, digests }: StartModeParts): { clusterId: bigint; id: bigint } {
+  const { initialCluster, clusterToken, name } = config;
+  const ids = initialCluster.map(({ peerUrls }) => deriveMemberId(peerUrls, clusterToken, digests));
+  const id = ids[initialCluster.findIndex((member) => member.name === name)] ?? 0n;
+  return { clusterId: deriveClusterId(ids, digests), id };
 }
 
 function otherUrls(config: StartModeParts["config"]): string[] {

@@ -28,6 +28,10 @@ export const HOLDFAST_FLAGS = {
     kind: "string",
     help: "Backup directory to restore from when the first member of a cluster starts with an empty data directory.",
   },
+  "join-incarnation": {
+    kind: "string",
+    help: "Incarnation to join, as `holdfast health` names it. If the member holds another, its data is moved aside first.",
+  },
   "rollback-protection": {
     kind: "string",
     default: "detect",

@@ -1,0 +1,33 @@
+/** A row of the table of states (states.ts), filled in for one member or for the cluster. */
+
+/** `error`: an operator must act. `warning`: the cluster repairs it, or it can wait. */
+export type Severity = "error" | "warning";
+
+export interface Finding {
+  /** The name of its row. A string, because a newer member may report rows unknown here. */
+  readonly state: string;
+  readonly severity: Severity;
+  /** The member's name; missing when the finding is about the cluster. */
+  readonly member?: string;
+  /** What is wrong. */
+  readonly problem: string;
+  /** What is at risk. */
+  readonly risk: string;
+  /** What to do next. */
+  readonly action: string;
+}
+
+/** One line, the same in the log, in /readyz and in `holdfast health`. */
+export function findingText({ member, problem, risk, action }: Finding): string {
+  return `${member === undefined ? "" : `${member}: `}${problem}. Risk: ${risk}. Next: ${action}`;
+}
+
+/** The well-formed findings in a JSON value that came from a member. */
+export function parseFindings(value: unknown): Finding[] {
+  if (!Array.isArray(value)) return [];
+  return value.filter((row: Partial<Record<keyof Finding, unknown>> | null): row is Finding => {
+    const texts = [row?.state, row?.problem, row?.risk, row?.action, row?.member ?? ""];
+    const hasSeverity = row?.severity === "error" || row?.severity === "warning";
+    return hasSeverity && texts.every((text) => typeof text === "string");
+  });
+}

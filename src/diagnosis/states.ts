@@ -1,0 +1,245 @@
+/**
+ * The table of states: what is wrong, what is at risk, and the next command. A member's log, its
+ * /readyz and `holdfast health` all take their words from here.
+ */
+import type { Finding } from "./finding.ts";
+
+/** The members of one incarnation, and the data that they hold. */
+export interface IncarnationSide {
+  readonly incarnation: string;
+  readonly members: readonly string[];
+  readonly keys: number;
+  readonly revision: number;
+}
+
+type Row = Omit<Finding, "state" | "member">;
+/** Every row may use the name of the member that it is about. */
+type Facts<More = unknown> = { readonly name: string } & Readonly<More>;
+
+const error = (problem: string, risk: string, action: string): Row => {
+  return { severity: "error", problem, risk, action };
+};
+const warning = (problem: string, risk: string, action: string): Row => {
+  return { severity: "warning", problem, risk, action };
+};
+
+const list = (names: readonly string[]): string => names.toSorted().join(", ");
+
+function side({ incarnation, members, keys, revision }: IncarnationSide): string {
+  return `${incarnation} (${list(members)}: ${keys} keys, revision ${revision})`;
+}
+
+function choice(kept: IncarnationSide, other: IncarnationSide): string {
+  return (
+    `to keep the data of ${list(kept.members)}, restart ${list(other.members)} with ` +
+    `--join-incarnation=${kept.incarnation}`
+  );
+}
+
+const REDUNDANCY = "the cluster tolerates one failure fewer";
+const AUTOMATIC = "nothing; follow the repair with `holdfast ctl care log`";
+const DISARM = "`holdfast ctl alarm disarm`";
+
+/** What a member finds out about itself. */
+const MEMBER_STATES = {
+  "incarnation-conflict": (facts: Facts<{ ours: IncarnationSide; theirs: IncarnationSide }>) => {
+    // Both sides give the same text.
+    const { ours, theirs } = facts;
+    const [a, b] = ours.incarnation < theirs.incarnation ? [ours, theirs] : [theirs, ours];
+    return error(
+      `members hold different incarnations of the cluster, ${side(a)} and ${side(b)}`,
+      "they do not replicate to each other, and each side may hold the only copy of its data",
+      `${choice(a, b)}; ${choice(b, a)} (their data is moved aside, not deleted)`,
+    );
+  },
+  "rolled-back": ({ evidence }: Facts<{ evidence: string }>) =>
+    warning(
+      `disk rollback or WAL loss detected (${evidence}); it is being replaced from the others`,
+      REDUNDANCY,
+      AUTOMATIC,
+    ),
+  "rolled-back-no-quorum": ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
+    error(
+      `disk rollback detected (${facts.evidence}); it holds revision ${facts.revision} and ` +
+        "cannot be replaced, because the other members have no leader",
+      "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
+      `start any stopped members; if there are none, restart ${name} once with ` +
+        "--accept-rollback (of several rolled-back members, the one with the highest revision), " +
+        "which gives up the writes that no running member has",
+    ),
+  empty: (_: Facts) =>
+    warning("its data directory was empty; it is rejoining the cluster", REDUNDANCY, AUTOMATIC),
+  "empty-no-quorum": ({ name, incarnation }: Facts<{ incarnation: string | undefined }>) =>
+    error(
+      "it has lost its data and cannot rejoin, because the other members have no leader",
+      "the cluster is unavailable, and another member may hold the only copy of the data",
+      "start any stopped members; if they are lost too, " +
+        (incarnation === undefined
+          ? "run `holdfast disaster` on the member that has data"
+          : `restart ${name} with --join-incarnation=${incarnation}`) +
+        ", which gives up the writes that no running member has",
+    ),
+  "duplicate-member": (_: Facts) =>
+    error(
+      "another process runs as this member and is healthy; this one has a copy of its data, or none",
+      "none, since this process takes no part in the cluster",
+      "stop this process",
+    ),
+  "rollback-check-pending": ({ name, missing }: Facts<{ missing: readonly string[] }>) =>
+    warning(
+      `it does not campaign until its disk is confirmed current by ${list(missing) || "its peers"} ` +
+        "(--rollback-protection=strict)",
+      "no leader may be elected",
+      `start those members; if they are lost, restart ${name} once with --rollback-protection=detect`,
+    ),
+  "store-repair": (_: Facts) =>
+    warning(
+      "its store is corrupt or differs from the majority's; it serves no clients until it has " +
+        "received the leader's",
+      "one copy of the data is unusable",
+      AUTOMATIC,
+    ),
+  "faulty-hardware": ({ name, repairs }: Facts<{ repairs: number }>) =>
+    error(
+      `its store is corrupt again after ${repairs} repairs in a day; memory or disk may be faulty`,
+      REDUNDANCY,
+      `move it to another machine: \`holdfast ctl member replace ${name}\``,
+    ),
+};
+
+/** What the cluster's alarms mean. */
+const ALARM_STATES = {
+  "corrupt-cluster": (_: Facts) =>
+    error(
+      "alarm CORRUPT for all members: their states differ, and no majority agrees yet",
+      "all requests are rejected; any member may hold the only correct copy",
+      "start any stopped members, and the alarm clears once a majority has repaired the rest; " +
+        "if it stays, compare them with `holdfast ctl care log`, run `holdfast ctl member remove` " +
+        `for the one you do not trust (keep its data directory), then ${DISARM}`,
+    ),
+  "corrupt-member": (_: Facts) =>
+    error(
+      "alarm CORRUPT: its store is corrupt or differs from the others'",
+      "it may hold the only copy of the data",
+      "`holdfast ctl care log` shows what was found; without a healthy peer, copy its data " +
+        "directory, then restore a backup with `holdfast utl snapshot restore`",
+    ),
+  "quota-exceeded": (_: Facts) =>
+    error(
+      "alarm NOSPACE: the storage quota is used up",
+      "writes are rejected",
+      `delete keys and run \`holdfast ctl compaction\`, or raise --quota-backend-bytes; then ${DISARM}`,
+    ),
+  "disk-full": (_: Facts) =>
+    error(
+      "alarm NOSPACE although the quota is not used up: its disk may be nearly full",
+      "writes are rejected unless a quorum of the others has space",
+      `check with \`df\` and free space, and the alarm clears; if there is enough, ${DISARM}`,
+    ),
+  "alarm-of-removed-member": ({ alarm, id }: Facts<{ alarm: string; id: string }>) =>
+    warning(
+      `alarm ${alarm} of removed member ${id}`,
+      "none; the member is gone or is being replaced",
+      `nothing, the alarm clears by itself; if it stays, ${DISARM}`,
+    ),
+};
+
+/** What only a comparison of all members shows. */
+const CLUSTER_STATES = {
+  "no-quorum": ({ missing, voters }: Facts<{ missing: number; voters: number }>) =>
+    error(
+      `no quorum: ${missing} more of the ${voters} voters must take part`,
+      "nothing can be written",
+      "start the stopped members; if they are lost for good, see `holdfast disaster --help`",
+    ),
+  "no-leader": (_: Facts) =>
+    warning(
+      "no leader responds; an election may be in progress",
+      "nothing can be written",
+      "`holdfast health --watch`",
+    ),
+  "no-fault-tolerance": (_: Facts) =>
+    warning(
+      "no further voter may fail",
+      "the next failure stops all writes",
+      "start the missing member, or run `holdfast ctl member replace` for it",
+    ),
+  "never-started": ({ peerUrls }: Facts<{ peerUrls: readonly string[] }>) =>
+    error("it was added but has never started", REDUNDANCY, `start it at ${list(peerUrls)}`),
+  unreachable: ({ name }: Facts) =>
+    error(
+      "it does not respond",
+      REDUNDANCY,
+      `check its process and the network; if it is lost, \`holdfast ctl member replace ${name}\``,
+    ),
+  "tls-rejected": ({ remedy }: Facts<{ remedy: string }>) =>
+    warning("it is running, but the TLS handshake fails", "its health is unknown", remedy),
+  "address-taken": ({ stranger }: Facts<{ stranger: string }>) =>
+    error(
+      `${stranger} responds at its address`,
+      "clients of that address reach another cluster",
+      "stop the process that does not belong there",
+    ),
+  isolated: (_: Facts) =>
+    error(
+      "it has no leader",
+      "its clients cannot write",
+      "check the network between the peer URLs, and that a majority is running",
+    ),
+  "check-failed": ({ detail }: Facts<{ detail: string }>) =>
+    warning(detail, "it may not serve clients", "read its log"),
+};
+
+/** What a member's metrics show. */
+const RESOURCE_STATES = {
+  lagging: ({ entries }: Facts<{ entries: number }>) =>
+    warning(
+      `${entries} entries behind the leader`,
+      "its serializable reads are stale",
+      "`holdfast health --watch` should show it catching up",
+    ),
+  "quota-nearly-used": ({ percent }: Facts<{ percent: number }>) =>
+    warning(
+      `${percent} % of the storage quota is in use`,
+      "writes are rejected at 100 %",
+      "run `holdfast ctl compaction`, or raise --quota-backend-bytes",
+    ),
+  "slow-disk": ({ p99 }: Facts<{ p99: string }>) =>
+    warning(
+      `slow disk: the 99th percentile of WAL fsync latency is ${p99}`,
+      "slow writes and leader elections",
+      "move the WAL to a faster or dedicated disk (--wal-dir)",
+    ),
+  "clock-skew": ({ peer, skew }: Facts<{ peer: string; skew: string }>) =>
+    warning(
+      `its clock differs from that of ${peer} by ${skew}`,
+      "certificates may be rejected, and log and backup times mislead",
+      "check time synchronization (`timedatectl`)",
+    ),
+  "peer-disconnected": ({ peer }: Facts<{ peer: string }>) =>
+    warning(
+      `it has no connection to ${peer}`,
+      "one of the two may fall behind or lose its leader",
+      "check the network and the firewall between their peer URLs",
+    ),
+  "file-descriptors": ({ used, limit }: Facts<{ used: number; limit: number }>) =>
+    warning(
+      `${used} of ${limit} file descriptors are in use`,
+      "new connections are rejected at the limit",
+      "raise LimitNOFILE",
+    ),
+  "late-heartbeats": ({ count }: Facts<{ count: number }>) =>
+    warning(`${count} heartbeats were sent late`, "leader elections", "give it more CPU time"),
+};
+
+const TABLE = { ...MEMBER_STATES, ...ALARM_STATES, ...CLUSTER_STATES, ...RESOURCE_STATES };
+
+export type StateName = keyof typeof TABLE;
+type FactsOf = { [State in StateName]: Parameters<(typeof TABLE)[State]>[0] };
+const STATES: { [State in StateName]: (facts: FactsOf[State]) => Row } = TABLE;
+
+/** Fills in a row. A `name` of "" makes it a finding about the cluster. */
+export function diagnose<State extends StateName>(state: State, facts: FactsOf[State]): Finding {
+  const { name } = facts;
+  return { state, ...(name === "" ? {} : { member: name }), ...STATES[state](facts) };
+}

@@ -1,0 +1,135 @@
+/**
+ * Keeps the Raft traffic of different incarnations apart.
+ *
+ * A cluster that is bootstrapped again with the same flags has the same cluster and member ids, and
+ * log positions that look alike. Only its incarnation, a random id that the first leader commits,
+ * tells the two histories apart. Handshakes, heartbeats and votes therefore carry a claim:
+ *
+ *   "=<incarnation>"     the sender has applied it
+ *   "?<proposed>,..."    it has applied none; these were proposed in its log
+ *
+ * Other messages are judged by their sender's last claim. A peer that makes no claim (etcd, or the
+ * first release) is always admitted.
+ */
+import { requestOf } from "../datadir/index.ts";
+import { type Entry, type Message, MessageType } from "../wire/index.ts";
+import { MEMBERS_MAX } from "./watermarks.ts";
+
+const { APP, HEARTBEAT, HELLO, HELLO_RESP, PRE_VOTE, PRE_VOTE_RESP } = MessageType;
+const { SNAP, TIMEOUT_NOW, VOTE, VOTE_RESP } = MessageType;
+
+const CLAIMING: ReadonlySet<number> = new Set([
+  HELLO,
+  HELLO_RESP,
+  HEARTBEAT,
+  VOTE,
+  VOTE_RESP,
+  PRE_VOTE,
+  PRE_VOTE_RESP,
+]);
+/** Messages by which the sender leads the receiver, or asks to. */
+const LEADING: ReadonlySet<number> = new Set([APP, SNAP, HEARTBEAT, VOTE, PRE_VOTE, TIMEOUT_NOW]);
+const APPLIED = "=";
+const UNDECIDED = "?";
+/** Each leader proposes one, until one is committed. Beyond: the oldest are forgotten. */
+const PROPOSED_MAX = 16;
+/** Larger entries propose no incarnation, and are not decoded. */
+const PROPOSAL_BYTES_MAX = 128;
+
+export interface IncarnationFilterOptions {
+  /** This member's incarnation; undefined until it has applied one. */
+  readonly own: () => string | undefined;
+  /** The log entries that were not yet applied at startup. */
+  readonly unapplied: readonly Entry[];
+}
+
+export class IncarnationFilter {
+  readonly #own: () => string | undefined;
+  readonly #claims = new Map<bigint, string>();
+  #proposed: string[] = [];
+  #ownClaim: string | undefined;
+
+  constructor({ own, unapplied }: IncarnationFilterOptions) {
+    this.#own = own;
+    if (own() === undefined) this.#scan(unapplied);
+  }
+
+  /** The incarnation that a peer last said it has applied. */
+  of(id: bigint): string | undefined {
+    const claim = this.#claims.get(id);
+    return claim?.startsWith(APPLIED) ? claim.slice(1) : undefined;
+  }
+
+  /** Peers that have applied an incarnation which this member has not. */
+  get others(): bigint[] {
+    const own = this.#own();
+    return [...this.#claims.keys()].filter((id) => (this.of(id) ?? own) !== own);
+  }
+
+  /** Adds this member's claim to an outgoing message. */
+  sends(message: Message): void {
+    if (message.type === APP) {
+      if (this.#appliedClaim() === undefined) this.#scan(message.entries);
+    } else if (CLAIMING.has(message.type)) {
+      message.incarnation = this.#appliedClaim() ?? UNDECIDED + this.#proposed.join(",");
+    }
+  }
+
+  /** Whether Raft and the rollback detector may see an incoming message. */
+  takes(message: Message): boolean {
+    const { type, from } = message;
+    if (CLAIMING.has(type)) this.#record(from, message.incarnation);
+    const claim = this.#claims.get(from);
+    const own = this.#appliedClaim();
+    if (own === undefined) {
+      if (type === APP) this.#learnProposals(message, claim);
+      return true;
+    }
+    if (claim === undefined || claim === own) return true;
+    if (claim.startsWith(APPLIED)) return false;
+    // Whoever can rightfully lead has the committed incarnation in its log, applied or not.
+    return !LEADING.has(type) || claim.includes(own.slice(1));
+  }
+
+  /** The same for an HTTP request, whose headers name an applied incarnation or none. */
+  admits(id: bigint, incarnation: string | undefined): boolean {
+    const own = this.#own();
+    if (incarnation !== undefined) this.#record(id, APPLIED + incarnation);
+    // It has moved its data aside.
+    else if ((this.of(id) ?? own) !== own) this.#record(id, UNDECIDED);
+    return own === undefined || incarnation === undefined || incarnation === own;
+  }
+
+  /** A member's incarnation never changes while it runs. */
+  #appliedClaim(): string | undefined {
+    if (this.#ownClaim !== undefined) return this.#ownClaim;
+    const own = this.#own();
+    if (own !== undefined) this.#ownClaim = APPLIED + own;
+    return this.#ownClaim;
+  }
+
+  #record(id: bigint, claim: string | undefined): void {
+    if (claim === undefined) this.#claims.delete(id);
+    else if (this.#claims.has(id) || this.#claims.size < MEMBERS_MAX) this.#claims.set(id, claim);
+  }
+
+  /** A proposal may be applied here before its leader's next heartbeat claims it. */
+  #learnProposals({ from, entries }: Message, claim: string | undefined): void {
+    if (!this.#scan(entries) || claim === undefined || claim.startsWith(APPLIED)) return;
+    this.#record(from, UNDECIDED + this.#proposed.join(","));
+  }
+
+  /** Whether one of the entries proposes an incarnation. */
+  #scan(entries: readonly Entry[]): boolean {
+    let isFound = false;
+    for (const entry of entries) {
+      if (entry.data.length > PROPOSAL_BYTES_MAX) continue;
+      const operation = requestOf(entry)?.operation;
+      if (operation?.kind !== "clusterVersionSet" || operation.incarnation === undefined) continue;
+      isFound = true;
+      if (this.#proposed.includes(operation.incarnation)) continue;
+      this.#proposed = [...this.#proposed.slice(1 - PROPOSED_MAX), operation.incarnation];
+    }
+    return isFound;
+  }
+}

@@ -1,0 +1,109 @@
+/** Names this member's state in the terms of diagnosis/, for its log and its status pages. */
+import { formatId } from "../../datadir/index.ts";
+import { diagnose, type Finding, findingText } from "../../diagnosis/index.ts";
+import type { IncarnationFilter } from "../../integrity/index.ts";
+import type { Logger } from "../../io/index.ts";
+import { BLOCKED_REPEAT_MS } from "../limits.ts";
+import type { CurrentState } from "../state/state-ref.ts";
+import type { IncarnationMonitor } from "./incarnation-monitor.ts";
+import type { RollbackRecovery } from "./rollback-recovery.ts";
+import { REPAIRS_PER_DAY_MAX, type StateRepair } from "./state-repair.ts";
+import type { MemberFinding } from "../types.ts";
+
+export interface SelfDiagnosisOptions {
+  readonly name: string;
+  readonly state: CurrentState<"backend" | "machine" | "store">;
+  readonly incarnations: Pick<IncarnationMonitor, "conflicts">;
+  readonly filter: Pick<IncarnationFilter, "of" | "others">;
+  readonly rollback: Pick<
+    RollbackRecovery,
+    "awaited" | "blockage" | "quarantine" | "refusals" | "wasEmpty"
+  >;
+  readonly stateRepair: Pick<StateRepair, "hasGivenUp" | "isQuarantined">;
+  readonly logger: Logger;
+}
+
+export class SelfDiagnosis {
+  readonly #options: SelfDiagnosisOptions;
+  /** When each current state was last logged. */
+  readonly #loggedAtMs = new Map<string, number>();
+
+  constructor(options: SelfDiagnosisOptions) {
+    this.#options = options;
+  }
+
+  findings(): MemberFinding[] {
+    const { incarnations, rollback, name } = this.#options;
+    const conflicts = incarnations.conflicts().map(({ ours, theirs, isBlocking, peers }) => ({
+      ...diagnose("incarnation-conflict", { name: "", ours, theirs }),
+      isBlocking,
+      peers: peers.map((row) => ({
+        name: row.name,
+        peerUrls: row.peerUrls,
+        clientUrls: row.clientUrls,
+      })),
+    }));
+    const faults = [this.#lostData(), this.#badStore()].flatMap((finding) =>
+      finding === undefined ? [] : [{ ...finding, isBlocking: true }],
+    );
+    const { awaited } = rollback;
+    if (awaited === undefined) return [...conflicts, ...faults];
+    const missing = awaited.map((id) => this.#nameOf(id));
+    const pending = { ...diagnose("rollback-check-pending", { name, missing }), isBlocking: false };
+    return [...conflicts, ...faults, pending];
+  }
+
+  #lostData(): Finding | undefined {
+    const { name, rollback, state, filter } = this.#options;
+    const evidence = rollback.quarantine;
+    if (evidence === undefined) return undefined;
+    if (rollback.blockage === "duplicate") return diagnose("duplicate-member", { name });
+    if (rollback.blockage === undefined) {
+      return rollback.wasEmpty
+        ? diagnose("empty", { name })
+        : diagnose("rolled-back", { name, evidence });
+    }
+    const { machine, store } = state.current;
+    if (machine.incarnation === undefined && store.currentRevision <= 1) {
+      const [peer = 0n] = filter.others;
+      return diagnose("empty-no-quorum", { name, incarnation: filter.of(peer) });
+    }
+    return diagnose("rolled-back-no-quorum", { name, evidence, revision: store.currentRevision });
+  }
+
+  #badStore(): Finding | undefined {
+    const { name, stateRepair } = this.#options;
+    if (!stateRepair.isQuarantined) return undefined;
+    return stateRepair.hasGivenUp
+      ? diagnose("faulty-hardware", { name, repairs: REPAIRS_PER_DAY_MAX })
+      : diagnose("store-repair", { name });
+  }
+
+  #nameOf(id: bigint): string {
+    const members = this.#options.state.current.machine.members();
+    return members.find((member) => member.id === id)?.name || formatId(id);
+  }
+
+  /** Logs each state when it begins, again while it lasts, and when it ends. */
+  tick(nowMs: number): void {
+    const { logger, rollback } = this.#options;
+    const findings = this.findings();
+    for (const state of this.#loggedAtMs.keys()) {
+      if (findings.some((finding) => finding.state === state)) continue;
+      this.#loggedAtMs.delete(state);
+      logger.info("no longer in this state", { state });
+    }
+    for (const finding of findings) {
+      const { state, severity } = finding;
+      const loggedAtMs = this.#loggedAtMs.get(state) ?? Number.NEGATIVE_INFINITY;
+      if (nowMs - loggedAtMs < BLOCKED_REPEAT_MS) continue;
+      this.#loggedAtMs.set(state, nowMs);
+      const { refusals, awaited } = rollback;
+      logger[severity === "error" ? "error" : "warn"](findingText(finding), {
+        state,
+        ...(refusals.length > 0 && { refusals }),
+        ...(awaited !== undefined && { missing: awaited.map(formatId) }),
+      });
+    }
+  }
+}

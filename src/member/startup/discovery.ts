@@ -1,0 +1,76 @@
+/** Finds a member's place in a running cluster by asking peers, before it is part of that cluster. */
+import type { Rejoin } from "../../datadir/index.ts";
+import type { PeerMember, PeerReport, PeerSurvey } from "../../io/index.ts";
+import type { JoinMode } from "./start-mode.ts";
+
+export interface Discovery {
+  /** This member's advertised peer URLs. */
+  readonly peerUrls: readonly string[];
+  /** Other members' peer URLs from outside the data directory, such as --initial-cluster. */
+  readonly hints: () => readonly string[];
+  readonly survey: PeerSurvey;
+}
+
+/** Asks at `urls` and the hints and, unless a leader responded, the members that those list. */
+export async function discover(
+  { peerUrls, hints, survey }: Discovery,
+  urls: readonly string[] = [],
+): Promise<PeerReport[]> {
+  const asked = new Set(peerUrls);
+  const ask = (candidates: readonly string[]): Promise<PeerReport[]> => {
+    const fresh = [...new Set(candidates)].filter((url) => !asked.has(url));
+    for (const url of fresh) asked.add(url);
+    return survey(fresh);
+  };
+  const first = await ask([...urls, ...hints()]);
+  if (first.some(({ isLeader }) => isLeader)) return first;
+  return [...first, ...(await ask(first.flatMap(({ members }) => peerUrlsOf(members))))];
+}
+
+export function peerUrlsOf(members: readonly PeerMember[]): string[] {
+  return members.flatMap(({ peerUrls }) => peerUrls);
+}
+
+/** The report whose member list is most likely current: a leader's, else the newest data's. */
+export function bestReport(reports: readonly PeerReport[]): PeerReport | undefined {
+  const revision = ({ data }: PeerReport): number => data?.revision ?? 0;
+  return reports.toSorted(
+    (a, b) =>
+      Number(b.isLeader) - Number(a.isLeader) ||
+      Number(b.incarnation !== undefined) - Number(a.incarnation !== undefined) ||
+      revision(b) - revision(a),
+  )[0];
+}
+
+export function rowAt(report: PeerReport, urls: readonly string[]): PeerMember | undefined {
+  return report.members.find(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)));
+}
+
+/** A member publishes its client URLs once it has taken part in Raft. */
+export function hasServed({ clientUrls }: PeerMember): boolean {
+  return clientUrls.length > 0;
+}
+
+/**
+ * How a member without data takes `row`. If the row has served, its votes and acknowledgements are
+ * lost, so the member may not continue under that id: it asks to be replaced.
+ */
+export function joinAs(report: PeerReport, row: PeerMember): JoinMode {
+  const { clusterId, members, replacing } = report;
+  const join = { kind: "join", clusterId, id: row.id, members } as const;
+  if (hasServed(row)) return { ...join, recovery: "replace" };
+  const waiting = members.filter((member) => member.isLearner && !hasServed(member));
+  const [replaces] = replacing;
+  const isSuccessor = row.isLearner && waiting.length === 1 && replacing.length === 1;
+  return isSuccessor && replaces !== undefined ? { ...join, replaces } : join;
+}
+
+/** The note that makes the next start move the data aside, named by `label`, and join. */
+export function rejoinNote(mode: JoinMode, label: string): Rejoin {
+  const { clusterId, id, recovery, replaces } = mode;
+  const members = mode.members.map((row) =>
+    row.id === id && row.isLearner && replaces === undefined ? { ...row, staysLearner: true } : row,
+  );
+  const note = { stage: "moving", label, clusterId, oldId: replaces ?? id, id, members } as const;
+  return recovery === undefined ? note : { ...note, recovery };
+}

@@ -1,0 +1,62 @@
+/** `PeerReport` on the wire: etcd's `GET /members`, with what Holdfast adds in response headers. */
+import { formatId } from "../datadir/index.ts";
+import type { HttpHeaders, PeerCaller, PeerReport } from "../io/index.ts";
+import { fetchCluster, fetchIsLeader, type FetchOptions } from "./fetch.ts";
+import { HEADER, parseId } from "./versions.ts";
+
+export function reportHeaders({ leader, data, replacing }: PeerReport): HttpHeaders {
+  return {
+    [HEADER.leader]: formatId(leader),
+    ...(data && { [HEADER.keys]: String(data.keys), [HEADER.revision]: String(data.revision) }),
+    ...(replacing.length > 0 && { [HEADER.replacing]: replacing.map(formatId).join(",") }),
+  };
+}
+
+/** Asks all peer URLs at once. A URL that does not respond, or knows no members, has no report. */
+export async function surveyPeers(
+  options: FetchOptions,
+  urls: readonly string[],
+): Promise<PeerReport[]> {
+  const outcomes = await Promise.allSettled(urls.map((url) => fetchReport(options, url)));
+  return outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? [outcome.value] : []));
+}
+
+async function fetchReport(options: FetchOptions, url: string): Promise<PeerReport> {
+  const { clusterId, members, headers } = await fetchCluster(options, [url]);
+  const id = parseId(headers[HEADER.memberId]);
+  const told = headers[HEADER.leader];
+  // etcd does not respond to the question while it has no leader.
+  const isLeader =
+    told === undefined
+      ? await fetchIsLeader(options, url).catch(() => false)
+      : parseId(told) === id;
+  const listedId = members.find(({ peerUrls }) => peerUrls.includes(url))?.id ?? id;
+  const [keys, revision] = [Number(headers[HEADER.keys]), Number(headers[HEADER.revision])];
+  return {
+    clusterId,
+    id,
+    members,
+    isHoldfast: headers[HEADER.holdfastVersion] !== undefined,
+    leader: told === undefined && isLeader ? listedId : parseId(told),
+    isLeader,
+    incarnation: incarnationOf(headers),
+    data: Number.isSafeInteger(keys + revision) ? { keys, revision } : undefined,
+    replacing: listOf(headers[HEADER.replacing]).map(parseId),
+  };
+}
+
+/** Undefined if the request does not come from a member. */
+export function callerOf(headers: HttpHeaders): PeerCaller | undefined {
+  const id = parseId(headers[HEADER.from]);
+  if (id === 0n) return undefined;
+  return { id, peerUrls: listOf(headers[HEADER.peerUrls]), incarnation: incarnationOf(headers) };
+}
+
+function incarnationOf(headers: HttpHeaders): string | undefined {
+  const text = headers[HEADER.incarnation];
+  return text !== undefined && /^[0-9a-f]{16}$/.test(text) ? text : undefined;
+}
+
+function listOf(text: string | undefined): string[] {
+  return (text ?? "").split(",").filter((item) => item !== "");
+}

@@ -1,0 +1,20 @@
+/**
+ * Remembers which members call this one while it starts. Their cluster lists this address, so a
+ * member with an empty data directory can find that cluster even if its flags name none of them.
+ */
+import { callerOf } from "../../peer/index.ts";
+import type { PeerPorts } from "../listeners/peer-ports.ts";
+
+/** Beyond: further callers are not remembered. */
+const CALLERS_MAX = 32;
+
+/** Returns a function that lists the callers' peer URLs. Lasts until the next `ports.open`. */
+export function recordEarlyCallers(ports: Pick<PeerPorts, "open">): () => readonly string[] {
+  const callers = new Set<string>();
+  ports.open((request, response) => {
+    const [url] = callerOf(request.headers)?.peerUrls ?? [];
+    if (url !== undefined && callers.size < CALLERS_MAX) callers.add(url);
+    response.send(503, { "content-type": "text/plain" }, "503 the member is starting\n");
+  });
+  return () => [...callers];
+}

@@ -1,0 +1,15 @@
+/** A slice of seeds for every change; `npm run sim -- --disk-loss --runs 1000` runs more. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { simulateDiskLoss } from "./disk-loss.ts";
+
+const SEEDS = Number(process.env["SIM_SEEDS"] ?? 8);
+const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
+
+for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
+  test(`sim: disks are wiped, seed ${seed} → data is given up only on command`, async (t) => {
+    const { story, failure } = await simulateDiskLoss(seed);
+    t.diagnostic(story);
+    assert.equal(failure?.message, undefined, `npm run sim -- --disk-loss --seed ${seed} --runs 1`);
+  });
+}
