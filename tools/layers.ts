@@ -57,6 +57,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   monitoring: { layer: 7, never: DURABLE_AND_BELOW },
   peer: { layer: 7, never: ["backend"] },
   client: { layer: 7, only: ["base", "errors", "wire", "io", "raft", "http2", "grpc", "host"] },
+  health: { layer: 7, friends: ["client"], only: ["base", "diagnosis", "client"] },
   cli: {
     layer: 7,
     friends: ["client"],
@@ -75,7 +76,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   dev: { layer: 8, only: ["base", "wire", "cli"], usesNode: true, touchesWorld: true },
   ctl: {
     layer: 8,
-    only: ["base", "errors", "wire", "cli", "client", "host"],
+    only: ["health", "base", "errors", "wire", "cli", "client", "host"],
     usesNode: true,
     touchesWorld: true,
   },
@@ -151,6 +152,8 @@ export const UNTESTED: Readonly<Record<string, string>> = {
 export const SUITES: Readonly<Record<string, string>> = {
   // Its tests stand beside the code, and use it as others do.
   host: "src/host/",
+  health: "src/ctl/health/",
+  diagnosis: "test/e2e/",
   peer: "src/peer/",
   backend: "test/contract/",
   member: "test/service/",

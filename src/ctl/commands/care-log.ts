@@ -2,7 +2,7 @@
 import type { ClusterMember } from "../../client/index.ts";
 import { CliError, CliExit, Exit, textFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
-import { type Asker, listByFirst } from "../health/look.ts";
+import { type Asker, listByFirst } from "../../health/index.ts";
 import { askerOf } from "../health/asker.ts";
 import { quote } from "../../base/index.ts";
 

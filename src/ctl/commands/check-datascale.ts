@@ -3,7 +3,7 @@ import { errorLines, LOAD_FLAGS, LoadClients, loadOf, untilInterrupted } from ".
 import { CliError, CliExit, Exit, textFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { MetricsPage } from "../health/metrics-page.ts";
+import { MetricsPage } from "../../health/index.ts";
 import { httpGet } from "../http-get.ts";
 import { runLoad } from "../load.ts";
 import { tlsOf } from "../../cli/connection/open-client.ts";

@@ -3,7 +3,7 @@ import type { Client } from "../../client/index.ts";
 import type { Context } from "../context.ts";
 import { httpGet } from "../http-get.ts";
 import { tlsOf } from "../../cli/connection/open-client.ts";
-import { type Asker, listByFirst } from "./look.ts";
+import { type Asker, listByFirst } from "../../health/index.ts";
 
 /** `timeoutMs` is for each member. */
 export function askerOf(context: Context, client: Client, timeoutMs: number): Asker {

@@ -6,11 +6,17 @@ import { CliError, CliExit, Exit, type Flags, type FlagSpec, switchFlag } from "
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { isPausedFor } from "../pause.ts";
-import { type Assessment, assess } from "./assess.ts";
+import {
+  type Asker,
+  assess,
+  type Assessment,
+  type Look,
+  lookAt,
+  tlsHintOf,
+  waitingMembers,
+} from "../../health/index.ts";
 import { askerOf } from "./asker.ts";
-import { type Asker, type Look, lookAt, waitingMembers } from "./look.ts";
 import { changes, glanceText, healthJson } from "./show.ts";
-import { tlsHintOf } from "./tls-trouble.ts";
 
 const EXIT_LIST_FAILED = 4;
 const EXIT_NOT_HEALTHY = Exit.INTERRUPTED;

@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberAlarm, StatusResponse } from "../../client/index.ts";
-import { assess } from "./assess.ts";
-import { type Asker, lookAt, waitingMembers } from "./look.ts";
+import { type Asker, assess, lookAt, tlsHintOf, waitingMembers } from "../../health/index.ts";
 import { changes, glanceText, healthJson } from "./show.ts";
-import { tlsHintOf } from "./tls-trouble.ts";
 
 interface Fake {
   readonly id: bigint;

@@ -1,5 +1,5 @@
 /** A look as text for people, as JSON for programs, and what changed from one to the next. */
-import { type Assessment, bytesText, type MemberRow, secondsText } from "./assess.ts";
+import { type Assessment, bytesText, type MemberRow, secondsText } from "../../health/index.ts";
 
 const HEAD = ["MEMBER", "ID", "ROLE", "VERSION", "LAG", "DB SIZE", "FSYNC", "CLOCK", "ALARMS"];
 const MARK = "! ";

@@ -6,7 +6,7 @@ import { after, test } from "node:test";
 import type { Client, ClusterMember, MemberAlarm } from "../../client/index.ts";
 import { memberReplace } from "../commands/member-replace.ts";
 import { rollingRestart } from "../commands/rolling-restart.ts";
-import { type Asker, listByMajority } from "../health/look.ts";
+import { type Asker, listByMajority } from "../../health/index.ts";
 import type { CliIo } from "../../cli/index.ts";
 import { hostCommand, hostOf } from "./host-command.ts";
 import { Notes } from "./notes.ts";

@@ -3,7 +3,7 @@ import { type Client, isRefusal } from "../../client/index.ts";
 import type { Context } from "../context.ts";
 import { CliError, type CliIo } from "../../cli/index.ts";
 import { askerOf } from "../health/asker.ts";
-import { type Asker, listByMajority } from "../health/look.ts";
+import { type Asker, listByMajority } from "../../health/index.ts";
 import { type ClusterView, isServing, lagOf, type MemberView, viewOf, votersOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 

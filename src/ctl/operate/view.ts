@@ -3,7 +3,7 @@
  * the list of members, Status, and `process_start_time_seconds` of /metrics.
  */
 import type { ClusterMember, MemberAlarm, StatusResponse } from "../../client/index.ts";
-import { type Asker, lookAt, type MemberLook } from "../health/look.ts";
+import { type Asker, lookAt, type MemberLook } from "../../health/index.ts";
 
 export interface MemberView {
   readonly member: ClusterMember;

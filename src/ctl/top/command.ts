@@ -3,7 +3,7 @@ import { CliError, Exit, type Flags, switchFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { askerOf } from "../health/asker.ts";
-import { type Asker, type Look, lookAt } from "../health/look.ts";
+import { type Asker, type Look, lookAt } from "../../health/index.ts";
 import { isPausedFor } from "../pause.ts";
 import { topPage } from "./page.ts";
 

@@ -1,8 +1,13 @@
 /** What `top` shows of two looks at a cluster, as lines. Pure. */
 import { columns } from "../../cli/index.ts";
-import { assess, bytesText, type MemberRow, secondsText } from "../health/assess.ts";
-import type { Look } from "../health/look.ts";
-import type { MetricsPage } from "../health/metrics-page.ts";
+import {
+  assess,
+  bytesText,
+  type Look,
+  type MemberRow,
+  type MetricsPage,
+  secondsText,
+} from "../../health/index.ts";
 
 export interface TopPage {
   readonly now: Look;

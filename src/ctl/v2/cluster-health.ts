@@ -6,7 +6,7 @@ import { firstOf } from "../commands/lock.ts";
 import type { Context } from "../context.ts";
 import { httpGet } from "../http-get.ts";
 import { isPausedFor } from "../pause.ts";
-import { checkMember, clusterVerdict } from "./health.ts";
+import { checkMember, clusterVerdict } from "../../health/index.ts";
 import { listMembers, openV2, tellAllFailed, type V2Session } from "./session.ts";
 import { V2_FLAGS } from "./flags.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterMember } from "../../client/index.ts";
-import { checkMember, clusterVerdict, type Verdict } from "./health.ts";
+import type { ClusterMember } from "../client/index.ts";
+import { checkMember, clusterVerdict, type Verdict } from "./member-check.ts";
 
 const MEMBER: ClusterMember = {
   id: 0x7432a80b1896e97n,

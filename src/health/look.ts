@@ -8,8 +8,8 @@ import type {
   MemberAlarm,
   MemberListResponse,
   StatusResponse,
-} from "../../client/index.ts";
-import { checkMember, healthByStatus, type MemberHealth } from "../v2/health.ts";
+} from "../client/index.ts";
+import { checkMember, healthByStatus, type MemberHealth } from "./member-check.ts";
 import { MetricsPage } from "./metrics-page.ts";
 import { tlsTroubleOf } from "./tls-trouble.ts";
 

@@ -3,7 +3,7 @@
  * first URL that answers decides. Members are asked all at once, each with its own bound, so that
  * one that is frozen holds up nobody.
  */
-import type { ClusterMember, StatusResponse } from "../../client/index.ts";
+import type { ClusterMember, StatusResponse } from "../client/index.ts";
 
 export type Verdict = "healthy" | "unhealthy" | "unreachable" | "unpublished";
 

@@ -1,7 +1,6 @@
 /** What a look means: a row for each member, and what is wrong with what to do about it. */
-import { humanBytes } from "../../base/index.ts";
-import { alarmName } from "../print/maintenance.ts";
-import { clusterVerdict } from "../v2/health.ts";
+import { humanBytes } from "../base/index.ts";
+import { clusterVerdict } from "./member-check.ts";
 import type { Look, MemberLook } from "./look.ts";
 
 export type Role =
@@ -153,7 +152,7 @@ function rowOf(
     clockSeconds: clocks.length === 0 ? undefined : Math.max(...clocks),
     alarms: alarms
       .filter(({ memberId }) => memberId === member.id)
-      .map(({ alarm }) => alarmName(alarm)),
+      .map(({ alarm }) => alarm.toUpperCase()),
   };
 }
 
@@ -194,7 +193,7 @@ function alarmsOfNobody({ members, alarms }: Look): string[] {
   return alarms
     .filter(({ memberId }) => !members.some(({ member }) => member.id === memberId))
     .map(({ memberId, alarm }) => {
-      const name = alarmName(alarm);
+      const name = alarm.toUpperCase();
       const isOfAll = memberId === 0n;
       const whose = isOfAll ? "for all members" : `of ${memberId.toString(16)}, which was removed`;
       const hints = isOfAll ? HINTS_FOR_ALL : HINTS_AFTER_REMOVAL;
