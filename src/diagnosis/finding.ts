@@ -25,9 +25,13 @@ export function findingText({ member, problem, risk, action }: Finding): string 
 /** The well-formed findings in a JSON value that came from a member. */
 export function parseFindings(value: unknown): Finding[] {
   if (!Array.isArray(value)) return [];
-  return value.filter((row: Partial<Record<keyof Finding, unknown>> | null): row is Finding => {
-    const texts = [row?.state, row?.problem, row?.risk, row?.action, row?.member ?? ""];
-    const hasSeverity = row?.severity === "error" || row?.severity === "warning";
-    return hasSeverity && texts.every((text) => typeof text === "string");
+  return value.flatMap((row: Partial<Record<keyof Finding, unknown>> | null) => {
+    const { state, severity, member, problem, risk, action } = row ?? {};
+    const isText = [state, problem, risk, action, member ?? ""].every(
+      (one) => typeof one === "string",
+    );
+    if (!isText || (severity !== "error" && severity !== "warning")) return [];
+    const about = member === undefined ? {} : { member };
+    return [{ state, severity, ...about, problem, risk, action } as Finding];
   });
 }

@@ -1,5 +1,6 @@
 /** Assesses a cluster through its client URLs: what `holdfast health` prints, for any program. */
-export { type MemberRow, type Assessment, assess, secondsText, bytesText } from "./assess.ts";
+export { type Assessment, assess } from "./assess.ts";
+export { bytesText, type MemberRow, secondsText } from "./member-row.ts";
 export {
   type MemberLook,
   type Look,

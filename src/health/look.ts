@@ -1,6 +1,6 @@
 /**
- * One look at a cluster: every member is asked at once for its /health, its Status and its
- * /metrics; what does not come in time is missing, and nobody waits for another.
+ * One look at a cluster: every member's status pages, Status and metrics are requested at once.
+ * What does not arrive in time is missing, and no member delays another.
  */
 import type {
   Client,
@@ -9,8 +9,10 @@ import type {
   MemberListResponse,
   StatusResponse,
 } from "../client/index.ts";
+import { findingText } from "../diagnosis/index.ts";
 import { checkMember, healthByStatus, type MemberHealth } from "./member-check.ts";
 import { MetricsPage } from "./metrics-page.ts";
+import { parseSelfReport, type SelfReport } from "./self-report.ts";
 import { tlsTroubleOf } from "./tls-trouble.ts";
 
 export interface MemberLook {
@@ -23,6 +25,7 @@ export interface MemberLook {
   /** Who answers at its address, when that is a member of another cluster. */
   readonly stranger?: string;
   readonly metrics: MetricsPage | undefined;
+  readonly report?: SelfReport | undefined;
   /** Checks of its /readyz that fail, each with its reason: `time_travel: it acknowledged ...`. */
   readonly notReady: readonly string[];
 }
@@ -44,15 +47,46 @@ export interface Asker {
   alarms(endpoint: string): Promise<readonly MemberAlarm[]>;
 }
 
-/** Rejects when the members cannot be listed, and for nothing else. */
-export async function lookAt(asker: Asker): Promise<Look> {
-  const { header, members } = await asker.list();
+/**
+ * Rejects when the members cannot be listed, and for nothing else. A member that has had no leader
+ * since its start serves no gRPC; with `endpoints`, their status pages are used for the list then.
+ */
+export async function lookAt(asker: Asker, endpoints: readonly string[] = []): Promise<Look> {
+  const { clusterId, members } = await listMembers(asker, endpoints);
   const urls = members.flatMap(({ clientUrls }) => clientUrls);
   const alarms = Promise.any(urls.map((url) => asker.alarms(url))).catch(() => []);
-  const looks = await Promise.all(
-    members.map((member) => lookAtMember(asker, member, header.clusterId)),
-  );
-  return { members: looks, alarms: await alarms };
+  const first = await Promise.all(members.map((member) => lookAtMember(asker, member, clusterId)));
+  // A member that is listed as unstarted may be running, with another incarnation.
+  const foreign = first.flatMap(({ report }) => report?.foreign ?? []);
+  const looks = first.map(async (look) => {
+    const { member } = look;
+    const known = foreign.find(({ peerUrls }) =>
+      peerUrls.some((url) => member.peerUrls.includes(url)),
+    );
+    if (member.clientUrls.length > 0 || known === undefined) return look;
+    return await lookAtMember(asker, { ...member, ...known }, clusterId);
+  });
+  return { members: await Promise.all(looks), alarms: await alarms };
+}
+
+async function listMembers(
+  asker: Asker,
+  endpoints: readonly string[],
+): Promise<Pick<SelfReport, "clusterId" | "members">> {
+  try {
+    const { header, members } = await asker.list();
+    return { clusterId: header.clusterId, members };
+  } catch (error) {
+    const pages = endpoints.map((url) =>
+      asker.get(`${url}/care`).then(parseSelfReport, () => undefined),
+    );
+    const reports = (await Promise.all(pages)).flatMap((report) => report ?? []);
+    const [newest] = reports
+      .filter(({ members }) => members.some(({ clientUrls }) => clientUrls.length > 0))
+      .sort((a, b) => b.revision - a.revision);
+    if (newest === undefined) throw error;
+    return newest;
+  }
 }
 
 async function lookAtMember(
@@ -68,21 +102,22 @@ async function lookAtMember(
     });
   const page = (path: string): Promise<string> =>
     Promise.any(member.clientUrls.map((url) => get(`${url}${path}`)));
-  const [checked, status, metrics, notReady] = await Promise.all([
+  const [checked, status, metrics, notReady, report] = await Promise.all([
     checkMember(member, { minor: asker.minor, get }),
     Promise.any(member.clientUrls.map((url) => asker.status(url))).catch(() => undefined),
     page("/metrics")
       .then((text) => new MetricsPage(text))
       .catch(() => undefined),
     page("/readyz").then(failedChecks, () => []),
+    page("/care").then(parseSelfReport, () => undefined),
   ]);
   if (status === undefined) {
-    return { member, health: checked, status, tlsTrouble, metrics, notReady };
+    return { member, health: checked, status, tlsTrouble, metrics, notReady, report };
   }
   if (status.header.clusterId !== clusterId) return lookAtStranger(member, status);
   const hasPage = checked.verdict !== "unreachable";
   const health = hasPage ? checked : healthByStatus(member, status);
-  return { member, health, status, tlsTrouble: undefined, metrics, notReady };
+  return { member, health, status, tlsTrouble: undefined, metrics, notReady, report };
 }
 
 /** What a member of another cluster says of itself says nothing of this one. */
@@ -116,7 +151,7 @@ export async function listByFirst(client: Client, timeoutMs: number): Promise<Me
   );
   return await Promise.any(asked).catch(({ errors }: AggregateError) => {
     const reasons = new Set((errors as Error[]).map(({ message }) => message));
-    throw new AggregateError(errors, `no endpoint answers: ${[...reasons].join("; ")}`);
+    throw new AggregateError(errors, `no endpoint responds: ${[...reasons].join("; ")}`);
   });
 }
 
@@ -145,11 +180,12 @@ export async function waitingMembers(
     const page = await asker.get(`${url}/health`).catch(() => "");
     const reason = /"reason":"([^"]+)"/.exec(page)?.[1];
     if (reason === undefined) return [];
-    // The others may all run: too many of them may have gone back in time.
-    const next = reason.startsWith("TIME TRAVEL")
-      ? "see its log for what to do"
-      : "start the others";
-    return [`${url} runs, and waits for a majority of the members: ${reason}; ${next}`];
+    const report = await asker.get(`${url}/care`).then(parseSelfReport, () => undefined);
+    const findings = report?.findings.map(findingText) ?? [];
+    if (findings.length > 0) return findings;
+    // The others may all be running, with too many of them rolled back.
+    const next = reason.startsWith("TIME TRAVEL") ? "see its log" : "start the other members";
+    return [`${url} is running and waiting for a quorum: ${reason}; ${next}`];
   });
   return (await Promise.all(told)).flat();
 }

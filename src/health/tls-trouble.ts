@@ -11,10 +11,10 @@ const NOT_VALID = /^CERT_|ALTNAME_INVALID/;
 export function tlsTroubleOf(error: Error & { code?: string }): string | undefined {
   const code = error.code ?? "";
   if (UNKNOWN_AUTHORITY.test(code)) {
-    return "its certificate is not trusted here: give its authority's with --cacert";
+    return "its certificate is not trusted; pass its CA with --cacert";
   }
   if (REFUSED_BY_SERVER.test(code)) {
-    return "it wants a certificate that it trusts: give one with --cert, and its key with --key";
+    return "it requires a trusted client certificate; pass --cert and --key";
   }
   return NOT_VALID.test(code) ? error.message : undefined;
 }
@@ -23,7 +23,7 @@ export function tlsTroubleOf(error: Error & { code?: string }): string | undefin
 export function tlsHintOf(message: string): string {
   // A port with TLS hangs up on who speaks without.
   if (message.endsWith('"connection lost"')) {
-    return "; if it speaks TLS, name it as https://..., and give --cacert, --cert and --key";
+    return "; if it uses TLS, use an https:// endpoint with --cacert, --cert and --key";
   }
   const code = /(\w+)"$/.exec(message)?.[1] ?? "";
   const trouble = tlsTroubleOf(Object.assign(new Error(), { code }));

@@ -61,7 +61,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     for (const member of cluster.members) assert.ok(stdout.includes(healthyLine(member)));
     assert.match(stdout, /^cluster is healthy\n\nMEMBER +ID +ROLE +VERSION +LAG/m);
     assert.match(stdout, new RegExp(`^m\\d +${idOf(follower)} +follower +3\\.7\\.1 +\\d+ `, "m"));
-    assert.match(stdout, /^3 of 3 voters answer, 1 more may fail; m\d leads;/m);
+    assert.match(stdout, /^3 of 3 voters respond, 1 more may fail; the leader is m\d;/m);
     const brief = await holdfast("health", "--brief", "--endpoints", follower.address);
     assert.equal(brief.stdout, `${stdout.split("\n\n")[0]}\n`);
   });
@@ -71,11 +71,11 @@ describe("health of three members", { timeout: 120_000 }, () => {
       ...MAIN,
       ...["health", "--endpoints", all(), "--watch", "--interval", "100ms", "--timeout", "1s"],
     ]);
-    await watching.until((text) => text.includes("voters answer"), BEGIN_MS_MAX);
+    await watching.until((text) => text.includes("voters respond"), BEGIN_MS_MAX);
     follower.pause();
     try {
       await watching.until(
-        (text) => text.includes(`${follower.name} is silent`) && text.includes("is degraded"),
+        (text) => text.includes(`${follower.name} is unreachable`) && text.includes("is degraded"),
         BEGIN_MS_MAX,
       );
       for (const words of [
@@ -118,7 +118,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     const { code, stdout } = await holdfast("health", "--endpoints", all());
     assert.equal(code, 5);
     assert.match(stdout, /^cluster is unavailable$/m);
-    assert.match(stdout, new RegExp(`^! ${follower.name}: alarm NOSPACE: writes are refused`, "m"));
+    assert.match(stdout, new RegExp(`^! ${follower.name}: alarm NOSPACE although`, "m"));
     await follower.client.must(METHODS.alarm, { action: 2, memberId, alarm: 1 });
   });
 
@@ -139,7 +139,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
       stdout,
       new RegExp(`^member ${hex} is unreachable: no available published client urls$`, "m"),
     );
-    assert.ok(stdout.includes(`! ${hex}: was added and never started; start it at ${url}\n`));
+    assert.match(stdout, new RegExp(`^! ${hex}: it was added but has never .* at ${url}$`, "m"));
   });
 
   test("health: down to two, one, none → degraded, unavailable, not listed: 5, 5, 4", async () => {
@@ -174,7 +174,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
       cluster: "unavailable",
     });
     const glance = await holdfast("health", "--endpoints", all());
-    assert.match(glance.stdout, /^! 1 more of the 3 voters must come back/m);
+    assert.match(glance.stdout, /^! no quorum: 1 more of the 3 voters/m);
 
     await last.kill();
     const none = await holdfast("ctl", "cluster-health", "--endpoints", last.clientUrl);
@@ -212,10 +212,10 @@ test("health: a member that wants certificates → which option is missing, unti
     holdfast("health", `--endpoints=${urls[0]}`, ...words);
   await server.says(/ready to serve client requests/);
   const without = await health();
-  assert.match(without.stdout, /^! default: runs, but cannot be asked: .* --cacert$/m);
-  assert.doesNotMatch(without.stdout, /majority|disaster|does not answer/);
+  assert.match(without.stdout, /^! default: it is running, but the TLS .* --cacert$/m);
+  assert.doesNotMatch(without.stdout, /quorum|disaster|does not respond/);
   const half = await health("--cacert", pki.caFile);
-  assert.match(half.stdout, /^! default: runs, but cannot be asked: .* --cert, .* --key$/m);
+  assert.match(half.stdout, /^! default: it is running, but the TLS .* --cert and --key$/m);
   const whole = await health("--cacert", pki.caFile, "--cert", certFile, "--key", keyFile);
   assert.equal(whole.code, 0, whole.stdout);
 });

@@ -1,6 +1,6 @@
 /**
- * `holdfast health`: the lines and exit codes that etcd-health.sh prints, and below them in one
- * glance who leads, who is behind, and what is wrong with what to do about it.
+ * `holdfast health`: the lines and exit codes of etcd's `cluster-health`, then a table of the
+ * members and each problem with what to do about it.
  */
 import { CliError, CliExit, Exit, type Flags, type FlagSpec, switchFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
@@ -22,22 +22,27 @@ const EXIT_LIST_FAILED = 4;
 const EXIT_NOT_HEALTHY = Exit.INTERRUPTED;
 
 const FLAGS: readonly FlagSpec[] = [
-  { name: "timeout", kind: "duration", initial: "5s", help: "how long a member may take" },
-  switchFlag("brief", "the lines of etcd-health.sh alone"),
-  switchFlag("watch", "again and again: redrawn on a terminal, what has changed elsewhere"),
-  { name: "interval", kind: "duration", initial: "2s", help: "pause between two looks of --watch" },
+  { name: "timeout", kind: "duration", initial: "5s", help: "timeout for each member" },
+  switchFlag("brief", "print only the status lines, without the table"),
+  switchFlag("watch", "repeat the check; redraw on a terminal, print changes otherwise"),
+  {
+    name: "interval",
+    kind: "duration",
+    initial: "2s",
+    help: "interval between checks with --watch",
+  },
 ];
 
 export const health: Command = {
   usage: "[options]",
   description:
-    "Asks all members at once, found by --endpoints and the cluster's own list. LAG is in entries of\n" +
-    "the log, FSYNC what 99 of 100 syncs of the log took at most, CLOCK the largest difference to\n" +
-    "another member's clock. Exit code 0: healthy. 5: not. 4: the members could not be listed.",
+    "Checks all members in parallel, found through --endpoints and the member list. LAG is in Raft\n" +
+    "entries, FSYNC is the 99th percentile of WAL fsync latency, CLOCK the largest clock skew to a\n" +
+    "peer. Exit code 0: healthy. 5: not healthy. 4: the members could not be listed.",
   examples: [
-    { line: "holdfast health", says: "the cluster of the member on this host" },
-    { line: "holdfast health --endpoints=10.10.1.10:2379 --watch", says: "keep looking" },
-    { line: "holdfast health -w json", says: "for a program" },
+    { line: "holdfast health", says: "check the cluster of the local member" },
+    { line: "holdfast health --endpoints=10.10.1.10:2379 --watch", says: "check continuously" },
+    { line: "holdfast health -w json", says: "machine-readable output" },
   ],
   flags: FLAGS,
   run: async (context, _, flags) => {
@@ -48,7 +53,8 @@ export const health: Command = {
     const found = assess(look, context.minor);
     if (format === "json") context.out(healthJson(found));
     else tell(context, flags, look, found);
-    if (flags.on("watch")) return await watch(context, flags, asker, { look, found });
+    if (flags.on("watch"))
+      return await watch(context, flags, asker, { look, found, endpoints: client.endpoints });
     if (!found.isHealthy) throw new CliExit(EXIT_NOT_HEALTHY);
   },
 };
@@ -65,7 +71,7 @@ async function lookOrEnd(
   endpoints: readonly string[],
 ): Promise<Look> {
   try {
-    return await lookAt(asker);
+    return await lookAt(asker, endpoints);
   } catch (error) {
     const failures = (error instanceof AggregateError ? error.errors : [error]) as Error[];
     const errors = failures.map(({ message }) => message + tlsHintOf(message));
@@ -93,6 +99,7 @@ function glance({ io }: Context, found: Assessment): string {
 }
 
 interface Seen {
+  readonly endpoints: readonly string[];
   readonly look: Look;
   readonly found: Assessment;
 }
@@ -124,8 +131,8 @@ async function watch(context: Context, flags: Flags, asker: Asker, first: Seen):
 }
 
 async function lookAgain({ minor }: Context, asker: Asker, before: Seen): Promise<Seen> {
-  const look = await lookAt(asker);
-  return { look, found: assess(look, minor, before.look) };
+  const look = await lookAt(asker, before.endpoints);
+  return { ...before, look, found: assess(look, minor, before.look) };
 }
 
 function redrawn(context: Context, flags: Flags, { look, found }: Seen): string {

@@ -83,6 +83,9 @@ function askerOf(fakes: readonly Fake[], alarms: readonly MemberAlarm[] = []): A
 const found = async (fakes: readonly Fake[], alarms: readonly MemberAlarm[] = []) =>
   assess(await lookAt(askerOf(fakes, alarms)), 7);
 
+const problems = ({ troubles }: { troubles: readonly string[] }): string[] =>
+  troubles.map((trouble) => trouble.replace(/\. Risk: .*/, ""));
+
 /** The members as given, but for what one of them is. */
 const but = (name: string, other: Partial<Fake>): Fake[] =>
   PLAIN.map((fake) => (fake.name === name ? { ...fake, ...other } : fake));
@@ -114,7 +117,7 @@ test("health: one member down → degraded, who it is, and that no more may fail
       role: "silent",
     },
   );
-  assert.match(troubles.join("\n"), /^no more voter may fail.*\nb: does not answer/);
+  assert.match(troubles.join("\n"), /^no further voter may fail.*\nb: it does not respond/);
 });
 
 // It answers, so it was said that one more may fail: the next one that was taken down ended the
@@ -122,7 +125,7 @@ test("health: one member down → degraded, who it is, and that no more may fail
 test("health: one member cut off from the others, and not from us → no more may fail", async () => {
   const { spare, answeringVoters, troubles } = await found(but("b", { state: "alone" }));
   assert.deepEqual({ spare, answeringVoters }, { spare: 0, answeringVoters: 3 });
-  assert.match(troubles.join("\n"), /^no more voter may fail.*\nb: hears no leader/);
+  assert.match(troubles.join("\n"), /^no further voter may fail.*\nb: it has no leader/);
 });
 
 // The majority was thought lost, the survivor had become a cluster of its own, and the others came
@@ -132,7 +135,7 @@ test("health: another cluster answers at a member's address → told, and not co
   assert.deepEqual([verdict, spare, rows[1]?.role], ["degraded", 0, "silent"]);
   assert.match(
     troubles[1] ?? "",
-    /^b: member 2 of cluster bad answers at its address; stop the one/,
+    /^b: member 2 of cluster bad responds at its address.* stop the process/,
   );
 });
 
@@ -149,8 +152,8 @@ test("health: two of three down → unavailable, and how many must come back", a
     { id: 3n, name: "c", state: "down" },
   ]);
   assert.deepEqual({ verdict, spare }, { verdict: "unavailable", spare: -1 });
-  assert.match(troubles[0] ?? "", /^1 more of the 3 voters must come back/);
-  assert.ok(troubles.some((trouble) => trouble.startsWith("b: hears no leader")));
+  assert.match(troubles[0] ?? "", /^no quorum: 1 more of the 3 voters/);
+  assert.ok(troubles.some((trouble) => trouble.startsWith("b: it has no leader")));
 });
 
 test("health: an alarm → every member unhealthy, the majority is still there, what to do", async () => {
@@ -159,17 +162,14 @@ test("health: an alarm → every member unhealthy, the majority is still there, 
   const { verdict, spare, troubles, rows } = await found(full, alarms);
   assert.deepEqual({ verdict, spare }, { verdict: "unavailable", spare: 1 });
   assert.deepEqual(rows[1]?.alarms, ["NOSPACE"]);
-  assert.match(troubles.join("\n"), /^b: alarm NOSPACE: writes are refused; compact/);
+  assert.match(troubles.join("\n"), /^b: alarm NOSPACE: the storage quota is used up.*compaction/);
 });
 
 // Something else had filled the disk of one member. It was said to compact and to disarm, which
 // brought the alarm back each time.
 test("health: NOSPACE with room in the quota → to make room on the disk", async () => {
   const { troubles } = await found(PLAIN, [{ memberId: 2n, alarm: "nospace" }]);
-  assert.match(
-    troubles.join("\n"),
-    /^b: alarm NOSPACE: writes are refused where .* is its disk nearly full/,
-  );
+  assert.match(troubles.join("\n"), /^b: alarm NOSPACE although .* its disk may be nearly full/);
 });
 
 // Whoever asked without the cluster's certificates was told that its majority was lost, and sent to
@@ -179,19 +179,19 @@ test("health: TLS keeps members from being asked → what to give, no majority i
   const closed = await found(PLAIN.map((fake) => ({ ...fake, tlsCode })));
   assert.equal(closed.verdict, "unknown");
   assert.deepEqual(
-    closed.troubles.map((trouble) => trouble.replace(/ asked: .* with /, " ... ")),
-    ["a", "b", "c"].map((name) => `${name}: runs, but cannot be ... --cacert`),
+    closed.troubles.map((trouble) => trouble.replace(/ but the TLS .* with /, " ... ")),
+    ["a", "b", "c"].map((name) => `${name}: it is running, ... --cacert`),
   );
   assert.match(
     glanceText(closed, { hasColours: false, columns: 200 }),
-    /^0 of 3 voters answer, 3 cannot be asked; to do:$/m,
+    /^0 of 3 voters respond, 3 could not be checked; problems:$/m,
   );
   const lost = await found([
     { id: 1n, name: "a", state: "down" },
     { id: 2n, name: "b", state: "down" },
     { id: 3n, name: "c", tlsCode },
   ]);
-  assert.match(lost.troubles[0] ?? "", /^1 more of the 3 voters must come back/);
+  assert.match(lost.troubles[0] ?? "", /^no quorum: 1 more of the 3 voters/);
 });
 
 // A leader that served every request was told as one that does not answer: its pages were elsewhere
@@ -202,7 +202,7 @@ test("health: client URLs without HTTP → judged by Status", async () => {
   assert.deepEqual({ verdict, troubles }, { verdict: "healthy", troubles: [] });
   const alone = await found(but("b", { hasNoPages, state: "alone" }));
   assert.equal(alone.verdict, "degraded");
-  assert.deepEqual(alone.troubles.slice(1), ["b: hears no leader; it is cut off or alone"]);
+  assert.deepEqual(problems(alone).slice(1), ["b: it has no leader"]);
 });
 
 // Only members' own alarms were looked at: "no trouble found", while every request was refused.
@@ -215,14 +215,17 @@ test("health: an alarm for all, or of a member that was removed → told, with w
   assert.equal(verdict, "unavailable");
   assert.equal(troubles.length, 3);
   assert.match(troubles[0] ?? "", /^alarm CORRUPT for all members: .* remove .* alarm disarm/);
-  assert.match(troubles[1] ?? "", /^alarm NOSPACE of 4d, which was removed: .*alarm disarm/);
-  assert.match(troubles[2] ?? "", /^alarm TIME_TRAVEL of 4e, which was removed: it comes back/);
+  assert.match(troubles[1] ?? "", /^alarm NOSPACE of removed member 4d.*alarm disarm/);
+  assert.match(troubles[2] ?? "", /^alarm TIME_TRAVEL of removed member 4e.*clears by itself/);
 });
 
 test("health: added and never started → told where to start it", async () => {
   const { troubles, rows } = await found(but("c", { state: "unstarted" }));
   assert.equal(rows[2]?.role, "unstarted");
-  assert.ok(troubles.includes("3: was added and never started; start it at http://c:2380"));
+  assert.match(
+    troubles.join("\n"),
+    /^3: it was added but has never .* start it at http:..c:2380$/m,
+  );
 });
 
 test("health: a learner counts for no majority", async () => {
@@ -236,9 +239,9 @@ test("health: a learner counts for no majority", async () => {
 test("health: what a member is behind, and what it says of itself, is told", async () => {
   const { troubles, rows } = await found(but("b", { applied: 10, errors: ["memory is low"] }));
   assert.equal(rows[1]?.lagEntries, 4_990);
-  assert.deepEqual(troubles, [
+  assert.deepEqual(problems({ troubles }), [
     "b: memory is low",
-    "b: 4990 entries behind the leader; it should be catching up",
+    "b: 4990 entries behind the leader",
   ]);
 });
 
@@ -248,9 +251,9 @@ test("health: a disk that went back in time → the alarm, and what the member k
   const { troubles } = await found(but("b", { readyz }), [{ memberId: 2n, alarm: "time_travel" }]);
   assert.match(
     troubles[0] ?? "",
-    /^b: alarm TIME_TRAVEL: its disk went back in time; it is replaced/,
+    /^b: disk rollback .* \(alarm TIME_TRAVEL\); it is being replaced/,
   );
-  assert.deepEqual(troubles.slice(1), [`b: not ready: time_travel: ${why}`]);
+  assert.deepEqual(problems({ troubles }).slice(1), [`b: not ready: time_travel: ${why}`]);
 });
 
 // With one clock wrong, it was said of each member that its clock differs, or of one that is right.
@@ -264,22 +267,19 @@ test("health: a slow disk, a wrong clock, a cut way, few descriptors → a line 
     "os_fd_limit 1000",
   ].join("\n");
   const { troubles } = await found(but("b", { metrics, inUseBytes: 900_000 }));
-  assert.deepEqual(
-    troubles.map((trouble) => trouble.slice(0, 34)),
-    [
-      "b: 90 % of the quota is in use: co",
-      "b: the disk is slow: 1 of 100 sync",
-      "b: its clock and that of a differ ",
-      "b: nothing flows to c: is the netw",
-      "b: 900 of 1000 file descriptors ar",
-    ],
-  );
+  assert.deepEqual(problems({ troubles }), [
+    "b: 90 % of the storage quota is in use",
+    "b: slow disk: the 99th percentile of WAL fsync latency is 500 ms",
+    "b: its clock differs from that of a by 2.5 s",
+    "b: it has no connection to c",
+    "b: 900 of 1000 file descriptors are in use",
+  ]);
 });
 
 test("health: nothing flows to a member that is down → told once, of the member", async () => {
   const metrics = 'etcd_network_active_peers{Local="1",Remote="2"} 0\n';
   const fakes = but("b", { state: "down" }).map((fake) => ({ ...fake, metrics }));
-  assert.ok((await found(fakes)).troubles.every((trouble) => !trouble.includes("flows")));
+  assert.ok((await found(fakes)).troubles.every((trouble) => !trouble.includes("no connection")));
 });
 
 test("health: heartbeats that went out late since the look before → told", async () => {
@@ -287,7 +287,7 @@ test("health: heartbeats that went out late since the look before → told", asy
   const before = await lookAt(askerOf(but("a", { metrics: `${name} 5\n` })));
   const now = await lookAt(askerOf(but("a", { metrics: `${name} 8\n` })));
   assert.deepEqual(assess(now, 7).troubles, []);
-  assert.match(assess(now, 7, before).troubles[0] ?? "", /^a: 3 heartbeats went out late/);
+  assert.match(assess(now, 7, before).troubles[0] ?? "", /^a: 3 heartbeats were sent late/);
 });
 
 test("health: a glance is a row for each member, lines cut at the terminal's width", async () => {
@@ -296,11 +296,11 @@ test("health: a glance is a row for each member, lines cut at the terminal's wid
     columns: 30,
   });
   const lines = text.split("\n");
-  assert.equal(lines[0], "MEMBER  ID  ROLE      VERSION");
-  assert.equal(lines[1], "a       1   leader    3.7.1");
-  assert.equal(lines[2], "b       2   silent    -");
+  assert.equal(lines[0], "MEMBER  ID  ROLE         VERSI");
+  assert.equal(lines[1], "a       1   leader       3.7.1");
+  assert.equal(lines[2], "b       2   unreachable  -");
   // Troubles are sentences: they wrap.
-  assert.ok((lines[6] ?? "").startsWith("! no more voter may fail: bring back or replace"));
+  assert.ok((lines[6] ?? "").startsWith("! no further voter may fail. Risk: the next failure"));
 });
 
 test("health: JSON has the numbers, and none that JSON does not know", async () => {
@@ -323,7 +323,7 @@ test("health: what has changed between two looks, a line each", async () => {
   const now = await found([...but("b", { state: "down" }).slice(0, 2)]);
   assert.deepEqual(changes(before, now, "12:00").split("\n").slice(0, 3), [
     "12:00 cluster is degraded",
-    "12:00 b is silent",
+    "12:00 b is unreachable",
     "12:00 c was removed",
   ]);
   assert.equal(changes(now, now, "12:01"), "");
@@ -332,7 +332,7 @@ test("health: what has changed between two looks, a line each", async () => {
 // `holdfast health` on the host of a member with TLS said "connection lost", and no more.
 test("health: no endpoint answers for want of TLS → what to give", () => {
   const hintAfter = (detail: string) => tlsHintOf(`connection error: desc = "${detail}"`);
-  assert.match(hintAfter("connection lost"), /name it as https/);
+  assert.match(hintAfter("connection lost"), /use an https/);
   assert.match(hintAfter("cannot connect to https://a:1: SELF_SIGNED_CERT_IN_CHAIN"), /--cacert/);
   assert.match(hintAfter("connection lost: ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED"), /--cert,/);
   assert.equal(hintAfter("cannot connect to http://a:1: ECONNREFUSED"), "");
@@ -349,9 +349,9 @@ test("health: no member lists the others → those that wait for a majority say 
   const asker = { ...askerOf([]), get };
   const urls = ["http://a:1", "http://b:1", "http://c:1", "http://d:1"];
   assert.deepEqual(await waitingMembers(asker, urls), [
-    "http://a:1 runs, and waits for a majority of the members: RAFT NO LEADER; start the others",
+    "http://a:1 is running and waiting for a quorum: RAFT NO LEADER; start the other members",
     // All had been put back from copies, and ran.
-    "http://d:1 runs, and waits for a majority of the members: " +
-      "TIME TRAVEL:it was started 3 times; see its log for what to do",
+    "http://d:1 is running and waiting for a quorum: " +
+      "TIME TRAVEL:it was started 3 times; see its log",
   ]);
 });

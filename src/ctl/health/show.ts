@@ -45,7 +45,7 @@ function cellsOf(row: MemberRow): string[] {
   return [
     row.name,
     row.id,
-    row.role,
+    roleText(row),
     row.version ?? "-",
     row.lagEntries === undefined ? "-" : String(row.lagEntries),
     bytesText(row.dbBytes),
@@ -55,22 +55,28 @@ function cellsOf(row: MemberRow): string[] {
   ];
 }
 
+/** JSON keeps the released name of this role. */
+function roleText({ role }: MemberRow): string {
+  return role === "silent" ? "unreachable" : role;
+}
+
 function colourOf({ role, alarms }: MemberRow): string {
   if (role === "silent" || role === "no leader") return RED;
-  if (role === "unstarted" || role === "unknown" || alarms.length > 0) return YELLOW;
+  if (role === "unstarted" || role === "unknown" || role === "recovering" || alarms.length > 0)
+    return YELLOW;
   return role === "leader" ? GREEN : "";
 }
 
 function summaryOf(found: Assessment): string {
   const { answeringVoters, unknownVoters, voters, spare, leader, troubles } = found;
-  const answer = `${answeringVoters} of ${voters} voters answer`;
-  const lead = leader === undefined ? "no leader" : `${leader} leads`;
-  const toDo = troubles.length === 0 ? "no trouble found" : "to do:";
+  const answer = `${answeringVoters} of ${voters} voters respond`;
+  const lead = leader === undefined ? "no leader" : `the leader is ${leader}`;
+  const toDo = troubles.length === 0 ? "no problems found" : "problems:";
   if (unknownVoters > 0 && spare >= 0) {
     const known = leader === undefined ? "" : `; ${lead}`;
-    return `${answer}, ${unknownVoters} cannot be asked${known}; ${toDo}`;
+    return `${answer}, ${unknownVoters} could not be checked${known}; ${toDo}`;
   }
-  const room = spare < 0 ? "no majority" : `${spare === 0 ? "none" : spare} more may fail`;
+  const room = spare < 0 ? "no quorum" : `${spare === 0 ? "none" : spare} more may fail`;
   return `${answer}, ${room}; ${lead}; ${toDo}`;
 }
 
@@ -89,13 +95,13 @@ export function changes(before: Assessment, now: Assessment, at: string): string
   const lines: string[] = [];
   if (now.verdict !== before.verdict) lines.push(`cluster is ${now.verdict}`);
   if (now.leader !== before.leader) {
-    lines.push(now.leader === undefined ? "no leader" : `${now.leader} leads`);
+    lines.push(now.leader === undefined ? "no leader" : `the leader is ${now.leader}`);
   }
   const roles = new Map(before.rows.map((row) => [row.id, row]));
   for (const row of now.rows) {
     const earlier = roles.get(row.id);
-    if (earlier === undefined) lines.push(`${row.name} was added: ${row.role}`);
-    else if (earlier.role !== row.role) lines.push(`${row.name} is ${row.role}`);
+    if (earlier === undefined) lines.push(`${row.name} was added: ${roleText(row)}`);
+    else if (earlier.role !== row.role) lines.push(`${row.name} is ${roleText(row)}`);
     roles.delete(row.id);
   }
   for (const gone of roles.values()) lines.push(`${gone.name} was removed`);

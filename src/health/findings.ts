@@ -1,0 +1,154 @@
+/** Picks the rows of the table of states (diagnosis/) that apply to a look at a cluster. */
+import { diagnose, type Finding } from "../diagnosis/index.ts";
+import type { Look, MemberLook } from "./look.ts";
+import type { MetricsPage } from "./metrics-page.ts";
+import { CLOCK_METRIC, type MemberRow, secondsText } from "./member-row.ts";
+
+/** The alert thresholds of docs/operating/monitoring.md. */
+const FSYNC_SECONDS_MAX = 0.1;
+const CLOCK_SECONDS_MAX = 1;
+const SHARE_MAX = 0.8;
+/** More than are committed between the requests to two members. */
+const LAG_ENTRIES_MAX = 1_000;
+
+const ACTIVE_PEERS = "etcd_network_active_peers";
+const LATE_HEARTBEATS = "etcd_server_heartbeat_send_failures_total";
+
+/** Failed checks and Status errors that another finding already covers. */
+const COVERED_CHECKS = /^(serializable_read|linearizable_read|data_corruption|non_learner):/;
+const SELF_REPORTED_CHECKS = /^(time_travel|incarnation):/;
+const COVERED_ERRORS = /alarm|no leader|NOSPACE|CORRUPT|TIME_TRAVEL/i;
+
+export interface Voting {
+  readonly spare: number;
+  readonly voters: number;
+  readonly hasMissing: boolean;
+  readonly hasLeader: boolean;
+}
+
+export function clusterFindings(look: Look, voting: Voting): Finding[] {
+  const reported = look.members.flatMap(({ report }) => report?.findings ?? []);
+  // Every member reports a conflict, each with its own latest figures.
+  const conflicts = Map.groupBy(
+    reported.filter(({ member }) => member === undefined),
+    ({ problem }) => problem.match(/\b[0-9a-f]{16}\b/g)?.join(),
+  );
+  const longest = [...conflicts.values()].flatMap((same) =>
+    same.toSorted((a, b) => b.action.length - a.action.length).slice(0, 1),
+  );
+  // The members' own advice is more exact than "start them, or recover from a disaster".
+  const isExplained =
+    longest.length > 0 || reported.some(({ state }) => state.endsWith("-no-quorum"));
+  return [...longest, ...(isExplained ? [] : quorumFindings(voting)), ...ownerlessAlarms(look)];
+}
+
+function quorumFindings({ spare, voters, hasMissing, hasLeader }: Voting): Finding[] {
+  const name = "";
+  if (spare < 0) return [diagnose("no-quorum", { name, missing: -spare, voters })];
+  return [
+    ...(hasLeader ? [] : [diagnose("no-leader", { name })]),
+    // Two healthy voters tolerate no failure either, but then nobody is missing.
+    ...(spare === 0 && hasMissing ? [diagnose("no-fault-tolerance", { name })] : []),
+  ];
+}
+
+/** Alarms for all members, and those of removed members. */
+function ownerlessAlarms({ members, alarms }: Look): Finding[] {
+  const name = "";
+  return alarms
+    .filter(({ memberId }) => !members.some(({ member }) => member.id === memberId))
+    .map(({ memberId, alarm }) => {
+      if (memberId === 0n && alarm === "corrupt") return diagnose("corrupt-cluster", { name });
+      if (memberId === 0n && alarm === "nospace") return diagnose("quota-exceeded", { name });
+      const facts = { name, alarm: alarm.toUpperCase(), id: memberId.toString(16) };
+      return diagnose("alarm-of-removed-member", facts);
+    });
+}
+
+export interface Surroundings {
+  /** The names of the members that responded, by id. */
+  readonly present: ReadonlyMap<string, string>;
+  /** This member's metrics at the previous look. */
+  readonly before: MetricsPage | undefined;
+}
+
+export function memberFindings(look: MemberLook, row: MemberRow, around: Surroundings): Finding[] {
+  const { name, lagEntries = 0, quotaShare = 0 } = row;
+  const { report, notReady, status } = look;
+  const own = report?.findings.filter(({ member }) => member !== undefined) ?? [];
+  const isSelfReported = (check: string) =>
+    report !== undefined && SELF_REPORTED_CHECKS.test(check);
+  const details = [
+    ...notReady
+      .filter((check) => !COVERED_CHECKS.test(check) && !isSelfReported(check))
+      .map((check) => `not ready: ${check}`),
+    ...(status?.errors.filter((error) => !COVERED_ERRORS.test(error)) ?? []),
+  ];
+  const percent = Math.round(quotaShare * 100);
+  return [
+    ...own,
+    ...presenceFindings(look, row),
+    ...row.alarms.flatMap((alarm) => alarmFindings(alarm, row, own)),
+    ...details.map((detail) => diagnose("check-failed", { name, detail })),
+    ...(lagEntries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries: lagEntries })] : []),
+    ...(quotaShare > SHARE_MAX ? [diagnose("quota-nearly-used", { name, percent })] : []),
+    ...resourceFindings(look, row, around),
+  ];
+}
+
+function presenceFindings(look: MemberLook, { name, role }: MemberRow): Finding[] {
+  const { health, member, tlsTrouble, stranger, report } = look;
+  if (health.verdict === "unpublished") {
+    return [diagnose("never-started", { name, peerUrls: member.peerUrls })];
+  }
+  if (tlsTrouble !== undefined) return [diagnose("tls-rejected", { name, remedy: tlsTrouble })];
+  if (stranger !== undefined) return [diagnose("address-taken", { name, stranger })];
+  if (health.verdict === "unreachable" && report === undefined) {
+    return [diagnose("unreachable", { name })];
+  }
+  const isExplained = (report?.findings.length ?? 0) > 0;
+  return role === "no leader" && !isExplained ? [diagnose("isolated", { name })] : [];
+}
+
+function alarmFindings(alarm: string, row: MemberRow, own: readonly Finding[]): Finding[] {
+  const { name, quotaShare = 1 } = row;
+  // Compaction does not help where the quota has room.
+  if (alarm === "NOSPACE") {
+    return [diagnose(quotaShare < SHARE_MAX ? "disk-full" : "quota-exceeded", { name })];
+  }
+  if (own.length > 0) return [];
+  if (alarm === "CORRUPT") return [diagnose("corrupt-member", { name })];
+  if (alarm === "TIME_TRAVEL")
+    return [diagnose("rolled-back", { name, evidence: `alarm ${alarm}` })];
+  return [diagnose("check-failed", { name, detail: `alarm ${alarm}` })];
+}
+
+function resourceFindings(
+  { metrics }: MemberLook,
+  row: MemberRow,
+  around: Surroundings,
+): Finding[] {
+  if (metrics === undefined) return [];
+  const { name, fsyncSeconds = 0, clockSeconds = 0 } = row;
+  const { present, before } = around;
+  const found: Finding[] = [];
+  if (fsyncSeconds > FSYNC_SECONDS_MAX) {
+    found.push(diagnose("slow-disk", { name, p99: secondsText(fsyncSeconds) }));
+  }
+  if (clockSeconds > CLOCK_SECONDS_MAX) {
+    const largest = metrics.values(CLOCK_METRIC).find((value) => Math.abs(value) === clockSeconds);
+    const [id = ""] = metrics.labelsWhere(CLOCK_METRIC, "To", largest ?? 0);
+    const peer = present.get(id) ?? id;
+    found.push(diagnose("clock-skew", { name, peer, skew: secondsText(clockSeconds) }));
+  }
+  for (const id of metrics.labelsWhere(ACTIVE_PEERS, "Remote", 0)) {
+    const peer = present.get(id);
+    if (peer !== undefined) found.push(diagnose("peer-disconnected", { name, peer }));
+  }
+  const used = metrics.value("os_fd_used") ?? 0;
+  const limit = metrics.value("os_fd_limit") ?? Number.POSITIVE_INFINITY;
+  if (used / limit > SHARE_MAX) found.push(diagnose("file-descriptors", { name, used, limit }));
+  const count = (metrics.value(LATE_HEARTBEATS) ?? 0) - (before?.value(LATE_HEARTBEATS) ?? 0);
+  if (before !== undefined && count > 0) found.push(diagnose("late-heartbeats", { name, count }));
+  return found;
+}

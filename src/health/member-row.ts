@@ -1,0 +1,95 @@
+/** One member's line in the table that `holdfast health` prints. */
+import { humanBytes } from "../base/index.ts";
+import type { Look, MemberLook } from "./look.ts";
+
+export type Role =
+  | "leader"
+  | "follower"
+  | "learner"
+  | "no leader"
+  | "unstarted"
+  /** It runs, and takes no part in Raft until it has been repaired. */
+  | "recovering"
+  /** It does not respond. */
+  | "silent"
+  /** It runs, but the TLS handshake fails. */
+  | "unknown";
+
+export interface MemberRow {
+  readonly id: string;
+  readonly name: string;
+  readonly role: Role;
+  readonly version: string | undefined;
+  readonly term: number | undefined;
+  /** Entries that the leader has committed and this member has not applied. */
+  readonly lagEntries: number | undefined;
+  readonly dbBytes: number | undefined;
+  /** Of the quota, 0 to 1. */
+  readonly quotaShare: number | undefined;
+  /** 99 of 100 syncs of the log took no longer. */
+  readonly fsyncSeconds: number | undefined;
+  /** The largest difference to another member's clock. */
+  readonly clockSeconds: number | undefined;
+  readonly alarms: readonly string[];
+}
+
+/** With fewer fsyncs between two looks, all since the member's start are used. */
+const FSYNCS_MIN = 100;
+const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
+export const CLOCK_METRIC = "holdfast_peer_clock_difference_seconds";
+const RECOVERING = /^(rolled-back|empty|duplicate-member)/;
+
+export function nameOf(member: MemberLook["member"]): string {
+  return member.name === "" ? member.id.toString(16) : member.name;
+}
+
+export function rowOf(
+  look: MemberLook,
+  { alarms }: Look,
+  { committed, before }: { committed: number | undefined; before: MemberLook["metrics"] },
+): MemberRow {
+  const { member, status, metrics } = look;
+  const clocks = metrics?.values(CLOCK_METRIC).map(Math.abs) ?? [];
+  const quota = status?.dbSizeQuotaBytes ?? 0;
+  const since = (metrics?.count(FSYNC) ?? 0) - (before?.count(FSYNC) ?? 0);
+  const fsync = metrics?.quantile(FSYNC, 0.99, since < FSYNCS_MIN ? undefined : before);
+  return {
+    id: member.id.toString(16),
+    name: nameOf(member),
+    role: roleOf(look),
+    version: status?.version,
+    term: status?.raftTerm,
+    lagEntries:
+      status === undefined || committed === undefined
+        ? undefined
+        : Math.max(0, committed - status.raftAppliedIndex),
+    dbBytes: status?.dbSizeBytes,
+    quotaShare: status === undefined || quota === 0 ? undefined : status.dbSizeInUseBytes / quota,
+    fsyncSeconds: fsync,
+    clockSeconds: clocks.length === 0 ? undefined : Math.max(...clocks),
+    alarms: alarms
+      .filter(({ memberId }) => memberId === member.id)
+      .map(({ alarm }) => alarm.toUpperCase()),
+  };
+}
+
+function roleOf({ member, status, tlsTrouble, report }: MemberLook): Role {
+  if (tlsTrouble !== undefined) return "unknown";
+  if (report?.findings.some(({ state }) => RECOVERING.test(state))) return "recovering";
+  // A member serves gRPC only once it has had a leader.
+  if (status === undefined && report !== undefined) return "no leader";
+  if (status === undefined) return member.clientUrls.length === 0 ? "unstarted" : "silent";
+  if (status.isLearner) return "learner";
+  if (status.leader === 0n) return "no leader";
+  return status.leader === status.header.memberId ? "leader" : "follower";
+}
+
+export function secondsText(seconds: number | undefined): string {
+  if (seconds === undefined) return "-";
+  if (seconds === Number.POSITIVE_INFINITY) return "very long";
+  return seconds < 1 ? `${Number((seconds * 1000).toPrecision(2))} ms` : `${seconds.toFixed(1)} s`;
+}
+
+export function bytesText(bytes: number | undefined): string {
+  return bytes === undefined ? "-" : humanBytes(bytes);
+}

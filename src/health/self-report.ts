@@ -1,0 +1,58 @@
+/** A member's own account of itself: its /care page, which it serves even without a leader. */
+import type { ClusterMember } from "../client/index.ts";
+import { type Finding, parseFindings } from "../diagnosis/index.ts";
+
+type Address = Pick<ClusterMember, "name" | "peerUrls" | "clientUrls">;
+
+export interface SelfReport {
+  readonly clusterId: bigint;
+  readonly revision: number;
+  readonly members: readonly ClusterMember[];
+  readonly findings: readonly Finding[];
+  /** Members that hold another incarnation. */
+  readonly foreign: readonly Address[];
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Undefined for the pages of etcd and of the first release, which have no findings. */
+export function parseSelfReport(page: string): SelfReport | undefined {
+  let fields: Fields | null;
+  try {
+    fields = JSON.parse(page) as Fields | null;
+  } catch {
+    return undefined;
+  }
+  const { clusterId, revision, members, findings } = fields ?? {};
+  if (!isId(clusterId) || typeof revision !== "number") return undefined;
+  return {
+    clusterId: BigInt(`0x${clusterId}`),
+    revision,
+    members: rowsOf(members).flatMap((row) => {
+      const { id, isLearner } = row;
+      return isId(id)
+        ? [{ id: BigInt(`0x${id}`), ...addressOf(row), isLearner: isLearner === true }]
+        : [];
+    }),
+    findings: parseFindings(findings),
+    foreign: rowsOf(findings).flatMap(({ peers }) => rowsOf(peers).map(addressOf)),
+  };
+}
+
+function isId(value: unknown): value is string {
+  return typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value);
+}
+
+function rowsOf(value: unknown): Fields[] {
+  return Array.isArray(value) ? value.filter((row) => typeof row === "object" && row !== null) : [];
+}
+
+function addressOf({ name, peerUrls, clientUrls }: Fields): Address {
+  const texts = (value: unknown): string[] =>
+    Array.isArray(value) ? value.filter((item) => typeof item === "string") : [];
+  return {
+    name: typeof name === "string" ? name : "",
+    peerUrls: texts(peerUrls),
+    clientUrls: texts(clientUrls),
+  };
+}
