@@ -137,6 +137,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/server/process/print.ts": "src/server/program.test.ts reads what it writes",
   "src/backup/reader-thread.ts": "src/backup/thread-reader.test.ts runs it",
   "src/server/startup/start-member.ts": "every suite under test/e2e/ starts it",
+  "src/server/startup/early-callers.ts": "test/e2e/incarnations.test.ts wipes a first member",
   "src/server/startup/member-options.ts": "every suite under test/e2e/ opens a member with them",
   "src/server/process/stop-signals.ts": "src/server/program.test.ts sends them",
   "src/dev/dev-cluster.ts": "test/e2e/dev.test.ts runs it",
@@ -153,7 +154,6 @@ export const SUITES: Readonly<Record<string, string>> = {
   // Its tests stand beside the code, and use it as others do.
   host: "src/host/",
   health: "src/ctl/health/",
-  diagnosis: "test/e2e/",
   peer: "src/peer/",
   backend: "test/contract/",
   member: "test/service/",

@@ -35,8 +35,8 @@ export interface Rejoin {
   /** All members, as the leader told them. */
   readonly members: readonly PeerMember[];
   /**
-   * Set when `id` has served before, and its votes and acknowledgements are lost: the member asks to
-   * be replaced, or goes on under that id because an operator has accepted the loss.
+   * Set when `id` has served before, and its votes and acknowledgements are lost: the member asks
+   * to be replaced, or goes on under that id because an operator has accepted the loss.
    */
   readonly recovery?: "replace" | "accept-loss";
 }

@@ -12,6 +12,7 @@ function setUp(voters: readonly bigint[] = [1n, 2n, 3n], backend = new MemoryBac
     doubts: new UnresolvedMismatches(backend, () => void backend.commit()),
     needStores: [] as bigint[],
     isLeader: true,
+    isAllStopped: false,
     quarantined: [] as bigint[],
     done: [] as string[],
   };
@@ -23,7 +24,7 @@ function setUp(voters: readonly bigint[] = [1n, 2n, 3n], backend = new MemoryBac
     isLeader: () => state.isLeader,
     members: () => voters.map((id) => ({ id, isVoter: true })),
     quarantined: () => state.quarantined,
-    isAllStopped: () => false,
+    isAllStopped: () => state.isAllStopped,
     resume: () => void state.done.push("resume"),
     raise: (id) => void state.done.push(`raise ${id}`),
     handOver: (to) => void state.done.push(`hand over ${to.join()}`),
@@ -43,6 +44,23 @@ function apply(chain: StateChain, to: number, checksum = 1): StateChain {
 }
 
 const actions = (done: readonly string[]) => done.filter((line) => !line.startsWith("note"));
+
+test("consistency: the alarm for all → cleared only when every voter has agreed since", () => {
+  const { consistency, state } = setUp();
+  consistency.reported(3n, apply(state.chain, 10).current);
+  state.isAllStopped = true;
+  consistency.reported(2n, apply(state.chain, 11).current);
+  consistency.tick(0);
+  assert.deepEqual(state.done, []);
+  consistency.reported(3n, state.chain.current);
+  consistency.tick(50);
+  assert.deepEqual(state.done, ["resume"]);
+
+  const alone = setUp([1n]);
+  alone.state.isAllStopped = true;
+  alone.consistency.tick(0);
+  assert.deepEqual(alone.state.done, []);
+});
 
 // A leader that had gone wrong, one member that had been right up to shortly before and did not
 // answer since, one that was right: the two were taken for a majority against the third.

@@ -221,7 +221,7 @@ export class Consistency {
     this.#resumeIfAllAgree();
   }
 
-  /** Every voter must have confirmed the leader's state since the alarm; one alone proves nothing. */
+  /** Every other voter must have confirmed the leader's state since the alarm was raised. */
   #resumeIfAllAgree(): void {
     const { id: self, isAllStopped, chain, members, doubts, resume } = this.#options;
     if (!isAllStopped() || !chain().isKnown) {

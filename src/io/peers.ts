@@ -59,7 +59,7 @@ export interface PeerReport {
   readonly id: bigint;
   readonly members: readonly PeerMember[];
   readonly isHoldfast: boolean;
-  /** 0n: it knows no leader. etcd and the first release only reveal whether they lead themselves. */
+  /** 0n: it knows no leader. etcd and the first release only reveal if they lead themselves. */
   readonly leader: bigint;
   readonly isLeader: boolean;
   /** Undefined from etcd, from the first release, and from a member that has no data yet. */

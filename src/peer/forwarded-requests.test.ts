@@ -174,7 +174,7 @@ test("members and versions: a joiner's questions → the cluster as one of them 
   t.after(() => http.close());
   const options = { http, timeoutMs: 1000 };
   const cluster = await fetchCluster(options, ["http://127.0.0.1:1", b.url]);
-  assert.deepEqual(cluster, { clusterId: CLUSTER_ID, members: b.handler.members() });
+  assert.deepEqual([cluster.clusterId, cluster.members], [CLUSTER_ID, b.handler.members()]);
   assert.equal(await fetchDowngradeEnabled(options, b.url), false);
   assert.deepEqual(await fetchVersions(options, b.url), { server: "3.7.1", cluster: "3.7.0" });
   b.route = () => undefined;

@@ -1,4 +1,4 @@
-/** How a simulated host with an empty disk starts, decided as in src/server/startup/start-mode.ts. */
+/** How a simulated host with an empty disk starts, as in src/server/startup/start-mode.ts. */
 import { deriveClusterId, deriveMemberId } from "../../src/datadir/index.ts";
 import { systemDigests } from "../../src/host/index.ts";
 import {

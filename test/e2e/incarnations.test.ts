@@ -25,7 +25,7 @@ function untilIncarnation(member: ClusterMember): Promise<void> {
   return poll(`${member.name} has an incarnation`, isKnown, WAIT_MS);
 }
 
-/** m2 and m3 lose their disks, bootstrap again and take writes; then m1 returns with the old data. */
+/** m2 and m3 lose their disks, bootstrap again and take writes; m1 returns with the old data. */
 async function split(t: TestContext, flags: readonly string[] = []): Promise<Cluster> {
   const three = await cluster(t);
   const [m1, m2, m3] = three.members as Three;

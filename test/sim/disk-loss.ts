@@ -3,7 +3,7 @@
  * moments with the flags they always had, or one with --force-new-cluster. An operator then follows
  * the members' own advice.
  *
- * Several histories may arise, so the checks of simulate.ts, which assume one, do not apply. Instead:
+ * Several histories may arise, so the checks of simulate.ts, which assume one, do not apply. Here
  * no member leaves an incarnation that it holds data of, or takes in keys of another, until an
  * operator says so; and the advice leads to one whole cluster with the data that was chosen.
  */

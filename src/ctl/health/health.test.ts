@@ -214,7 +214,10 @@ test("health: an alarm for all, or of a member that was removed → told, with w
   ]);
   assert.equal(verdict, "unavailable");
   assert.equal(troubles.length, 3);
-  assert.match(troubles[0] ?? "", /^alarm CORRUPT for all members: .* remove .* alarm disarm/);
+  assert.match(
+    troubles[0] ?? "",
+    /^alarm CORRUPT for all members: .* member remove.* alarm disarm/,
+  );
   assert.match(troubles[1] ?? "", /^alarm NOSPACE of removed member 4d.*alarm disarm/);
   assert.match(troubles[2] ?? "", /^alarm TIME_TRAVEL of removed member 4e.*clears by itself/);
 });
@@ -334,7 +337,10 @@ test("health: no endpoint answers for want of TLS → what to give", () => {
   const hintAfter = (detail: string) => tlsHintOf(`connection error: desc = "${detail}"`);
   assert.match(hintAfter("connection lost"), /use an https/);
   assert.match(hintAfter("cannot connect to https://a:1: SELF_SIGNED_CERT_IN_CHAIN"), /--cacert/);
-  assert.match(hintAfter("connection lost: ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED"), /--cert,/);
+  assert.match(
+    hintAfter("connection lost: ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED"),
+    /--cert and --key/,
+  );
   assert.equal(hintAfter("cannot connect to http://a:1: ECONNREFUSED"), "");
 });
 

@@ -1,4 +1,4 @@
-/** Finds a member's place in a running cluster by asking peers, before it is part of that cluster. */
+/** Finds a member's place in a running cluster by asking peers, before it is part of it. */
 import type { Rejoin } from "../../datadir/index.ts";
 import type { PeerMember, PeerReport, PeerSurvey } from "../../io/index.ts";
 import type { JoinMode } from "./start-mode.ts";

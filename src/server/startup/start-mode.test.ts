@@ -111,7 +111,7 @@ test("beginning: founders all get the same list, whoever else is up (RA-06)", as
   assert.deepEqual(await begin(ALL, { [A]: { rows: [young] } }, founding), wanted);
 });
 
-test("beginning: a founder whom the cluster has served with before is refused, its data being lost", async () => {
+test("beginning: an empty member that has served among etcd members, which cannot replace it → refused", async () => {
   const id = deriveMemberId([C], "token", digests);
   const remote = { rows: [{ id, url: C, clientUrl: "http://10.0.0.3:2379" }] };
   await assert.rejects(

@@ -78,6 +78,7 @@ export async function beginCluster(parts: StartModeParts): Promise<StartMode> {
   const related = reports.filter(
     ({ clusterId, members }) =>
       clusterId === bootstrap?.clusterId ||
+      members.some(({ id }) => id === bootstrap?.id) ||
       members.some((row) => row.peerUrls.some((url) => listed.includes(url))) ||
       (!isNew && members.some(({ name }) => name === config.name)),
   );
@@ -95,7 +96,7 @@ export async function beginCluster(parts: StartModeParts): Promise<StartMode> {
       );
     case "bootstrapped":
       throw new ConfigError(
-        `member ${formatId(start.row.id)} has already been bootstrapped, but its data is not in ` +
+        `member ${formatId(start.row.id)} has already been bootstrapped: its data is not in ` +
           `${config.dataDirectory}; put the data directory back, or replace the member (etcdctl ` +
           "member remove, member add) and start it with --initial-cluster-state=existing",
       );

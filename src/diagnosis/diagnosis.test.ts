@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { findingText, parseFindings } from "./finding.ts";
+import { diagnose } from "./states.ts";
+
+test("diagnosis: an incarnation conflict → the same text on both sides, a command for each", () => {
+  const old = { incarnation: "00000000000000bb", members: ["m1"], keys: 5, revision: 6 };
+  const young = { incarnation: "00000000000000aa", members: ["m3", "m2"], keys: 0, revision: 1 };
+  const [here, there] = [
+    diagnose("incarnation-conflict", { name: "", ours: old, theirs: young }),
+    diagnose("incarnation-conflict", { name: "", ours: young, theirs: old }),
+  ];
+  assert.deepEqual(here, there);
+  assert.match(here.problem, /aa \(m2, m3: 0 keys, revision 1\) and \w+ \(m1: 5 keys, revision 6/);
+  assert.match(here.action, /data of m1, restart m2, m3 with --join-incarnation=0+bb/);
+  assert.match(here.action, /data of m2, m3, restart m1 with --join-incarnation=0+aa/);
+});
+
+test("diagnosis: findings from JSON → unknown states are kept, malformed rows are not", () => {
+  const known = diagnose("unreachable", { name: "m2" });
+  const newer = { ...known, state: "from-a-newer-release" };
+  const rows = [{ ...known, extra: 1 }, newer, null, { ...known, risk: 3 }, { state: "empty" }];
+  assert.deepEqual(parseFindings(rows), [known, newer]);
+  assert.deepEqual(parseFindings("none"), []);
+  assert.match(findingText(known), /^m2: it does not respond\. Risk: .+\. Next: .*replace m2`$/);
+});

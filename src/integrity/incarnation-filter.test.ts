@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  emptyRaftMessage,
+  type Entry,
+  EntryType,
+  marshalRaftRequest,
+  type Message,
+  MessageType,
+} from "../wire/index.ts";
+import { IncarnationFilter } from "./incarnation-filter.ts";
+
+const { APP, APP_RESP, HEARTBEAT, HELLO, VOTE } = MessageType;
+const [OLD, NEW] = ["00000000000000aa", "00000000000000bb"];
+
+function member(incarnation?: string, unapplied: Entry[] = []) {
+  const state = { incarnation };
+  return { state, filter: new IncarnationFilter({ own: () => state.incarnation, unapplied }) };
+}
+
+function proposal(incarnation: string): Entry {
+  const data = marshalRaftRequest({
+    header: { id: 1n, username: "", authRevision: 0 },
+    operation: { kind: "clusterVersionSet", version: "3.7.0", incarnation },
+  });
+  return { type: EntryType.NORMAL, term: 2, index: 5, data };
+}
+
+/** Without `sender`, the message is one of etcd or of the first release. */
+function message(type: number, sender?: { filter: IncarnationFilter }, entries: Entry[] = []) {
+  const sent: Message = { ...emptyRaftMessage(), type, from: 2n, entries };
+  sender?.filter.sends(sent);
+  return sent;
+}
+
+test("incarnations: a peer of another one → nothing of it is taken, until it has crossed", () => {
+  const [{ filter }, other] = [member(OLD), member(NEW)];
+  for (const type of [HELLO, VOTE, HEARTBEAT, APP, APP_RESP]) {
+    assert.equal(filter.takes(message(type, other)), false);
+  }
+  assert.deepEqual([filter.others, filter.admits(2n, NEW)], [[2n], false]);
+  assert.equal(filter.admits(2n, undefined), true);
+  assert.equal(filter.takes(message(APP_RESP, member())), true);
+  assert.deepEqual(filter.others, []);
+});
+
+test("incarnations: a peer that claims none → admitted, also after a downgrade", () => {
+  const { filter } = member(OLD);
+  filter.takes(message(HELLO, member()));
+  for (const type of [HEARTBEAT, VOTE, APP]) assert.equal(filter.takes(message(type)), true);
+});
+
+test("incarnations: a peer that has applied none → it leads only with ours in its log", () => {
+  const { filter } = member(OLD);
+  assert.equal(filter.takes(message(VOTE, member(undefined, [proposal(NEW)]))), false);
+  assert.equal(filter.takes(message(APP, member())), false);
+  assert.equal(filter.takes(message(VOTE, member(undefined, [proposal(OLD)]))), true);
+});
+
+test("incarnations: applied before the leader's next heartbeat → its appends are still taken", () => {
+  const [leader, { filter, state }] = [member(), member()];
+  filter.takes(message(HEARTBEAT, leader));
+  filter.takes(message(APP, leader, [proposal(OLD)]));
+  state.incarnation = OLD;
+  assert.equal(filter.takes(message(APP, leader)), true);
+  assert.equal(filter.takes(message(HEARTBEAT, leader)), true);
+});
