@@ -26,7 +26,7 @@ import {
   type OpenEndpointOptions,
   SimulatedLink,
 } from "./network-fabric.ts";
-import { askPeer } from "./simulated-question.ts";
+import { askPeer, callerOf } from "./simulated-question.ts";
 import { sendSimulatedSnapshot } from "./simulated-snapshot.ts";
 
 export const QUIET_LINK: LinkConditions = {
@@ -306,7 +306,9 @@ export class SimulatedNetwork implements NetworkFabric {
   #deliver(from: Endpoint, target: Endpoint, what: NumberedMessage): void {
     const { message } = what;
     if (!target.isListening) return this.tell("lost", from.host, target.host, what);
-    const isOther = target.handler.clusterId !== from.handler.clusterId;
+    // A stranger's message comes with the headers of a request; a member's on an open stream.
+    const isRefused = !target.peers.has(from.handler.id) && !target.handler.admits(callerOf(from));
+    const isOther = isRefused || target.handler.clusterId !== from.handler.clusterId;
     if (!isOther) target.remotes.set(from.handler.id, from.urls);
     const receipt = isOther ? "notForMe" : target.handler.receive(message);
     if (receipt === "taken") return this.tell("delivered", from.host, target.host, what);

@@ -1,6 +1,6 @@
 /** A member asks another one something and gets its answer, over simulated links. */
 import { EtcdError } from "../errors/index.ts";
-import type { PeerHandler } from "../io/index.ts";
+import type { PeerCaller, PeerHandler } from "../io/index.ts";
 import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
 
 /** Rejects as `PeerNetwork` says. The answer is a copy. */
@@ -35,11 +35,19 @@ async function travel<T>(
 ): Promise<T> {
   const target = await reach(network, from, urls);
   return network.exchange(from, target, async () => {
-    const answer = await settledIn(target, question);
+    const answer = await settledIn(target, (handler) => {
+      if (!handler.admits(callerOf(from))) throw new Error("incarnation mismatch");
+      return question(handler);
+    });
     await network.sleep(network.delayMs(network.link(target.host, from.host)));
     if (answer instanceof Error) throw answer;
     return structuredClone(answer.value);
   });
+}
+
+/** What the headers of a request from this endpoint say. */
+export function callerOf({ handler, urls }: Endpoint): PeerCaller {
+  return { id: handler.id, peerUrls: urls, incarnation: handler.incarnation };
 }
 
 /** The listener that a connection from here gets to; rejects when there is none. */

@@ -3,7 +3,7 @@ import { TransferChecksum } from "../base/index.ts";
 import type { SnapshotArrival, SnapshotImage } from "../io/index.ts";
 import { decodeRaftMessage, encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
 import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
-import { reach, settledIn } from "./simulated-question.ts";
+import { callerOf, reach, settledIn } from "./simulated-question.ts";
 
 /** Connections tried before the sender is told that it failed. */
 const ATTEMPTS_MAX = 4;
@@ -62,6 +62,7 @@ async function attemptOnce(
     const transfer = new Transfer(network, { from, target, message, offset: asked.value }, parcel);
     const outcome = await settledIn(target, async (peer) => {
       if (peer.clusterId !== from.handler.clusterId) throw new Error("another cluster's");
+      if (!peer.admits(callerOf(from))) throw new Error("incarnation mismatch");
       await peer.receiveSnapshot(transfer);
     });
     if (transfer.isBroken) return "broken";
