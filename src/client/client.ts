@@ -5,6 +5,8 @@ import { Balancer } from "./balancer.ts";
 import { Cluster } from "./cluster.ts";
 import { Core } from "./core.ts";
 import { Election } from "./election.ts";
+import { closing } from "./error.ts";
+import { Guard, type GuardOptions } from "./guard/guard.ts";
 import { Kv } from "./kv.ts";
 import { Lease } from "./lease.ts";
 import {
@@ -77,6 +79,8 @@ export interface TlsOptions {
 /** What the library needs of the machine. */
 export interface ClientSeams {
   readonly clock: Clock;
+  /** For guards: a clock that also counts time in suspend. Default: `clock`. */
+  readonly bootClock?: Clock;
   /** A timer that was not cancelled should keep the process alive: a call may wait for it. */
   readonly timers: Timers;
   /** For those that only repeat while a connection is open. */
@@ -94,10 +98,13 @@ export class Client {
   readonly #core: Core;
   readonly #namespace: Key;
   readonly #hubs = new Map<string, WatchHub>();
+  readonly #guards = new Set<Guard>();
+  readonly #bootClock: Clock;
 
   constructor(options: ClientOptions, seams: ClientSeams) {
     const core = coreOf(options, seams);
     this.#core = core;
+    this.#bootClock = seams.bootClock ?? seams.clock;
     this.#namespace = latin1FromText(options.namespace ?? "");
     this.kv = new Kv(core, this.#namespace);
     this.lease = new Lease(core, this.#namespace);
@@ -183,6 +190,16 @@ export class Client {
     return new Election(this, name);
   }
 
+  /**
+   * Resolves when the configuration is fresh, its conditions hold and the lock, if any, is held.
+   * Rejects with GuardError if a condition is false, or no read succeeds within `maxStaleMs`.
+   */
+  guard(options: GuardOptions): Promise<Guard> {
+    if (this.#core.isClosed) return Promise.reject(closing());
+    const runtime = { client: this, clock: this.#bootClock, timers: this.#core.timers };
+    return Guard.open(runtime, options, this.#guards);
+  }
+
   /** Any unary call, such as one of METHODS. Rejects with ClientError. */
   unary<Q, R>(method: UnaryMethod<Q, R>, request: Q, options: CallOptions = {}): Promise<R> {
     return this.#core.unary(method, request, options);
@@ -196,6 +213,8 @@ export class Client {
   /** Ends every call and closes every connection. Nothing of the client is left after it. */
   close(): void {
     this.#core.close();
+    // Their work may still be stopping, so their registrations are left to expire.
+    for (const guard of this.#guards) void guard.close();
   }
 
   [Symbol.dispose](): void {

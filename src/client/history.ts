@@ -53,9 +53,12 @@ export class SeenHistory {
   }
 
   /** Only for a linearizable read: any other response may come from a member that lags. */
-  checkRevision({ revision }: ResponseHeader): ClusterResetError | undefined {
-    if (revision >= this.revision) return undefined;
-    const evidence = `its revision went back from ${this.revision} to ${revision}`;
+  checkRevision(
+    { revision }: ResponseHeader,
+    seenBefore = this.revision,
+  ): ClusterResetError | undefined {
+    if (revision >= seenBefore) return undefined;
+    const evidence = `its revision went back from ${seenBefore} to ${revision}`;
     return new ClusterResetError("revision", evidence);
   }
 }

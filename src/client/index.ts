@@ -6,6 +6,8 @@ export {
 } from "./client.ts";
 export type { Cluster, MemberListOptions } from "./cluster.ts";
 export { ClientError, isRefusal } from "./error.ts";
+export { type Guard, GuardError, type GuardOptions } from "./guard/guard.ts";
+export type { GuardCondition, GuardMethod, GuardReason, GuardValues } from "./guard/types.ts";
 export { ClusterResetError, type ClusterResetReason } from "./history.ts";
 export type { Kv } from "./kv.ts";
 export type { GrantOptions, Lease, TimeToLiveOptions } from "./lease.ts";

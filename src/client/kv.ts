@@ -13,12 +13,12 @@ import { METHODS, STREAMS } from "./methods.ts";
 import { TxnBuilder, type TxnParts, txnRequestOf } from "./txn.ts";
 import type {
   Bytes,
-  CallOptions,
   CompactOptions,
   DeleteOptions,
   DeleteResponse,
   GetOptions,
   HeaderResponse,
+  IncarnationOptions,
   PutOptions,
   PutResponse,
   RangeResponse,
@@ -96,7 +96,10 @@ export class Kv {
       .orElse(...parts.failure);
   }
 
-  commit(parts: TxnParts, options: CallOptions = {}): Promise<TxnResponse> {
-    return this.#core.unary(this.#methods.txn, txnRequestOf(parts, this.#namespace), options);
+  commit(parts: TxnParts, options: IncarnationOptions = {}): Promise<TxnResponse> {
+    const request = txnRequestOf(parts, this.#namespace);
+    const { txn } = this.#methods;
+    if (options.withIncarnation !== true) return this.#core.unary(txn, request, options);
+    return this.#core.unaryWithIncarnation(txn, request, options);
   }
 }

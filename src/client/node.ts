@@ -1,5 +1,6 @@
 /** The client library on Node's sockets, clocks and randomness. */
 import {
+  bootClock,
   connect as openConnection,
   type ConnectOptions,
   holdingTimers,
@@ -17,6 +18,7 @@ export function connect(options: ClientOptions): Client {
   const tls = tlsOf(options.tls ?? {});
   const seams: ClientSeams = {
     clock: systemClock,
+    bootClock,
     timers: holdingTimers,
     backgroundTimers: systemTimers,
     entropy: systemEntropy,

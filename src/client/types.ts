@@ -85,10 +85,12 @@ export interface DeleteRequest extends KeySpan {
   readonly prevKv?: boolean | undefined;
 }
 
-export interface GetOptions extends GetRequest, CallOptions {
-  /** Adds `incarnation` to the response of `kv.get`. */
+export interface IncarnationOptions extends CallOptions {
+  /** Adds `incarnation` to the response of `kv.get` or `kv.commit`. */
   readonly withIncarnation?: boolean | undefined;
 }
+
+export interface GetOptions extends GetRequest, IncarnationOptions {}
 export interface PutOptions extends PutRequest, CallOptions {}
 export interface DeleteOptions extends DeleteRequest, CallOptions {}
 export interface CompactOptions extends CallOptions {
@@ -135,6 +137,8 @@ export interface TxnResponse {
   /** Whether the compares held, so that the `then` operations ran. */
   readonly succeeded: boolean;
   readonly responses: readonly TxnResult[];
+  /** With `withIncarnation`: the history that was read. See `Client.incarnation`. */
+  readonly incarnation?: string | undefined;
 }
 
 export interface LeaseGrantResponse {

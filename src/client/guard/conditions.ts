@@ -1,0 +1,91 @@
+/** Checks and comparisons of the guarded values. */
+import { type Denial, deny, type GuardCondition, type GuardValues } from "./types.ts";
+
+const SHOWN_LENGTH_MAX = 80;
+
+interface Guarded {
+  readonly key: string;
+  readonly isPrefix: boolean;
+  readonly conditions: readonly GuardCondition[];
+}
+
+export function coversKey(guarded: Omit<Guarded, "conditions">, key: string): boolean {
+  return guarded.isPrefix ? key.startsWith(guarded.key) : key === guarded.key;
+}
+
+/** Throws TypeError for a condition that could never be evaluated. */
+export function validateConditions(guarded: Guarded): void {
+  for (const { key = guarded.key, equals, notEquals } of guarded.conditions) {
+    if (
+      typeof (equals ?? notEquals) !== "string" ||
+      (equals !== undefined && notEquals !== undefined)
+    ) {
+      throw new TypeError("a condition needs a string in exactly one of equals and notEquals");
+    }
+    if (!coversKey(guarded, key)) {
+      throw new TypeError(`a condition names the key ${shown(key)}, which is not guarded`);
+    }
+  }
+}
+
+/** The first reason why `values` do not permit work, if any. */
+export function checkValues(guarded: Guarded, values: GuardValues): Denial | undefined {
+  if (values.size === 0 && guarded.isPrefix) {
+    return deny("key-missing", `no key starts with ${shown(guarded.key)}`);
+  }
+  if (values.size === 0) return missing(guarded.key);
+  for (const condition of guarded.conditions) {
+    const key = condition.key ?? guarded.key;
+    const value = values.get(key);
+    const denial = value === undefined ? missing(key) : check(condition, key, value.toString());
+    if (denial !== undefined) return denial;
+  }
+  return undefined;
+}
+
+export function sameValues(a: GuardValues, b: GuardValues): boolean {
+  if (a === b) return true;
+  return a.size === b.size && [...a].every(([key, value]) => b.get(key)?.equals(value) === true);
+}
+
+function missing(key: string): Denial {
+  return deny("key-missing", `key ${shown(key)} does not exist`);
+}
+
+function check(condition: GuardCondition, key: string, value: string): Denial | undefined {
+  const { field = "", equals, notEquals } = condition;
+  let actual = value;
+  if (field !== "") {
+    const json = parseJson(value);
+    if (json === undefined) return deny("condition-false", `key ${shown(key)} is not valid JSON`);
+    const found = field.split(".").reduce(member, json);
+    if (found === undefined) {
+      return deny("condition-false", `key ${shown(key)} has no field ${shown(field)}`);
+    }
+    actual = typeof found === "string" ? found : JSON.stringify(found);
+  }
+  if (equals === undefined ? actual !== notEquals : actual === equals) return undefined;
+  const subject = `${field === "" ? "" : `field ${shown(field)} of `}key ${shown(key)}`;
+  const wanted = equals === undefined ? "which is excluded" : `not ${shown(equals)}`;
+  return deny("condition-false", `${subject} is ${shown(actual)}, ${wanted}`);
+}
+
+function member(parent: unknown, name: string): unknown {
+  if (typeof parent !== "object" || parent === null) return undefined;
+  return Object.hasOwn(parent, name) ? (parent as Record<string, unknown>)[name] : undefined;
+}
+
+/** Undefined for invalid JSON. */
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
+
+function shown(text: string): string {
+  const isLong = text.length > SHOWN_LENGTH_MAX;
+  return JSON.stringify(isLong ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text);
+}

@@ -1,0 +1,236 @@
+/** `client.guard`: configuration that a program may act on only while it is provably fresh. */
+import type { Timer } from "../../io/index.ts";
+import { sameValues, validateConditions } from "./conditions.ts";
+import { GuardMonitor } from "./monitor.ts";
+import { REGISTRY_PREFIX_DEFAULT } from "./registry.ts";
+import {
+  type Denial,
+  deny,
+  type GuardCondition,
+  type GuardMethod,
+  type GuardReason,
+  type GuardRuntime,
+  type GuardValues,
+  type MonitorOptions,
+  type Permit,
+} from "./types.ts";
+
+export const MAX_STALE_MS_MIN = 100;
+const MAX_STALE_MS_DEFAULT = 10_000;
+const GRACE_MS_DEFAULT = 15_000;
+
+export interface GuardOptions {
+  readonly key: string;
+  /** Guards all keys that start with `key`. */
+  readonly prefix?: boolean | undefined;
+  /** Short for `conditions: [{ equals }]`. */
+  readonly equals?: string | undefined;
+  readonly conditions?: readonly GuardCondition[] | undefined;
+  /** Default 10 000. */
+  readonly maxStaleMs?: number | undefined;
+  /** Default "quorum". With "heartbeat", the client's first endpoint is the local member. */
+  readonly method?: GuardMethod | undefined;
+  /**
+   * The longest step between two checks, which switchovers and the next lock holder allow for.
+   * Default 15 000.
+   */
+  readonly graceMs?: number | undefined;
+  /** "abort" (default): a change ends the guard. "update": `assertFresh` adopts the new values. */
+  readonly onChange?: "abort" | "update" | undefined;
+  /** Also holds this lock, and waits for it. */
+  readonly lock?: string | undefined;
+  /** Shown by `holdfast guard list`. */
+  readonly name?: string | undefined;
+  readonly registryPrefix?: string | undefined;
+  /** Cancels opening the guard. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Work must stop, or cannot begin. */
+export class GuardError extends Error {
+  override readonly name = "GuardError";
+  readonly reason: GuardReason | "closed";
+
+  constructor(reason: GuardReason | "closed", message: string) {
+    super(message);
+    this.reason = reason;
+  }
+}
+
+/** Reasons that waiting will not remove, or that the caller should hear about at once. */
+export function isDefinite({ reason }: Denial): boolean {
+  return reason === "condition-false" || reason === "key-missing" || reason === "rejected";
+}
+
+/** Once aborted, a guard stays aborted: close it, and open another. */
+export class Guard {
+  readonly #runtime: GuardRuntime;
+  readonly #options: MonitorOptions;
+  readonly #monitor: GuardMonitor;
+  readonly #active: Set<Guard>;
+  readonly #abort = new AbortController();
+  readonly #opened = Promise.withResolvers<Guard>();
+  #permit: Permit | undefined = undefined;
+  #giveUpAtMs: number;
+  #graceTimer: Timer | undefined = undefined;
+  #closing: Promise<void> | undefined = undefined;
+
+  private constructor(runtime: GuardRuntime, options: MonitorOptions, active: Set<Guard>) {
+    this.#active = active.add(this);
+    this.#runtime = runtime;
+    this.#options = options;
+    this.#giveUpAtMs = runtime.clock.monotonicMs() + options.maxStaleMs;
+    this.#monitor = new GuardMonitor(runtime, options, () => this.#check());
+  }
+
+  /** Used by `Client.guard`. The guard is in `active` until it is closed. */
+  static async open(
+    runtime: GuardRuntime,
+    options: GuardOptions,
+    active: Set<Guard>,
+  ): Promise<Guard> {
+    const guard = new Guard(runtime, monitorOptionsOf(options), active);
+    const close = (): void => void guard.close();
+    if (options.signal?.aborted === true) close();
+    options.signal?.addEventListener("abort", close);
+    try {
+      return await guard.#opened.promise;
+    } catch (error) {
+      await guard.close();
+      throw error;
+    } finally {
+      options.signal?.removeEventListener("abort", close);
+    }
+  }
+
+  /** Aborted with a GuardError when the work must stop. Pass it to whatever takes long. */
+  get signal(): AbortSignal {
+    return this.#abort.signal;
+  }
+
+  /** By full key. With `onChange: "update"`, replaced by each `assertFresh`. */
+  get values(): GuardValues {
+    return (this.#permit as Permit).snapshot.values;
+  }
+
+  /** The value of `key` itself as text; undefined if a guarded prefix has no such key. */
+  get value(): string | undefined {
+    return this.values.get(this.#options.key)?.toString();
+  }
+
+  /** The store revision at which `values` were read. */
+  get revision(): number {
+    return (this.#permit as Permit).snapshot.revision;
+  }
+
+  /** With `lock`: a fencing token that grows with each holder. */
+  get token(): number | undefined {
+    return this.#permit?.token;
+  }
+
+  /** An upper bound on how long ago the newest read was current. */
+  get ageMs(): number {
+    return this.#runtime.clock.monotonicMs() - this.#monitor.confirmedAtMs;
+  }
+
+  /**
+   * Throws GuardError unless work may go on. Checks the clock and sends nothing, so it also works
+   * after code that blocked the event loop.
+   */
+  assertFresh(): void {
+    const permit = this.#check();
+    this.signal.throwIfAborted();
+    if (permit !== undefined) this.#adopt(permit);
+  }
+
+  /** Call when the work has stopped: switchovers and the next lock holder go ahead. */
+  close(): Promise<void> {
+    this.#closing ??= this.#monitor.close().then(() => undefined);
+    this.#active.delete(this);
+    this.#end(new GuardError("closed", "the guard was closed"));
+    this.#graceTimer?.cancel();
+    return this.#closing;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  #adopt(permit: Permit): void {
+    this.#permit = permit;
+    this.#monitor.report("running", permit.snapshot.values);
+  }
+
+  #check(): Permit | undefined {
+    if (this.signal.aborted) return undefined;
+    const verdict = this.#monitor.verdict();
+    const held = this.#permit;
+    if (held === undefined) {
+      if (!verdict.isPermitted) return this.#keepOpening(verdict);
+      this.#adopt(verdict);
+      this.#opened.resolve(this);
+      return verdict;
+    }
+    if (!verdict.isPermitted) return this.#stop(verdict);
+    if (verdict.token !== held.token) {
+      return this.#stop(deny("lock-lost", "the lock was lost"));
+    }
+    const { values, revision } = verdict.snapshot;
+    if (this.#options.ignoresChanges || sameValues(values, held.snapshot.values)) return verdict;
+    return this.#stop(deny("changed", `the configuration changed (read at revision ${revision})`));
+  }
+
+  #keepOpening(denial: Denial): undefined {
+    const nowMs = this.#runtime.clock.monotonicMs();
+    if (denial.reason === "lock-held") this.#giveUpAtMs = nowMs + this.#options.maxStaleMs;
+    if (isDefinite(denial) || nowMs >= this.#giveUpAtMs) {
+      this.#end(new GuardError(denial.reason, denial.detail));
+    }
+    return undefined;
+  }
+
+  #stop({ reason, detail }: Denial): undefined {
+    this.#monitor.report("stopping");
+    this.#graceTimer = this.#runtime.timers.after(this.#options.stopMs, () => void this.close());
+    this.#end(new GuardError(reason, detail));
+    return undefined;
+  }
+
+  #end(error: GuardError): void {
+    this.#opened.reject(error);
+    this.#abort.abort(error);
+  }
+}
+
+function monitorOptionsOf(options: GuardOptions): MonitorOptions {
+  const { key, equals, method = "quorum", onChange = "abort" } = options;
+  const { maxStaleMs = MAX_STALE_MS_DEFAULT, graceMs = GRACE_MS_DEFAULT } = options;
+  const isPrefix = options.prefix === true;
+  if (typeof key !== "string" || (key === "" && !isPrefix)) throw new TypeError("key is required");
+  if (!Number.isFinite(maxStaleMs) || maxStaleMs < MAX_STALE_MS_MIN) {
+    throw new RangeError(`maxStaleMs must be finite and at least ${MAX_STALE_MS_MIN}`);
+  }
+  if (!Number.isFinite(graceMs) || graceMs < 0) {
+    throw new RangeError("graceMs must be finite and not negative");
+  }
+  if (method !== "quorum" && method !== "heartbeat") {
+    throw new TypeError('method must be "quorum" or "heartbeat"');
+  }
+  if (onChange !== "abort" && onChange !== "update") {
+    throw new TypeError('onChange must be "abort" or "update"');
+  }
+  const monitor = {
+    key,
+    isPrefix,
+    conditions: [...(equals === undefined ? [] : [{ equals }]), ...(options.conditions ?? [])],
+    method,
+    maxStaleMs,
+    stopMs: graceMs,
+    ignoresChanges: onChange === "update",
+    name: options.name ?? "client.guard",
+    registryPrefix: options.registryPrefix ?? REGISTRY_PREFIX_DEFAULT,
+    lock: options.lock,
+  };
+  validateConditions(monitor);
+  return monitor;
+}

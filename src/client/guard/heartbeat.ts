@@ -1,0 +1,69 @@
+/**
+ * Dates a local read by the heartbeat in it, without trusting another host's time of day.
+ *
+ * A writer sends each beat no sooner than `periodMs` after it saw the previous one committed, and
+ * adds that period to `elapsedMs`. So if a linearizable read sent at time t saw one beat, the next
+ * was committed after t, and each later one at least the difference of their `elapsedMs` after
+ * that. A member that lags steadily shows beats that keep changing, but dates them correctly.
+ */
+import type { KeyValue } from "../types.ts";
+import { CLOCK_RATE_ERROR, parseRecord } from "./registry.ts";
+
+export interface Beat {
+  /** Identifies an unbroken sequence of beats, which may have had several writers. */
+  readonly chain: string;
+  readonly elapsedMs: number;
+  readonly periodMs: number;
+  readonly writer: string;
+}
+
+export function parseBeat(kv: KeyValue | undefined): Beat | undefined {
+  if (kv === undefined) return undefined;
+  const beat = parseRecord<Beat>(kv.value, {
+    chain: "string",
+    elapsedMs: "number",
+    periodMs: "number",
+    writer: "string",
+  });
+  return beat !== undefined && beat.periodMs > 0 ? beat : undefined;
+}
+
+/** The heartbeat counts as stalled when it has not advanced for this many periods. */
+const STALLED_PERIODS = 2;
+
+/** Must be given reads in the order of their revisions. */
+export class HeartbeatTracker {
+  /** The newest beat seen. */
+  beat: Beat | undefined = undefined;
+  #hasRead = false;
+  #advancedAtMs = Number.NEGATIVE_INFINITY;
+  /** Local time minus the chain's time, at least. */
+  #offsetMs = Number.NEGATIVE_INFINITY;
+
+  /**
+   * The local time at or after which the read's data was current; -Infinity if the read shows no
+   * live heartbeat.
+   */
+  observe(beat: Beat | undefined, sentAtMs: number, isLinearizable: boolean): number {
+    const previous = this.beat;
+    const hadRead = this.#hasRead;
+    this.beat = beat;
+    this.#hasRead = true;
+    if (beat?.chain !== previous?.chain) this.#offsetMs = Number.NEGATIVE_INFINITY;
+    if (beat === undefined) return Number.NEGATIVE_INFINITY;
+    const isSame = beat.chain === previous?.chain && beat.elapsedMs <= previous.elapsedMs;
+    const hasAdvanced = hadRead && !isSame;
+    if (hasAdvanced) this.#advancedAtMs = sentAtMs;
+    if (!isLinearizable) {
+      return hasAdvanced ? this.#offsetMs + discounted(beat.elapsedMs) : Number.NEGATIVE_INFINITY;
+    }
+    const offsetMs = sentAtMs - discounted(beat.elapsedMs + beat.periodMs);
+    this.#offsetMs = Math.max(this.#offsetMs, offsetMs);
+    const isLive = sentAtMs - this.#advancedAtMs <= STALLED_PERIODS * beat.periodMs;
+    return isLive ? sentAtMs : Number.NEGATIVE_INFINITY;
+  }
+}
+
+function discounted(ms: number): number {
+  return ms * (1 - CLOCK_RATE_ERROR);
+}

@@ -1,0 +1,347 @@
+/**
+ * Decides at any moment whether guarded work may run, and keeps the guard's registration true.
+ * Clock, timers and client are injected, so the simulator runs this code.
+ *
+ * Two rules make a switchover safe. Every read that permits work also finds the registration, so a
+ * switchover that lists the guards later sees this one. And a permit ends early enough for the work
+ * to have stopped before the lease can expire, so a registration that has expired means no work.
+ */
+import { Code } from "../../errors/index.ts";
+import type { Timer } from "../../io/index.ts";
+import { ClientError, isRefusal } from "../error.ts";
+import type { CallOptions } from "../types.ts";
+import { watchForChanges } from "./change-watcher.ts";
+import { checkValues, sameValues } from "./conditions.ts";
+import { Freshness } from "./freshness.ts";
+import {
+  boundMsOf,
+  FORGOTTEN_BOUND_MS_DEFAULT,
+  type GuardState,
+  type Registration,
+  withMargin,
+} from "./registry.ts";
+import { Schedule } from "./schedule.ts";
+import { GuardSession, type Reading } from "./session.ts";
+import {
+  type Denial,
+  deny,
+  type GuardReason,
+  type GuardRuntime,
+  type GuardValues,
+  type MonitorOptions,
+  type Verdict,
+} from "./types.ts";
+
+const RETRY_MS_MAX = 500;
+/** With RETRY_MS_MAX, this limits the attempts in flight to 20 for each kind of request. */
+const REQUEST_MS_MAX = 10_000;
+const REVOKE_MS = 2_000;
+/** Timers stand still during suspend, so the clock is checked at least this often. */
+const TICK_MS_MAX = 1_000;
+/** Retrying does not help with these until an operator acts. */
+const REJECTIONS: ReadonlySet<number> = new Set([
+  Code.INVALID_ARGUMENT,
+  Code.PERMISSION_DENIED,
+  Code.UNAUTHENTICATED,
+]);
+
+const LOCK_REASONS: ReadonlySet<GuardReason> = new Set(["lock-held", "lock-lost"]);
+
+type Task = "grant" | "renew" | "publish" | "quorumRead" | "localRead" | "lock" | "settle";
+
+export class GuardMonitor {
+  readonly #runtime: GuardRuntime;
+  readonly #options: MonitorOptions;
+  readonly #onUpdate: () => void;
+  readonly #retryMs: number;
+  readonly #pollMs: number;
+  /** For how long one renewal of the lease permits work. */
+  readonly #leaseMs: number;
+  readonly #schedules = new Map<Task, Schedule>();
+  #session: GuardSession | undefined = undefined;
+  #freshness: Freshness;
+  #stopWatching: (() => void) | undefined = undefined;
+  #timer: Timer | undefined = undefined;
+  #checked: { values: GuardValues; denial: Denial | undefined } | undefined = undefined;
+  /** What ended the last session, until the next request of a new one has an outcome. */
+  #loss: Denial | undefined = undefined;
+  #failure: unknown = undefined;
+  #state: GuardState = "waiting";
+  #valuesInUse: GuardValues | undefined = undefined;
+  #reported = { revision: 0, state: this.#state };
+  #isClosed = false;
+
+  /** `onUpdate` is called whenever the verdict may have changed, never from within a method. */
+  constructor(runtime: GuardRuntime, options: MonitorOptions, onUpdate: () => void) {
+    const { method, maxStaleMs, pollMsMax = Number.POSITIVE_INFINITY } = options;
+    this.#runtime = runtime;
+    this.#options = options;
+    this.#onUpdate = onUpdate;
+    this.#pollMs = Math.min(maxStaleMs / (method === "quorum" ? 4 : 10), pollMsMax);
+    this.#retryMs = Math.min(maxStaleMs / 10, RETRY_MS_MAX);
+    // Renewals go to the leader, and the heartbeat method is there to save such round trips.
+    this.#leaseMs = method === "quorum" ? maxStaleMs : 3 * maxStaleMs;
+    this.#freshness = new Freshness(method, maxStaleMs);
+    this.#timer = runtime.timers.after(0, () => this.#update());
+  }
+
+  /** The configuration was current at this monotonic time; -Infinity before the first read. */
+  get confirmedAtMs(): number {
+    return this.#freshness.confirmedAtMs;
+  }
+
+  /** The store revision of the newest read, or 0. */
+  get revision(): number {
+    return this.#freshness.latest?.revision ?? 0;
+  }
+
+  get #expiresAtMs(): number {
+    const leaseEndMs = (this.#session?.renewedAtMs ?? Number.NEGATIVE_INFINITY) + this.#leaseMs;
+    return Math.min(this.confirmedAtMs + this.#options.maxStaleMs, leaseEndMs);
+  }
+
+  verdict(): Verdict {
+    const nowMs = this.#runtime.clock.monotonicMs();
+    const snapshot = this.#freshness.latest;
+    const expiresAtMs = this.#expiresAtMs;
+    if (snapshot === undefined || nowMs >= expiresAtMs) return this.#whyStale(nowMs);
+    if (this.#checked?.values !== snapshot.values) {
+      const { values } = snapshot;
+      this.#checked = { values, denial: checkValues(this.#options, values) };
+    }
+    if (this.#checked.denial !== undefined) return this.#checked.denial;
+    const { lock } = this.#options;
+    const holder = snapshot.lockHolder;
+    if (lock !== undefined && holder?.key.toString() !== this.#session?.lockKey) {
+      if (holder === undefined) return deny("lock-lost", `this guard does not hold lock "${lock}"`);
+      const by = holder.value.toString() || holder.key.toString();
+      return deny("lock-held", `lock "${lock}" is held by ${by}`);
+    }
+    return { isPermitted: true, snapshot, expiresAtMs, token: holder?.createRevision };
+  }
+
+  #whyStale(nowMs: number): Denial {
+    if (this.#loss !== undefined) return this.#loss;
+    const failure = this.#failure;
+    if (failure instanceof ClientError && REJECTIONS.has(failure.code)) {
+      return deny("rejected", `the cluster rejected a request: ${failure.message}`);
+    }
+    return this.#freshness.diagnose(nowMs, describeFailure(failure));
+  }
+
+  /** Tells what the work is doing; `values` are those that it uses while "running". */
+  report(state: GuardState, values?: GuardValues): void {
+    if (state === this.#state && values === this.#valuesInUse) return;
+    this.#state = state;
+    this.#valuesInUse = values;
+    this.#wakeAfter(0);
+  }
+
+  /**
+   * Call only when the work has stopped: it removes the registration and releases the lock. False
+   * if the cluster could not be told, in which case the lease expires.
+   */
+  async close(): Promise<boolean> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    return await this.#endSession(true);
+  }
+
+  async #endSession(isIdle: boolean): Promise<boolean> {
+    const session = this.#session;
+    this.#session = undefined;
+    this.#stopWatching?.();
+    this.#stopWatching = undefined;
+    this.#schedules.clear();
+    this.#freshness = new Freshness(this.#options.method, this.#options.maxStaleMs);
+    this.#reported = { revision: 0, state: this.#state };
+    if (session === undefined || !isIdle) return isIdle;
+    const call = { timeoutMs: REVOKE_MS, isRepeatable: true };
+    return await this.#runtime.client.lease.revoke(session.lease, call).then(
+      () => true,
+      (error: unknown) => isRefusal(error, "LeaseNotFound"),
+    );
+  }
+
+  #loseSession(loss: Denial): void {
+    this.#loss = loss;
+    void this.#endSession(this.#state === "waiting");
+  }
+
+  #wakeAfter(delayMs: number): void {
+    this.#timer?.cancel();
+    if (!this.#isClosed) this.#timer = this.#runtime.timers.after(delayMs, () => this.#update());
+  }
+
+  #update(): void {
+    if (!this.#isClosed) this.#onUpdate();
+    if (this.#isClosed) return;
+    const nowMs = this.#runtime.clock.monotonicMs();
+    let wakeMs = nowMs + TICK_MS_MAX;
+    for (const [task, send] of this.#wantedRequests()) {
+      const schedule = this.#scheduleOf(task);
+      if (schedule.dueMs <= nowMs) void this.#attempt(schedule, send, nowMs);
+      wakeMs = Math.min(wakeMs, schedule.dueMs);
+    }
+    if (this.#expiresAtMs > nowMs) wakeMs = Math.min(wakeMs, this.#expiresAtMs);
+    this.#wakeAfter(Math.ceil(wakeMs - nowMs));
+  }
+
+  #scheduleOf(task: Task): Schedule {
+    const schedule = this.#schedules.get(task) ?? new Schedule(this.#retryMs);
+    this.#schedules.set(task, schedule);
+    return schedule;
+  }
+
+  async #attempt(schedule: Schedule, send: Request, nowMs: number): Promise<void> {
+    const session = this.#session;
+    const succeeded = schedule.begin(nowMs);
+    const timeoutMs = Math.min(this.#options.maxStaleMs, REQUEST_MS_MAX);
+    try {
+      succeeded(await send({ timeoutMs }, nowMs));
+    } catch (error) {
+      if (this.#session !== session) return;
+      this.#failure = error;
+      this.#loss = undefined;
+      if (isRefusal(error, "LeaseNotFound")) {
+        this.#loseSession(deny("registration-lost", "the cluster no longer has the guard's lease"));
+      }
+    }
+    this.#update();
+  }
+
+  #wantedRequests(): [Task, Request][] {
+    const verdict = this.verdict();
+    const wantsLock = verdict.isPermitted || LOCK_REASONS.has(verdict.reason);
+    if (this.#session?.hasAskedForLock === true && !wantsLock && this.#state === "waiting") {
+      // Giving up the whole lease leaves no delayed request that could take the lock again.
+      this.#loseSession(verdict);
+    }
+    const session = this.#session;
+    if (session === undefined) return [["grant", (call, nowMs) => this.#grant(call, nowMs)]];
+    const wanted: [Task, Request][] = [
+      ["renew", (call, nowMs) => this.#renew(session, call, nowMs)],
+    ];
+    const registration = this.#registration();
+    if (!session.hasStored(registration)) {
+      wanted.push(["publish", (call) => this.#publish(session, registration, call)]);
+    }
+    if (session.registeredAtMs === undefined) return wanted;
+    if (this.#freshness.needsQuorumRead(this.#runtime.clock.monotonicMs())) {
+      wanted.push(["quorumRead", (call, nowMs) => this.#read(session, true, call, nowMs)]);
+    }
+    if (this.#options.method === "heartbeat") {
+      wanted.push(["localRead", (call, nowMs) => this.#read(session, false, call, nowMs)]);
+    }
+    const { latest } = this.#freshness;
+    const { lockKey } = session;
+    if (lockKey !== undefined && wantsLock && latest?.isQueuedForLock === false) {
+      wanted.push(["lock", (call) => this.#queueForLock(session, lockKey, call)]);
+    }
+    // While this registration existed, no other can have been erased by a wipe or restore.
+    const ageMs = Math.max(FORGOTTEN_BOUND_MS_DEFAULT, boundMsOf(this.#options));
+    const isOldEnough = this.confirmedAtMs - session.registeredAtMs >= ageMs;
+    if (isOldEnough && latest?.incarnation !== undefined && latest.settledMs < ageMs) {
+      const settled = { incarnation: latest.incarnation, ageMs };
+      wanted.push(["settle", (call) => session.markSettled(settled, call).then(() => ageMs)]);
+    }
+    return wanted;
+  }
+
+  /** The revision is reported anew only when the state changes or a switchover asks for it. */
+  #registration(): string {
+    const { latest } = this.#freshness;
+    const state = this.#state;
+    let { revision } = this.#reported;
+    if (latest !== undefined && this.#usesNothingOlderThan(latest)) {
+      const isAsked = revision === 0 || revision < latest.barrierRevision;
+      if (isAsked || state !== this.#reported.state) revision = latest.revision;
+    }
+    this.#reported = { revision, state };
+    const { name, key, isPrefix, method, maxStaleMs, stopMs, ignoresChanges } = this.#options;
+    const fixed = { name, key, isPrefix, method, maxStaleMs, stopMs, ignoresChanges };
+    return JSON.stringify({ ...fixed, state, revision } satisfies Registration);
+  }
+
+  #usesNothingOlderThan({ values }: Reading): boolean {
+    if (this.#state !== "running") return this.#state === "waiting";
+    return this.#valuesInUse !== undefined && sameValues(this.#valuesInUse, values);
+  }
+
+  async #grant(call: CallOptions, sentAtMs: number): Promise<number> {
+    const { client } = this.#runtime;
+    const ttlSeconds = Math.ceil(withMargin(this.#leaseMs + this.#options.stopMs) / 1000);
+    const { id } = await client.lease.grant(ttlSeconds, call);
+    // The lease of a slower duplicate has no keys, and expires unused.
+    if (this.#session === undefined && !this.#isClosed) {
+      this.#session = new GuardSession(client, this.#options, id, sentAtMs);
+      this.#scheduleOf("renew").dueMs = sentAtMs + this.#leaseMs / 4;
+    }
+    return 0;
+  }
+
+  async #renew(session: GuardSession, call: CallOptions, sentAtMs: number): Promise<number> {
+    await this.#runtime.client.lease.keepAliveOnce(session.lease, call);
+    session.renewedAtMs = Math.max(session.renewedAtMs, sentAtMs);
+    return this.#leaseMs / 4;
+  }
+
+  async #publish(session: GuardSession, registration: string, call: CallOptions): Promise<number> {
+    const revision = await session.publish(registration, call);
+    if (this.#session !== session || session.registeredAtMs !== undefined) return 0;
+    session.registeredAtMs = this.#runtime.clock.monotonicMs();
+    this.#freshness.noteWrite(revision);
+    this.#stopWatching = watchForChanges(this.#runtime, this.#options, session, {
+      changed: () => this.#readSoon(),
+      failed: (error) => {
+        this.#failure = error;
+        this.#readSoon();
+      },
+    });
+    return 0;
+  }
+
+  async #queueForLock(session: GuardSession, lockKey: string, call: CallOptions): Promise<number> {
+    await session.queueForLock(lockKey, call);
+    this.#readSoon();
+    return this.#retryMs;
+  }
+
+  #readSoon(): void {
+    this.#scheduleOf(this.#options.method === "quorum" ? "quorumRead" : "localRead").trigger();
+    this.#wakeAfter(0);
+  }
+
+  async #read(
+    session: GuardSession,
+    isLinearizable: boolean,
+    call: CallOptions,
+    sentAtMs: number,
+  ): Promise<number> {
+    const { client, clock } = this.#runtime;
+    const freshness = this.#freshness;
+    const attempt = freshness.begin(sentAtMs, isLinearizable);
+    const endpoint = isLinearizable ? undefined : client.endpoints[0];
+    const reading = await session.read(!isLinearizable, { ...call, endpoint });
+    if (this.#session !== session) return 0;
+    this.#loss = undefined;
+    if (isLinearizable) this.#failure = undefined;
+    const reset = freshness.resetIn(reading, attempt);
+    if (reset !== undefined) this.#loseSession(deny("cluster-reset", reset.message));
+    else if (!freshness.accept(reading, attempt, clock.monotonicMs())) return this.#retryMs;
+    else if (!session.confirm(reading)) {
+      this.#loseSession(deny("registration-lost", "the guard's registration expired or was deleted"));
+    }
+    const isFresh = this.#expiresAtMs > clock.monotonicMs();
+    return isFresh ? this.#pollMs : Math.min(this.#pollMs, this.#retryMs);
+  }
+}
+
+/** Sends one attempt; resolves with the time until the request is due again. */
+type Request = (call: CallOptions, sentAtMs: number) => Promise<number>;
+
+export function describeFailure(error: unknown): string {
+  if (error === undefined) return "no response";
+  if (error instanceof ClientError) return error.detail ?? error.message;
+  return error instanceof Error ? error.message : JSON.stringify(error);
+}

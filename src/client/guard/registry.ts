@@ -1,0 +1,106 @@
+/**
+ * The keys through which guards, heartbeat writers and switchovers coordinate. All values are JSON;
+ * readers ignore fields that they do not know.
+ */
+import type { KeyValue, TxnResponse } from "../types.ts";
+import { parseJson } from "./conditions.ts";
+import type { GuardMethod } from "./types.ts";
+
+export const REGISTRY_PREFIX_DEFAULT = "/holdfast/guard/";
+
+/**
+ * How long a switchover waits for guards whose registration a wipe or restore may have erased. It
+ * covers the default `--max-stale` and `--kill`.
+ */
+export const FORGOTTEN_BOUND_MS_DEFAULT = 30_000;
+
+/** Clocks of different hosts are never compared, but their rates are assumed to agree this well. */
+export const CLOCK_RATE_ERROR = 0.001;
+
+/** For timers that fire late and for SIGKILL to take effect. */
+const MARGIN_MS = 500;
+
+/** A duration on a guard's clock, as long as any other host has to assume it to be. */
+export function withMargin(ms: number): number {
+  return Math.ceil(ms * (1 + CLOCK_RATE_ERROR)) + MARGIN_MS;
+}
+
+export interface RegistryKeys {
+  /** One key below it for each guard, attached to the guard's lease. */
+  readonly guards: string;
+  /** Written by each switchover; guards respond by reporting their revision. */
+  readonly barrier: string;
+  readonly heartbeat: string;
+  /** Records for how long the store has kept all registrations. */
+  readonly settled: string;
+}
+
+export function registryKeys(prefix: string): RegistryKeys {
+  return {
+    guards: `${prefix}guards/`,
+    barrier: `${prefix}barrier`,
+    heartbeat: `${prefix}heartbeat`,
+    settled: `${prefix}settled`,
+  };
+}
+
+export type GuardState = "waiting" | "running" | "reloading" | "stopping";
+
+export interface Registration {
+  readonly name: string;
+  readonly key: string;
+  readonly isPrefix: boolean;
+  readonly method: GuardMethod;
+  readonly maxStaleMs: number;
+  readonly stopMs: number;
+  readonly ignoresChanges: boolean;
+  readonly state: GuardState;
+  /** A promise: the guard's work will never again use values older than this store revision. */
+  readonly revision: number;
+}
+
+/** The longest time that a guard's work can go on after a change that the guard never sees. */
+export function boundMsOf(guard: Pick<Registration, "maxStaleMs" | "stopMs">): number {
+  return withMargin(guard.maxStaleMs + guard.stopMs);
+}
+
+export function parseRegistration(value: Buffer): Registration | undefined {
+  return parseRecord<Registration>(value, {
+    name: "string",
+    key: "string",
+    isPrefix: "boolean",
+    method: "string",
+    maxStaleMs: "number",
+    stopMs: "number",
+    ignoresChanges: "boolean",
+    state: "string",
+    revision: "number",
+  });
+}
+
+/** No registration was erased during at least `ageMs`, if the incarnation is still this one. */
+export interface Settled {
+  readonly incarnation: string;
+  readonly ageMs: number;
+}
+
+/** The `ageMs` that the settled key proves for this incarnation, or 0. */
+export function settledMsOf(kv: KeyValue | undefined, incarnation: string | undefined): number {
+  const settled = kv && parseRecord<Settled>(kv.value, { incarnation: "string", ageMs: "number" });
+  return settled !== undefined && settled.incarnation === incarnation ? settled.ageMs : 0;
+}
+
+/** Undefined unless the value is a JSON object whose fields have these types. */
+export function parseRecord<T>(
+  value: Buffer,
+  types: Readonly<Record<keyof T, "string" | "number" | "boolean">>,
+): T | undefined {
+  const json = parseJson(value.toString()) as Record<string, unknown> | null | undefined;
+  const isValid = Object.entries(types).every(([name, type]) => typeof json?.[name] === type);
+  return isValid ? (json as T) : undefined;
+}
+
+/** The pairs that each operation of a transaction read. */
+export function rangesOf({ responses }: TxnResponse): (readonly KeyValue[])[] {
+  return responses.map((response) => (response.kind === "range" ? response.range.kvs : []));
+}

@@ -1,0 +1,33 @@
+/** Events that trigger a request are coalesced for this long. */
+const TRIGGER_GAP_MS = 20;
+
+/**
+ * When a repeated request is due. It is sent again after `retryMs` unless it has succeeded by then,
+ * without waiting for the earlier attempt: one silent endpoint must not use up the staleness bound.
+ */
+export class Schedule {
+  dueMs = Number.NEGATIVE_INFINITY;
+  readonly #retryMs: number;
+  #sentMs = Number.NEGATIVE_INFINITY;
+  #triggers = 0;
+
+  constructor(retryMs: number) {
+    this.#retryMs = retryMs;
+  }
+
+  /** Notes an attempt. If it succeeds, call the result with the time until the next one. */
+  begin(nowMs: number): (intervalMs: number) => void {
+    const triggers = this.#triggers;
+    this.#sentMs = nowMs;
+    this.dueMs = nowMs + this.#retryMs;
+    return (intervalMs) => {
+      if (this.#triggers === triggers) this.dueMs = nowMs + intervalMs;
+    };
+  }
+
+  /** Makes the request due now; attempts that are already under way do not count for it. */
+  trigger(): void {
+    this.#triggers += 1;
+    this.dueMs = Math.min(this.dueMs, this.#sentMs + TRIGGER_GAP_MS);
+  }
+}

@@ -1,0 +1,96 @@
+/** Types shared by the guard in a program (`client.guard`) and `holdfast guard`. */
+import type { Clock, Timers } from "../../io/index.ts";
+import type { Kv } from "../kv.ts";
+import type { Lease } from "../lease.ts";
+import type { Watch, WatchOptions } from "../watch.ts";
+
+/** The part of `Client` that guards use. The simulator supplies its own. */
+export interface GuardClient {
+  readonly endpoints: readonly string[];
+  readonly kv: Pick<Kv, "commit">;
+  readonly lease: Pick<Lease, "grant" | "keepAliveOnce" | "revoke">;
+  watch(key: string, options: WatchOptions): Pick<Watch, "created" | typeof Symbol.asyncIterator>;
+}
+
+export interface GuardRuntime {
+  readonly client: GuardClient;
+  /** Its monotonic time must include time spent in suspend. */
+  readonly clock: Clock;
+  readonly timers: Pick<Timers, "after">;
+}
+
+/** "quorum": linearizable reads. "heartbeat": local reads, dated by `holdfast guard beat`. */
+export type GuardMethod = "quorum" | "heartbeat";
+
+/** Exactly one of `equals` and `notEquals`. A missing key or field makes either false. */
+export interface GuardCondition {
+  /** The full key. Default: the guarded key. */
+  readonly key?: string | undefined;
+  /** A dotted path into the value, which must then be JSON: "primary.dc", "hosts.0". */
+  readonly field?: string | undefined;
+  readonly equals?: string | undefined;
+  readonly notEquals?: string | undefined;
+}
+
+export interface MonitorOptions {
+  readonly key: string;
+  readonly isPrefix: boolean;
+  readonly conditions: readonly GuardCondition[];
+  readonly method: GuardMethod;
+  readonly maxStaleMs: number;
+  /** The longest time from the decision to stop until the work has stopped. */
+  readonly stopMs: number;
+  /** The work may go on using old values after a change, so a switchover cannot wait it out. */
+  readonly ignoresChanges: boolean;
+  readonly name: string;
+  readonly registryPrefix: string;
+  readonly lock?: string | undefined;
+  /** Reads at least this often, whatever `maxStaleMs` is. */
+  readonly pollMsMax?: number | undefined;
+}
+
+/** Values by full key. */
+export type GuardValues = ReadonlyMap<string, Buffer>;
+
+/** The guarded keys at one revision of the store. */
+export interface Snapshot {
+  readonly values: GuardValues;
+  readonly revision: number;
+  readonly incarnation: string | undefined;
+}
+
+/** Why work must not run. */
+export type GuardReason =
+  | "unreachable"
+  | "rejected"
+  | "heartbeat-stalled"
+  | "member-lagging"
+  | "cluster-reset"
+  | "registration-lost"
+  | "key-missing"
+  | "condition-false"
+  | "lock-held"
+  | "lock-lost"
+  | "changed";
+
+export interface Permit {
+  readonly isPermitted: true;
+  readonly snapshot: Snapshot;
+  /** Monotonic time at which the snapshot becomes stale. */
+  readonly expiresAtMs: number;
+  /** The fencing token, if a lock is held: it grows with each holder. */
+  readonly token: number | undefined;
+}
+
+export interface Denial {
+  readonly isPermitted: false;
+  readonly reason: GuardReason;
+  /** One line for an operator. */
+  readonly detail: string;
+}
+
+export type Verdict = Permit | Denial;
+
+export function deny(reason: GuardReason, detail: string): Denial {
+  return { isPermitted: false, reason, detail };
+}
