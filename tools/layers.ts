@@ -69,7 +69,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   backup: { layer: 7, never: ["raft", "http2", "grpc", "peer", "rpc"], usesNode: true },
   server: {
     layer: 8,
-    friends: ["ctl", "dev", "disaster", "subnet", "utl"],
+    friends: ["ctl", "dev", "disaster", "guard", "subnet", "utl"],
     usesNode: true,
     touchesWorld: true,
   },
@@ -82,7 +82,12 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   disaster: { layer: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
   utl: { layer: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
-  guard: { layer: 8, only: ["base", "errors", "cli", "client", "host"], usesNode: true },
+  guard: {
+    layer: 8,
+    only: ["base", "errors", "io", "cli", "client", "host", "monitoring"],
+    usesNode: true,
+    touchesWorld: true,
+  },
   subnet: {
     layer: 8,
     only: ["base", "errors", "io", "cli", "client", "host", "monitoring"],
@@ -111,6 +116,8 @@ export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {};
  */
 export const EXTRA_ENTRY_POINTS: readonly string[] = [
   "src/host/outbound.ts",
+  "src/host/supervision.ts",
+  "src/client/guard/index.ts",
   "src/cli/connection/open-client.ts",
   "src/monitoring/exposition.ts",
 ];
@@ -120,6 +127,7 @@ export const ENTRY_POINTS: readonly string[] = [
   "src/index.ts",
   "src/client/index.ts",
   "src/server/main.ts",
+  "src/guard/process/watchdog.ts",
 ];
 
 /** Files that may have up to 1 500 lines: one state machine each, its control flow in one place. */
@@ -140,6 +148,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/server/startup/early-callers.ts": "test/e2e/incarnations.test.ts wipes a first member",
   "src/server/startup/member-options.ts": "every suite under test/e2e/ opens a member with them",
   "src/server/process/stop-signals.ts": "src/server/program.test.ts sends them",
+  "src/guard/process/watchdog.ts": "test/guard/run.test.ts runs it",
   "src/dev/dev-cluster.ts": "test/e2e/dev.test.ts runs it",
   "src/server/embed.ts": "test/package.test.ts embeds a member",
   "src/server/config/help.ts": "test/e2e/lifecycle.test.ts asks for it",
@@ -159,5 +168,6 @@ export const SUITES: Readonly<Record<string, string>> = {
   member: "test/service/",
   rpc: "test/service/",
   monitoring: "test/service/",
+  guard: "test/guard/",
   subnet: "test/subnet/",
 };

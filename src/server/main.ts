@@ -26,6 +26,7 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
       isTerminal: process.stderr.isTTY,
     });
   },
+  guard: async (parts) => (await import("../guard/index.ts")).runGuard(parts, await stdio()),
   health: (parts) => PROGRAMS.ctl(["health", ...parts]),
   subnet: async (parts) => {
     const { runSubnet } = await import("../subnet/index.ts");

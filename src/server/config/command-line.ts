@@ -10,18 +10,19 @@ export type Settings = Map<string, string>;
 const ETCD_VERBS: ReadonlySet<string> = new Set(["gateway", "grpc-proxy"]);
 
 /** The other programs of the family: each is named by the first word alone. */
-export type Verb = "ctl" | "dev" | "disaster" | "health" | "subnet" | "utl";
+export type Verb = "ctl" | "dev" | "disaster" | "guard" | "health" | "subnet" | "utl";
 const VERBS: ReadonlySet<string> = new Set<Verb>([
   "ctl",
   "dev",
   "disaster",
+  "guard",
   "health",
   "subnet",
   "utl",
 ]);
 
 /** Holdfast's own, of versions to come. */
-const LATER_VERBS: ReadonlySet<string> = new Set(["agent", "guard", "restore"]);
+const LATER_VERBS: ReadonlySet<string> = new Set(["agent", "restore"]);
 
 export interface CommandLine {
   readonly settings: Settings;

@@ -25,6 +25,9 @@ export const USAGE = `Usage:
   holdfast disaster DIR...
     After a permanent loss of quorum, compare the surviving members and rebuild from the best.
 
+  holdfast guard
+    Run a command only while its configuration is fresh, and switch over safely.
+
   holdfast subnet
     Run a flannel-compatible container network. A link named flanneld runs its agent.
 

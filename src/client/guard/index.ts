@@ -1,0 +1,19 @@
+/** What `holdfast guard` shares with `client.guard`. Not part of the package's public API. */
+export { SeenHistory } from "../history.ts";
+export { coversKey, sameValues, validateConditions } from "./conditions.ts";
+export { isDefinite, MAX_STALE_MS_MIN } from "./guard.ts";
+export { type Beat, parseBeat } from "./heartbeat.ts";
+export { describeFailure, GuardMonitor } from "./monitor.ts";
+export {
+  boundMsOf,
+  FORGOTTEN_BOUND_MS_DEFAULT,
+  parseRecord,
+  parseRegistration,
+  rangesOf,
+  type Registration,
+  REGISTRY_PREFIX_DEFAULT,
+  registryKeys,
+  type Settled,
+  settledMsOf,
+} from "./registry.ts";
+export * from "./types.ts";

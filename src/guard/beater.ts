@@ -1,0 +1,109 @@
+/**
+ * Writes the heartbeat. Each beat is a compare-and-swap on the previous one, which also elects the
+ * writer: a standby takes over when beats stop, and a writer whose swap fails stands by.
+ */
+import {
+  type Beat,
+  describeFailure,
+  type GuardRuntime,
+  parseBeat,
+  rangesOf,
+  registryKeys,
+} from "../client/guard/index.ts";
+import { ClientError, compare, op, type TxnParts } from "../client/index.ts";
+import { sleepUntil } from "./sleep.ts";
+
+/** A standby takes over after this many periods without a beat. */
+const TAKEOVER_PERIODS = 2;
+/** The first is short, to leave a silent endpoint soon; the others suit a slow network. */
+const REQUEST_TIMEOUTS_MS = [500, 1_000, 2_000] as const;
+const RETRY_MS_MAX = 250;
+
+export interface BeaterOptions {
+  readonly registryPrefix: string;
+  readonly periodMs: number;
+  /** Unique among the writers. */
+  readonly name: string;
+  readonly newChainId: () => string;
+  readonly log: (line: string) => void;
+}
+
+interface Seen {
+  readonly modRevision: number;
+  readonly beat: Beat | undefined;
+  /** When this beat was first known to be committed. */
+  readonly atMs: number;
+}
+
+/** Resolves when `signal` is aborted. Failed requests are logged and tried again. */
+export async function runBeater(
+  runtime: GuardRuntime,
+  options: BeaterOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock } = runtime;
+  let seen: Seen | undefined;
+  let failures = 0;
+  let role = "";
+  const announce = (next: string, detail = ""): void => {
+    if (next !== role) options.log(`${next}${detail}`);
+    role = next;
+  };
+  while (!signal.aborted) {
+    try {
+      const timeoutMs = REQUEST_TIMEOUTS_MS[Math.min(failures, REQUEST_TIMEOUTS_MS.length - 1)];
+      seen = await step(runtime, options, seen, { timeoutMs, signal });
+      failures = 0;
+      const { beat } = seen;
+      if (beat?.writer === options.name) announce("writing the heartbeat");
+      else if (beat !== undefined) announce(`standing by: ${beat.writer} writes the heartbeat`);
+      const isWriter = beat === undefined || beat.writer === options.name;
+      const pollAtMs = isWriter ? Infinity : clock.monotonicMs() + beat.periodMs / 2;
+      await sleepUntil(runtime, Math.min(writeAtMs(options, seen), pollAtMs), signal);
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      failures += 1;
+      if (!signal.aborted) announce("cannot write the heartbeat", `: ${describeFailure(error)}`);
+      const retryAtMs = clock.monotonicMs() + Math.min(options.periodMs / 4, RETRY_MS_MAX);
+      await sleepUntil(runtime, retryAtMs, signal);
+    }
+  }
+}
+
+/** Never less than the previous beat's period after it was seen: guards rely on that. */
+function writeAtMs({ name }: BeaterOptions, { beat, atMs }: Seen): number {
+  if (beat === undefined) return atMs;
+  return atMs + beat.periodMs * (beat.writer === name ? 1 : TAKEOVER_PERIODS);
+}
+
+/** Writes the next beat if it is due, or else reads the current one. */
+async function step(
+  { client, clock }: GuardRuntime,
+  options: BeaterOptions,
+  seen: Seen | undefined,
+  call: { readonly timeoutMs: number | undefined; readonly signal: AbortSignal },
+): Promise<Seen> {
+  const key = registryKeys(options.registryPrefix).heartbeat;
+  const read = [op.get(key)];
+  let parts: TxnParts = { compare: [], success: read, failure: read };
+  if (seen !== undefined && clock.monotonicMs() >= writeAtMs(options, seen)) {
+    const previous = seen.beat;
+    const next: Beat = {
+      chain: previous?.chain ?? options.newChainId(),
+      elapsedMs: previous === undefined ? 0 : previous.elapsedMs + previous.periodMs,
+      periodMs: options.periodMs,
+      writer: options.name,
+    };
+    const isUnchanged = compare.modRevision(key, "=", seen.modRevision);
+    parts = {
+      compare: [isUnchanged],
+      success: [op.put(key, JSON.stringify(next)), ...read],
+      failure: read,
+    };
+  }
+  const response = await client.kv.commit(parts, { ...call, requireLeader: true });
+  const current = rangesOf(response).at(-1)?.[0];
+  const modRevision = current?.modRevision ?? 0;
+  if (seen?.modRevision === modRevision) return seen;
+  return { modRevision, beat: parseBeat(current), atMs: clock.monotonicMs() };
+}

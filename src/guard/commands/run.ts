@@ -1,0 +1,235 @@
+/** `holdfast guard run`: connects the supervisor to processes, signals, systemd and metrics. */
+import {
+  accessSync,
+  closeSync,
+  constants,
+  futimesSync,
+  mkdtempSync,
+  openSync,
+  rmSync,
+  statSync,
+} from "node:fs";
+import type { AddressInfo } from "node:net";
+import { constants as osConstants, tmpdir } from "node:os";
+import { basename, dirname, join, resolve } from "node:path";
+import {
+  CliError,
+  CliExit,
+  type CliIo,
+  type Command,
+  type Flags,
+  formatDuration,
+} from "../../cli/index.ts";
+import {
+  boundMsOf,
+  FORGOTTEN_BOUND_MS_DEFAULT,
+  type GuardRuntime,
+} from "../../client/guard/index.ts";
+import { SystemdNotifier } from "../../host/supervision.ts";
+import { createCgroup } from "../process/cgroup.ts";
+import { ProcessRunner } from "../process/runner.ts";
+import { GuardExit, type Outcome, Supervisor } from "../supervisor.ts";
+import { RUN_FLAGS, type RunOptions, runOptionsOf } from "./run-options.ts";
+import { loggerOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";
+
+/** After one of these, the command is not started again. */
+const FINAL_SIGNALS = ["SIGTERM", "SIGINT", "SIGQUIT"] as const;
+const OTHER_SIGNALS = ["SIGUSR1", "SIGUSR2", "SIGWINCH"] as const;
+const READS_PER_WATCHDOG_PERIOD = 3;
+
+export const run: Command = {
+  usage: "--key <key> [options] -- <command> [args...]",
+  description: [
+    "Starts the command on fresh configuration, and stops it and all its descendants when the",
+    "configuration becomes stale or a condition turns false. The command gets HOLDFAST_GUARD_VALUE",
+    "and, in HOLDFAST_GUARD_FILE, the path of a JSON file. The exit code is the command's own, or",
+    "75 (no fresh configuration), 76 (condition false) or 78 (changed, with --on-change stop).",
+  ].join("\n"),
+  examples: [
+    {
+      line: "holdfast guard run --key /primary --equals dc1 --restart on-fresh -- ./sync dc1 dc2",
+      says: "sync only while dc1 is provably the primary",
+    },
+    {
+      line: "holdfast guard run --key /db --require 'role==primary' --lock /locks/backup -- ./backup",
+      says: "one instance at a time, with a condition on a JSON field",
+    },
+  ],
+  flags: [...RUN_FLAGS, ...SHARED_FLAGS],
+  run: async ({ io }, command, flags) => {
+    const [program = ""] = command;
+    const options = runOptionsOf(flags, program, process.pid);
+    if (program === "") throw usageError("no command to run: give it after --, as in -- ./job");
+    if (process.platform !== "linux") throw usageError("holdfast guard run needs Linux");
+    checkExecutable(program, io.env["PATH"] ?? "/usr/bin:/bin");
+    for (const name of ["config-file", "touch"]) checkWritable(name, flags.text(name));
+    const { exitCode, error } = await withRuntime(flags, io, (runtime) => {
+      return supervise({ runtime, options, command, flags, io });
+    });
+    throw error === undefined ? new CliExit(exitCode) : new CliError(error, exitCode);
+  },
+};
+
+interface Setting {
+  readonly runtime: GuardRuntime;
+  readonly options: RunOptions;
+  readonly command: readonly string[];
+  readonly flags: Flags;
+  readonly io: CliIo;
+}
+
+async function supervise({ runtime, options, command, flags, io }: Setting): Promise<Outcome> {
+  const log = loggerOf(io);
+  const cleanups: (() => void | Promise<void>)[] = [];
+  let supervisor: Supervisor | undefined;
+  try {
+    if (options.metrics !== undefined) {
+      const { metricsText, serveMetrics } = await import("../metrics.ts");
+      const text = (): string =>
+        supervisor ? metricsText(supervisor, options, runtime.clock) : "";
+      const server = await serveMetrics(options.metrics, text).catch((error: Error) => {
+        throw new CliError(`--listen-metrics: ${error.message}`, GuardExit.FAILED);
+      });
+      cleanups.push(() => server.close().closeAllConnections());
+      log(`serving /metrics on port ${(server.address() as AddressInfo).port}`);
+    }
+    let file = flags.text("config-file");
+    if (file === "") {
+      const directory = mkdtempSync(join(tmpdir(), "holdfast-guard-"));
+      cleanups.push(() => rmSync(directory, { recursive: true, force: true }));
+      file = join(directory, "config.json");
+    }
+    const { cgroup, limits } = containment(options.cgroup);
+    const runner = new ProcessRunner(
+      { ...options, command, file: resolve(file), cgroup, env: io.env, log },
+      () => supervisor as Supervisor,
+    );
+    cleanups.push(() => runner.close());
+    const systemd = new SystemdNotifier(io.env, process.pid, log);
+    const pollMsMax = systemd.watchdogMs && systemd.watchdogMs / READS_PER_WATCHDOG_PERIOD;
+    const fresh = announcer(systemd, flags.text("touch"), runtime, log);
+    const banner = bannerOf(options, limits);
+    const logAfterBanner = (line: string): void => {
+      for (const text of banner.splice(0)) log(text);
+      log(line);
+    };
+    supervisor = new Supervisor(runtime, { ...options, pollMsMax }, runner, {
+      log: logAfterBanner,
+      fresh,
+    });
+    cleanups.push(forwardSignals(supervisor, systemd));
+    return await supervisor.outcome;
+  } finally {
+    for (const cleanup of cleanups.toReversed()) await cleanup();
+  }
+}
+
+/** Printed before the first line about the command, so that a refusal to start is one line. */
+function bannerOf(options: RunOptions, limits: string): string[] {
+  const bound = formatDuration(options.maxStaleMs + options.stopMs);
+  const lines = [
+    `the command is gone at most ${bound} after its configuration was current`,
+    limits,
+  ];
+  if (boundMsOf(options) > FORGOTTEN_BOUND_MS_DEFAULT) {
+    const flag = `--forgotten-bound ${Math.ceil(boundMsOf(options) / 1000)}s`;
+    lines.push(`after a wipe or restore of the store, a switchover needs ${flag} for this guard`);
+  }
+  return lines;
+}
+
+function containment(mode: RunOptions["cgroup"]): { cgroup: string | undefined; limits: string } {
+  const others = "work that it hands to other services is not stopped";
+  let reason = "--cgroup off";
+  try {
+    if (mode !== "off") {
+      const cgroup = createCgroup(`holdfast-guard-${process.pid}-${Date.now().toString(36)}`);
+      return { cgroup, limits: `the command runs in the cgroup ${basename(cgroup)}; ${others}` };
+    }
+  } catch (error) {
+    reason = (error as Error).message;
+    if (mode === "require") throw new CliError(`no cgroup: ${reason}`, GuardExit.FAILED);
+  }
+  const tracked = `no cgroup (${reason}), so the command's descendants are tracked`;
+  return {
+    cgroup: undefined,
+    limits: `${tracked}; those of other users (sudo) cannot be killed, and ${others}`,
+  };
+}
+
+/** Tells systemd and monit of each fresh read. */
+function announcer(
+  systemd: SystemdNotifier,
+  touchPath: string,
+  { clock }: GuardRuntime,
+  log: (line: string) => void,
+): (ageMs: number, status: string) => void {
+  let isReady = false;
+  let isTouchFailing = false;
+  return (ageMs, status) => {
+    const watchdog = systemd.watchdogMs === undefined ? [] : ["WATCHDOG=1"];
+    const isSent = systemd.notify(...(isReady ? [] : ["READY=1"]), ...watchdog, `STATUS=${status}`);
+    isReady ||= isSent;
+    if (touchPath === "") return;
+    try {
+      touch(touchPath, (clock.wallMs() - ageMs) / 1000);
+      isTouchFailing = false;
+    } catch (error) {
+      if (!isTouchFailing) log(`cannot touch ${touchPath}: ${(error as Error).message}`);
+      isTouchFailing = true;
+    }
+  };
+}
+
+function touch(path: string, seconds: number): void {
+  const descriptor = openSync(path, "a");
+  try {
+    futimesSync(descriptor, seconds, seconds);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+function forwardSignals(supervisor: Supervisor, systemd: SystemdNotifier): () => void {
+  const handle = (signal: NodeJS.Signals): void => {
+    const isFinal = FINAL_SIGNALS.some((name) => name === signal);
+    if (isFinal) systemd.notify("STOPPING=1");
+    const ends = isFinal || signal === "SIGHUP";
+    supervisor.signal(signal, ends ? { isFinal, exitCode: 128 + osConstants.signals[signal] } : {});
+  };
+  const signals = [...FINAL_SIGNALS, "SIGHUP", ...OTHER_SIGNALS] as const;
+  for (const signal of signals) process.on(signal, handle);
+  return () => {
+    for (const signal of signals) process.off(signal, handle);
+  };
+}
+
+/** A standby must not find out at the switchover that its command is missing. */
+function checkExecutable(program: string, searchPath: string): void {
+  const directories = program.includes("/") ? ["."] : searchPath.split(":");
+  const candidates = directories.map((directory) => resolve(directory, program));
+  const present = candidates.filter((path) => refusal(path, constants.F_OK) === undefined);
+  const isRunnable = (path: string): boolean => {
+    return statSync(path).isFile() && refusal(path, constants.X_OK) === undefined;
+  };
+  if (present.some(isRunnable)) return;
+  const [reason, code] = present.length > 0 ? ["not an executable file", 126] : ["not found", 127];
+  throw new CliError(`cannot run ${JSON.stringify(program)}: ${reason}`, code);
+}
+
+function checkWritable(flag: string, path: string): void {
+  if (path === "") return;
+  const isTouchable = flag === "touch" && refusal(path, constants.W_OK) === undefined;
+  const reason = isTouchable ? undefined : refusal(dirname(path), constants.W_OK);
+  if (reason !== undefined) throw new CliError(`--${flag} ${path}: ${reason}`, GuardExit.FAILED);
+}
+
+/** Why the path cannot be accessed in this mode, if it cannot. */
+function refusal(path: string, mode: number): string | undefined {
+  try {
+    accessSync(path, mode);
+    return undefined;
+  } catch (error) {
+    return (error as Error).message;
+  }
+}

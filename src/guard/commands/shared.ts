@@ -1,0 +1,60 @@
+/** Flags and set-up that all guard commands have. */
+import {
+  applyEnvironment,
+  CliError,
+  type CliIo,
+  CONNECTION_FLAGS,
+  type FlagSpec,
+  Flags,
+  textFlag,
+} from "../../cli/index.ts";
+import { openClient } from "../../cli/connection/open-client.ts";
+import { type GuardRuntime, REGISTRY_PREFIX_DEFAULT } from "../../client/guard/index.ts";
+import type { Client } from "../../client/index.ts";
+import { bootClock, holdingTimers } from "../../host/supervision.ts";
+import { GuardExit } from "../supervisor.ts";
+
+/** `--key` is the guarded key, so ctl's flag for the TLS private key has another name here. */
+function renamed(spec: FlagSpec): FlagSpec {
+  return spec.name === "key" ? { ...spec, name: "cert-key" } : spec;
+}
+
+export const SHARED_FLAGS: readonly FlagSpec[] = [
+  textFlag("registry-prefix", REGISTRY_PREFIX_DEFAULT, "where guards keep their own keys"),
+  ...CONNECTION_FLAGS.map(renamed),
+];
+
+export function usageError(message: string): CliError {
+  return new CliError(message, GuardExit.USAGE);
+}
+
+export function registryPrefixOf(flags: Flags): string {
+  const prefix = flags.text("registry-prefix");
+  if (prefix === "") throw usageError("--registry-prefix must not be empty");
+  return prefix.endsWith("/") ? prefix : `${prefix}/`;
+}
+
+/** Connects as ctl does, ETCDCTL_* variables included, and closes the client afterwards. */
+export async function withRuntime<T>(
+  flags: Flags,
+  io: CliIo,
+  use: (runtime: GuardRuntime & { readonly client: Client }) => Promise<T>,
+): Promise<T> {
+  const connection = new Flags(CONNECTION_FLAGS);
+  for (const spec of CONNECTION_FLAGS) {
+    const own = renamed(spec);
+    if (!flags.isGiven(own.name)) continue;
+    connection.set(spec, spec.kind === "list" ? flags.list(own.name).join(",") : flags.shown(own));
+  }
+  applyEnvironment(connection, io.env, "ETCDCTL");
+  const client = await openClient(connection, io, { userAgent: "holdfast-guard" });
+  try {
+    return await use({ client, clock: bootClock, timers: holdingTimers });
+  } finally {
+    client.close();
+  }
+}
+
+export function loggerOf(io: CliIo): (line: string) => void {
+  return (line) => io.stderr(`holdfast guard: ${line}\n`);
+}

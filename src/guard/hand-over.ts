@@ -1,0 +1,75 @@
+/** How the command receives its configuration: environment variables and a JSON file. */
+import { isUtf8 } from "node:buffer";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
+import type { Permit } from "../client/guard/index.ts";
+import type { Clock } from "../io/index.ts";
+
+const PREFIX = "HOLDFAST_GUARD_";
+/** Linux limits one variable to 128 KiB, and all of them to a quarter of the stack. */
+const VARIABLE_BYTES_MAX = 64 * 1024;
+const VARIABLES_BYTES_MAX = 512 * 1024;
+/** The guard talks to systemd; a command that did so too would hide stale configuration. */
+const WITHHELD = /^(NOTIFY_SOCKET|WATCHDOG_USEC|WATCHDOG_PID|HOLDFAST_GUARD_.*)$/;
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** `omitted` lists the keys whose values cannot be variables, and are only in the file. */
+export function environmentOf(
+  inherited: Environment,
+  guarded: { readonly key: string; readonly file: string },
+  { snapshot, token }: Permit,
+): { env: Environment; omitted: string[] } {
+  const env = Object.fromEntries(
+    Object.entries(inherited).filter(([name]) => !WITHHELD.test(name)),
+  );
+  env[`${PREFIX}KEY`] = guarded.key;
+  env[`${PREFIX}FILE`] = guarded.file;
+  env[`${PREFIX}REVISION`] = String(snapshot.revision);
+  if (token !== undefined) env[`${PREFIX}TOKEN`] = String(token);
+  const omitted: string[] = [];
+  let bytes = 0;
+  const byName = Map.groupBy(snapshot.values, ([key]) => variableOf(key.slice(guarded.key.length)));
+  for (const [name, pairs] of byName) {
+    for (const [key, value] of pairs) {
+      const size = name.length + value.length;
+      const fits = size <= VARIABLE_BYTES_MAX && bytes + size <= VARIABLES_BYTES_MAX;
+      if (pairs.length === 1 && fits && isUtf8(value) && !value.includes(0)) {
+        env[name] = value.toString();
+        bytes += size;
+      } else omitted.push(key);
+    }
+  }
+  return { env, omitted };
+}
+
+function variableOf(relativeKey: string): string {
+  const suffix = relativeKey
+    .replace(/^\//, "")
+    .replaceAll(/[^A-Za-z0-9]/g, "_")
+    .toUpperCase();
+  return suffix === "" ? `${PREFIX}VALUE` : `${PREFIX}VALUE_${suffix}`;
+}
+
+/** Replaces the file atomically. It is not synced: after a crash it has expired anyway. */
+export function writeConfigFile(path: string, permit: Permit, clock: Clock): void {
+  const { snapshot, token, expiresAtMs } = permit;
+  const pairs = [...snapshot.values];
+  const encoded = (isText: boolean, encoding: BufferEncoding): Record<string, string> => {
+    const chosen = pairs.filter(([, value]) => isUtf8(value) === isText);
+    return Object.fromEntries(chosen.map(([key, value]) => [key, value.toString(encoding)]));
+  };
+  const content = {
+    revision: snapshot.revision,
+    incarnation: snapshot.incarnation,
+    token,
+    expiresAt: new Date(clock.wallMs() + expiresAtMs - clock.monotonicMs()).toISOString(),
+    expiresAtUptime: Math.floor(expiresAtMs) / 1000,
+    values: encoded(true, "utf8"),
+    base64Values: encoded(false, "base64"),
+  };
+  const temporary = `${path}.tmp`;
+  // Exclusive creation does not follow a link that someone left in a shared directory.
+  rmSync(temporary, { force: true });
+  writeFileSync(temporary, `${JSON.stringify(content)}\n`, { mode: 0o600, flag: "wx" });
+  renameSync(temporary, path);
+}

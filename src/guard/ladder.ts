@@ -1,0 +1,86 @@
+/** The signals that stop a command, and when each is sent. */
+import type { Clock, Timer, Timers } from "../io/index.ts";
+
+export interface LadderStep {
+  readonly signal: NodeJS.Signals;
+  /** Counted from the beginning of the stop. */
+  readonly atMs: number;
+}
+
+/** In order of time; the last step is SIGKILL. */
+export type Ladder = readonly LadderStep[];
+
+export function ladderMs(ladder: Ladder): number {
+  return ladder.at(-1)?.atMs ?? 0;
+}
+
+/** Timers stand still during suspend, so the clock is checked at least this often. */
+const TICK_MS_MAX = 200;
+/** SIGKILL is repeated, for processes that were forked while it was being sent. */
+const KILL_REPEAT_MS_MIN = 10;
+
+/**
+ * Runs the ladder from the moment the deadline passes or `stop` is called. Steps keep their times
+ * even if this process was paused: after a long pause the first signal is SIGKILL.
+ */
+export class StopTimer {
+  readonly #clock: Clock;
+  readonly #timers: Pick<Timers, "after">;
+  readonly #ladder: Ladder;
+  readonly #send: (signal: NodeJS.Signals) => void;
+  #beginMs: number;
+  #isRequested = false;
+  #isCancelled = false;
+  #sent: LadderStep | undefined = undefined;
+  #timer: Timer | undefined = undefined;
+
+  constructor(
+    time: { readonly clock: Clock; readonly timers: Pick<Timers, "after"> },
+    ladder: Ladder,
+    deadlineMs: number,
+    send: (signal: NodeJS.Signals) => void,
+  ) {
+    this.#clock = time.clock;
+    this.#timers = time.timers;
+    this.#ladder = ladder;
+    this.#send = send;
+    this.#beginMs = deadlineMs;
+    this.#timer = this.#timers.after(0, () => this.#tick());
+  }
+
+  /** The deadline began the stop, not a request. */
+  get hasExpired(): boolean {
+    return this.#sent !== undefined && !this.#isRequested;
+  }
+
+  /** Has no effect once the stop has begun. */
+  extend(deadlineMs: number): void {
+    if (this.#sent === undefined && !this.#isRequested) this.#beginMs = deadlineMs;
+  }
+
+  stop(): void {
+    if (this.#sent !== undefined || this.#isRequested || this.#isCancelled) return;
+    this.#isRequested = true;
+    this.#beginMs = Math.min(this.#beginMs, this.#clock.monotonicMs());
+    this.#tick();
+  }
+
+  /** Call when no process is left. */
+  cancel(): void {
+    this.#isCancelled = true;
+    this.#timer?.cancel();
+  }
+
+  #tick(): void {
+    const elapsedMs = this.#clock.monotonicMs() - this.#beginMs;
+    const due = this.#ladder.findLast(({ atMs }) => atMs <= elapsedMs);
+    const next = this.#ladder.find(({ atMs }) => atMs > elapsedMs);
+    const overdueMs = elapsedMs - ladderMs(this.#ladder);
+    const waitMs = next ? next.atMs - elapsedMs : Math.max(KILL_REPEAT_MS_MIN, overdueMs / 10);
+    this.#timer?.cancel();
+    this.#timer = this.#timers.after(Math.ceil(Math.min(waitMs, TICK_MS_MAX)), () => this.#tick());
+    if (due === undefined || (due === this.#sent && next !== undefined)) return;
+    this.#sent = due;
+    this.#send(due.signal);
+  }
+}

@@ -1,0 +1,62 @@
+/** A guard's Prometheus metrics. */
+import { once } from "node:events";
+import { createServer, type Server } from "node:http";
+import type { Clock } from "../io/index.ts";
+import { counter, exposition, gauge, type Metric } from "../monitoring/exposition.ts";
+import type { StopReason, Supervisor, SupervisorOptions } from "./supervisor.ts";
+
+const CONNECTIONS_MAX = 16;
+
+/** Every series exists from the start, so that `increase` sees the first stop. */
+const NO_STOPS: Readonly<Record<StopReason, 0>> = {
+  unreachable: 0,
+  rejected: 0,
+  "heartbeat-stalled": 0,
+  "member-lagging": 0,
+  "cluster-reset": 0,
+  "registration-lost": 0,
+  "key-missing": 0,
+  "condition-false": 0,
+  "lock-held": 0,
+  "lock-lost": 0,
+  changed: 0,
+  "guard-stalled": 0,
+};
+
+export function metricsText(guard: Supervisor, options: SupervisorOptions, clock: Clock): string {
+  const { maxStaleMs, stopMs } = options;
+  const ageMs = Math.round(clock.monotonicMs() - guard.monitor.confirmedAtMs);
+  const stops = Object.entries({ ...NO_STOPS, ...Object.fromEntries(guard.stops) });
+  const level = (name: string, help: string, value: number): Metric => {
+    return gauge(`holdfast_guard_${name}`, help, () => value);
+  };
+  return exposition([
+    level("config_age_seconds", "Upper bound on the age of the configuration.", ageMs / 1000),
+    level("revision", "Store revision of the newest read.", guard.monitor.revision),
+    level("max_stale_seconds", "Age at which the command is stopped.", maxStaleMs / 1000),
+    level("bound_seconds", "Age by which the command is gone.", (maxStaleMs + stopMs) / 1000),
+    level("command_running", "1 while the command runs or is stopping.", Number(guard.isRunning)),
+    counter("holdfast_guard_starts_total", "Starts of the command.", () => guard.starts),
+    {
+      name: "holdfast_guard_stops_total",
+      help: "Stops of the command by the guard.",
+      type: "counter",
+      samples: () => stops.map(([reason, value]) => ({ labels: { reason }, value })),
+    },
+  ]);
+}
+
+export async function serveMetrics(
+  address: { readonly host: string | undefined; readonly port: number },
+  text: () => string,
+): Promise<Server> {
+  const server = createServer((request, response) => {
+    const isMetrics = request.url?.split("?")[0] === "/metrics";
+    const headers = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
+    response.writeHead(isMetrics ? 200 : 404, headers).end(isMetrics ? text() : "not found\n");
+  });
+  server.maxConnections = CONNECTIONS_MAX;
+  server.listen(address.port, address.host);
+  await once(server, "listening");
+  return server;
+}

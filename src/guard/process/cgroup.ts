@@ -1,0 +1,58 @@
+/** A cgroup (version 2) for the command, below the guard's own. */
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join, relative } from "node:path";
+
+/** Returns its path. Throws an Error that says why this process cannot have one. */
+export function createCgroup(name: string): string {
+  const parent = ownCgroup();
+  accessSync(join(parent, "cgroup.procs"), constants.W_OK);
+  const path = join(parent, name);
+  mkdirSync(path);
+  if (existsSync(join(path, "cgroup.kill"))) return path;
+  rmdirSync(path);
+  throw new Error("cgroup.kill needs Linux 5.14");
+}
+
+function ownCgroup(): string {
+  const own = /^0::(.*)$/m.exec(readFileSync("/proc/self/cgroup", "utf8"))?.[1];
+  for (const line of readFileSync("/proc/self/mountinfo", "utf8").split("\n")) {
+    const [, , , root, mountPoint] = line.split(" ");
+    if (!line.includes(" - cgroup2 ") || !own || !root || !mountPoint) continue;
+    const below = relative(root, own);
+    if (!below.startsWith("..")) return join(mountPoint, below);
+  }
+  throw new Error("no cgroup2 file system is mounted");
+}
+
+/** Children that `spawn` forks are born inside the cgroup; this process does not stay there. */
+export function spawnInCgroup<T>(path: string, pid: number, spawn: () => T): T {
+  writeFileSync(join(path, "cgroup.procs"), String(pid));
+  try {
+    return spawn();
+  } finally {
+    writeFileSync(join(dirname(path), "cgroup.procs"), String(pid));
+  }
+}
+
+/** Atomic with respect to forks, and reaches processes of other users. */
+export function killCgroup(path: string): void {
+  if (existsSync(path)) writeFileSync(join(path, "cgroup.kill"), "1");
+}
+
+/** With the cgroups that the command made below it. No process may be left in them. */
+export function removeCgroup(path: string): void {
+  if (!existsSync(path)) return;
+  for (const entry of readdirSync(path, { withFileTypes: true })) {
+    if (entry.isDirectory()) removeCgroup(join(path, entry.name));
+  }
+  rmdirSync(path);
+}

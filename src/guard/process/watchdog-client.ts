@@ -1,0 +1,84 @@
+/** The guard's side of the watchdog. It kills the command itself if the watchdog dies or hangs. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { becomeSubreaper, bootClock, holdingTimers, reapOrphans } from "../../host/supervision.ts";
+import { ladderMs, StopTimer } from "../ladder.ts";
+import { removeCgroup } from "./cgroup.ts";
+import type { FromWatchdog, ToWatchdog } from "./messages.ts";
+import { send, signalTree } from "./tree.ts";
+
+/** The watchdog gets this long beyond the ladder before the guard steps in. */
+const BACKSTOP_MS = 100;
+const SWEEP_MS = 10;
+const NODE_FLAGS = ["--max-semi-space-size=1", "--v8-pool-size=1"];
+
+export interface WatchdogEvents {
+  message(message: FromWatchdog): void;
+  /** The watchdog died, and no process of the command is left. */
+  lost(cause: string): void;
+}
+
+export class WatchdogClient {
+  readonly #child: ChildProcess;
+  readonly #cgroup: string | undefined;
+  readonly #gone = Promise.withResolvers<void>();
+  #backstop: StopTimer | undefined = undefined;
+  #isClosing = false;
+
+  constructor(cgroup: string | undefined, events: WatchdogEvents) {
+    becomeSubreaper();
+    const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
+    const program = fileURLToPath(new URL(`./watchdog.${suffix}`, import.meta.url));
+    this.#cgroup = cgroup;
+    // In a session of its own: whatever stops the guard's process group does not stop it.
+    this.#child = spawn(process.execPath, [...NODE_FLAGS, program, ...(cgroup ? [cgroup] : [])], {
+      env: { MALLOC_ARENA_MAX: "1" },
+      stdio: ["inherit", "inherit", "inherit", "ipc"],
+      detached: true,
+    });
+    this.#child.on("message", (message: FromWatchdog) => {
+      if (message.kind === "exited") this.#backstop?.cancel();
+      events.message(message);
+    });
+    this.#child.on("error", (error) => this.#sweep(events, error.message));
+    this.#child.on("exit", (code, signal) => this.#sweep(events, signal ?? `exit code ${code}`));
+  }
+
+  tell(message: ToWatchdog): void {
+    if (message.kind === "start") {
+      const last = { signal: "SIGKILL", atMs: ladderMs(message.ladder) + BACKSTOP_MS } as const;
+      const time = { clock: bootClock, timers: holdingTimers };
+      this.#backstop = new StopTimer(time, [last], message.deadlineMs, () => this.#killCommand());
+    }
+    if (message.kind === "extend") this.#backstop?.extend(message.deadlineMs);
+    if (message.kind === "stop") this.#backstop?.stop();
+    // A watchdog that cannot be told has died, which "exit" handles.
+    if (this.#child.connected) this.#child.send(message, () => undefined);
+  }
+
+  /** Call when no command is running. Resolves when the watchdog has exited. */
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    this.#child.kill("SIGKILL");
+    await this.#gone.promise;
+  }
+
+  #killCommand(): void {
+    const { pid } = this.#child;
+    signalTree({ cgroup: this.#cgroup, exceptPid: pid }, "SIGKILL");
+    if (pid !== undefined) send(pid, "SIGCONT");
+  }
+
+  /** The watchdog's children are this process's now. */
+  #sweep(events: WatchdogEvents, cause: string): void {
+    this.#backstop?.cancel();
+    if (reapOrphans(undefined)) {
+      signalTree({ cgroup: this.#cgroup }, "SIGKILL");
+      holdingTimers.after(SWEEP_MS, () => this.#sweep(events, cause));
+      return;
+    }
+    if (this.#cgroup !== undefined) removeCgroup(this.#cgroup);
+    this.#gone.resolve();
+    if (!this.#isClosing) events.lost(cause);
+  }
+}

@@ -1,0 +1,37 @@
+import { type CliIo, runProgram } from "../cli/index.ts";
+import { GuardExit } from "./supervisor.ts";
+
+const NAME = "holdfast guard";
+
+/** `words` follow the verb. Resolves with the exit code. */
+export function runGuard(words: readonly string[], io: CliIo): Promise<number> {
+  const commands = [
+    {
+      name: "run",
+      summary: "Runs a command only while its configuration is fresh",
+      load: async () => (await import("./commands/run.ts")).run,
+    },
+    {
+      name: "beat",
+      summary: "Writes the heartbeat for --method heartbeat",
+      load: async () => (await import("./commands/beat.ts")).beat,
+    },
+    {
+      name: "list",
+      summary: "Shows which guard runs on which revision",
+      load: async () => (await import("./commands/list.ts")).list,
+    },
+    {
+      name: "wait",
+      summary: "Waits until no guard can be running on values older than a revision",
+      load: async () => (await import("./commands/switch.ts")).wait,
+    },
+    {
+      name: "switch",
+      summary: "Changes a key, and waits until no guard can be running on the old value",
+      load: async () => (await import("./commands/switch.ts")).switchCommand,
+    },
+  ];
+  const summary = "Keeps programs from acting on stale configuration";
+  return runProgram({ name: NAME, summary, usageExitCode: GuardExit.USAGE, commands }, words, io);
+}

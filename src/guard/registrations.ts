@@ -1,0 +1,81 @@
+/** Reads which guards are registered, and how far the last switchover has come. */
+import {
+  coversKey,
+  type GuardClient,
+  parseRecord,
+  parseRegistration,
+  rangesOf,
+  type Registration,
+  REGISTRY_PREFIX_DEFAULT,
+  registryKeys,
+  settledMsOf,
+} from "../client/guard/index.ts";
+import { type CallOptions, type Op, op, type ResponseHeader } from "../client/index.ts";
+
+export interface RegisteredGuard {
+  /** The guard's lease in hexadecimal. */
+  readonly id: string;
+  readonly lease: bigint;
+  /** Undefined if the value is not a registration. */
+  readonly registration: Registration | undefined;
+}
+
+/** What a switchover waits for. */
+export interface Switchover {
+  readonly revision: number;
+  /** Only guards of this key matter; all do if there is none. */
+  readonly key?: string | undefined;
+}
+
+export interface Registry {
+  readonly header: ResponseHeader;
+  readonly incarnation: string | undefined;
+  readonly guards: readonly RegisteredGuard[];
+  /** The last one that was begun, finished or not. */
+  readonly switchover: Switchover | undefined;
+  /** Revisions of the key that announced it; 0 without one. */
+  readonly barrier: { readonly createRevision: number; readonly modRevision: number };
+  /** For at least so long, no wipe or restore has erased a registration. */
+  readonly settledMs: number;
+}
+
+export interface RegistryOptions extends CallOptions {
+  readonly registryPrefix?: string | undefined;
+}
+
+/** One linearizable read. With `announce`, it first asks all guards to report their revision. */
+export async function readRegistry(
+  client: Pick<GuardClient, "kv">,
+  options: RegistryOptions = {},
+  announce?: Switchover,
+): Promise<Registry> {
+  const keys = registryKeys(options.registryPrefix ?? REGISTRY_PREFIX_DEFAULT);
+  const writes: Op[] = announce ? [op.put(keys.barrier, JSON.stringify(announce))] : [];
+  const reads = [op.get(keys.guards, { prefix: true }), op.get(keys.barrier), op.get(keys.settled)];
+  const response = await client.kv.commit(
+    { compare: [], success: [...writes, ...reads], failure: [] },
+    { ...options, isRepeatable: true, withIncarnation: true },
+  );
+  const { header, incarnation } = response;
+  const [guards = [], [barrier] = [], [settled] = []] = rangesOf(response).slice(writes.length);
+  type Announced = Pick<Switchover, "revision">;
+  return {
+    header,
+    incarnation,
+    guards: guards.map(({ key, lease, value }) => ({
+      id: key.toString().slice(keys.guards.length),
+      lease,
+      registration: parseRegistration(value),
+    })),
+    switchover: barrier && parseRecord<Announced>(barrier.value, { revision: "number" }),
+    barrier: barrier ?? { createRevision: 0, modRevision: 0 },
+    settledMs: settledMsOf(settled, incarnation),
+  };
+}
+
+/** Whether the guard matters to the switchover and has not confirmed it yet. */
+export function isBehind({ registration }: RegisteredGuard, switchover: Switchover): boolean {
+  if (registration === undefined) return true;
+  if (switchover.key !== undefined && !coversKey(registration, switchover.key)) return false;
+  return registration.revision < switchover.revision;
+}

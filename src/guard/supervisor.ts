@@ -1,0 +1,297 @@
+/** Decides when `holdfast guard run` starts, signals and stops its command. It does no I/O. */
+import {
+  type Denial,
+  GuardMonitor,
+  type GuardReason,
+  type GuardRuntime,
+  type GuardValues,
+  isDefinite,
+  type MonitorOptions,
+  type Permit,
+  sameValues,
+  type Verdict,
+} from "../client/guard/index.ts";
+
+/** As in sysexits.h, where one fits. */
+export const GuardExit = {
+  USAGE: 64,
+  /** The guard cannot go on: its watchdog died, or a file cannot be written. */
+  FAILED: 74,
+  STALE: 75,
+  CONDITION: 76,
+  CHANGED: 78,
+} as const;
+
+const BACKOFF_MS_MIN = 1_000;
+const BACKOFF_MS_MAX = 30_000;
+
+/** "guard-stalled": the watchdog stopped the command, because the guard did not. */
+export type StopReason = GuardReason | "guard-stalled";
+export type RestartPolicy = "never" | "on-fresh" | "always";
+export type ChangeAction = "stop" | "restart" | "ignore" | { readonly signal: NodeJS.Signals };
+
+export interface SupervisorOptions extends Omit<MonitorOptions, "ignoresChanges"> {
+  readonly restart: RestartPolicy;
+  readonly onChange: ChangeAction;
+  /** Limits the wait for the first start, whatever delays it. */
+  readonly startTimeoutMs?: number | undefined;
+}
+
+/** Runs the command. Once started, it stops it at the permit's expiry without being told to. */
+export interface Runner {
+  start(permit: Permit): void;
+  /** Hands over the newest values and moves the expiry; then sends `signal`, if given. */
+  extend(permit: Permit, signal?: NodeJS.Signals): void;
+  stop(): void;
+  forward(signal: NodeJS.Signals): void;
+}
+
+export interface SupervisorEvents {
+  log(line: string): void;
+  /** A read has shown that the configuration is fresh. */
+  fresh(ageMs: number, status: string): void;
+}
+
+export interface Outcome {
+  readonly exitCode: number;
+  /** Why, if the guard chose the code. */
+  readonly error?: string | undefined;
+}
+
+interface Stop {
+  readonly reason: StopReason;
+  readonly detail: string;
+}
+
+const STALLED = {
+  isPermitted: false,
+  reason: "guard-stalled",
+  detail: "the guard was frozen or suspended, and its configuration expired",
+} as const;
+
+interface Run {
+  readonly startedAtMs: number;
+  readonly startValues: GuardValues;
+  permit: Permit;
+  /** Reload signals that were requested and have not been delivered yet. */
+  pendingSignals: number;
+  stop: Stop | undefined;
+}
+
+export class Supervisor {
+  readonly monitor: GuardMonitor;
+  readonly stops = new Map<StopReason, number>();
+  starts = 0;
+  /** Resolves when the command is gone for good and the registration is removed. */
+  readonly outcome: Promise<Outcome>;
+  readonly #runtime: GuardRuntime;
+  readonly #options: SupervisorOptions;
+  readonly #runner: Runner;
+  readonly #events: SupervisorEvents;
+  readonly #resolve: (outcome: Outcome) => void;
+  readonly #createdAtMs: number;
+  #run: Run | undefined = undefined;
+  /** When the guard last had fresh configuration or a running command. */
+  #wellAtMs: number;
+  #confirmedAtMs = Number.NEGATIVE_INFINITY;
+  #updatedAtMs = Number.NEGATIVE_INFINITY;
+  #waitingFor: StopReason | undefined = undefined;
+  #backoffMs = 0;
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+  #isLastRun = false;
+  #failure: Outcome | undefined = undefined;
+  #isDone = false;
+
+  constructor(
+    runtime: GuardRuntime,
+    options: SupervisorOptions,
+    runner: Runner,
+    events: SupervisorEvents,
+  ) {
+    const { promise, resolve } = Promise.withResolvers<Outcome>();
+    this.outcome = promise;
+    this.#resolve = resolve;
+    this.#runtime = runtime;
+    this.#options = options;
+    this.#runner = runner;
+    this.#events = events;
+    this.#createdAtMs = runtime.clock.monotonicMs();
+    this.#wellAtMs = this.#createdAtMs;
+    const ignoresChanges = options.onChange === "ignore";
+    this.monitor = new GuardMonitor(runtime, { ...options, ignoresChanges }, () => this.#update());
+  }
+
+  get isRunning(): boolean {
+    return this.#run !== undefined;
+  }
+
+  /** Passes a signal on. Without a command, a signal that has an `exitCode` ends the guard. */
+  signal(signal: NodeJS.Signals, effect: { exitCode?: number; isFinal?: boolean }): void {
+    this.#isLastRun ||= effect.isFinal === true;
+    if (this.#run !== undefined) this.#runner.forward(signal);
+    else if (effect.exitCode !== undefined) this.#finish({ exitCode: effect.exitCode });
+  }
+
+  /** Stops the command and ends the guard with this outcome. */
+  fail(outcome: Outcome): void {
+    this.#failure ??= outcome;
+    if (this.#run === undefined) return this.#finish(this.#failure);
+    this.monitor.report("stopping");
+    this.#runner.stop();
+  }
+
+  /** From the runner: a signal passed to `extend` has been sent. */
+  signalled(): void {
+    if (this.#run === undefined) return;
+    this.#run.pendingSignals -= 1;
+    this.#update();
+  }
+
+  /** From the runner: the command and all its descendants are gone. */
+  exited(exitCode: number, hasExpired: boolean): void {
+    const run = this.#run;
+    if (run === undefined) return;
+    const nowMs = this.#runtime.clock.monotonicMs();
+    if (hasExpired && run.stop === undefined) {
+      const verdict = this.#verdict(nowMs);
+      this.#noteStop(run, verdict.isPermitted ? STALLED : verdict);
+    }
+    this.#run = undefined;
+    this.#wellAtMs = nowMs;
+    this.monitor.report("waiting");
+    const { restart, onChange } = this.#options;
+    const { stop } = run;
+    if (this.#failure !== undefined) return this.#finish(this.#failure);
+    if (stop === undefined) {
+      if (this.#isLastRun || restart !== "always") return this.#finish({ exitCode });
+      const wasStable = nowMs - run.startedAtMs >= BACKOFF_MS_MAX;
+      const doubledMs = Math.min(BACKOFF_MS_MAX, 2 * this.#backoffMs);
+      this.#backoffMs = Math.max(BACKOFF_MS_MIN, wasStable ? 0 : doubledMs);
+      this.#notBeforeMs = nowMs + this.#backoffMs;
+      this.#events.log(
+        `the command exited with ${exitCode}; restart in ${this.#backoffMs / 1000}s`,
+      );
+      return;
+    }
+    const isOver = stop.reason === "changed" ? onChange === "stop" : restart === "never";
+    if (isOver || this.#isLastRun) return this.#finish(outcomeOf("stopped the command", stop));
+    this.#events.log("the command has stopped");
+    this.#waitingFor = stop.reason;
+  }
+
+  /** A guard that was frozen or suspended must not blame the cluster for its stale data. */
+  #verdict(nowMs: number): Verdict | typeof STALLED {
+    const verdict = this.monitor.verdict();
+    const wasPaused = nowMs - this.#updatedAtMs > this.#options.maxStaleMs / 2;
+    return wasPaused && !verdict.isPermitted && verdict.reason === "unreachable"
+      ? STALLED
+      : verdict;
+  }
+
+  #update(): void {
+    if (this.#isDone || this.#failure !== undefined) return;
+    const nowMs = this.#runtime.clock.monotonicMs();
+    const verdict = this.#verdict(nowMs);
+    this.#updatedAtMs = nowMs;
+    const run = this.#run;
+    if (run === undefined) this.#whileIdle(this.monitor.verdict(), nowMs);
+    else if (run.stop === undefined) this.#whileRunning(run, verdict);
+    const { confirmedAtMs, revision } = this.monitor;
+    const ageMs = nowMs - confirmedAtMs;
+    if (confirmedAtMs <= this.#confirmedAtMs || ageMs >= this.#options.maxStaleMs) return;
+    this.#confirmedAtMs = confirmedAtMs;
+    this.#wellAtMs = Math.max(this.#wellAtMs, confirmedAtMs);
+    const status = verdict.isPermitted ? `fresh at revision ${revision}` : verdict.detail;
+    if (!this.#isDone) this.#events.fresh(ageMs, status);
+  }
+
+  #whileIdle(verdict: Verdict, nowMs: number): void {
+    if (verdict.isPermitted) {
+      if (nowMs >= this.#notBeforeMs) this.#start(verdict, nowMs);
+      return;
+    }
+    const { restart, maxStaleMs, startTimeoutMs } = this.#options;
+    const hasTimeout = this.starts === 0 && startTimeoutMs !== undefined;
+    const isStale = nowMs - this.#wellAtMs >= maxStaleMs;
+    const isLate = hasTimeout
+      ? nowMs - this.#createdAtMs >= startTimeoutMs
+      : restart === "never" && isStale;
+    if (isLate || (restart === "never" && isDefinite(verdict))) {
+      return this.#finish(outcomeOf("did not start the command", verdict));
+    }
+    // The first moments, before any response, are not worth a line.
+    if (verdict.reason !== this.#waitingFor && (isStale || isKnown(verdict))) {
+      this.#waitingFor = verdict.reason;
+      this.#events.log(`waiting (${verdict.reason}): ${verdict.detail}`);
+    }
+  }
+
+  #start(permit: Permit, nowMs: number): void {
+    const { values, revision } = permit.snapshot;
+    this.#run = {
+      startedAtMs: nowMs,
+      startValues: values,
+      permit,
+      pendingSignals: 0,
+      stop: undefined,
+    };
+    this.starts += 1;
+    this.#waitingFor = undefined;
+    this.monitor.report("running", values);
+    this.#events.log(`starting the command on revision ${revision}`);
+    this.#runner.start(permit);
+  }
+
+  #whileRunning(run: Run, verdict: Verdict | typeof STALLED): void {
+    if (!verdict.isPermitted) return this.#stop(run, verdict);
+    if (verdict.token !== run.permit.token) {
+      return this.#stop(run, { reason: "lock-lost", detail: "the lock was lost" });
+    }
+    const { onChange } = this.#options;
+    const { values, revision } = verdict.snapshot;
+    const isChanged = !sameValues(values, run.permit.snapshot.values);
+    if (isChanged && (onChange === "stop" || onChange === "restart")) {
+      const detail = `the configuration changed (read at revision ${revision})`;
+      return this.#stop(run, { reason: "changed", detail });
+    }
+    const signal = isChanged && typeof onChange === "object" ? onChange.signal : undefined;
+    const isNew = isChanged || verdict.expiresAtMs !== run.permit.expiresAtMs;
+    run.permit = verdict;
+    if (signal !== undefined) {
+      run.pendingSignals += 1;
+      this.#events.log(`sending ${signal} for revision ${revision}`);
+    }
+    if (run.pendingSignals > 0) this.monitor.report("reloading");
+    else this.monitor.report("running", onChange === "ignore" ? run.startValues : values);
+    if (isNew) this.#runner.extend(verdict, signal);
+  }
+
+  #stop(run: Run, stop: Stop): void {
+    this.monitor.report("stopping");
+    this.#runner.stop();
+    this.#noteStop(run, stop);
+  }
+
+  #noteStop(run: Run, stop: Stop): void {
+    run.stop = stop;
+    this.stops.set(stop.reason, (this.stops.get(stop.reason) ?? 0) + 1);
+    this.#events.log(`stopping the command (${stop.reason}): ${stop.detail}`);
+  }
+
+  #finish(outcome: Outcome): void {
+    if (this.#isDone) return;
+    this.#isDone = true;
+    void this.monitor.close().then(() => this.#resolve(outcome));
+  }
+}
+
+function isKnown(denial: Denial): boolean {
+  return isDefinite(denial) || denial.reason === "lock-held";
+}
+
+function outcomeOf(action: string, { reason, detail }: Stop): Outcome {
+  const error = `${action} (${reason}): ${detail}`;
+  if (reason === "changed") return { exitCode: GuardExit.CHANGED, error };
+  const isCondition = reason === "condition-false" || reason === "key-missing";
+  return { exitCode: isCondition ? GuardExit.CONDITION : GuardExit.STALE, error };
+}

@@ -1,0 +1,216 @@
+/** Waits until no guard can still be running on values older than a revision. It does no I/O. */
+import {
+  boundMsOf,
+  describeFailure,
+  FORGOTTEN_BOUND_MS_DEFAULT,
+  type GuardRuntime,
+  rangesOf,
+  registryKeys,
+  SeenHistory,
+  type Settled,
+} from "../client/guard/index.ts";
+import { type CallOptions, ClientError, compare, op, type TxnResponse } from "../client/index.ts";
+import { Code } from "../errors/index.ts";
+import {
+  isBehind,
+  readRegistry,
+  type RegisteredGuard,
+  type Registry,
+  type Switchover,
+} from "./registrations.ts";
+import { sleepUntil } from "./sleep.ts";
+
+const POLL_MS = 100;
+const REQUEST_MS = 2_000;
+/** A request that has failed for this long ends the switchover with an error. */
+const UNREACHABLE_MS = 15_000;
+const TRANSIENT: ReadonlySet<number> = new Set([Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED]);
+
+export interface PendingGuard {
+  readonly guard: RegisteredGuard;
+  /** Until it has certainly stopped; undefined if only its report or its lease's end will do. */
+  readonly remainingMs: number | undefined;
+}
+
+export interface SwitchProgress {
+  readonly revision: number;
+  readonly pending: readonly PendingGuard[];
+  /** Guards that did not respond, and whose bound has passed. */
+  readonly waitedOut: readonly RegisteredGuard[];
+  /** Time left to wait for guards that a wipe or restore may have erased from the registry. */
+  readonly forgottenMs: number;
+  readonly hasIncarnation: boolean;
+}
+
+export interface SwitchOptions {
+  readonly registryPrefix: string;
+  /** Default: the longest bound of the registered guards, and at least 30 s. */
+  readonly forgottenBoundMs?: number | undefined;
+  readonly timeoutMs?: number | undefined;
+  readonly onProgress: (progress: SwitchProgress) => void;
+}
+
+/** The switchover is not known to be complete. */
+export class SwitchError extends Error {
+  override readonly name = "SwitchError";
+}
+
+/** One use: `wait`, or `put` and then `wait`. */
+export class Switcher {
+  readonly #runtime: GuardRuntime;
+  readonly #options: SwitchOptions;
+  readonly #history = new SeenHistory();
+  readonly #deadlineMs: number;
+
+  constructor(runtime: GuardRuntime, options: SwitchOptions) {
+    this.#runtime = runtime;
+    this.#options = options;
+    this.#deadlineMs = runtime.clock.monotonicMs() + (options.timeoutMs ?? Infinity);
+  }
+
+  /**
+   * Resolves with a revision at which the key has the value. The write is a compare-and-swap, so a
+   * delayed duplicate cannot undo a later switchover.
+   */
+  async put(key: string, value: string): Promise<number> {
+    const { kv } = this.#runtime.client;
+    let modRevision: number | undefined;
+    for (;;) {
+      const parts = {
+        compare: [compare.modRevision(key, "=", modRevision ?? -1)],
+        success: [op.put(key, value)],
+        failure: [op.get(key)],
+      };
+      const response = await this.#persist((call) => {
+        return kv.commit(parts, { ...call, withIncarnation: true });
+      });
+      this.#checkHistory(response);
+      const current = rangesOf(response)[0]?.[0];
+      const isEqual = current?.value.equals(Buffer.from(value)) === true;
+      if (response.succeeded || isEqual) return response.header.revision;
+      modRevision = current?.modRevision ?? 0;
+    }
+  }
+
+  /** Resolves with the final progress, in which nothing is pending. */
+  async wait(switchover: Switchover): Promise<SwitchProgress> {
+    const { clock } = this.#runtime;
+    let registry = await this.#read(switchover);
+    // The revision was committed before this moment, so every bound can be counted from it.
+    const beganAtMs = clock.monotonicMs();
+    const { barrier } = registry;
+    if (barrier.modRevision <= switchover.revision) {
+      const current = `the store was at revision ${barrier.modRevision - 1}`;
+      throw new SwitchError(`revision ${switchover.revision} does not exist: ${current}`);
+    }
+    const boundMs = this.#options.forgottenBoundMs ?? longestBoundMs(registry);
+    let settledAtMs = Number.POSITIVE_INFINITY;
+    for (;;) {
+      const nowMs = clock.monotonicMs();
+      settledAtMs = Math.min(settledAtMs, nowMs + boundMs - registry.settledMs);
+      const progress = progressOf(registry, switchover, nowMs - beganAtMs, settledAtMs - nowMs);
+      this.#options.onProgress(progress);
+      if (progress.pending.length === 0 && progress.forgottenMs === 0) {
+        await this.#markSettled(registry, boundMs);
+        return progress;
+      }
+      if (nowMs >= this.#deadlineMs) {
+        throw new SwitchError("timed out: some guards may still be running on older values");
+      }
+      await sleepUntil(this.#runtime, nowMs + POLL_MS);
+      registry = await this.#read();
+      const { createRevision, modRevision } = registry.barrier;
+      if (createRevision !== barrier.createRevision || modRevision < barrier.modRevision) {
+        throw resetError("the guard registry was deleted or restored");
+      }
+    }
+  }
+
+  async #read(announce?: Switchover): Promise<Registry> {
+    const { registryPrefix } = this.#options;
+    const registry = await this.#persist((call) => {
+      return readRegistry(this.#runtime.client, { ...call, registryPrefix }, announce);
+    });
+    this.#checkHistory(registry);
+    return registry;
+  }
+
+  #checkHistory({ header, incarnation }: Pick<TxnResponse, "header" | "incarnation">): void {
+    const history = this.#history;
+    const reset = history.checkIdentity(header, incarnation) ?? history.checkRevision(header);
+    if (reset !== undefined) throw resetError(reset.message);
+    history.advance(header.revision);
+  }
+
+  /** Spares later switchovers of this incarnation the wait for forgotten guards. */
+  async #markSettled({ incarnation, settledMs, barrier }: Registry, ageMs: number): Promise<void> {
+    if (incarnation === undefined || settledMs >= ageMs) return;
+    const keys = registryKeys(this.#options.registryPrefix);
+    const parts = {
+      compare: [compare.createRevision(keys.barrier, "=", barrier.createRevision)],
+      success: [op.put(keys.settled, JSON.stringify({ incarnation, ageMs } satisfies Settled))],
+      failure: [],
+    };
+    await this.#persist((call) => this.#runtime.client.kv.commit(parts, call));
+  }
+
+  /** Repeats a request through leader changes and lost connections. */
+  async #persist<T>(request: (call: CallOptions) => Promise<T>): Promise<T> {
+    const { clock } = this.#runtime;
+    const giveUpAtMs = Math.min(this.#deadlineMs, clock.monotonicMs() + UNREACHABLE_MS);
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await request({
+          timeoutMs: REQUEST_MS * Math.ceil(attempt / 3),
+          requireLeader: true,
+          isRepeatable: true,
+        });
+      } catch (error) {
+        if (!(error instanceof ClientError && TRANSIENT.has(error.code))) throw error;
+        if (clock.monotonicMs() >= giveUpAtMs) {
+          const cause = `no quorum is reachable (${describeFailure(error)})`;
+          throw new SwitchError(`${cause}; the switchover is not complete, run it again`);
+        }
+      }
+      await sleepUntil(this.#runtime, clock.monotonicMs() + POLL_MS);
+    }
+  }
+}
+
+function resetError(cause: string): SwitchError {
+  return new SwitchError(`${cause}; check the value and run the switchover again`);
+}
+
+/** Guards that the store has forgotten are probably configured like those that it knows. */
+function longestBoundMs({ guards }: Registry): number {
+  return guards.reduce(
+    (longest, { registration }) => Math.max(longest, registration ? boundMsOf(registration) : 0),
+    FORGOTTEN_BOUND_MS_DEFAULT,
+  );
+}
+
+function progressOf(
+  registry: Registry,
+  switchover: Switchover,
+  elapsedMs: number,
+  forgottenMs: number,
+): SwitchProgress {
+  const pending: PendingGuard[] = [];
+  const waitedOut: RegisteredGuard[] = [];
+  for (const guard of registry.guards.filter((one) => isBehind(one, switchover))) {
+    const { registration } = guard;
+    // A guard that says "stopping" may be facing a process that SIGKILL does not end.
+    const isBounded =
+      registration?.ignoresChanges === false && ["running", "waiting"].includes(registration.state);
+    const remainingMs = isBounded ? boundMsOf(registration) - elapsedMs : undefined;
+    if (remainingMs !== undefined && remainingMs <= 0) waitedOut.push(guard);
+    else pending.push({ guard, remainingMs });
+  }
+  return {
+    revision: switchover.revision,
+    pending,
+    waitedOut,
+    forgottenMs: Math.max(0, forgottenMs),
+    hasIncarnation: registry.incarnation !== undefined,
+  };
+}

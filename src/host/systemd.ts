@@ -1,0 +1,37 @@
+/** systemd's service notification protocol: sd_notify(3) and sd_watchdog_enabled(3). */
+import { sendUnixDatagram } from "./linux.ts";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+export class SystemdNotifier {
+  /** The time that systemd allows between two WATCHDOG=1, if it expects them from this process. */
+  readonly watchdogMs: number | undefined;
+  readonly #address: string;
+  readonly #onError: (message: string) => void;
+  #isFailing = false;
+
+  /** `onError` is called once for each series of failures. */
+  constructor(environment: Environment, pid: number, onError: (message: string) => void) {
+    this.#address = environment["NOTIFY_SOCKET"] ?? "";
+    this.#onError = onError;
+    const watchdogMs = Number(environment["WATCHDOG_USEC"] ?? "") / 1000;
+    const isOurs = ["", String(pid)].includes(environment["WATCHDOG_PID"] ?? "");
+    this.watchdogMs = this.#address !== "" && watchdogMs > 0 && isOurs ? watchdogMs : undefined;
+  }
+
+  /** Sends assignments such as "READY=1" in one datagram. False if nothing was sent. */
+  notify(...assignments: readonly string[]): boolean {
+    if (this.#address === "") return false;
+    try {
+      if (!/^[/@]/.test(this.#address)) throw new Error("expected a path or an @name");
+      const lines = assignments.map((line) => line.replaceAll("\n", " "));
+      sendUnixDatagram(this.#address, lines.join("\n"));
+      this.#isFailing = false;
+    } catch (error) {
+      const reason = (error as Error).message;
+      if (!this.#isFailing) this.#onError(`cannot notify systemd at ${this.#address}: ${reason}`);
+      this.#isFailing = true;
+    }
+    return !this.#isFailing;
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * Three datacenters as network namespaces, each with a member and a heartbeat writer. The leader's
+ * datacenter is cut off, so the majority also goes through a leader change.
+ */
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
+import { freePort } from "../harness/ports.ts";
+import {
+  Background,
+  holdfastCommand,
+  poll,
+  ROOT,
+  run,
+  temporaryDirectory,
+} from "../harness/process.ts";
+import {
+  guard,
+  isAlive,
+  PATIENCE_MS,
+  printed,
+  startGuard,
+  untilGone,
+  type Where,
+} from "./support.ts";
+
+const EXAMPLES = join(ROOT, "docs", "examples", "guard");
+const SYNC = join(EXAMPLES, "sync.sh");
+const IS_LONG_SUITE = process.env.LONG_SUITE === "1";
+const MAX_STALE_MS = 6_000;
+const LADDER_MS = 400;
+const RUN = [
+  "run",
+  "--key",
+  "/primary",
+  "--restart",
+  "on-fresh",
+  "--max-stale",
+  `${MAX_STALE_MS}ms`,
+];
+const STUBBORN = `trap '' INT TERM; echo "started $HOLDFAST_GUARD_VALUE $$"; exec sleep 600`;
+const STARTED = /^started (\S+) (\d+)$/;
+
+function at(member: ClusterMember): Where {
+  return { endpoints: member.clientUrl, prefix: member.place.prefix };
+}
+
+function storage(): string {
+  const directory = temporaryDirectory("sync");
+  for (const dc of ["dc1", "dc2"]) mkdirSync(join(directory, dc));
+  writeFileSync(join(directory, "dc1", "old-file"), "data");
+  return directory;
+}
+
+test("partition: only the minority stops, and a switchover loses no file", {
+  skip: namespacesMissing(),
+}, async (t) => {
+  const network = new NamespaceNetwork();
+  const cluster = await Cluster.start("holdfast", {
+    members: 3,
+    network,
+    heartbeatMs: 50,
+    electionMs: 500,
+  });
+  t.after(() => cluster.dispose());
+  const minority = await cluster.leader();
+  const majority = cluster.members.find((member) => member !== minority) as ClusterMember;
+  const switchTo = async (key: string, value: string): Promise<void> => {
+    const { code, stderr } = await guard(
+      at(majority),
+      "switch",
+      key,
+      value,
+      "--forgotten-bound",
+      "0",
+    );
+    assert.equal(code, 0, stderr);
+  };
+  await Promise.all([switchTo("/primary", "dc1"), switchTo("/steady", "on")]);
+  for (const member of [minority, majority]) startGuard(t, at(member), "beat", "--period", "300ms");
+  const kill = ["--kill", "INT:200ms,TERM:200ms,KILL"];
+  const [cutOff, steady] = [minority, majority].map((member) => {
+    return ["quorum", "heartbeat"].map((method) => {
+      const flags = [...kill, "--method", method, "--key", "/steady"];
+      return startGuard(t, at(member), ...RUN, ...flags, "--", "sh", "-c", STUBBORN);
+    });
+  }) as [Background[], Background[]];
+  const [guarded, unguarded] = [storage(), storage()];
+  const job = startGuard(t, at(minority), ...RUN, ...kill, "--", SYNC, guarded);
+  const plainJob = new Background(SYNC, [unguarded, "dc1"]);
+  t.after(() => plainJob.end("SIGKILL"));
+  const pidOf = async (one: Background): Promise<number> =>
+    Number((await printed(one, STARTED))[2]);
+  const cutOffPids = await Promise.all(cutOff.map(pidOf));
+  const steadyPids = await Promise.all(steady.map(pidOf));
+  await printed(job, /^synced dc1 to dc2$/);
+
+  network.cut(minority.place.peerHost);
+  const cutAtMs = performance.now();
+  const stopping = cutOffPids.map((pid) =>
+    untilGone([pid]).then(() => performance.now() - cutAtMs),
+  );
+  await switchTo("/primary", "dc2");
+  for (const directory of [guarded, unguarded])
+    writeFileSync(join(directory, "dc2", "new-file"), "data");
+  await poll(
+    "the loss of a file",
+    () => !existsSync(join(unguarded, "dc2", "new-file")),
+    PATIENCE_MS,
+  );
+  const stopMs = await Promise.all(stopping);
+  for (const { stderr } of cutOff) assert.match(stderr, /stopping the command \(unreachable\)/);
+
+  network.heal(minority.place.peerHost);
+  const healedAtMs = performance.now();
+  const restartMs = await Promise.all(
+    cutOff.map((one) => printed(one, STARTED, 2).then(() => performance.now() - healedAtMs)),
+  );
+  await printed(job, /^synced dc2 to dc1$/);
+  for (const dc of ["dc1", "dc2"]) {
+    assert.deepEqual(readdirSync(join(guarded, dc)).sort(), ["new-file", "old-file"]);
+    assert.deepEqual(readdirSync(join(unguarded, dc)), ["old-file"]);
+  }
+  assert.deepEqual(
+    steadyPids.map(isAlive),
+    [true, true],
+    steady.map(({ stderr }) => stderr).join(""),
+  );
+
+  const shown = (times: number[]): string => times.map(Math.round).join(" and ");
+  t.diagnostic(`quorum and heartbeat: gone ${shown(stopMs)} ms after the cut`);
+  t.diagnostic(`quorum and heartbeat: restarted ${shown(restartMs)} ms after the heal`);
+  // Times hold only on a machine that is not overloaded.
+  if (IS_LONG_SUITE) {
+    assert.ok(Math.max(...stopMs) <= MAX_STALE_MS + LADDER_MS + 200);
+    assert.ok(Math.max(...restartMs) <= 2_000);
+  }
+});
+
+test("example: switchover.sh loses a file only without the guard", {
+  skip: !IS_LONG_SUITE && "part of the long suite",
+}, async () => {
+  const { program, args } = holdfastCommand();
+  const ports = await Promise.all(Array.from({ length: 6 }, () => freePort()));
+  const env = { HOLDFAST: [program, ...args].join(" "), PORTS: ports.join(" ") };
+  const { code, stdout, stderr } = await run(join(EXAMPLES, "switchover.sh"), [], {
+    env,
+    deadlineMs: 120_000,
+  });
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /^guarded: dc2 has new-file old-file\nunguarded: dc2 has old-file\n$/m);
+});
