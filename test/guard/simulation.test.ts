@@ -69,12 +69,26 @@ class Scenario {
       () => during({ hasQuorum: false, lagMs: random.pick([1_000, 4_000, 30_000]) }),
       () => during({ lagMs: random.pick([1_000, 4_000, 30_000]) }),
       () => during({ latencyMs: random.pick([300, 1_500, 4_000]) }),
+      () => this.#creepBehind(host),
       () => (host.pausedUntilMs = this.#time.monotonicMs() + durationMs),
       () => (host.wallStepMs = random.pick([-3_600_000, 3_600_000])),
     ])();
   }
 
+  /** The lag grows so slowly that the heartbeat never stops changing. */
+  #creepBehind(host: SimulatedHost): void {
+    const creep = this.#time.every(100, () => (host.lagMs += 40));
+    this.#time.after(25_000, () => {
+      creep.cancel();
+      host.lagMs = 0;
+    });
+  }
+
   #reset(): void {
+    // The worst case: a guard cannot hear of it.
+    const { host } = this.#random.pick(this.#guards);
+    host.isCut = true;
+    this.#time.after(8_000, () => (host.isCut = false));
     this.#store.restore(this.#random.pick([0, this.#time.monotonicMs() - 5_000]));
     // The operator has brought old values back.
     this.#floor = 0;
