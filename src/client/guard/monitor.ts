@@ -330,7 +330,9 @@ export class GuardMonitor {
     if (reset !== undefined) this.#loseSession(deny("cluster-reset", reset.message));
     else if (!freshness.accept(reading, attempt, clock.monotonicMs())) return this.#retryMs;
     else if (!session.confirm(reading)) {
-      this.#loseSession(deny("registration-lost", "the guard's registration expired or was deleted"));
+      this.#loseSession(
+        deny("registration-lost", "the guard's registration expired or was deleted"),
+      );
     }
     const isFresh = this.#expiresAtMs > clock.monotonicMs();
     return isFresh ? this.#pollMs : Math.min(this.#pollMs, this.#retryMs);
