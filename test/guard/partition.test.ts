@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
 import { freePort } from "../harness/ports.ts";
@@ -116,6 +117,10 @@ test("partition: only the minority stops, and a switchover loses no file", {
 
   network.heal(minority.place.peerHost);
   const healedAtMs = performance.now();
+  const rejoining = poll("the member's return", async () => {
+    const request = { key: Buffer.from("/primary") };
+    return (await minority.client.call(METHODS.range, request, { deadlineMs: 100 })).ok;
+  }).then(() => performance.now() - healedAtMs);
   const restartMs = await Promise.all(
     cutOff.map((one) => printed(one, STARTED, 2).then(() => performance.now() - healedAtMs)),
   );
@@ -133,6 +138,7 @@ test("partition: only the minority stops, and a switchover loses no file", {
   const shown = (times: number[]): string => times.map(Math.round).join(" and ");
   t.diagnostic(`quorum and heartbeat: gone ${shown(stopMs)} ms after the cut`);
   t.diagnostic(`quorum and heartbeat: restarted ${shown(restartMs)} ms after the heal`);
+  t.diagnostic(`the member served reads ${shown([await rejoining])} ms after the heal`);
   // Times hold only on a machine that is not overloaded.
   if (IS_LONG_SUITE) {
     assert.ok(Math.max(...stopMs) <= MAX_STALE_MS + LADDER_MS + 200);

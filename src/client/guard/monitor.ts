@@ -32,8 +32,8 @@ import {
   type Verdict,
 } from "./types.ts";
 
-const RETRY_MS_MAX = 500;
-/** With RETRY_MS_MAX, this limits the attempts in flight to 20 for each kind of request. */
+const RETRY_MS_MAX = 250;
+/** With RETRY_MS_MAX, this limits the attempts in flight to 40 for each kind of request. */
 const REQUEST_MS_MAX = 10_000;
 const REVOKE_MS = 2_000;
 /** Timers stand still during suspend, so the clock is checked at least this often. */
