@@ -184,7 +184,13 @@ describe("holdfast guard", { concurrency: 2 }, () => {
   });
 
   for (const cgroup of ["auto", "off"]) {
-    for (const cause of ["condition", "guard killed", "guard frozen", "watchdog killed"]) {
+    for (const cause of [
+      "condition",
+      "guard killed",
+      "guard frozen",
+      "watchdog killed",
+      "watchdog frozen",
+    ]) {
       test(`stop: the whole tree goes (${cause}, --cgroup ${cgroup})`, async (t) => {
         const key = `/tree/${cgroup}/${cause}`;
         await client.kv.put(key, "go");
@@ -199,12 +205,18 @@ describe("holdfast guard", { concurrency: 2 }, () => {
         const guardPid = parentOf(watchdog);
         const path = readFileSync(`/proc/${main}/cgroup`, "utf8");
         assert.equal(path.includes("holdfast-guard-"), /runs in the cgroup/.test(running.stderr));
-        if (cause === "condition") await client.kv.put(key, "stop");
+        if (cause === "watchdog frozen") process.kill(watchdog, "SIGSTOP");
+        if (cause === "condition" || cause === "watchdog frozen") await client.kv.put(key, "stop");
         else if (cause === "watchdog killed") process.kill(watchdog, "SIGKILL");
         else process.kill(guardPid, cause === "guard killed" ? "SIGKILL" : "SIGSTOP");
         await untilGone(tree);
         if (cause === "guard frozen") process.kill(guardPid, "SIGCONT");
-        const codes = { condition: 76, "guard frozen": 75, "watchdog killed": 74 };
+        const codes = {
+          condition: 76,
+          "guard frozen": 75,
+          "watchdog killed": 74,
+          "watchdog frozen": 76,
+        };
         assert.equal(await running.exited, new Map(Object.entries(codes)).get(cause) ?? null);
         if (cause === "guard frozen") assert.match(running.stderr, /\(guard-stalled\)/);
       });
