@@ -113,7 +113,6 @@ const PROGRAM_FILES = [
   "backend/lmdb-writer.js",
   "backend/lmdb-image-thread.js",
   "backup/reader-thread.js",
-  "guard/process/watchdog.js",
 ];
 
 /**

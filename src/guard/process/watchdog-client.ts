@@ -27,8 +27,10 @@ export class WatchdogClient {
 
   constructor(cgroup: string | undefined, events: WatchdogEvents) {
     becomeSubreaper();
-    const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
-    const program = fileURLToPath(new URL(`./watchdog.${suffix}`, import.meta.url));
+    // Once built, this code is part of a bundle in dist/program/, and the watchdog is not.
+    const isSource = import.meta.url.endsWith(".ts");
+    const path = isSource ? "./watchdog.ts" : "../guard/process/watchdog.js";
+    const program = fileURLToPath(new URL(path, import.meta.url));
     this.#cgroup = cgroup;
     // In a session of its own: whatever stops the guard's process group does not stop it.
     this.#child = spawn(process.execPath, [...NODE_FLAGS, program, ...(cgroup ? [cgroup] : [])], {
