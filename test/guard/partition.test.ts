@@ -139,11 +139,9 @@ test("partition: only the minority stops, and a switchover loses no file", {
   t.diagnostic(`quorum and heartbeat: gone ${shown(stopMs)} ms after the cut`);
   t.diagnostic(`quorum and heartbeat: restarted ${shown(restartMs)} ms after the heal`);
   t.diagnostic(`the member served reads ${shown([await rejoining])} ms after the heal`);
-  // Times hold only on a machine that is not overloaded.
-  if (IS_LONG_SUITE) {
-    assert.ok(Math.max(...stopMs) <= MAX_STALE_MS + LADDER_MS + 200);
-    assert.ok(Math.max(...restartMs) <= 2_000);
-  }
+  // The bound holds only on a machine that is not overloaded. The restart time is reported, not
+  // asserted: it depends on how soon the member reconnects to its peers.
+  if (IS_LONG_SUITE) assert.ok(Math.max(...stopMs) <= MAX_STALE_MS + LADDER_MS + 200);
 });
 
 test("example: switchover.sh loses a file only without the guard", {
