@@ -326,3 +326,15 @@ test("watchdog: a route that the kernel refuses → unhealthy after 5 s, but the
   fresh.kernel.refused = undefined;
   await world.join([fresh], 2_000);
 });
+
+const skip = process.env.LONG_SUITE !== "1" && "only in the long suite";
+
+test("agent: 200 start at once on 255 subnets → 200 distinct ones within 5 s", {
+  skip,
+}, async () => {
+  const world = new World(1, { Network: "10.1.0.0/16", Backend: { Type: "alloc" } });
+  world.store.put("_meta/epoch", '{"id":"first","generation":0}');
+  const hosts = Array.from({ length: 200 }, () => world.addHost().start());
+  await world.until("all have a subnet", 5_000, () => hosts.every((host) => host.subnet));
+  assert.equal(new Set(hosts.map(({ subnet }) => subnet?.text)).size, 200);
+});
