@@ -10,6 +10,7 @@ import {
 import type { Listener, Logger } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { ClientListener } from "./client-listener.ts";
+import { httpBodyBytesMax } from "./http-routes.ts";
 import { loadTls } from "./tls-files.ts";
 
 /** What was written last gets this long to leave before connections are cut. */
@@ -43,7 +44,15 @@ export async function bindClientPorts(config: ServerConfig, logger: Logger): Pro
     urls: readonly string[],
     doors: Partial<Pick<ListenOptions, "onConnection" | "http" | "gate">>,
   ): Promise<string[]> => {
-    const bound = await listen({ urls, gate, logger, reusePort, ...(tls && { tls }), ...doors });
+    const bound = await listen({
+      httpBodyBytesMax: httpBodyBytesMax(config),
+      urls,
+      gate,
+      logger,
+      reusePort,
+      ...(tls && { tls }),
+      ...doors,
+    });
     listeners.push(...bound);
     return bound.map((listener) => listener.url);
   };

@@ -43,6 +43,7 @@ import {
 } from "../metrics/host-metrics.ts";
 import { restoreInitially } from "./initial-restore.ts";
 import { memberOptions } from "./member-options.ts";
+import { clientHttpHandler, httpBodyBytesMax } from "../listeners/http-routes.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { refuseSecondCopy } from "./duplicate-member.ts";
 import { systemResolve } from "./same-urls.ts";
@@ -218,7 +219,7 @@ function serve(
   });
   const hasOwnHttp = config.listenClientHttpUrls.length > 0;
   const grpc = serveGrpc(config, logger, rpc, hasOwnHttp ? undefined : door.http);
-  const gateway = openGateway({
+  const monitoring = openGateway({
     member,
     timers: systemTimers,
     serverVersion,
@@ -235,8 +236,10 @@ function serve(
     ],
     variables: debugVariables,
   });
-  door.answer(gateway.handler);
-  metricsDoor.answer(gateway.metricsHandler);
+  const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
+  const routes = { isAuthEnabled, methods: rpc.methods, stats: grpc.stats.methods };
+  door.answer(clientHttpHandler(config, { ...routes, monitoring: monitoring.handler }));
+  metricsDoor.answer(monitoring.metricsHandler);
   metricsDoor.open((connection) => connection.destroy());
   return { rpc, grpc };
 }
@@ -266,6 +269,7 @@ function serveGrpc(
     ...(http === undefined ? {} : { onHttpRequest: http }),
     limits: {
       receiveMessageBytesMax: config.flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES,
+      httpBodyBytesMax: httpBodyBytesMax(config),
       http2: {
         ...HTTP2_LIMITS_DEFAULT,
         concurrentStreamsMax: Math.min(

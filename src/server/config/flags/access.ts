@@ -22,12 +22,10 @@ export const ACCESS_FLAGS = {
     kind: "list",
     default: "*",
     help: "Origins from which browsers may call the HTTP API. * allows all.",
-    unsupported: "origin checks are not implemented",
   },
   "host-whitelist": {
     kind: "list",
     default: "*",
     help: "Host names accepted in the Host header of HTTP requests without TLS. * allows all.",
-    unsupported: "host name checks are not implemented",
   },
 } as const satisfies FlagSpecs;

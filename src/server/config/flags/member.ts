@@ -139,7 +139,6 @@ export const MEMBER_FLAGS = {
     kind: "bool",
     default: "true",
     help: "Serve the v3 API as JSON over HTTP under /v3/.",
-    ignored: "the JSON gateway is not implemented",
   },
   "raft-read-timeout": {
     kind: "duration",

@@ -1,0 +1,130 @@
+/**
+ * etcd's JSON gateway: POST /v3/... over HTTP or WebSocket. Calls go to the same handlers as gRPC
+ * calls, in process, so every service is served and checked the same way on both.
+ */
+import { Code } from "../errors/index.ts";
+import { type MethodStats, type MethodTable, parseTimeout } from "../grpc/index.ts";
+import type { Clock, HttpChannel, HttpRequest, HttpResponse, Timers } from "../io/index.ts";
+import { JsonCall, type Target } from "./json-call.ts";
+import { metadataOf } from "./metadata.ts";
+import { ChannelOutput, HttpOutput, JSON_HEADERS, type Output } from "./outputs.ts";
+import { BLOCKING_METHODS, ROUTES, routeOf } from "./routes.ts";
+import { methodTypes } from "./schema.ts";
+import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";
+
+/** A longer Grpc-Timeout does not fit a timer, and counts as none. */
+const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+const TEXT_HEADERS = { "content-type": "text/plain; charset=utf-8" };
+const COMMON_NAME_IGNORED =
+  "CommonName of client sending a request against gateway will be ignored and not used as expected\n";
+
+export interface JsonGatewayOptions {
+  readonly methods: MethodTable;
+  /** By gRPC path: gateway calls count in the grpc_server_* metrics, as in etcd. */
+  readonly stats: ReadonlyMap<string, MethodStats>;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  /** Largest request once it is encoded as protobuf. */
+  readonly messageBytesMax: number;
+  /** Minor version of etcd whose error format is used. */
+  readonly minorVersion: number;
+  /** Whether a gRPC client would now be logged in by its certificate's common name. */
+  readonly hasCertificateUsers: () => boolean;
+}
+
+export class JsonGateway {
+  readonly #options: JsonGatewayOptions;
+  readonly #isLegacy: boolean;
+  readonly #targets = new Map<string, Target>();
+
+  constructor(options: JsonGatewayOptions) {
+    this.#options = options;
+    this.#isLegacy = options.minorVersion < 6;
+  }
+
+  /** Undefined if the path is not below one of the gateway's prefixes. */
+  handle(request: HttpRequest): Promise<HttpResponse> | undefined {
+    const route = routeOf(request.path);
+    if (route === undefined) return undefined;
+    return new Promise((respond) => {
+      if (request.peer.certificateCommonName && this.#options.hasCertificateUsers()) {
+        return respond({ status: 400, headers: TEXT_HEADERS, body: COMMON_NAME_IGNORED });
+      }
+      const target = this.#targetOf(route);
+      if (target === undefined) return respond(this.#unrouted(404, Code.NOT_FOUND, "Not Found"));
+      if (request.method !== "POST" && !request.isWebSocket) {
+        return respond(this.#unrouted(405, Code.UNIMPLEMENTED, "Method Not Allowed"));
+      }
+      const timeout = request.headers["grpc-timeout"];
+      const timeoutMs = timeout === undefined ? Number.POSITIVE_INFINITY : parseTimeout(timeout);
+      if (Number.isNaN(timeoutMs)) {
+        return respond(this.#error(Code.INVALID_ARGUMENT, `invalid grpc-timeout: ${timeout}`));
+      }
+      const format = { isStream: target.method.kind !== "unary", isLegacy: this.#isLegacy };
+      const start = (output: Output): JsonCall => this.#start(target, request, output, timeoutMs);
+      if (request.isWebSocket) {
+        const stream = (channel: HttpChannel): void => serveWebSocket(channel, format, start);
+        return respond({ status: 101, headers: {}, body: "", stream });
+      }
+      const output = new HttpOutput(respond, format);
+      const json = start(output);
+      output.onClose = () => json.cancel();
+      if (format.isStream || BLOCKING_METHODS.has(target.path)) request.onGone(output.onClose);
+      json.onInputTaken = () => json.call.halfClose();
+      json.addInput(request.body);
+    });
+  }
+
+  #start(target: Target, request: HttpRequest, output: Output, timeoutMs: number): JsonCall {
+    const { clock, timers } = this.#options;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    const caller = { peer: request.peer, metadata: metadataOf(request), deadlineMs };
+    const json = new JsonCall(target, caller, output, timers);
+    const { call } = json;
+    if (timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX) {
+      const expire = (): void => call.fail(Code.DEADLINE_EXCEEDED, "context deadline exceeded");
+      const timer = timers.after(timeoutMs, expire);
+      call.atEnd(() => timer.cancel());
+    }
+    call.start();
+    return json;
+  }
+
+  #targetOf(route: string): Target | undefined {
+    const known = this.#targets.get(route);
+    if (known !== undefined) return known;
+    const { methods, messageBytesMax } = this.#options;
+    const path = ROUTES.get(route) ?? "";
+    const method = methods.get(path);
+    if (method === undefined) return undefined;
+    const stats = this.#options.stats.get(path);
+    const types = methodTypes(path);
+    const target = { path, method, types, messageBytesMax, ...(stats && { stats }) };
+    this.#targets.set(route, target);
+    return target;
+  }
+
+  #unrouted(status: number, code: Code, text: string): HttpResponse {
+    if (!this.#isLegacy) return this.#error(code, text);
+    return { status, headers: TEXT_HEADERS, body: `${text}\n` };
+  }
+
+  #error(code: Code, message: string): HttpResponse {
+    const body = errorJson(code, message, { isStream: false, isLegacy: this.#isLegacy });
+    return { status: httpStatusOf(code), headers: JSON_HEADERS, body };
+  }
+}
+
+function serveWebSocket(
+  channel: HttpChannel,
+  format: ErrorFormat,
+  start: (output: Output) => JsonCall,
+): void {
+  const json = start(new ChannelOutput(channel, format, ""));
+  channel.onClose = () => json.cancel();
+  json.onInputTaken = () => channel.resume();
+  channel.onMessage = (message) => {
+    channel.pause();
+    json.addInput(message);
+  };
+}

@@ -1,0 +1,2 @@
+export { withAccessControl } from "./access-control.ts";
+export { JsonGateway } from "./gateway.ts";

@@ -1,0 +1,177 @@
+/**
+ * One gateway call: JSON requests go to the gRPC handler as protobuf, and its responses come back
+ * as JSON. Both directions work in slices and with flow control, so that neither a large response
+ * nor a body full of requests holds up the event loop or fills memory.
+ */
+import { Code } from "../errors/index.ts";
+import {
+  type Caller,
+  LocalCall,
+  type LocalReceiver,
+  type Method,
+  type MethodStats,
+} from "../grpc/index.ts";
+import type { Timers } from "../io/index.ts";
+import { InvalidJson, JsonReader } from "./json-reader.ts";
+import { jsonToProto } from "./json-to-proto.ts";
+import type { Output } from "./outputs.ts";
+import { ProtoToJson } from "./proto-to-json.ts";
+import type { MethodTypes } from "./schema.ts";
+
+/** Bytes of a response that are transcoded in one event-loop iteration: about 2 ms. */
+const SLICE_BYTES = 256 * 1024;
+/** A unary response beyond this is sent in chunks. */
+const UNARY_TEXT_MAX = 256 * 1024;
+/** Some clients parse each chunk of a stream on its own, so messages up to this size are one. */
+const STREAM_TEXT_MAX = 16 * 1024 * 1024;
+/** Requests of a stream that are decoded in one event-loop iteration. */
+const REQUESTS_PER_SLICE = 64;
+
+export interface Target {
+  readonly path: string;
+  readonly method: Method;
+  readonly stats?: MethodStats;
+  readonly types: MethodTypes;
+  /** As for gRPC. Beyond: ResourceExhausted. */
+  readonly messageBytesMax: number;
+}
+
+export class JsonCall implements LocalReceiver {
+  readonly call: LocalCall;
+  /** Called whenever all input so far has gone to the handler. */
+  onInputTaken = (): void => {};
+  readonly #target: Target;
+  readonly #output: Output;
+  readonly #timers: Timers;
+  readonly #inputs: JsonReader[] = [];
+  #hasRequest = false;
+  #isFeeding = false;
+  #encoder: ProtoToJson | undefined;
+  #text = "";
+  /** Steps of the response that wait for the event loop or for the client. */
+  #backlog: (() => void)[] = [];
+  #isOutputFull = false;
+  #isPumping = false;
+
+  constructor(target: Target, caller: Caller, output: Output, timers: Timers) {
+    this.#target = target;
+    this.#output = output;
+    this.#timers = timers;
+    this.call = new LocalCall(target, caller, this);
+    this.call.onResume = () => this.#feedSoon();
+    output.onDrain = () => {
+      this.#isOutputFull = false;
+      this.#pumpSoon();
+    };
+  }
+
+  /** The client is gone. */
+  cancel(): void {
+    this.call.cancel();
+    this.#backlog = [];
+  }
+
+  // ---- requests ----
+
+  /** A request body or WebSocket message: any number of JSON objects. */
+  addInput(bytes: Buffer): void {
+    // A method that takes one request ignores the rest.
+    if (this.call.isOver || this.#hasRequest) return this.onInputTaken();
+    this.#inputs.push(new JsonReader(bytes));
+    if (!this.#isFeeding) this.#feed();
+  }
+
+  #feedSoon(): void {
+    if (this.#isFeeding || this.#inputs.length === 0) return;
+    this.#isFeeding = true;
+    this.#timers.soon(() => {
+      this.#isFeeding = false;
+      this.#feed();
+    });
+  }
+
+  #feed(): void {
+    const { call } = this;
+    for (let count = 0; count < REQUESTS_PER_SLICE; count += 1) {
+      const [reader] = this.#inputs;
+      if (reader === undefined || call.isOver) return this.onInputTaken();
+      if (call.isPaused) return;
+      const message = this.#nextRequest(reader);
+      if (message === undefined || this.#hasRequest) this.#inputs.shift();
+      if (message !== undefined) call.request(message);
+    }
+    if (this.#inputs.length === 0) this.onInputTaken();
+    else this.#feedSoon();
+  }
+
+  /** Undefined at the end of the input, and if the call was failed. */
+  #nextRequest(reader: JsonReader): Buffer | undefined {
+    const { method, types, messageBytesMax: max } = this.#target;
+    this.#hasRequest = method.kind !== "stream";
+    try {
+      // An empty body is an empty request.
+      const json = reader.next() ?? (this.#hasRequest ? {} : undefined);
+      const message = json === undefined ? undefined : jsonToProto(types.request, json);
+      if (message === undefined || message.length <= max) return message;
+      const text = `grpc: received message larger than max (${message.length} vs. ${max})`;
+      this.call.fail(Code.RESOURCE_EXHAUSTED, text);
+    } catch (error) {
+      if (!(error instanceof InvalidJson)) throw error;
+      this.call.fail(Code.INVALID_ARGUMENT, error.message);
+    }
+    return undefined;
+  }
+
+  // ---- responses ----
+
+  onMessageStart(lengthBytes: number): void {
+    this.#inOrder(() => {
+      this.#encoder = new ProtoToJson(this.#target.types.response, lengthBytes);
+      this.#text = this.#target.method.kind === "unary" ? "" : '{"result":';
+    });
+  }
+
+  onPiece(piece: Buffer): boolean {
+    if (this.#backlog.length === 0 && piece.length <= SLICE_BYTES) {
+      this.#transcode(piece);
+      return !this.#isOutputFull;
+    }
+    const copy = Buffer.from(piece);
+    for (let at = 0; at === 0 || at < copy.length; at += SLICE_BYTES) {
+      this.#backlog.push(() => this.#transcode(copy.subarray(at, at + SLICE_BYTES)));
+    }
+    this.#pumpSoon();
+    return false;
+  }
+
+  onStatus(code: Code, message: string): void {
+    this.#inOrder(() => this.#output.finish(code, message));
+  }
+
+  #inOrder(step: () => void): void {
+    if (this.#backlog.length === 0) step();
+    else this.#backlog.push(step);
+  }
+
+  #transcode(piece: Buffer): void {
+    const encoder = this.#encoder as ProtoToJson;
+    const isUnary = this.#target.method.kind === "unary";
+    this.#text += encoder.push(piece);
+    const { isComplete } = encoder;
+    if (!isComplete && this.#text.length < (isUnary ? UNARY_TEXT_MAX : STREAM_TEXT_MAX)) return;
+    const text = isComplete && !isUnary ? `${this.#text}}` : this.#text;
+    this.#text = "";
+    if (!this.#output.write(text, isComplete)) this.#isOutputFull = true;
+  }
+
+  #pumpSoon(): void {
+    if (this.#isPumping || this.#isOutputFull) return;
+    this.#isPumping = true;
+    this.#timers.soon(() => {
+      this.#isPumping = false;
+      this.#backlog.shift()?.();
+      if (this.#backlog.length > 0) this.#pumpSoon();
+      else if (!this.#isOutputFull) this.call.drained();
+    });
+  }
+}

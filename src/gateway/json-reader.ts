@@ -1,0 +1,99 @@
+/**
+ * Reads the JSON values of a request body one after the other. Each is measured before JSON.parse
+ * sees it, which bounds the work that a hostile body can cause.
+ */
+
+/** A transaction nested in another takes three levels. Beyond: InvalidJson. */
+const DEPTH_MAX = 200;
+/** Objects, arrays and elements in one request. Beyond: InvalidJson. */
+const VALUES_MAX = 100_000;
+/** Integers of more digits may not fit a double. */
+const EXACT_DIGITS_MAX = 15;
+/** Longer numbers are out of range for every field, and costly to convert. */
+const NUMBER_LENGTH_MAX = 32;
+
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** The request is not valid JSON, or does not fit its message type. Never quotes a value. */
+export class InvalidJson extends Error {
+  override name = "InvalidJson";
+}
+
+export class JsonReader {
+  readonly #bytes: Buffer;
+  #at = 0;
+  #hasLongNumber = false;
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes;
+  }
+
+  /**
+   * The next object, or undefined at the end. Integers that a double cannot hold are bigint.
+   * Throws InvalidJson.
+   */
+  next(): object | undefined {
+    const bytes = this.#bytes;
+    while (isSpace(bytes[this.#at])) this.#at += 1;
+    const start = this.#at;
+    if (start === bytes.length) return undefined;
+    if (bytes[start] !== 0x7b) throw new InvalidJson(`expected a JSON object at byte ${start}`);
+    this.#at = this.#endOfObject(start);
+    try {
+      const text = utf8.decode(bytes.subarray(start, this.#at));
+      return JSON.parse(text, this.#hasLongNumber ? exactIntegers : undefined) as object;
+    } catch (error) {
+      // The parser's own message quotes the input, which may hold a password.
+      const position = /at position (\d+)/.exec(String(error))?.[1];
+      const where = position === undefined ? "" : ` at character ${position}`;
+      const what = error instanceof SyntaxError ? `syntax error${where}` : "not UTF-8";
+      throw new InvalidJson(`invalid JSON: ${what}`);
+    }
+  }
+
+  #endOfObject(start: number): number {
+    const bytes = this.#bytes;
+    let depth = 0;
+    let values = 0;
+    let digits = 0;
+    this.#hasLongNumber = false;
+    for (let at = start; at < bytes.length; at += 1) {
+      const byte = bytes[at] as number;
+      digits = byte >= 0x30 && byte <= 0x39 ? digits + 1 : 0;
+      if (digits > EXACT_DIGITS_MAX) this.#hasLongNumber = true;
+      if (byte === QUOTE) {
+        at = endOfString(bytes, at);
+      } else if (byte === 0x7d || byte === 0x5d) {
+        if (--depth === 0) return at + 1;
+      } else if (byte === 0x7b || byte === 0x5b || byte === 0x2c) {
+        if (byte !== 0x2c && ++depth > DEPTH_MAX) {
+          throw new InvalidJson(`JSON is nested more than ${DEPTH_MAX} levels deep`);
+        }
+        if (++values > VALUES_MAX) throw new InvalidJson(`JSON has more than ${VALUES_MAX} values`);
+      }
+    }
+    throw new InvalidJson("unexpected EOF");
+  }
+}
+
+function isSpace(byte: number | undefined): boolean {
+  return byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09;
+}
+
+/** The position of the closing quote, or the length of `bytes`. */
+function endOfString(bytes: Buffer, start: number): number {
+  const quote = bytes.indexOf(QUOTE, start + 1);
+  if (quote < 0) return bytes.length;
+  if (bytes[quote - 1] !== BACKSLASH) return quote;
+  let at = start + 1;
+  while (at < bytes.length && bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1;
+  return at;
+}
+
+function exactIntegers(_key: string, value: unknown, context?: { source?: string }): unknown {
+  if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
+  const source = context?.source ?? "";
+  return source.length <= NUMBER_LENGTH_MAX && /^-?\d+$/.test(source) ? BigInt(source) : value;
+}

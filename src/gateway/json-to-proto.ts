@@ -1,0 +1,107 @@
+/**
+ * Encodes a parsed JSON object as a protobuf message, by the proto3 JSON mapping. As in etcd,
+ * unknown fields, unknown enum names and nulls are ignored.
+ */
+import { ByteWriter } from "../base/index.ts";
+import { InvalidJson } from "./json-reader.ts";
+import type { Field, MessageType } from "./schema.ts";
+
+const RANGES = {
+  enum: [-(2n ** 31n), 2n ** 31n - 1n],
+  uint32: [0n, 2n ** 32n - 1n],
+  int64: [-(2n ** 63n), 2n ** 63n - 1n],
+  uint64: [0n, 2n ** 64n - 1n],
+} as const;
+
+const INTEGER = /^-?(?:0|[1-9]\d{0,19})$/;
+const NUMBER = /^-?(?:0|[1-9]\d{0,19})(?:\.\d{1,20})?(?:[eE][+-]?\d{1,3})?$/;
+const STANDARD_BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
+const URL_BASE64 = /^[\w-]*={0,2}$/;
+
+const writer = new ByteWriter(16 * 1024);
+
+/** Throws InvalidJson. */
+export function jsonToProto(type: MessageType, json: object): Buffer {
+  writer.reset();
+  writeMessage(type, json);
+  return writer.take();
+}
+
+function writeMessage(type: MessageType, json: object): void {
+  let oneof: Field | undefined;
+  for (const name in json) {
+    const field = type.byName.get(name);
+    const value: unknown = (json as Record<string, unknown>)[name];
+    if (field === undefined || value === null) continue;
+    if (field.isOneof) {
+      if (oneof !== undefined) {
+        throw new InvalidJson(`only one of the fields ${oneof.name} and ${field.name} may be set`);
+      }
+      oneof = field;
+    }
+    if (!field.isRepeated) writeField(field, value);
+    else if (Array.isArray(value)) for (const element of value) writeField(field, element);
+    else throw invalid(field, "an array");
+  }
+}
+
+function writeField(field: Field, value: unknown): void {
+  if (field.kind === "enum" && typeof value === "string") {
+    const known = field.values.find(([name]) => name === value);
+    if (known !== undefined) writeField(field, known[1]);
+    return;
+  }
+  writer.uint(field.tag);
+  switch (field.kind) {
+    case "message": {
+      if (typeof value !== "object" || value === null || Array.isArray(value)) {
+        throw invalid(field, "an object");
+      }
+      const mark = writer.beginMessage();
+      writeMessage(field.message as MessageType, value);
+      return writer.endMessage(mark);
+    }
+    case "bool":
+      if (typeof value !== "boolean") throw invalid(field, "true or false");
+      return writer.bool(value);
+    case "string":
+      if (typeof value !== "string" || !value.isWellFormed()) throw invalid(field, "a string");
+      return writer.utf8(value);
+    case "bytes": {
+      const bytes = typeof value === "string" ? decodeBase64(value) : undefined;
+      if (bytes === undefined) throw invalid(field, "a base64 string");
+      return writer.bytes(bytes);
+    }
+    default: {
+      const integer = integerOf(value);
+      const [min, max] = RANGES[field.kind];
+      if (integer !== undefined && integer >= min && integer <= max) return writer.big(integer);
+      const names = field.values.map(([name]) => name).join(", ");
+      throw invalid(field, names === "" ? `an integer from ${min} to ${max}` : `one of ${names}`);
+    }
+  }
+}
+
+function integerOf(value: unknown): bigint | undefined {
+  if (typeof value === "bigint") return value;
+  if (typeof value === "number") return Number.isInteger(value) ? BigInt(value) : undefined;
+  if (typeof value !== "string") return undefined;
+  if (INTEGER.test(value)) return BigInt(value);
+  return NUMBER.test(value) ? integerOf(Number(value)) : undefined;
+}
+
+/** Standard or URL-safe alphabet, padded or not. Buffer.from alone would skip invalid input. */
+function decodeBase64(given: string): Buffer | undefined {
+  // `base64` wraps its output at 76 columns.
+  const text = given.includes("\n") ? given.replace(/[\r\n]/g, "") : given;
+  if (!STANDARD_BASE64.test(text) && !URL_BASE64.test(text)) return undefined;
+  const rest = text.length % 4;
+  if (rest === 1 || (rest !== 0 && text.endsWith("="))) return undefined;
+  return Buffer.from(text, "base64");
+}
+
+function invalid(field: Field, expected: string): InvalidJson {
+  return new InvalidJson(
+    `invalid value for ${field.kind} field ${field.name}: expected ${expected}`,
+  );
+}

@@ -1,0 +1,101 @@
+/** Where the JSON of a call goes: the body of an HTTP response, or a WebSocket. */
+import { Code } from "../errors/index.ts";
+import type { HttpChannel, HttpResponse } from "../io/index.ts";
+import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";
+
+export const JSON_HEADERS = { "content-type": "application/json" };
+
+export interface Output {
+  /** Called when there is room again. */
+  onDrain: () => void;
+  /** A message, or a part of a large one. False: wait for `onDrain`. */
+  write(text: string, endsMessage: boolean): boolean;
+  finish(code: Code, message: string): void;
+}
+
+/** Writes to an open channel: one chunk or one WebSocket message for each response message. */
+export class ChannelOutput implements Output {
+  onDrain = (): void => {};
+  readonly #channel: HttpChannel;
+  readonly #format: ErrorFormat;
+  readonly #delimiter: string;
+  #isInMessage = false;
+
+  constructor(channel: HttpChannel, format: ErrorFormat, delimiter: string) {
+    this.#channel = channel;
+    this.#format = format;
+    this.#delimiter = delimiter;
+    channel.onDrain = () => this.onDrain();
+  }
+
+  write(text: string, endsMessage: boolean): boolean {
+    this.#isInMessage = !endsMessage;
+    return this.#channel.write(endsMessage ? text + this.#delimiter : text, endsMessage);
+  }
+
+  finish(code: Code, message: string): void {
+    // An error cannot follow half a message; the client sees the response break off.
+    if (this.#isInMessage) return this.#channel.abort();
+    if (code !== Code.OK) this.write(errorJson(code, message, this.#format), true);
+    this.#channel.end();
+  }
+}
+
+/**
+ * The HTTP status depends on what a call does first, so the response starts only then. A unary
+ * response of ordinary size is sent whole, anything else through a channel.
+ */
+export class HttpOutput implements Output {
+  onDrain = (): void => {};
+  readonly #respond: (response: HttpResponse) => void;
+  readonly #format: ErrorFormat;
+  #state: "new" | "opening" | "responded" = "new";
+  #open: ChannelOutput | undefined;
+  /** What happened while the channel was opening. */
+  #early: ((output: Output) => void)[] = [];
+
+  constructor(respond: (response: HttpResponse) => void, format: ErrorFormat) {
+    this.#respond = respond;
+    this.#format = format;
+  }
+
+  write(text: string, endsMessage: boolean): boolean {
+    if (this.#open !== undefined) return this.#open.write(text, endsMessage);
+    if (this.#state === "new" && endsMessage && !this.#format.isStream) {
+      this.#state = "responded";
+      this.#respond({ status: 200, headers: JSON_HEADERS, body: text });
+      return true;
+    }
+    if (this.#state === "new") {
+      this.#state = "opening";
+      const stream = (channel: HttpChannel): void => this.#onOpen(channel);
+      this.#respond({ status: 200, headers: JSON_HEADERS, body: "", stream });
+    }
+    this.#early.push((output) => output.write(text, endsMessage));
+    return false;
+  }
+
+  finish(code: Code, message: string): void {
+    if (this.#open !== undefined) {
+      this.#open.finish(code, message);
+    } else if (this.#state === "opening") {
+      this.#early.push((output) => output.finish(code, message));
+    } else if (this.#state === "new") {
+      const end = this.#format.isStream ? "\n" : "";
+      const body = code === Code.OK ? "" : errorJson(code, message, this.#format) + end;
+      this.#respond({ status: httpStatusOf(code), headers: JSON_HEADERS, body });
+    }
+  }
+
+  /** Called if the client leaves while the response is being streamed. */
+  onClose = (): void => {};
+
+  #onOpen(channel: HttpChannel): void {
+    const open = new ChannelOutput(channel, this.#format, this.#format.isStream ? "\n" : "");
+    this.#open = open;
+    open.onDrain = () => this.onDrain();
+    channel.onClose = () => this.onClose();
+    for (const step of this.#early.splice(0)) step(open);
+    this.onDrain();
+  }
+}

@@ -1,0 +1,134 @@
+/**
+ * Turns a protobuf message into JSON as its bytes arrive, so that a large response is never held
+ * whole. Proto field names, 64-bit integers as strings, default values left out: as etcd does.
+ *
+ * The input comes from our own encoders, which write the elements of a repeated field together.
+ */
+import { assert, ByteReader } from "../base/index.ts";
+import type { Field, MessageType } from "./schema.ts";
+
+const EMPTY = Buffer.alloc(0);
+
+/** A message whose closing brace is still to come. */
+interface Frame {
+  readonly type: MessageType;
+  /** Offset of its end in the outermost message. */
+  readonly end: number;
+  last: Field | undefined;
+}
+
+export class ProtoToJson {
+  readonly #frames: Frame[];
+  #text = "{";
+  /** The start of a field that the last piece cut off. */
+  #rest: Buffer = EMPTY;
+  /** Offset of `#rest` in the outermost message. */
+  #offset = 0;
+
+  constructor(type: MessageType, lengthBytes: number) {
+    this.#frames = [{ type, end: lengthBytes, last: undefined }];
+  }
+
+  get isComplete(): boolean {
+    return this.#frames.length === 0;
+  }
+
+  /** The JSON text of all fields that `piece` completes. `piece` is borrowed. */
+  push(piece: Buffer): string {
+    const bytes = this.#rest.length === 0 ? piece : Buffer.concat([this.#rest, piece]);
+    const reader = new ByteReader(bytes);
+    for (let frame = this.#frames.at(-1); frame !== undefined; frame = this.#frames.at(-1)) {
+      const start = reader.pos;
+      assert(this.#offset + start <= frame.end, "a field runs past the end of its message");
+      if (this.#offset + start === frame.end) {
+        this.#text += frame.last?.isRepeated === true ? "]}" : "}";
+        this.#frames.pop();
+      } else if (!this.#readField(reader, frame)) {
+        reader.pos = start;
+        break;
+      }
+    }
+    this.#offset += reader.pos;
+    this.#rest = reader.pos === bytes.length ? EMPTY : Buffer.from(bytes.subarray(reader.pos));
+    const text = this.#text;
+    this.#text = "";
+    return text;
+  }
+
+  /** False if the field is cut off. */
+  #readField(reader: ByteReader, frame: Frame): boolean {
+    if (!hasVarint(reader)) return false;
+    const tag = reader.tag();
+    const field = frame.type.byTag.get(tag);
+    assert((tag & 7) === 0 || (tag & 7) === 2, "etcd's API has no fixed-width fields");
+    if (!hasVarint(reader)) return false;
+    if ((tag & 7) === 0) {
+      const start = reader.pos;
+      const isZero = !reader.bool();
+      if (field === undefined || (isZero && isOptional(field))) return true;
+      reader.pos = start;
+      this.#add(frame, field, varintToJson(reader, field));
+      return true;
+    }
+    const length = reader.uint();
+    const start = reader.pos;
+    if (field?.message !== undefined) {
+      this.#add(frame, field, "{");
+      this.#frames.push({
+        type: field.message,
+        end: this.#offset + start + length,
+        last: undefined,
+      });
+      return true;
+    }
+    if (start + length > reader.end) return false;
+    reader.pos += length;
+    if (field === undefined || (length === 0 && isOptional(field))) return true;
+    const text = reader.buffer.toString(
+      field.kind === "bytes" ? "base64" : "utf8",
+      start,
+      reader.pos,
+    );
+    this.#add(frame, field, field.kind === "bytes" ? `"${text}"` : JSON.stringify(text));
+    return true;
+  }
+
+  #add(frame: Frame, field: Field, json: string): void {
+    const { last } = frame;
+    frame.last = field;
+    if (last === field && field.isRepeated) {
+      this.#text += `,${json}`;
+      return;
+    }
+    if (last !== undefined) this.#text += last.isRepeated ? "]," : ",";
+    this.#text += `"${field.name}":${field.isRepeated ? "[" : ""}${json}`;
+  }
+}
+
+/** Whether the field is left out when it has its default value. */
+function isOptional(field: Field): boolean {
+  return !field.isRepeated && !field.isOneof;
+}
+
+function hasVarint({ buffer, pos, end }: ByteReader): boolean {
+  for (let at = pos; at < end; at += 1) if ((buffer[at] as number) < 0x80) return true;
+  return false;
+}
+
+function varintToJson(reader: ByteReader, field: Field): string {
+  switch (field.kind) {
+    case "bool":
+      return String(reader.bool());
+    case "int64":
+      return `"${reader.bigInt()}"`;
+    case "uint64":
+      return `"${reader.bigUint()}"`;
+    case "enum": {
+      const value = reader.int32();
+      const known = field.values.find(([, number]) => number === value);
+      return known === undefined ? String(value) : `"${known[0]}"`;
+    }
+    default:
+      return String(reader.int32() >>> 0);
+  }
+}

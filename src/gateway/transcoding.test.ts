@@ -1,0 +1,153 @@
+/** The transcoders against protobuf's own JSON mapping, for every message of every service. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  type DescField,
+  type DescMessage,
+  equals,
+  fromBinary,
+  fromJson,
+  type JsonValue,
+  ScalarType,
+  toBinary,
+  toJson,
+} from "@bufbuild/protobuf";
+import { SERVICES, schemaTable } from "../../tools/gateway-schema.ts";
+import { Prng } from "../base/index.ts";
+import { InvalidJson, JsonReader } from "./json-reader.ts";
+import { jsonToProto } from "./json-to-proto.ts";
+import { ProtoToJson } from "./proto-to-json.ts";
+import { ROUTES } from "./routes.ts";
+import { methodTypes } from "./schema.ts";
+import { SCHEMA_TABLE } from "./schema-table.ts";
+
+const ROUNDS = process.env["LONG_SUITE"] === "1" ? 2_000 : 40;
+const METHODS = SERVICES.flatMap((service) =>
+  service.methods.map((method) => ({ method, path: `/${service.typeName}/${method.name}` })),
+);
+
+function randomMessage(type: DescMessage, prng: Prng, depth = 0): JsonValue {
+  const json: Record<string, JsonValue> = {};
+  const chosen = type.oneofs.map(({ fields }) => prng.pick(fields));
+  for (const field of type.fields) {
+    const isSet = field.oneof === undefined ? prng.chance(0.6) : chosen.includes(field);
+    if (!isSet || (field.message !== undefined && depth > 4)) continue;
+    const one = (): JsonValue => randomValue(field, prng, depth);
+    const name = prng.pick([field.name, field.jsonName]);
+    json[name] =
+      field.fieldKind === "list" ? Array.from({ length: prng.pick([0, 1, 3]) }, one) : one();
+  }
+  return json;
+}
+
+function randomValue(field: DescField, prng: Prng, depth: number): JsonValue {
+  if (field.message !== undefined) return randomMessage(field.message, prng, depth + 1);
+  if (field.enum !== undefined) return prng.pick([prng.pick(field.enum.values).name, 0, 77, -1]);
+  switch (field.scalar) {
+    case ScalarType.BOOL:
+      return prng.chance(0.5);
+    case ScalarType.STRING:
+      return prng.pick(["", "a", 'q"\\', "\\", "é\n😀}"]);
+    case ScalarType.BYTES:
+      return prng
+        .bytes(prng.pick([0, 1, 2, 3, 200]))
+        .toString(prng.pick(["base64", "base64url"] as const));
+    case ScalarType.UINT32:
+      return prng.pick([0, 2 ** 32 - 1, "7"]);
+    case ScalarType.UINT64:
+      return prng.pick([0, 5, "18446744073709551615"]);
+    default:
+      return prng.pick([0, -5, "9223372036854775807", "-9223372036854775808"]);
+  }
+}
+
+function encode(path: string, text: string | Buffer): Buffer {
+  return jsonToProto(methodTypes(path).request, new JsonReader(Buffer.from(text)).next() ?? {});
+}
+
+test("gateway schema: the table is what proto/ generates, and every method has a path (GW-08)", () => {
+  assert.deepEqual(SCHEMA_TABLE, schemaTable(), "run `npm run proto`");
+  const routed = new Set([...ROUTES.values(), "/etcdserverpb.KV/RangeStream"]);
+  assert.deepEqual(routed, new Set(METHODS.map(({ path }) => path)));
+});
+
+test("gateway: random requests encode as protobuf's JSON mapping says (GW-10, GW-11)", () => {
+  const prng = new Prng(1);
+  for (const { method, path } of METHODS) {
+    for (let round = 0; round < ROUNDS; round += 1) {
+      const json = randomMessage(method.input, prng);
+      const ours = fromBinary(method.input, encode(path, JSON.stringify(json)));
+      assert.ok(equals(method.input, ours, fromJson(method.input, json)), JSON.stringify(json));
+    }
+  }
+});
+
+test("gateway: random responses, cut at random places, come out as that mapping says", () => {
+  const prng = new Prng(2);
+  for (const { method, path } of METHODS) {
+    for (let round = 0; round < ROUNDS; round += 1) {
+      const message = fromJson(method.output, randomMessage(method.output, prng));
+      const bytes = Buffer.from(toBinary(method.output, message));
+      const encoder = new ProtoToJson(methodTypes(path).response, bytes.length);
+      let text = "";
+      for (let at = 0; !encoder.isComplete; ) {
+        text += encoder.push(bytes.subarray(at, (at += prng.pick([1, 2, 7, 1000]))));
+      }
+      assert.deepEqual(
+        JSON.parse(text),
+        toJson(method.output, message, { useProtoFieldName: true }),
+      );
+    }
+  }
+});
+
+test("gateway: a 64-bit id sent as a JSON number keeps every digit", () => {
+  const path = "/etcdserverpb.Lease/LeaseRevoke";
+  assert.deepEqual(
+    encode(path, '{"ID":7587848875341262341}'),
+    encode(path, '{"ID":"7587848875341262341"}'),
+  );
+});
+
+test("gateway: bad input is refused with its reason, and never quoted", () => {
+  const cases: [string | Buffer, RegExp][] = [
+    ['{"key":"secret!"}', /bytes field key: expected a base64 string$/],
+    ['{"key":secret}', /^invalid JSON: syntax error/],
+    ['{"lease":9223372036854775808}', /int64 field lease/],
+    ['{"lease":1e999}', /int64 field lease/],
+    [`{"lease":${"9".repeat(1_000_000)}}`, /int64 field lease/],
+    ['{"key":"YQ==', /unexpected EOF/],
+    ["[]", /expected a JSON object/],
+    [Buffer.from('{"x":"\xff"}', "latin1"), /not UTF-8/],
+    [`{"x":${"[".repeat(1_000_000)}`, /nested more than 200 levels/],
+    [`{"x":[${"0,".repeat(1_000_000)}0]}`, /more than 100000 values/],
+  ];
+  for (const [text, reason] of cases) {
+    assert.throws(
+      () => encode("/etcdserverpb.KV/Put", text),
+      (error) =>
+        error instanceof InvalidJson && reason.test(error.message) && !/secret/.test(error.message),
+      String(reason),
+    );
+  }
+});
+
+test("gateway fuzz: mutated JSON is refused as invalid, or encodes to a valid message", () => {
+  const prng = new Prng(3);
+  const tokens = ['"', "\\", "{", "}", "[", "]", ",", ":", "null", "-", "1e400", "\\ud800", "\xff"];
+  const counts = { accepted: 0, refused: 0 };
+  for (let round = 0; round < ROUNDS * 200; round += 1) {
+    const { method, path } = prng.pick(METHODS);
+    const text = JSON.stringify(randomMessage(method.input, prng));
+    const at = prng.uint32() % text.length;
+    const mutated = text.slice(0, at) + prng.pick(tokens) + text.slice(at + prng.pick([0, 1, 4]));
+    try {
+      fromBinary(method.input, encode(path, Buffer.from(mutated, "latin1")));
+      counts.accepted += 1;
+    } catch (error) {
+      assert.ok(error instanceof InvalidJson, `${mutated}: ${String(error)}`);
+      counts.refused += 1;
+    }
+  }
+  assert.ok(counts.accepted > ROUNDS && counts.refused > ROUNDS, JSON.stringify(counts));
+});

@@ -1,0 +1,39 @@
+/** Everything that is served over plain HTTP on the client URLs, behind one handler. */
+import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
+import { JsonGateway, withAccessControl } from "../../gateway/index.ts";
+import type { MethodStats, MethodTable } from "../../grpc/index.ts";
+import { systemClock, systemTimers } from "../../host/index.ts";
+import type { HttpHandler } from "../../io/index.ts";
+import type { ServerConfig } from "../config/config.ts";
+
+export interface HttpRoutes {
+  readonly methods: MethodTable;
+  readonly stats: ReadonlyMap<string, MethodStats>;
+  readonly isAuthEnabled: () => boolean;
+  /** Health, version and metrics; it responds with 404 to everything else. */
+  readonly monitoring: HttpHandler;
+}
+
+export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): HttpHandler {
+  const { flags } = config;
+  const gateway = flags["enable-grpc-gateway"]
+    ? new JsonGateway({
+        methods: routes.methods,
+        stats: routes.stats,
+        clock: systemClock,
+        timers: systemTimers,
+        messageBytesMax: flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES,
+        minorVersion: config.minorVersion,
+        hasCertificateUsers: () => flags["client-cert-auth"] && routes.isAuthEnabled(),
+      })
+    : undefined;
+  return withAccessControl(
+    { corsOrigins: flags.cors, hostWhitelist: flags["host-whitelist"] },
+    (request) => gateway?.handle(request) ?? routes.monitoring(request),
+  );
+}
+
+/** Largest HTTP body: room for the largest request in base64. Beyond: status 413. */
+export function httpBodyBytesMax(config: ServerConfig): number {
+  return 2 * (config.flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES);
+}

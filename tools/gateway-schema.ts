@@ -1,0 +1,73 @@
+/**
+ * Generates src/gateway/schema-table.ts from the descriptors of proto/, so that the JSON gateway
+ * needs no protobuf runtime. `npm run proto` runs it.
+ */
+import { writeFileSync } from "node:fs";
+import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
+import type { FieldRow, SchemaTable } from "../src/gateway/schema-types.ts";
+import { Auth } from "../test/contract/gen/etcdserverpb/auth_pb.ts";
+import { Cluster } from "../test/contract/gen/etcdserverpb/cluster_pb.ts";
+import { KV } from "../test/contract/gen/etcdserverpb/kv_pb.ts";
+import { Lease } from "../test/contract/gen/etcdserverpb/lease_pb.ts";
+import { Maintenance } from "../test/contract/gen/etcdserverpb/maintenance_pb.ts";
+import { Watch } from "../test/contract/gen/etcdserverpb/watch_pb.ts";
+import { Election } from "../test/contract/gen/v3electionpb/v3election_pb.ts";
+import { Lock } from "../test/contract/gen/v3lockpb/v3lock_pb.ts";
+
+export const SERVICES = [KV, Watch, Lease, Cluster, Maintenance, Auth, Lock, Election];
+
+export function schemaTable(): SchemaTable {
+  const methods: Record<string, [string, string]> = {};
+  const messages: Record<string, FieldRow[]> = {};
+  const enums: Record<string, Record<string, number>> = {};
+  const typeOf = (field: DescField): string => {
+    if (field.fieldKind === "map") throw new Error(`${field.name}: maps are not supported`);
+    if (field.message !== undefined) return add(field.message);
+    if (field.enum === undefined) return SCALAR_NAMES.get(field.scalar) ?? unsupported(field);
+    const { typeName, values } = field.enum;
+    enums[typeName] = Object.fromEntries(values.map(({ name, number }) => [name, number]));
+    return typeName;
+  };
+  const rowOf = (field: DescField): FieldRow => {
+    const row = [field.number, field.name, typeOf(field)] as const;
+    if (field.fieldKind === "list") return [...row, "repeated"];
+    return field.oneof === undefined ? row : [...row, "oneof"];
+  };
+  const add = (message: DescMessage): string => {
+    if (message.oneofs.length > 1) throw new Error(`${message.name}: only one oneof is supported`);
+    if (messages[message.typeName] === undefined) {
+      // Registered first: transactions contain themselves.
+      messages[message.typeName] = [];
+      messages[message.typeName] = message.fields.map(rowOf);
+    }
+    return message.typeName;
+  };
+  for (const service of SERVICES) {
+    for (const { name, input, output } of service.methods) {
+      methods[`/${service.typeName}/${name}`] = [add(input), add(output)];
+    }
+  }
+  return { methods, messages, enums };
+}
+
+const SCALAR_NAMES = new Map<number, string>([
+  [ScalarType.BOOL, "bool"],
+  [ScalarType.UINT32, "uint32"],
+  [ScalarType.INT64, "int64"],
+  [ScalarType.UINT64, "uint64"],
+  [ScalarType.STRING, "string"],
+  [ScalarType.BYTES, "bytes"],
+]);
+
+function unsupported(field: DescField): never {
+  throw new Error(`${field.name}: the gateway does not support this scalar type`);
+}
+
+if (import.meta.main) {
+  const text = `// Generated from proto/ by tools/gateway-schema.ts (\`npm run proto\`). Do not edit.
+import type { SchemaTable } from "./schema-types.ts";
+
+export const SCHEMA_TABLE: SchemaTable = ${JSON.stringify(schemaTable())};
+`;
+  writeFileSync(new URL("../src/gateway/schema-table.ts", import.meta.url), text);
+}
