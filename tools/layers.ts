@@ -47,6 +47,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   watch: { layer: 4, friends: ["mvcc"], never: ["wal", "raft", "http2", "grpc"] },
   lease: { layer: 4, friends: ["mvcc"], never: ["wal", "raft", "http2", "grpc"] },
   auth: { layer: 4, never: ["wal", "raft", "http2", "grpc"] },
+  v2store: { layer: 4, friends: ["auth"], never: ["wal", "raft", "http2", "grpc"] },
   alarm: { layer: 4, never: ["wal", "raft", "http2", "grpc"] },
   apply: { layer: 5, never: ["wal", "raft", "http2", "grpc", "snapshot"] },
   datadir: { layer: 5, friends: ["apply"], never: ["raft", "http2", "grpc"] },
@@ -54,6 +55,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   integrity: { layer: 6, never: ["http2", "grpc"] },
   rpc: { layer: 7, never: DURABLE_AND_BELOW },
   gateway: { layer: 7, only: ["base", "errors", "io", "grpc"] },
+  v2http: { layer: 7, never: DURABLE_AND_BELOW },
   monitoring: { layer: 7, never: DURABLE_AND_BELOW },
   peer: { layer: 7, never: ["backend"] },
   client: { layer: 7, only: ["base", "errors", "wire", "io", "raft", "http2", "grpc", "host"] },
@@ -168,6 +170,7 @@ export const SUITES: Readonly<Record<string, string>> = {
   member: "test/service/",
   rpc: "test/service/",
   monitoring: "test/service/",
+  v2http: "test/service/",
   guard: "test/guard/",
   subnet: "test/subnet/",
 };

@@ -3,7 +3,7 @@
  * the question whether NOSPACE stops it (surface QU-03, MA-02); and whether it may take long. Pure,
  * and the same everywhere.
  */
-import type { PutRequest, RaftOperation, RequestOp, TxnRequest } from "../wire/index.ts";
+import type { PutRequest, RaftOperation, RequestOp, TxnRequest, V2Request } from "../wire/index.ts";
 
 /** Bytes that a key-value pair takes beside key and value. */
 const PUT_OVERHEAD_BYTES = 256;
@@ -27,12 +27,19 @@ function costOfBranch(operations: readonly RequestOp[]): number {
   return cost;
 }
 
+/** 0 = it only deletes. */
+export function costOfV2({ method, key, value }: V2Request): number {
+  return method === "PUT" || method === "POST" ? PUT_OVERHEAD_BYTES + key.length + value.length : 0;
+}
+
 export function costOfOperation(operation: RaftOperation): number {
   switch (operation.kind) {
     case "put":
       return costOfPut(operation.put);
     case "txn":
       return costOfTxn(operation.txn);
+    case "v2":
+      return costOfV2(operation.request);
     case "leaseGrant":
       return LEASE_BYTES;
     default:

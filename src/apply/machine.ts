@@ -15,6 +15,7 @@ import { type Sliced, SlicedTask, WorkBudget } from "../base/index.ts";
 import { Code, EtcdError, errors } from "../errors/index.ts";
 import type { Lessor } from "../lease/index.ts";
 import type { RevisionChanges, Store, WriteTransaction } from "../mvcc/index.ts";
+import { V2Permissions, V2Store } from "../v2store/index.ts";
 import type {
   AlarmRequest,
   AuthRequest,
@@ -27,9 +28,10 @@ import type {
   RaftRequest,
   RangeRequest,
   TxnRequest,
+  V2Request,
 } from "../wire/index.ts";
 import { decodeConfStateRow, encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
-import { costOfTxn } from "./cost.ts";
+import { costOfTxn, costOfV2 } from "./cost.ts";
 import { MemberTable } from "./member-table.ts";
 import { hasKnownSort } from "./range.ts";
 import { ResponseRecords } from "./response-records.ts";
@@ -74,6 +76,7 @@ export function createMachine(parts: MachineParts): Machine {
 class StateMachine implements Machine {
   readonly auth: AuthStore;
   readonly authorizer: Authorizer;
+  readonly v2: V2Store;
   readonly #backend: Backend;
   readonly #store: Store;
   readonly #lessor: Lessor;
@@ -93,6 +96,7 @@ class StateMachine implements Machine {
     this.#alarms = parts.alarms;
     this.#settings = parts.settings ?? DEFAULT_APPLY_SETTINGS;
     this.#budget = new WorkBudget(this.#settings.sliceUnits);
+    this.v2 = new V2Store(parts.backend);
     this.auth = new AuthStore(parts.backend);
     this.authorizer = new Authorizer(this.auth, (id) => parts.store.leasedKeys(id) ?? []);
     this.#members = new MemberTable(parts.backend);
@@ -207,6 +211,10 @@ class StateMachine implements Machine {
         return this.#setDowngrade(operation.enabled, operation.version);
       case "auth":
         return this.#changeAuth(index, operation.auth, header);
+      case "v2":
+        return this.#v2(operation.request, header);
+      case "v2FromEtcd":
+        return { kind: "v2", outcome: undefined };
       case "unknown":
         return errors.NotCapable;
     }
@@ -326,6 +334,15 @@ class StateMachine implements Machine {
     this.#lessor.finishRevoke(id);
     this.#publish(tx);
     return { kind: "leaseRevoke", revision: this.#store.currentRevision };
+  }
+
+  #v2(request: V2Request, caller: Caller): ApplyOutcome {
+    if (this.#alarms.isCorrupt) return errors.Corrupt;
+    if (this.#alarms.isCapped && costOfV2(request) > 0) return errors.NoSpace;
+    const denial = this.auth.isEnabled
+      ? new V2Permissions(this.v2, this.authorizer).checkWrite(caller, request)
+      : undefined;
+    return denial ?? { kind: "v2", outcome: this.v2.apply(request) };
   }
 
   #changeAuth(index: number, request: AuthRequest, caller: Caller): ApplyOutcome {

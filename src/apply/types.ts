@@ -15,6 +15,7 @@ import type {
   RangeResponse,
   TxnResponse,
 } from "../wire/index.ts";
+import type { V2Outcome, V2Reader } from "../v2store/index.ts";
 
 export type ApplyResponse =
   | { readonly kind: "put"; readonly put: PutResponse }
@@ -32,6 +33,8 @@ export type ApplyResponse =
     }
   | { readonly kind: "leaseRevoke"; readonly revision: number }
   | { readonly kind: "leaseCheckpoint" }
+  /** No outcome for an entry that has no response. */
+  | { readonly kind: "v2"; readonly outcome: V2Outcome | undefined }
   | { readonly kind: "alarm"; readonly alarms: AlarmMember[]; readonly revision: number }
   /** `index` is that of the entry; it is part of a simple token. */
   | { readonly kind: "auth"; readonly index: number }
@@ -89,6 +92,7 @@ export interface Machine {
   /** Users and roles, and the permission checks that follow from them. */
   readonly auth: AuthReader;
   readonly authorizer: Authorizer;
+  readonly v2: V2Reader;
   /**
    * Random, 16 hex digits: tells one life of a cluster from the next, when ids and revisions are
    * the same. Another one after a restore (docs/operating/backup.md); undefined until decided.

@@ -17,6 +17,7 @@ import { type Backend, META_DIGEST } from "../backend/index.ts";
 import type { Clock, Digests, Disk, Timers } from "../io/index.ts";
 import { openStore } from "../mvcc/index.ts";
 import { CHECKSUM_BYTES, SnapshotCorrupt, verifySnapshotFile } from "../snapshot/index.ts";
+import { isV2Row } from "../v2store/index.ts";
 import { createWal } from "../wal/index.ts";
 import { emptyConfState, encodeStateDigest } from "../wire/index.ts";
 import { bumpRevision } from "./bump-revision.ts";
@@ -227,7 +228,8 @@ async function restoreStore(
       }
       // The history begins anew, and what the state comes to with it.
       if (table === "meta") return !key.equals(META_CONF_STATE) && !key.equals(META_DIGEST);
-      return table !== "members" && table !== "members_removed" && table !== "cluster";
+      if (table === "cluster") return isV2Row(key);
+      return table !== "members" && table !== "members_removed";
     },
     finish: (backend) => {
       const mode = readAuthMode(backend);

@@ -28,6 +28,7 @@ export type {
   PeerNetwork,
   PeerReport,
   PeerSurvey,
+  PeerTraffic,
   PeerVersions,
   Receipt,
   SnapshotArrival,

@@ -49,7 +49,7 @@ export interface PeerMember {
 }
 
 /** What Holdfast 0.1.0 lacks, and every member must have before the cluster uses it. */
-export const PEER_FEATURES = ["auth"] as const;
+export const PEER_FEATURES = ["auth", "v2"] as const;
 export type PeerFeature = (typeof PEER_FEATURES)[number];
 
 /** What a member tells anyone who asks at its peer URL, whatever cluster the asker is in. */
@@ -225,4 +225,14 @@ export interface PeerMetrics {
   readonly snapshotReceiveFailures: Counter;
   readonly snapshotReceiveSeconds: Histogram;
   readonly snapshotsBeingReceived: number;
+}
+
+/** Counts of one other member, for the v2 API's statistics. */
+export interface PeerTraffic extends Pick<PeerMetrics, "id" | "sentFailures"> {
+  readonly appendsSent: number;
+  readonly appendsReceived: number;
+  /** Of the periodic probes; all 0 before the first. */
+  readonly roundTripMs: Readonly<
+    Record<"current" | "average" | "standardDeviation" | "minimum" | "maximum", number>
+  >;
 }

@@ -131,6 +131,14 @@ export class RaftMember implements Member {
     };
   }
 
+  get v2(): Member["v2"] {
+    return this.parts.state.current.machine.v2;
+  }
+
+  isRemovedMember(id: bigint): boolean {
+    return this.parts.state.current.machine.isRemovedMember(id);
+  }
+
   members(): readonly ClusterMember[] {
     return this.parts.state.current.machine.members();
   }

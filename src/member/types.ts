@@ -9,6 +9,7 @@ import type { RepairEventKind, RepairEventRow } from "../integrity/index.ts";
 import type { EtcdError } from "../errors/index.ts";
 import type { HashOutcome, RangeCursor, RangeQuery } from "../mvcc/index.ts";
 import type { LeaseAnswer } from "../io/index.ts";
+import type { V2Reader } from "../v2store/index.ts";
 import type { WatchSink, WatchStats, WatchStream } from "../watch/index.ts";
 import type {
   AlarmMember,
@@ -135,6 +136,8 @@ export interface MemberInfo {
   readonly downgrade: DowngradeInfo;
   status(): MemberStatus;
   members(): readonly ClusterMember[];
+  /** Whether `id` was a member and has been removed. */
+  isRemovedMember(id: bigint): boolean;
   alarms(): readonly AlarmMember[];
   /** Calls `run` whenever the leader changes or is lost. Returns a function that unsubscribes. */
   onLeaderChange(run: (leader: bigint) => void): () => void;
@@ -226,6 +229,8 @@ export interface MemberAuth {
 
 export interface Member extends MemberInfo, MemberDiagnostics {
   readonly auth: MemberAuth;
+  /** The v2 API's keys. A snapshot replaces this object. */
+  readonly v2: V2Reader;
   readonly kv: MemberKv;
   readonly leases: MemberLeases;
   readonly cluster: MemberCluster;

@@ -1,12 +1,12 @@
 /** What is counted of one other member. */
 import { Counter, exponentialBounds, Histogram } from "../base/index.ts";
-import type { PeerMetrics } from "../io/index.ts";
+import type { PeerMetrics, PeerTraffic } from "../io/index.ts";
 
 /** etcd's buckets. */
 const ROUND_TRIP_BOUNDS = exponentialBounds(0.0001, 2, 16);
 const SNAPSHOT_BOUNDS = exponentialBounds(0.1, 2, 10);
 
-export class Measures implements PeerMetrics {
+export class Measures implements PeerMetrics, PeerTraffic {
   readonly id: bigint;
   isActive = false;
   streams = 0;
@@ -25,8 +25,26 @@ export class Measures implements PeerMetrics {
   readonly snapshotReceiveFailures = new Counter();
   readonly snapshotReceiveSeconds = new Histogram(SNAPSHOT_BOUNDS);
   snapshotsBeingReceived = 0;
+  appendsSent = 0;
+  appendsReceived = 0;
+  roundTripMs = { current: 0, average: 0, standardDeviation: 0, minimum: 0, maximum: 0 };
+  #squaresSum = 0;
 
   constructor(id: bigint) {
     this.id = id;
+  }
+
+  observeRoundTrip(current: number): void {
+    this.roundTripSeconds.observe(current / 1000);
+    this.#squaresSum += current ** 2;
+    const { sum, count } = this.roundTripSeconds;
+    const average = (sum * 1000) / count;
+    this.roundTripMs = {
+      current,
+      average,
+      standardDeviation: Math.sqrt(Math.max(0, this.#squaresSum / count - average ** 2)),
+      minimum: count === 1 ? current : Math.min(current, this.roundTripMs.minimum),
+      maximum: Math.max(current, this.roundTripMs.maximum),
+    };
   }
 }

@@ -98,7 +98,10 @@ export class Peer {
         this.#changed();
       },
       onRefused: () => this.#onRefused(),
-      onMessage: (message: Message) => this.#events.onMessage(this, message),
+      onMessage: (message: Message) => {
+        if (message.type === MessageType.APP) this.measures.appendsReceived += 1;
+        this.#events.onMessage(this, message);
+      },
       onBytes: (count: number) => receivedBytes.add(count),
       onKnown: (headers: HttpHeaders) => this.know(headers),
       onRemoved: this.#events.onRemoved,
@@ -183,6 +186,7 @@ export class Peer {
       stream === undefined || message.type === MessageType.SNAP
         ? this.#pipeline.send(message)
         : stream.send(message);
+    if (isTaken && message.type === MessageType.APP) this.measures.appendsSent += 1;
     if (isTaken) return;
     this.measures.sentFailures.add();
     this.#reportUnreachable();

@@ -6,6 +6,7 @@ import type {
   LostMember,
   PeerHash,
   PeerMetrics,
+  PeerTraffic,
   PeerFeature,
   PeerMember,
   PeerNetwork,
@@ -73,7 +74,7 @@ class Network implements PeerNetwork {
     return this.#peers.get(id);
   }
 
-  measures(): PeerMetrics[] {
+  measures(): (PeerMetrics & PeerTraffic)[] {
     return [...this.#peers.values()].map((peer) => peer.measures);
   }
 

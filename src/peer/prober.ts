@@ -61,7 +61,7 @@ export class Prober {
     const { OK: isWell, Now: now } = JSON.parse(text) as Record<string, unknown>;
     const theirMs = typeof now === "string" ? Date.parse(now) : Number.NaN;
     if (isWell !== true || Number.isNaN(theirMs)) throw new Error("invalid probe response");
-    measures.roundTripSeconds.observe(roundTripMs / 1000);
+    measures.observeRoundTrip(roundTripMs);
     const difference = (theirMs - (clock.wallMs() - roundTripMs / 2)) / 1000;
     measures.clockDifferenceSeconds = difference;
     if (Math.abs(difference) > CLOCK_DIFFERENCE_SECONDS_MAX) {

@@ -7,6 +7,7 @@ import type {
   Logger,
   PeerHandler,
   PeerMetrics,
+  PeerTraffic,
   PeerNetwork,
   Timers,
 } from "../io/index.ts";
@@ -37,5 +38,5 @@ export interface Peers {
   /** For all requests on the peer URLs. */
   readonly handle: HttpStreamHandler;
   /** Of all members that are known now. */
-  measures(): PeerMetrics[];
+  measures(): (PeerMetrics & PeerTraffic)[];
 }

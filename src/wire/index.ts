@@ -64,6 +64,7 @@ export {
   encodeLeaseRevokeRequest,
   encodeLeaseRevokeResponse,
 } from "./lease.ts";
+export { emptyV2Request } from "./v2-request.ts";
 export { marshal } from "./marshal.ts";
 export * from "./messages.ts";
 export {

@@ -7,7 +7,7 @@
  * is the same refusal on every member. Fields beside a known operation are room for additions and
  * are passed over.
  */
-import { ByteReader, type ByteWriter, MalformedError } from "../base/index.ts";
+import { assert, ByteReader, type ByteWriter, MalformedError } from "../base/index.ts";
 import { encodeAlarmRequest, readAlarmRequest } from "./alarm.ts";
 import {
   authRequestField,
@@ -46,8 +46,8 @@ import type {
   RaftRequest,
   RaftRequestHeader,
 } from "./messages.ts";
-import { readSecondApiRequest } from "./second-api.ts";
 import { emptyTxnRequest, encodeTxnRequest, readTxnRequest } from "./txn.ts";
+import { encodeV2Request, isV2Request, readV2Request } from "./v2-request.ts";
 
 const TWO_32 = 0x1_0000_0000;
 const INCARNATION_TAG = 100 * 8 + 2;
@@ -87,6 +87,13 @@ export function encodeRaftRequest(writer: ByteWriter, request: RaftRequest): voi
     encodeHeaderField(writer, request.header);
     return;
   }
+  if (operation.kind === "v2") {
+    encodeId(writer, request.header);
+    encodeV2Request(writer, operation.request);
+    encodeHeaderField(writer, request.header);
+    return;
+  }
+  assert(operation.kind !== "v2FromEtcd", "only etcd writes these entries");
   const field = fieldOf(operation);
   if (field > HEADER_FIELD) encodeHeaderField(writer, request.header);
   if (field > 0) {
@@ -98,7 +105,10 @@ export function encodeRaftRequest(writer: ByteWriter, request: RaftRequest): voi
   if (field <= HEADER_FIELD) encodeHeaderField(writer, request.header);
 }
 
-function fieldOf(operation: RaftOperation): number {
+/** The operations that are a field of InternalRaftRequest. */
+type V3Operation = Exclude<RaftOperation, { kind: "v2" | "v2FromEtcd" }>;
+
+function fieldOf(operation: V3Operation): number {
   if (operation.kind === "auth") return authRequestField(operation.auth.type);
   return operation.kind === "unknown" ? operation.tag : FIELD_OF[operation.kind];
 }
@@ -110,7 +120,7 @@ function encodePutOperation(writer: ByteWriter, put: PutRequest): void {
   encodePutRequest(writer, put);
 }
 
-function encodeOperation(writer: ByteWriter, operation: RaftOperation): void {
+function encodeOperation(writer: ByteWriter, operation: V3Operation): void {
   switch (operation.kind) {
     case "put":
       encodePutRequest(writer, operation.put);
@@ -176,16 +186,20 @@ function encodeMemberAttributesSet(
   writer.endMessage(mark);
 }
 
-/** Tag 100 with ID 1, username 2, auth_revision 3. */
-function encodeHeaderField(writer: ByteWriter, header: RaftRequestHeader): void {
-  writer.uint(HEADER_FIELD * 8 + 2);
-  const mark = writer.beginMessage();
+function encodeId(writer: ByteWriter, header: RaftRequestHeader): void {
   const hi = (header.memberPrefix << 16) | ((header.sequence / TWO_32) & 0xffff);
   const lo = header.sequence | 0;
   if ((lo | hi) !== 0) {
     writer.byte(8);
     writer.varint64(lo, hi);
   }
+}
+
+/** Tag 100 with ID 1, username 2, auth_revision 3. */
+function encodeHeaderField(writer: ByteWriter, header: RaftRequestHeader): void {
+  writer.uint(HEADER_FIELD * 8 + 2);
+  const mark = writer.beginMessage();
+  encodeId(writer, header);
   fieldUtf8(writer, 18, header.username);
   fieldUint(writer, 24, header.authRevision);
   writer.endMessage(mark);
@@ -196,13 +210,11 @@ function encodeHeaderField(writer: ByteWriter, header: RaftRequestHeader): void 
  * that does is the same on every member, since all hold the same bytes.
  */
 export function decodeRaftRequest(bytes: Buffer, lo = 0, hi = bytes.length): RaftRequest {
-  try {
-    return readRaftRequest(bytes, lo, hi);
-  } catch (error) {
-    const other = error instanceof MalformedError ? readSecondApiRequest(bytes, lo, hi) : undefined;
-    if (other === undefined) throw error;
-    return other;
-  }
+  if (!isV2Request(bytes, lo, hi)) return readRaftRequest(bytes, lo, hi);
+  const reader = new ByteReader(bytes, lo, hi);
+  // It stays empty for etcd's entries: nobody here waits for those.
+  const header = { memberPrefix: 0, sequence: 0, username: "", authRevision: 0 };
+  return { header, operation: readV2Request(reader, () => readHeader(reader, header)) };
 }
 
 function readRaftRequest(bytes: Buffer, lo: number, hi: number): RaftRequest {

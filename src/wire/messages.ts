@@ -225,8 +225,29 @@ export type RaftOperation =
   | { kind: "memberAttributesSet"; memberId: bigint; attributes: MemberAttributes }
   | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
   | { kind: "auth"; auth: AuthRequest }
+  | { kind: "v2"; request: V2Request }
+  /** A v2 request that an etcd member wrote. It has no effect here: its store is not imported. */
+  | { kind: "v2FromEtcd"; isWrite: boolean }
   /** An operation that this version does not know; applied as a refusal, the same everywhere. */
   | { kind: "unknown"; tag: number };
+
+/** A write of the v2 API. Times are milliseconds since the Unix epoch, and 0 means none. */
+export interface V2Request {
+  /** POST creates an in-order key. SYNC expires the keys that are due at `timeMs`. */
+  method: "PUT" | "POST" | "DELETE" | "SYNC";
+  /** The path that the client sees, without etcd's "/1". */
+  key: Key;
+  /** A one-byte string, like `prevValue`. */
+  value: Key;
+  dir: boolean;
+  prevValue: Key;
+  prevIndex: bigint;
+  prevExist: boolean | undefined;
+  expiresAtMs: number;
+  recursive: boolean;
+  refresh: boolean;
+  timeMs: number;
+}
 
 export interface RaftRequest {
   header: RaftRequestHeader;

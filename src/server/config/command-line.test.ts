@@ -127,7 +127,7 @@ test("flag values: durations, bools, integers and lists as Go reads them", () =>
 // A variable that a unit file had kept from an older etcd ended the start with exit code 2, after
 // which systemd does not try again.
 test("environment: variables that only older versions know → told as unknown, whatever they say", () => {
-  const older = { ETCD_ENABLE_V2: "true", ETCD_DEBUG: "x" };
+  const older = { ETCD_PROXY: "off", ETCD_DEBUG: "x" };
   const experimental = { ETCD_EXPERIMENTAL_MAX_LEARNERS: "2" };
   const read = (environment: Record<string, string>): [string[], string[]] => {
     const warned: string[] = [];
@@ -140,5 +140,5 @@ test("environment: variables that only older versions know → told as unknown, 
   const { ETCD_DEBUG: _, ...valid } = older;
   const [warned, names] = read({ ...valid, ...experimental, ETCD_COMPAT: "3.5" });
   assert.deepEqual(warned, []);
-  assert.deepEqual(names, ["compat", "enable-v2", "experimental-max-learners"]);
+  assert.deepEqual(names, ["compat", "experimental-max-learners", "proxy"]);
 });

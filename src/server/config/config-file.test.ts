@@ -111,7 +111,7 @@ tls-min-version: 'TLS1.2'
   const given = new Map(Object.entries(settings));
   const told: string[] = [];
   applyFileRules(given, (_, key) => void told.push(key));
-  assert.deepEqual(told, ["enable-v2", "proxy", "proxy-failure-wait"]);
+  assert.deepEqual(told, ["proxy", "proxy-failure-wait"]);
   assert.equal(resolveConfig(given).config.name, "default");
 });
 

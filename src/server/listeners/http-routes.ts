@@ -4,12 +4,14 @@ import { JsonGateway, withAccessControl } from "../../gateway/index.ts";
 import type { MethodStats, MethodTable } from "../../grpc/index.ts";
 import { systemClock, systemTimers } from "../../host/index.ts";
 import type { HttpHandler } from "../../io/index.ts";
+import type { V2Api } from "../../v2http/index.ts";
 import type { ServerConfig } from "../config/config.ts";
 
 export interface HttpRoutes {
   readonly methods: MethodTable;
   readonly stats: ReadonlyMap<string, MethodStats>;
   readonly isAuthEnabled: () => boolean;
+  readonly v2: Pick<V2Api, "handle">;
   /** Health, version and metrics; it responds with 404 to everything else. */
   readonly monitoring: HttpHandler;
 }
@@ -29,7 +31,8 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
     : undefined;
   return withAccessControl(
     { corsOrigins: flags.cors, hostWhitelist: flags["host-whitelist"] },
-    (request) => gateway?.handle(request) ?? routes.monitoring(request),
+    (request) =>
+      gateway?.handle(request) ?? routes.v2.handle(request) ?? routes.monitoring(request),
   );
 }
 

@@ -23,6 +23,7 @@ import { openMember, type RaftMember } from "../../member/index.ts";
 import type { Peers } from "../../peer/index.ts";
 import { openRpc, type Rpc } from "../../rpc/index.ts";
 import type { Logger } from "../../io/index.ts";
+import { openV2Api, type V2Api } from "../../v2http/index.ts";
 import { announce, announceVersion } from "./announcement.ts";
 import { backupMetrics } from "../metrics/backup-metrics.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
@@ -145,7 +146,7 @@ async function start(
   const member = await openMember({ ...options, auth });
   if (network.peers !== undefined) peerPorts.open(network.peers.handle);
   const backups = startBackups(config, logger, member);
-  const { rpc, grpc } = serve(config, logger, member, ports, { peers: network.peers, backups });
+  const { rpc, grpc, v2 } = serve(config, logger, member, ports, { peers: network.peers, backups });
   member.onBatchApplied(() => grpc.flush());
   const version = announceVersion(member, systemTimers, logger);
   return {
@@ -165,6 +166,7 @@ async function start(
       await member.stepAside();
       await ports.stopAccepting();
       rpc.drain();
+      v2.close();
       await drained(grpc);
       grpc.close();
       await ports.close();
@@ -203,7 +205,7 @@ function serve(
   member: RaftMember,
   { door, metricsDoor, gate, tls }: ClientPorts,
   { peers, backups }: { peers: Peers | undefined; backups: BackupService | undefined },
-): { rpc: Rpc; grpc: GrpcServer } {
+): { rpc: Rpc; grpc: GrpcServer; v2: V2Api } {
   const { minorVersion, flags } = config;
   const serverVersion = serverVersionOf(minorVersion);
   const rpc = openRpc({
@@ -237,11 +239,30 @@ function serve(
     variables: debugVariables,
   });
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
-  const routes = { isAuthEnabled, methods: rpc.methods, stats: grpc.stats.methods };
+  const v2 = startV2Api(config, logger, member, peers);
+  const routes = { v2, isAuthEnabled, methods: rpc.methods, stats: grpc.stats.methods };
   door.answer(clientHttpHandler(config, { ...routes, monitoring: monitoring.handler }));
   metricsDoor.answer(monitoring.metricsHandler);
   metricsDoor.open((connection) => connection.destroy());
-  return { rpc, grpc };
+  return { rpc, grpc, v2 };
+}
+
+function startV2Api(
+  { flags }: ServerConfig,
+  logger: Logger,
+  member: RaftMember,
+  peers: Peers | undefined,
+): V2Api {
+  const options = {
+    member,
+    supportsV2: (id: bigint) => peers?.network.supports(id, "v2"),
+    traffic: () => peers?.measures() ?? [],
+    trustsCertificates: flags["client-cert-auth"],
+    clock: systemClock,
+    timers: systemTimers,
+    logger: logger.child("v2"),
+  };
+  return openV2Api(options, flags["enable-v2"]);
 }
 
 /** Settles when every call has ended, or when they had their time. */

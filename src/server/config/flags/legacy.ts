@@ -7,9 +7,7 @@ export const LEGACY_FLAGS = {
   "enable-v2": {
     kind: "bool",
     default: "false",
-    help: "Serve the v2 API.",
-    unsupported: "the v2 API is not implemented",
-    untilMinor: 5,
+    help: "Serve the v2 API under /v2/. Unlike in etcd, this works with every --compat.",
   },
   "experimental-enable-v2v3": {
     kind: "string",

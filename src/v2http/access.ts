@@ -1,0 +1,58 @@
+/** Who is calling the v2 API. It has no users of its own: they are those of the v3 API. */
+import { ANONYMOUS, type Caller } from "../auth/index.ts";
+import { EtcdError, errors } from "../errors/index.ts";
+import type { HttpRequest } from "../io/index.ts";
+import type { MemberAuth } from "../member/index.ts";
+
+/** Longer credentials cannot be valid. Beyond: treated as wrong. */
+const HEADER_LENGTH_MAX = 4_096;
+
+const DENIALS: ReadonlySet<EtcdError> = new Set([
+  errors.AuthFailed,
+  errors.NoPasswordUser,
+  errors.PermissionDenied,
+  errors.UserEmpty,
+  errors.UserNotFound,
+]);
+
+/** Whether the error means "insufficient credentials" rather than a failure of the server. */
+export function isDenial(error: EtcdError): boolean {
+  return DENIALS.has(error);
+}
+
+export class V2Access {
+  readonly #auth: MemberAuth;
+  readonly #trustsCertificates: boolean;
+
+  constructor(auth: MemberAuth, trustsCertificates: boolean) {
+    this.#auth = auth;
+    this.#trustsCertificates = trustsCertificates;
+  }
+
+  /** `ANONYMOUS` without credentials, and while authentication is off. */
+  async callerOf({ headers, peer }: HttpRequest): Promise<Caller | EtcdError> {
+    const { isEnabled, revision } = this.#auth.store;
+    if (!isEnabled) return ANONYMOUS;
+    const header = headers["authorization"];
+    if (header === undefined) {
+      const username = this.#trustsCertificates ? peer.certificateCommonName : undefined;
+      return username === undefined ? ANONYMOUS : { username, authRevision: revision };
+    }
+    const credentials = parseBasicAuth(header);
+    if (credentials === undefined) return errors.AuthFailed;
+    try {
+      return await this.#auth.checkPassword(...credentials, () => false);
+    } catch (error) {
+      if (error instanceof EtcdError) return error;
+      throw error;
+    }
+  }
+}
+
+export function parseBasicAuth(header: string): [name: string, password: string] | undefined {
+  if (header.length > HEADER_LENGTH_MAX) return undefined;
+  const encoded = /^Basic +([A-Za-z0-9+/]+={0,2})$/i.exec(header)?.[1];
+  const text = Buffer.from(encoded ?? "", "base64").toString();
+  const colon = text.indexOf(":");
+  return colon < 0 ? undefined : [text.slice(0, colon), text.slice(colon + 1)];
+}

@@ -1,0 +1,55 @@
+/** etcd's v2 HTTP API: routes requests below /v2/. */
+import type { HttpRequest, HttpResponse } from "../io/index.ts";
+import { V2Access } from "./access.ts";
+import { KEYS_PATH } from "./key-request.ts";
+import { KeysApi } from "./keys.ts";
+import { MEMBERS_PATH, machines, members } from "./members.ts";
+import { jsonResponse, methodNotAllowed } from "./render.ts";
+import { MemberStats, StoreStats } from "./stats.ts";
+import type { V2Options } from "./types.ts";
+import { V2Writer } from "./writer.ts";
+
+export interface V2Api {
+  /** Undefined if the path is not one of the v2 API's, or the API is not served. */
+  handle(request: HttpRequest): Promise<HttpResponse> | undefined;
+  /** Ends waiting requests and stops expiring keys. */
+  close(): void;
+}
+
+/** With `isServed` false it serves nothing, and only expires keys while this member leads. */
+export function openV2Api(options: V2Options, isServed: boolean): V2Api {
+  const writer = new V2Writer(options, isServed);
+  if (!isServed) return { handle: () => undefined, close: () => writer.close() };
+  const { member } = options;
+  const storeStats = new StoreStats();
+  const memberStats = new MemberStats(options);
+  const access = new V2Access(member.auth, options.trustsCertificates);
+  const keys = new KeysApi(options, writer, storeStats, access);
+  const pages = new Map([
+    ["/v2/stats/store", () => storeStats.response(keys.watcherCount)],
+    ["/v2/auth/enable", () => jsonResponse(200, { enabled: member.auth.store.isEnabled })],
+    ["/v2/stats/self", () => memberStats.self()],
+    ["/v2/stats/leader", () => memberStats.leader()],
+  ]);
+  return {
+    handle: (request) => {
+      const { path } = request;
+      // A response that is never opened would keep its watcher.
+      if (request.isWebSocket) return undefined;
+      if (isAtOrBelow(path, KEYS_PATH)) return keys.handle(request);
+      if (isAtOrBelow(path, MEMBERS_PATH)) return members(member, access, request);
+      if (path === "/v2/machines") return Promise.resolve(machines(member, request));
+      const page = pages.get(path);
+      return page && Promise.resolve(request.method === "GET" ? page() : methodNotAllowed(["GET"]));
+    },
+    close: () => {
+      writer.close();
+      keys.close();
+      memberStats.close();
+    },
+  };
+}
+
+function isAtOrBelow(path: string, prefix: string): boolean {
+  return path.startsWith(prefix) && (path.length === prefix.length || path[prefix.length] === "/");
+}

@@ -1,0 +1,1 @@
+export { openV2Api, type V2Api } from "./api.ts";

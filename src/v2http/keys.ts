@@ -1,0 +1,222 @@
+/** /v2/keys: reads, writes and waits. */
+import type { Caller } from "../auth/index.ts";
+import { latin1FromText } from "../base/index.ts";
+import { EtcdError, errors } from "../errors/index.ts";
+import type { HttpChannel, HttpRequest, HttpResponse, Timer, Timers } from "../io/index.ts";
+import {
+  actionOf,
+  V2Code,
+  type V2Event,
+  V2Failure,
+  V2Permissions,
+  type V2Reader,
+} from "../v2store/index.ts";
+import type { V2Request } from "../wire/index.ts";
+import { isDenial, type V2Access } from "./access.ts";
+import { type KeyRequest, parseKeyRequest } from "./key-request.ts";
+import { eventJson, failureResponse, listingJson, methodNotAllowed } from "./render.ts";
+import type { StoreStats } from "./stats.ts";
+import type { V2Options } from "./types.ts";
+import { type Watcher, WatchHub } from "./watch-hub.ts";
+import { WaitResponse } from "./wait-response.ts";
+import type { V2Writer } from "./writer.ts";
+
+const METHODS = ["HEAD", "GET", "PUT", "POST", "DELETE"];
+/** How often waiting clients are checked against changes of the store and of users. */
+const CHECK_PERIOD_MS = 500;
+const ATTEMPTS_MAX = 3;
+
+type Result = HttpResponse | V2Failure | EtcdError;
+
+export class KeysApi {
+  readonly #options: V2Options;
+  readonly #writer: V2Writer;
+  readonly #stats: StoreStats;
+  readonly #access: V2Access;
+  readonly #unsubscribe: () => void;
+  readonly #clusterId: string;
+  readonly #timer: Timer;
+  #store: V2Reader;
+  #hub: WatchHub;
+  #authRevision: number;
+  #isClosed = false;
+
+  constructor(options: V2Options, writer: V2Writer, stats: StoreStats, access: V2Access) {
+    this.#access = access;
+    // The clients ask again, and are checked again.
+    this.#unsubscribe = options.member.auth.onChange(() => this.#hub.end());
+    this.#options = options;
+    this.#writer = writer;
+    this.#stats = stats;
+    this.#clusterId = options.member.clusterId.toString(16);
+    this.#authRevision = options.member.auth.store.revision;
+    this.#store = options.member.v2;
+    this.#hub = this.#subscribe();
+    this.#timer = options.timers.every(CHECK_PERIOD_MS, () => this.#followStore());
+  }
+
+  get watcherCount(): number {
+    return this.#hub.watcherCount;
+  }
+
+  /** Ends all waits; their clients ask another member. */
+  close(): void {
+    this.#isClosed = true;
+    this.#timer.cancel();
+    this.#unsubscribe();
+    this.#hub.end();
+  }
+
+  async handle(http: HttpRequest): Promise<HttpResponse> {
+    if (!METHODS.includes(http.method)) return methodNotAllowed(METHODS);
+    const request = parseKeyRequest(http, this.#options.clock.wallMs());
+    let result = request instanceof V2Failure ? request : await this.#serve(http, request);
+    if (result instanceof EtcdError) {
+      result = isDenial(result)
+        ? new V2Failure(V2Code.UNAUTHORIZED, "Insufficient credentials")
+        : new V2Failure(V2Code.RAFT_INTERNAL, latin1FromText(result.message));
+    }
+    return result instanceof V2Failure ? failureResponse(result, this.#clusterId) : result;
+  }
+
+  async #serve(http: HttpRequest, request: KeyRequest): Promise<Result> {
+    const { method } = http;
+    for (let attempt = 1; ; attempt += 1) {
+      const caller = await this.#access.callerOf(http);
+      if (caller instanceof EtcdError) return caller;
+      const result =
+        method === "PUT" || method === "POST" || method === "DELETE"
+          ? await this.#write({ ...request, method, timeMs: 0 }, caller)
+          : await this.#read(request, caller, method === "HEAD");
+      // Users or roles changed in between. The request had no effect.
+      if (result !== errors.AuthOldRevision || attempt === ATTEMPTS_MAX) return result;
+    }
+  }
+
+  #permissions(): V2Permissions {
+    const { member } = this.#options;
+    return new V2Permissions(member.v2, member.auth.authorizer);
+  }
+
+  async #read(request: KeyRequest, caller: Caller, isHead: boolean): Promise<Result> {
+    const { member, clock, timers } = this.#options;
+    if (request.quorum) {
+      const refusal = await new Promise<EtcdError | void>((resolve) =>
+        member.readIndex({ done: resolve, refused: resolve }),
+      );
+      if (refusal !== undefined) return refusal;
+    }
+    if (member.isQuarantined) return errors.MemberQuarantined;
+    // As in etcd, a quorum read does not wait.
+    if (request.wait && !request.quorum) return this.#wait(request, caller);
+    const denial = this.#permissions().checkRead(caller, request.key);
+    if (denial !== undefined) return denial;
+    const nodes = member.v2.get(request.key, request);
+    this.#stats.count("get", !(nodes instanceof V2Failure));
+    if (nodes instanceof V2Failure) return nodes;
+    const headers = this.#headers(member.v2.index);
+    const pieces = listingJson(nodes, clock.wallMs());
+    const first = pieces.next();
+    if (first.done === true) return { status: 200, headers, body: first.value };
+    const stream = (channel: HttpChannel): void =>
+      isHead ? channel.end() : sendPieces(channel, first.value, pieces, timers);
+    return { status: 200, headers, body: "", stream };
+  }
+
+  async #write(request: KeyRequest & V2Request, caller: Caller): Promise<Result> {
+    const outcome = (await this.#writer.write(request, caller)) ?? errors.Stopped;
+    if (outcome instanceof EtcdError) return outcome;
+    this.#stats.count(actionOf(request), !(outcome instanceof V2Failure));
+    if (outcome instanceof V2Failure) return outcome;
+    const { action, node, prevNode, index } = outcome;
+    const body =
+      request.noValueOnSuccess && node !== undefined
+        ? `{"action":"${action}"}\n`
+        : eventJson(outcome, this.#options.clock.wallMs());
+    return { status: prevNode === undefined ? 201 : 200, headers: this.#headers(index), body };
+  }
+
+  #wait({ key, recursive, waitIndex, stream }: KeyRequest, caller: Caller): Result {
+    if (this.#isClosed) return errors.Stopped;
+    const permissions = this.#permissions();
+    const denial = permissions.check(caller, "read", key, recursive ? "directory" : "file");
+    if (denial !== undefined) return denial;
+    // Permission for a directory does not cover a file that takes its place.
+    const hidesFile = permissions.check(caller, "read", key, "file") !== undefined;
+    const isHidden = ({ key: changed, node, prevNode }: V2Event): boolean =>
+      hidesFile && changed === key && (node?.value ?? prevNode?.value) !== undefined;
+    this.#followStore();
+    const hub = this.#hub;
+    const { index } = this.#store;
+    const response = new WaitResponse(stream, () => hub.remove(watcher));
+    const watcher: Watcher = {
+      key,
+      recursive,
+      nextIndex: waitIndex === 0 ? index + 1 : waitIndex,
+      deliver: (timed) => isHidden(timed.event) || response.deliver(timed),
+      end: () => response.end(),
+    };
+    const open = (channel: HttpChannel): void => response.open(channel);
+    return (
+      hub.add(watcher) ?? { status: 200, headers: this.#headers(index), body: "", stream: open }
+    );
+  }
+
+  /**
+   * Ends the waits if a snapshot skipped events, if the member is quarantined, or if users changed:
+   * a password may no longer be valid.
+   */
+  #followStore(): void {
+    const { member } = this.#options;
+    const { isEnabled, revision } = member.auth.store;
+    const haveUsersChanged = isEnabled && revision !== this.#authRevision;
+    this.#authRevision = revision;
+    if (member.v2 !== this.#store || member.isQuarantined || haveUsersChanged) this.#hub.end();
+    if (member.v2 === this.#store) return;
+    this.#store = member.v2;
+    this.#hub = this.#subscribe();
+  }
+
+  #subscribe(): WatchHub {
+    const { clock, member } = this.#options;
+    const hub = new WatchHub(this.#store.index);
+    this.#store.onEvent = (event, descendants) => {
+      if (event.action === "expire") this.#stats.expired += 1;
+      if (member.isQuarantined) hub.end();
+      hub.notify({ event, atMs: clock.wallMs() }, descendants);
+    };
+    return hub;
+  }
+
+  #headers(index: number): Record<string, string> {
+    const { raftIndex, raftTerm } = this.#options.member.status();
+    return {
+      "Content-Type": "application/json",
+      "X-Etcd-Cluster-Id": this.#clusterId,
+      "X-Etcd-Index": String(index),
+      "X-Raft-Index": String(raftIndex),
+      "X-Raft-Term": String(raftTerm),
+    };
+  }
+}
+
+/** One piece in each event-loop iteration, and only as fast as the client reads. */
+function sendPieces(
+  channel: HttpChannel,
+  first: string,
+  rest: Generator<string, string>,
+  timers: Timers,
+): void {
+  let isOver = false;
+  const next = (): void => {
+    if (isOver) return;
+    const { done, value } = rest.next();
+    const hasRoom = channel.write(value);
+    isOver = done === true;
+    if (isOver) channel.end();
+    else if (hasRoom) timers.soon(next);
+  };
+  channel.onClose = () => void (isOver = true);
+  channel.onDrain = () => timers.soon(next);
+  if (channel.write(first)) timers.soon(next);
+}

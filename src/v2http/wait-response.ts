@@ -1,0 +1,54 @@
+/** The body of a `?wait=true` response: one event, or with `stream=true` one on each line. */
+import type { HttpChannel } from "../io/index.ts";
+import { eventJson } from "./render.ts";
+import type { TimedEvent } from "./watch-hub.ts";
+
+/** Events that wait for a slow client. Beyond: the response ends after them, without a gap. */
+const BACKLOG_MAX = 1_000;
+
+export class WaitResponse {
+  readonly #isStream: boolean;
+  readonly #onGone: () => void;
+  readonly #backlog: TimedEvent[] = [];
+  #channel: HttpChannel | undefined;
+  #hasRoom = true;
+  #isEnding = false;
+
+  constructor(isStream: boolean, onGone: () => void) {
+    this.#isStream = isStream;
+    this.#onGone = onGone;
+  }
+
+  open(channel: HttpChannel): void {
+    this.#channel = channel;
+    channel.onClose = this.#onGone;
+    channel.onDrain = () => {
+      this.#hasRoom = true;
+      this.#flush();
+    };
+    this.#flush();
+  }
+
+  /** False: no more events are wanted. */
+  deliver(event: TimedEvent): boolean {
+    this.#backlog.push(event);
+    this.#isEnding = !this.#isStream || this.#backlog.length > BACKLOG_MAX;
+    this.#flush();
+    return !this.#isEnding;
+  }
+
+  end(): void {
+    this.#isEnding = true;
+    this.#flush();
+  }
+
+  #flush(): void {
+    const channel = this.#channel;
+    if (channel === undefined) return;
+    while (this.#hasRoom && this.#backlog.length > 0) {
+      const { event, atMs } = this.#backlog.shift() as TimedEvent;
+      this.#hasRoom = channel.write(eventJson(event, atMs));
+    }
+    if (this.#isEnding && this.#backlog.length === 0) channel.end();
+  }
+}

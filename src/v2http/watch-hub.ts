@@ -1,0 +1,124 @@
+/**
+ * Watchers of v2 keys (`?wait=true`) and the recent events that `waitIndex` can reach. Both are in
+ * this member's memory: the history starts when the hub does.
+ */
+import type { Key } from "../base/index.ts";
+import { V2Code, type V2Event, V2Failure, type V2Node } from "../v2store/index.ts";
+
+/** As etcd's. Older events are dropped, and a watch from before them fails with code 401. */
+const HISTORY_EVENTS = 1_000;
+/** Large values shorten the history. */
+const HISTORY_BYTES = 64 * 1024 * 1024;
+
+export interface TimedEvent {
+  readonly event: V2Event;
+  /** Wall time when it was applied; the TTLs in it count from then. */
+  readonly atMs: number;
+}
+
+export interface Watcher {
+  readonly key: Key;
+  readonly recursive: boolean;
+  /** Of the first event that it wants. */
+  readonly nextIndex: number;
+  /** False: it wants no more events. */
+  deliver(event: TimedEvent): boolean;
+  /** No more events will come. */
+  end(): void;
+}
+
+export class WatchHub {
+  /** Oldest first, without gaps. */
+  readonly #history: TimedEvent[] = [];
+  #historyBytes = 0;
+  #index: number;
+  readonly #byKey = new Map<Key, Set<Watcher>>();
+  watcherCount = 0;
+
+  /** `index` is the store's. */
+  constructor(index: number) {
+    this.#index = index;
+  }
+
+  /** Delivers what the history has for the watcher, then keeps it if it wants more. */
+  add(watcher: Watcher): V2Failure | undefined {
+    const first = this.#index + 1 - this.#history.length;
+    if (watcher.nextIndex < first) {
+      const cause = `the requested history has been cleared [${first}/${watcher.nextIndex}]`;
+      return new V2Failure(V2Code.INDEX_CLEARED, cause, this.#index);
+    }
+    for (const timed of this.#history.slice(watcher.nextIndex - first)) {
+      if (isInHistoryOf(watcher, timed.event) && !watcher.deliver(timed)) return undefined;
+    }
+    const watchers = this.#byKey.get(watcher.key) ?? new Set();
+    this.#byKey.set(watcher.key, watchers.add(watcher));
+    this.watcherCount += 1;
+    return undefined;
+  }
+
+  remove(watcher: Watcher): void {
+    const watchers = this.#byKey.get(watcher.key);
+    if (watchers?.delete(watcher) !== true) return;
+    this.watcherCount -= 1;
+    if (watchers.size === 0) this.#byKey.delete(watcher.key);
+  }
+
+  /** `descendants` are the keys that went with a removed directory. */
+  notify(timed: TimedEvent, descendants: readonly Key[]): void {
+    this.#remember(timed);
+    const { key, isRefresh } = timed.event;
+    if (isRefresh || this.watcherCount === 0) return;
+    this.#deliver(key, timed, false);
+    for (const descendant of descendants) this.#deliver(descendant, timed, false);
+    // Upwards, until a hidden name: what is below it is hidden from the watchers above it.
+    for (
+      let end = key.lastIndexOf("/");
+      key[end + 1] !== "_";
+      end = key.lastIndexOf("/", end - 1)
+    ) {
+      this.#deliver(end === 0 ? "/" : key.slice(0, end), timed, true);
+      if (end === 0) break;
+    }
+  }
+
+  /** Ends all watchers. */
+  end(): void {
+    for (const watchers of this.#byKey.values()) for (const watcher of watchers) watcher.end();
+    this.#byKey.clear();
+    this.watcherCount = 0;
+  }
+
+  #deliver(key: Key, timed: TimedEvent, isAncestor: boolean): void {
+    for (const watcher of this.#byKey.get(key) ?? []) {
+      if (timed.event.index < watcher.nextIndex || (isAncestor && !watcher.recursive)) continue;
+      if (!watcher.deliver(timed)) this.remove(watcher);
+    }
+  }
+
+  #remember(timed: TimedEvent): void {
+    const history = this.#history;
+    this.#index = timed.event.index;
+    history.push(timed);
+    this.#historyBytes += sizeOf(timed.event);
+    while (history.length > HISTORY_EVENTS || this.#historyBytes > HISTORY_BYTES) {
+      this.#historyBytes -= sizeOf((history.shift() as TimedEvent).event);
+    }
+  }
+}
+
+/** As in etcd, the history also shows hidden keys to the watchers above them. */
+function isInHistoryOf({ key, recursive }: Watcher, event: V2Event): boolean {
+  if (event.isRefresh) return false;
+  if (event.key === key || (recursive && isBelow(event.key, key))) return true;
+  const isDirectoryGone = event.node === undefined && event.prevNode?.value === undefined;
+  return isDirectoryGone && isBelow(key, event.key);
+}
+
+function isBelow(key: Key, directory: Key): boolean {
+  return directory === "/" || key.startsWith(`${directory}/`);
+}
+
+function sizeOf({ key, node, prevNode }: V2Event): number {
+  const valueBytes = (one: V2Node | undefined): number => one?.value?.length ?? 0;
+  return key.length + valueBytes(node) + valueBytes(prevNode);
+}

@@ -1,0 +1,96 @@
+/**
+ * Proposes v2 log entries, but only to a cluster in which every member applies them. etcd 3.6 and
+ * later would crash on one, and Holdfast 0.1.0 would skip it and diverge.
+ *
+ * The first entry needs every member to have announced the feature. Once one has been applied, a
+ * member that is merely unreachable does not stop writes; one that lacks the feature does.
+ */
+import type { Caller } from "../auth/index.ts";
+import { Code, EtcdError } from "../errors/index.ts";
+import type { Timer } from "../io/index.ts";
+import type { V2Outcome } from "../v2store/index.ts";
+import { emptyV2Request, type V2Request } from "../wire/index.ts";
+import type { V2Options } from "./types.ts";
+
+/** How often the leader looks for expired keys, as in etcd. */
+const SYNC_PERIOD_MS = 500;
+/** The whole tree is in memory. Beyond: only deletions are accepted. */
+const STORE_BYTES_MAX = 512 * 1024 * 1024;
+
+const STORE_FULL = new EtcdError(
+  "V2StoreFull",
+  Code.RESOURCE_EXHAUSTED,
+  "the v2 store has reached its limit of 512 MiB; delete keys",
+);
+
+export class V2Writer {
+  readonly #options: V2Options;
+  readonly #isServed: boolean;
+  readonly #timer: Timer;
+  #isSyncing = false;
+  #lastSyncError = "";
+
+  /** Runs on every member, also without --enable-v2 (`isServed` false): any may have to lead. */
+  constructor(options: V2Options, isServed: boolean) {
+    this.#options = options;
+    this.#isServed = isServed;
+    this.#timer = options.timers.every(SYNC_PERIOD_MS, () => this.#sync());
+  }
+
+  close(): void {
+    this.#timer.cancel();
+  }
+
+  /** Resolves to an EtcdError if the entry was not applied, or it is unknown whether it was. */
+  write(request: V2Request, caller?: Caller): Promise<V2Outcome | EtcdError | undefined> {
+    const { member } = this.#options;
+    const grows = request.method === "PUT" || request.method === "POST";
+    const isFull = grows && member.v2.sizeBytes >= STORE_BYTES_MAX;
+    const refusal = isFull ? STORE_FULL : this.#checkMembers();
+    return new Promise((resolve) => {
+      if (refusal !== undefined) return resolve(refusal);
+      member.propose(
+        { kind: "v2", request },
+        {
+          done: (response) => resolve(response.kind === "v2" ? response.outcome : undefined),
+          refused: resolve,
+        },
+        caller,
+      );
+    });
+  }
+
+  #checkMembers(): EtcdError | undefined {
+    const { member, supportsV2 } = this.#options;
+    for (const { id } of member.members()) {
+      const isSupported = id === member.id || supportsV2(id);
+      if (isSupported ?? member.v2.isActive) continue;
+      const message =
+        isSupported === undefined
+          ? `member ${id.toString(16)} has not been reached yet; the first v2 write needs all members`
+          : `member ${id.toString(16)} cannot apply v2 writes; upgrade or remove it`;
+      return new EtcdError("V2NotSupported", Code.FAILED_PRECONDITION, message);
+    }
+    return undefined;
+  }
+
+  /** A SYNC entry expires keys by the leader's clock. The first one also activates the store. */
+  #sync(): void {
+    const { member, clock, logger } = this.#options;
+    if (this.#isSyncing || member.isQuarantined) return;
+    const timeMs = Math.floor(clock.wallMs());
+    const isDue = member.v2.isActive
+      ? member.leader === member.id && member.v2.nextExpiryMs <= timeMs
+      : this.#isServed && member.leader !== 0n && this.#checkMembers() === undefined;
+    if (!isDue) return;
+    this.#isSyncing = true;
+    void this.write({ ...emptyV2Request("SYNC"), timeMs }).then((outcome) => {
+      this.#isSyncing = false;
+      const error = outcome instanceof EtcdError ? outcome.message : "";
+      // One entry expires a limited number of keys, so more may be due.
+      if (error === "") this.#sync();
+      else if (error !== this.#lastSyncError) logger.warn("cannot expire v2 keys now", { error });
+      this.#lastSyncError = error;
+    });
+  }
+}

@@ -1,0 +1,76 @@
+/** The v2 store as the JSON that etcd up to 3.6 keeps in the data of a Raft snapshot. */
+import type { Key } from "../base/index.ts";
+import { type RowSource, readIndex } from "./rows.ts";
+import { type Entry, Tree, walk } from "./tree.ts";
+
+const NEVER = "0001-01-01T00:00:00Z";
+
+interface JsonNode {
+  readonly Path: string;
+  readonly CreatedIndex: number;
+  readonly ModifiedIndex: number;
+  readonly ExpireTime: string;
+  readonly Value: string;
+  /** Null for a file. */
+  readonly Children: Record<string, JsonNode> | null;
+}
+
+/**
+ * The clients' keys from `rows`, below "/1". `clusterFiles` are further files by their whole path,
+ * for what etcd keeps below "/0": "/0/version", "/0/members/<id>/attributes" and so on.
+ */
+export function v2StoreAsEtcdJson(
+  rows: RowSource,
+  clusterFiles: Iterable<readonly [path: string, value: string]> = [],
+): string {
+  const root = plainNode("/", undefined);
+  const children = root.Children as Record<string, JsonNode>;
+  children["0"] = plainNode("/0", undefined);
+  children["1"] = keysOf(Tree.load(rows));
+  for (const [path, value] of clusterFiles) addFile(root, path, value);
+  return JSON.stringify({ Root: root, CurrentIndex: readIndex(rows) ?? 0, CurrentVersion: 2 });
+}
+
+function keysOf(tree: Tree): JsonNode {
+  const converted = new Map<Entry | undefined, JsonNode>();
+  const all = { depth: Number.POSITIVE_INFINITY, sorted: true, hidden: true };
+  for (const entry of walk(tree.root, all)) {
+    const { key, value, createdIndex, modifiedIndex, expiresAtMs, depth } = entry.node;
+    const node = {
+      ...plainNode(depth === 0 ? "/1" : `/1${text(key)}`, value && text(value)),
+      CreatedIndex: createdIndex,
+      ModifiedIndex: modifiedIndex,
+      ExpireTime: expiresAtMs === 0 ? NEVER : new Date(expiresAtMs).toISOString(),
+    };
+    const siblings = converted.get(entry.parent)?.Children;
+    if (siblings) siblings[text(entry.name)] = node;
+    converted.set(entry, node);
+  }
+  return converted.get(tree.root) as JsonNode;
+}
+
+function addFile(root: JsonNode, path: string, value: string): void {
+  const names = path.split("/").slice(1);
+  let parent = root;
+  for (const [position, name] of names.entries()) {
+    const children = parent.Children as Record<string, JsonNode>;
+    const own = `/${names.slice(0, position + 1).join("/")}`;
+    parent = children[name] ??= plainNode(own, own === path ? value : undefined);
+  }
+}
+
+function plainNode(path: string, value: string | undefined): JsonNode {
+  return {
+    Path: path,
+    CreatedIndex: 0,
+    ModifiedIndex: 0,
+    ExpireTime: NEVER,
+    Value: value ?? "",
+    // Without a prototype: "__proto__" is a name like any other.
+    Children: value === undefined ? (Object.create(null) as Record<string, JsonNode>) : null,
+  };
+}
+
+function text(bytes: Key): string {
+  return Buffer.from(bytes, "latin1").toString();
+}

@@ -1,0 +1,54 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ANONYMOUS } from "../auth/index.ts";
+import { errors } from "../errors/index.ts";
+import { emptyV2Request, type V2Request } from "../wire/index.ts";
+import { V2Permissions } from "./permissions.ts";
+
+/** "/f" is a file and "/d" a directory. `granted` lists "read /key" and "write /prefix/". */
+function permissionsOf(...granted: string[]): V2Permissions {
+  const kinds = new Map([
+    ["/f", "file"],
+    ["/d", "directory"],
+  ] as [string, "file" | "directory"][]);
+  return new V2Permissions(
+    { kindOf: (key) => kinds.get(key) },
+    {
+      checkRange: (_caller, access, key) =>
+        granted.includes(`${access} ${key}`) ? undefined : errors.PermissionDenied,
+    },
+  );
+}
+
+function mayWrite(
+  granted: string[],
+  method: V2Request["method"],
+  more: Partial<V2Request>,
+): boolean {
+  const request = { ...emptyV2Request(method), ...more };
+  return permissionsOf(...granted).checkWrite(ANONYMOUS, request) === undefined;
+}
+
+const both = (key: string): string[] => [`read ${key}`, `write ${key}`];
+
+test("v2 permissions: a directory needs its prefix, and a file its key", () => {
+  const mayRead = (granted: string, key: string): boolean =>
+    permissionsOf(granted).checkRead(ANONYMOUS, key) === undefined;
+  assert.deepEqual([mayRead("read /d", "/d"), mayRead("read /d/", "/d")], [false, true]);
+  assert.deepEqual([mayRead("read /f/", "/f"), mayRead("read /f", "/f")], [false, true]);
+  assert.deepEqual([mayRead("read /x/", "/x"), mayRead("read /f", "/x")], [true, false]);
+});
+
+test("v2 permissions: the key alone cannot delete a directory or give it a TTL", () => {
+  assert.equal(mayWrite(both("/d"), "DELETE", { key: "/d", recursive: true }), false);
+  assert.equal(mayWrite(both("/d"), "PUT", { key: "/d", prevExist: true, expiresAtMs: 1 }), false);
+  assert.equal(mayWrite(both("/f"), "PUT", { key: "/f", dir: true, expiresAtMs: 1 }), false);
+  assert.equal(mayWrite(both("/d/"), "DELETE", { key: "/d", recursive: true }), true);
+  assert.equal(mayWrite(both("/f"), "DELETE", { key: "/f", recursive: true }), true);
+});
+
+test("v2 permissions: a write also needs read permission, and expiry needs none", () => {
+  assert.equal(mayWrite(["write /f"], "PUT", { key: "/f" }), false);
+  assert.equal(mayWrite(both("/f"), "PUT", { key: "/f" }), true);
+  assert.equal(mayWrite([], "SYNC", {}), true);
+});

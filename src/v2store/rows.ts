@@ -1,0 +1,93 @@
+/**
+ * The v2 tree as rows of the table `cluster`, under keys that start with "v2/". There they are
+ * checksummed, digested and carried in snapshots and backups like every other row, and etcd and
+ * older versions of Holdfast ignore them.
+ *
+ *     "v2/index"                    -> the store's index
+ *     "v2/node" createdIndex depth  -> parent's createdIndex, modifiedIndex, expiry, name, value
+ *
+ * A path can be longer than a row's key may be, so a node is known by (createdIndex, depth): one
+ * write creates at most one node on each level. In that order, parents come before their children.
+ */
+import type { Backend, ReadView, Row } from "../backend/index.ts";
+import { ByteReader, ByteWriter, type Key } from "../base/index.ts";
+import type { V2Node } from "./types.ts";
+
+const PREFIX = Buffer.from("v2/");
+const INDEX_KEY = Buffer.from("v2/index");
+const NODE_PREFIX = Buffer.from("v2/node");
+const NODES_END = Buffer.from("v2/nodf");
+const SCAN_ROWS = 1024;
+const SCAN_BYTES = 4 * 1024 * 1024;
+
+export type RowSource = Pick<ReadView, "get" | "scan">;
+
+export interface NodeRow extends Omit<V2Node, "key"> {
+  readonly name: Key;
+  readonly parentCreatedIndex: number;
+}
+
+const writer = new ByteWriter();
+
+/** Whether a row of the table `cluster` is v2 data. */
+export function isV2Row(key: Buffer): boolean {
+  return key.subarray(0, PREFIX.length).equals(PREFIX);
+}
+
+/** Undefined if no v2 entry was ever applied. */
+export function readIndex(rows: RowSource): number | undefined {
+  const row = rows.get("cluster", INDEX_KEY);
+  return row === undefined ? undefined : new ByteReader(row).uint();
+}
+
+export function writeIndex(backend: Backend, index: number): void {
+  writer.reset();
+  writer.uint(index);
+  backend.put("cluster", INDEX_KEY, writer.view());
+}
+
+export function writeNode(backend: Backend, node: V2Node, name: Key, parent: V2Node): void {
+  writer.reset();
+  writer.uint(parent.createdIndex);
+  writer.uint(node.modifiedIndex);
+  writer.int(node.expiresAtMs);
+  writer.latin1(name);
+  if (node.value !== undefined) writer.latin1(node.value);
+  backend.put("cluster", keyOf(node), writer.view());
+}
+
+export function deleteNode(backend: Backend, node: V2Node): void {
+  backend.delete("cluster", keyOf(node));
+}
+
+function keyOf({ createdIndex, depth }: V2Node): Buffer {
+  const key = Buffer.allocUnsafe(NODE_PREFIX.length + 12);
+  key.set(NODE_PREFIX);
+  key.writeUInt32BE(depth, key.writeBigUInt64BE(BigInt(createdIndex), NODE_PREFIX.length));
+  return key;
+}
+
+/** Parents first. Throws MalformedError. */
+export function* readNodes(rows: RowSource): Generator<NodeRow> {
+  for (let lo = NODE_PREFIX; ; ) {
+    const slice = rows.scan("cluster", lo, NODES_END, SCAN_ROWS, SCAN_BYTES);
+    const last = slice.at(-1);
+    if (last === undefined) return;
+    yield* slice.map(decodeNode);
+    lo = Buffer.concat([last.key, Buffer.alloc(1)]);
+  }
+}
+
+function decodeNode(row: Row): NodeRow {
+  const key = new ByteReader(row.key, NODE_PREFIX.length);
+  const reader = new ByteReader(row.value);
+  return {
+    createdIndex: Number(key.fixed64Be()),
+    depth: key.fixed32Be(),
+    parentCreatedIndex: reader.uint(),
+    modifiedIndex: reader.uint(),
+    expiresAtMs: reader.int(),
+    name: reader.latin1(),
+    value: reader.pos < reader.end ? reader.latin1() : undefined,
+  };
+}

@@ -1,0 +1,221 @@
+/**
+ * The state machine of the v2 API: what each request does to the tree, as in etcd. Deterministic:
+ * time comes from the entries alone. Every change goes to the backend at once.
+ */
+import type { Backend } from "../backend/index.ts";
+import type { Key } from "../base/index.ts";
+import type { V2Request } from "../wire/index.ts";
+import { deleteNode, readIndex, writeIndex, writeNode } from "./rows.ts";
+import { childKey, type Entry, Tree, walk } from "./tree.ts";
+import {
+  type V2Action,
+  V2Code,
+  type V2Event,
+  V2Failure,
+  type V2Node,
+  type V2Reader,
+} from "./types.ts";
+
+/** Nodes that one SYNC entry expires; the next takes the rest. The same on every member. */
+const EXPIRIES_PER_SYNC = 1_000;
+/** Digits of the name of an in-order key. */
+const IN_ORDER_DIGITS = 20;
+const NO_KEYS: readonly Key[] = [];
+
+export type V2Outcome = V2Event | V2Failure;
+
+/** What a request amounts to; also the name under which it is counted. */
+export function actionOf(request: V2Request): Exclude<V2Action, "expire"> {
+  const isConditional = request.prevIndex !== 0n || request.prevValue !== "";
+  if (request.method === "DELETE") return isConditional ? "compareAndDelete" : "delete";
+  if (request.method === "POST" || request.prevExist === false) return "create";
+  if (isConditional) return "compareAndSwap";
+  return request.prevExist === true ? "update" : "set";
+}
+
+export class V2Store implements V2Reader {
+  onEvent: V2Reader["onEvent"];
+  index: number;
+  isActive: boolean;
+  readonly #backend: Backend;
+  readonly #tree: Tree;
+
+  /** Reads the whole tree. Throws what the backend throws for a corrupt row. */
+  constructor(backend: Backend) {
+    const index = readIndex(backend);
+    this.#backend = backend;
+    this.#tree = Tree.load(backend);
+    this.index = index ?? 0;
+    this.isActive = index !== undefined;
+  }
+
+  get sizeBytes(): number {
+    return this.#tree.sizeBytes;
+  }
+
+  get nextExpiryMs(): number {
+    return this.#tree.nextToExpire?.node.expiresAtMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  get(key: Key, options: { recursive: boolean; sorted: boolean }): V2Node[] | V2Failure {
+    const entry = this.#find(key);
+    if (entry instanceof V2Failure) return entry;
+    const depth = options.recursive ? Number.POSITIVE_INFINITY : 1;
+    return walk(entry, { depth, sorted: options.sorted, hidden: false }).map(({ node }) => node);
+  }
+
+  kindOf(key: Key): "file" | "directory" | undefined {
+    const entry = this.#find(key);
+    if (entry instanceof V2Failure) return undefined;
+    return entry.children === undefined ? "file" : "directory";
+  }
+
+  /** Undefined for SYNC, which has no response. */
+  apply(request: V2Request): V2Outcome | undefined {
+    const before = this.isActive ? this.index : undefined;
+    const outcome = request.method === "SYNC" ? void this.#expire(request) : this.#write(request);
+    if (this.index !== before) writeIndex(this.#backend, this.index);
+    this.isActive = true;
+    return outcome;
+  }
+
+  #write(request: V2Request): V2Outcome {
+    const action = actionOf(request);
+    const names = request.key.split("/").filter((name) => name !== "");
+    if (request.method === "POST")
+      names.push(String(this.index + 1).padStart(IN_ORDER_DIGITS, "0"));
+    if (names.length === 0) {
+      const isFileOnly = action === "compareAndDelete";
+      return isFileOnly
+        ? this.#fail(V2Code.NOT_A_FILE, "")
+        : this.#fail(V2Code.ROOT_READ_ONLY, "/");
+    }
+    const found = this.#findNames(names);
+    const isMissing = found instanceof V2Failure && found.code === V2Code.KEY_NOT_FOUND;
+    if (isMissing && (action === "create" || (action === "set" && !request.refresh))) {
+      return this.#create(action, names, request, undefined);
+    }
+    if (found instanceof V2Failure) return found;
+    const { node } = found;
+    const refusal = this.#check(action, found, request);
+    if (refusal !== undefined) return refusal;
+    if (action === "delete" || action === "compareAndDelete") return this.#remove(action, found);
+    if (action !== "set") return this.#update(action, found, request);
+    // A set replaces the node, so its createdIndex starts again.
+    this.#tree.remove(found);
+    deleteNode(this.#backend, node);
+    return this.#create(action, names, request, node);
+  }
+
+  /** Why `action` cannot be done to an existing node. */
+  #check(action: V2Action, { node, children }: Entry, request: V2Request): V2Failure | undefined {
+    if (action === "create") return this.#fail(V2Code.KEY_EXISTS, node.key);
+    if (children !== undefined) {
+      const { dir, recursive, value } = request;
+      const isForDirectory =
+        (action === "delete" && (dir || recursive)) || (action === "update" && value === "");
+      if (!isForDirectory) return this.#fail(V2Code.NOT_A_FILE, node.key);
+      const isBlocked = action === "delete" && !recursive && children.size > 0;
+      return isBlocked ? this.#fail(V2Code.DIRECTORY_NOT_EMPTY, node.key) : undefined;
+    }
+    const { prevValue, prevIndex } = request;
+    const causes: string[] = [];
+    if (prevValue !== "" && prevValue !== node.value)
+      causes.push(`[${prevValue} != ${node.value}]`);
+    if (prevIndex !== 0n && prevIndex !== BigInt(node.modifiedIndex)) {
+      causes.push(`[${prevIndex} != ${node.modifiedIndex}]`);
+    }
+    return causes.length > 0 ? this.#fail(V2Code.COMPARE_FAILED, causes.join(" ")) : undefined;
+  }
+
+  /** Creates missing directories on the way. */
+  #create(
+    action: V2Action,
+    names: Key[],
+    request: V2Request,
+    prevNode: V2Node | undefined,
+  ): V2Event {
+    const index = this.index + 1;
+    const directory = {
+      createdIndex: index,
+      modifiedIndex: index,
+      value: undefined,
+      expiresAtMs: 0,
+    };
+    let parent = this.#tree.root;
+    for (const name of names.slice(0, -1)) {
+      parent = parent.children?.get(name) ?? this.#save(this.#tree.add(parent, name, directory));
+    }
+    const isRefresh = request.refresh && prevNode !== undefined;
+    const value = isRefresh ? prevNode.value : request.value;
+    const entry = this.#tree.add(parent, names.at(-1) as Key, {
+      createdIndex: index,
+      modifiedIndex: index,
+      value: request.dir ? undefined : value,
+      expiresAtMs: request.expiresAtMs,
+    });
+    const { node } = this.#save(entry);
+    return this.#emit({ action, index, key: node.key, node, prevNode, isRefresh }, NO_KEYS);
+  }
+
+  #update(action: V2Action, entry: Entry, request: V2Request): V2Event {
+    const index = this.index + 1;
+    const prevNode = entry.node;
+    const { refresh: isRefresh, expiresAtMs } = request;
+    const isDirectory = entry.children !== undefined;
+    const value = isRefresh || isDirectory ? prevNode.value : request.value;
+    const node = { ...prevNode, value, modifiedIndex: index, expiresAtMs };
+    // As in etcd, a directory keeps its modifiedIndex; only the event has the new one.
+    this.#tree.update(entry, isDirectory ? { ...prevNode, expiresAtMs } : node);
+    this.#save(entry);
+    return this.#emit({ action, index, key: node.key, node, prevNode, isRefresh }, NO_KEYS);
+  }
+
+  #remove(action: V2Action, entry: Entry): V2Event {
+    const removed = this.#tree.remove(entry);
+    for (const { node } of removed) deleteNode(this.#backend, node);
+    const { node: prevNode } = entry;
+    const index = this.index + 1;
+    const event = { action, index, key: prevNode.key, node: undefined, prevNode, isRefresh: false };
+    return this.#emit(
+      event,
+      removed.slice(1).map(({ node }) => node.key),
+    );
+  }
+
+  #expire({ timeMs }: V2Request): void {
+    for (let count = 0; count < EXPIRIES_PER_SYNC && this.nextExpiryMs <= timeMs; count += 1) {
+      this.#remove("expire", this.#tree.nextToExpire as Entry);
+    }
+  }
+
+  #save(entry: Entry): Entry {
+    writeNode(this.#backend, entry.node, entry.name, (entry.parent as Entry).node);
+    return entry;
+  }
+
+  #emit(event: V2Event, descendants: readonly Key[]): V2Event {
+    this.index = event.index;
+    this.onEvent?.(event, descendants);
+    return event;
+  }
+
+  #find(key: Key): Entry | V2Failure {
+    return this.#findNames(key.split("/").filter((name) => name !== ""));
+  }
+
+  #findNames(names: readonly Key[]): Entry | V2Failure {
+    let entry = this.#tree.root;
+    for (const name of names) {
+      if (entry.children === undefined) return this.#fail(V2Code.NOT_A_DIRECTORY, entry.node.key);
+      const child = entry.children.get(name);
+      if (child === undefined) return this.#fail(V2Code.KEY_NOT_FOUND, childKey(entry, name));
+      entry = child;
+    }
+    return entry;
+  }
+
+  #fail(code: V2Code, cause: Key): V2Failure {
+    return new V2Failure(code, cause, this.index);
+  }
+}

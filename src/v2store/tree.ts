@@ -1,0 +1,127 @@
+/** The v2 tree in memory, with its nodes ordered by expiry. Nothing here recurses. */
+import { Heap, type Key, MalformedError } from "../base/index.ts";
+import { type RowSource, readNodes } from "./rows.ts";
+import type { V2Node } from "./types.ts";
+
+/** What a node costs in memory beside its key and value. */
+const NODE_OVERHEAD_BYTES = 256;
+
+export interface Entry {
+  node: V2Node;
+  readonly name: Key;
+  readonly parent: Entry | undefined;
+  /** Undefined for a file. */
+  readonly children: Map<Key, Entry> | undefined;
+  heapPosition: number;
+}
+
+export class Tree {
+  readonly root: Entry = {
+    node: {
+      key: "/",
+      value: undefined,
+      createdIndex: 0,
+      modifiedIndex: 0,
+      expiresAtMs: 0,
+      depth: 0,
+    },
+    name: "",
+    parent: undefined,
+    children: new Map(),
+    heapPosition: -1,
+  };
+  sizeBytes = 0;
+  /** A total order, so that a member that loaded the tree expires nodes as one that built it. */
+  readonly #expiry = new Heap<Entry>({
+    before: ({ node: a }, { node: b }) =>
+      (a.expiresAtMs - b.expiresAtMs || a.createdIndex - b.createdIndex || a.depth - b.depth) < 0,
+    positionOf: (entry) => entry.heapPosition,
+    place: (entry, position) => {
+      entry.heapPosition = position;
+    },
+  });
+
+  /** Throws MalformedError if the rows do not form a tree. */
+  static load(rows: RowSource): Tree {
+    const tree = new Tree();
+    const directories = new Map([["0 0", tree.root]]);
+    for (const { name, parentCreatedIndex, ...fields } of readNodes(rows)) {
+      const parent = directories.get(`${parentCreatedIndex} ${fields.depth - 1}`);
+      if (parent === undefined || parent.children?.has(name) === true) {
+        throw new MalformedError(`v2 node ${fields.createdIndex} does not fit into the tree`, 0);
+      }
+      const entry = tree.add(parent, name, fields);
+      if (fields.value === undefined)
+        directories.set(`${fields.createdIndex} ${fields.depth}`, entry);
+    }
+    return tree;
+  }
+
+  get nextToExpire(): Entry | undefined {
+    return this.#expiry.peek();
+  }
+
+  add(parent: Entry, name: Key, fields: Omit<V2Node, "key" | "depth">): Entry {
+    const { value, createdIndex, modifiedIndex, expiresAtMs } = fields;
+    const key = childKey(parent, name);
+    const depth = parent.node.depth + 1;
+    const node = { key, value, createdIndex, modifiedIndex, expiresAtMs, depth };
+    const children = value === undefined ? new Map<Key, Entry>() : undefined;
+    const entry = { node, name, parent, children, heapPosition: -1 };
+    parent.children?.set(name, entry);
+    this.#track(entry);
+    return entry;
+  }
+
+  update(entry: Entry, node: V2Node): void {
+    this.#untrack(entry);
+    entry.node = node;
+    this.#track(entry);
+  }
+
+  /** Returns the entry and its descendants, in an order that is the same on every member. */
+  remove(entry: Entry): Entry[] {
+    const removed = walk(entry, { depth: Number.POSITIVE_INFINITY, sorted: true, hidden: true });
+    for (const one of removed) this.#untrack(one);
+    entry.parent?.children?.delete(entry.name);
+    return removed;
+  }
+
+  #track(entry: Entry): void {
+    this.sizeBytes += sizeOf(entry.node);
+    if (entry.node.expiresAtMs !== 0) this.#expiry.push(entry);
+  }
+
+  #untrack(entry: Entry): void {
+    this.sizeBytes -= sizeOf(entry.node);
+    if (entry.heapPosition >= 0) this.#expiry.remove(entry);
+  }
+}
+
+function sizeOf({ key, value }: V2Node): number {
+  return NODE_OVERHEAD_BYTES + key.length + (value?.length ?? 0);
+}
+
+export function childKey({ node }: Entry, name: Key): Key {
+  return node.depth === 0 ? `/${name}` : `${node.key}/${name}`;
+}
+
+/** `top` and up to `depth` levels below it, depth first. */
+export function walk(
+  top: Entry,
+  options: { depth: number; sorted: boolean; hidden: boolean },
+): Entry[] {
+  const found: Entry[] = [];
+  const stack = [top];
+  for (let entry = stack.pop(); entry !== undefined; entry = stack.pop()) {
+    found.push(entry);
+    if (entry.children === undefined || entry.node.depth - top.node.depth >= options.depth)
+      continue;
+    const children = [...entry.children.values()];
+    if (options.sorted) children.sort((a, b) => (a.name < b.name ? -1 : 1));
+    for (const child of children.reverse()) {
+      if (options.hidden || !child.name.startsWith("_")) stack.push(child);
+    }
+  }
+  return found;
+}

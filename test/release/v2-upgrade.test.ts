@@ -1,0 +1,67 @@
+/** Holdfast 0.1.0 skips v2 entries, so none may be written while it runs a member. */
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { ClusterMember } from "../harness/cluster.ts";
+import { fetchJson, v2 } from "../harness/http-api.ts";
+import { LoopbackNetwork, type Place } from "../harness/network.ts";
+import { poll, ROOT, temporaryDirectory } from "../harness/process.ts";
+
+const RELEASE = "6ad8924";
+const hasRelease = spawnSync("git", ["cat-file", "-e", RELEASE], { cwd: ROOT }).status === 0;
+const skip = hasRelease ? false : `commit ${RELEASE} is not in this checkout`;
+
+test("v2: writes are refused while a member runs the release, before and after its upgrade", {
+  skip,
+}, async (t) => {
+  const release = temporaryDirectory("release");
+  const archive = join(release, "source.tar");
+  execFileSync("git", ["archive", "-o", archive, RELEASE, "src", "package.json"], { cwd: ROOT });
+  execFileSync("tar", ["-xf", archive, "-C", release]);
+  symlinkSync(join(ROOT, "node_modules"), join(release, "node_modules"));
+
+  const network = new LoopbackNetwork();
+  const places = { a: await network.place(), b: await network.place() };
+  const peerUrl = ({ peerHost, peerPort }: Place) => `http://${peerHost}:${peerPort}`;
+  const data = temporaryDirectory("v2-upgrade");
+  const memberOf = (name: "a" | "b", root?: string): ClusterMember => {
+    const member = new ClusterMember("holdfast", name, places[name], {
+      directory: join(data, name),
+      initialCluster: `a=${peerUrl(places.a)},b=${peerUrl(places.b)}`,
+      state: "new",
+      flags: root === undefined ? ["--enable-v2"] : [],
+      env: {},
+      root,
+    });
+    t.after(() => member.dispose());
+    return member;
+  };
+  const [current, old, upgraded] = [memberOf("a"), memberOf("b", release), memberOf("b")];
+  const write = () => v2(current.clientUrl, "PUT", "/k", { value: "v" });
+  const assertRefusedAndEqual = async (): Promise<void> => {
+    assert.match((await write()).body.cause, /cannot apply v2 writes; upgrade or remove it/);
+    await poll("equal digests", async () => {
+      const pages = await Promise.all(
+        [current, old].map(({ clientUrl }) => fetchJson(`${clientUrl}/care`)),
+      );
+      const [ours, theirs] = pages.map(({ body }) => body.digest?.value);
+      return ours !== undefined && ours === theirs;
+    });
+  };
+
+  await Promise.all([current.start(), old.start()]);
+  await assertRefusedAndEqual();
+  await old.stop();
+  await upgraded.start();
+  await poll("a write", async () => (await write()).status < 300);
+  const read = () => v2(upgraded.clientUrl, "GET", "/k", { quorum: "true" });
+  assert.equal((await read()).body.node.value, "v");
+  await upgraded.stop();
+  await old.start();
+  await assertRefusedAndEqual();
+  await old.stop();
+  await upgraded.start();
+  assert.equal((await read()).body.node.value, "v");
+});

@@ -1,0 +1,101 @@
+/** The v2 API of one member, with time, crashes and the other members' features under control. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { HttpChannel, HttpResponse, Logger } from "../../src/io/index.ts";
+import { openV2Api, type V2Api } from "../../src/v2http/index.ts";
+import { Service } from "./harness.ts";
+
+const QUIET: Logger = {
+  debug() {},
+  info() {},
+  warn() {},
+  error() {},
+  isEnabled: () => false,
+  child: () => QUIET,
+};
+
+function apiOf({ member, time }: Service, isServed = true): V2Api {
+  const peers = { supportsV2: () => undefined, traffic: () => [], trustsCertificates: false };
+  return openV2Api({ member, ...peers, clock: time, timers: time, logger: QUIET }, isServed);
+}
+
+function ask(
+  service: Service,
+  api: V2Api,
+  method: string,
+  keyAndQuery: string,
+): Promise<HttpResponse> {
+  const target = `/v2/keys${keyAndQuery}`;
+  const { pathname: path, searchParams: query } = new URL(target, "http://localhost");
+  const peer = { address: "127.0.0.1:1", isTls: false };
+  const request = { method, target, path, query, peer, headers: {}, body: Buffer.alloc(0) };
+  const response = api.handle({ ...request, isWebSocket: false, onGone: () => undefined });
+  return service.until(response as Promise<HttpResponse>);
+}
+
+function attach(response: HttpResponse, hasRoom: boolean) {
+  const client = { chunks: [] as string[], hasRoom, isEnded: false };
+  const channel: HttpChannel = {
+    onDrain: undefined,
+    onClose: undefined,
+    onMessage: undefined,
+    write: (text) => client.chunks.push(text) > 0 && client.hasRoom,
+    pause() {},
+    resume() {},
+    end: () => void (client.isEnded = true),
+    abort() {},
+  };
+  response.stream?.(channel);
+  return { client, channel };
+}
+
+const bodyOf = (response: HttpResponse) => JSON.parse(response.body.toString());
+
+test("v2: keys survive a crash, and expire on a member without --enable-v2 too", async () => {
+  const service = await Service.open();
+  const before = apiOf(service);
+  await ask(service, before, "PUT", "/kept?value=1");
+  await ask(service, before, "PUT", "/brief?value=2&ttl=5");
+  await service.crash();
+  apiOf(service, false);
+  assert.equal(service.member.v2.kindOf("/brief"), "file");
+  await service.pass(6_000);
+  assert.equal(service.member.v2.kindOf("/brief"), undefined);
+  const after = apiOf(service);
+  assert.equal(bodyOf(await ask(service, after, "GET", "/kept")).node.value, "1");
+  // The history starts again, so a client that is behind is told to read the keys again.
+  const old = bodyOf(await ask(service, after, "GET", "/kept?wait=true&waitIndex=1"));
+  assert.deepEqual([old.errorCode, old.index], [401, 3]);
+});
+
+test("v2: a slow stream ends without a gap, and a large listing is sent in pieces", async () => {
+  const service = await Service.open();
+  const api = apiOf(service);
+  const slow = attach(
+    await ask(service, api, "GET", "/?wait=true&stream=true&recursive=true"),
+    false,
+  );
+  const writes = Array.from(
+    { length: 1_010 },
+    (_, count) => `/d/${count}?value=${"x".repeat(1_000)}`,
+  );
+  for (const write of writes) await ask(service, api, "PUT", write);
+  slow.client.hasRoom = true;
+  slow.channel.onDrain?.();
+  const indexes = slow.client.chunks.map((line) => JSON.parse(line).node.modifiedIndex);
+  assert.deepEqual(
+    indexes,
+    Array.from({ length: 1_002 }, (_, count) => count + 1),
+  );
+  assert.equal(slow.client.isEnded, true);
+  assert.equal(
+    bodyOf(await ask(service, api, "GET", "/d/0?wait=true&waitIndex=10")).errorCode,
+    401,
+  );
+
+  const { client } = attach(await ask(service, api, "GET", "/?recursive=true"), true);
+  await ask(service, api, "DELETE", "/d?recursive=true");
+  await service.untilTrue(() => client.isEnded);
+  assert.ok(client.chunks.length > 3);
+  assert.equal(JSON.parse(client.chunks.join("")).node.nodes[0].nodes.length, 1_010);
+});
