@@ -146,7 +146,7 @@ async function start(
   const member = await openMember({ ...options, auth });
   if (network.peers !== undefined) peerPorts.open(network.peers.handle);
   const backups = startBackups(config, logger, member);
-  const { rpc, grpc, v2 } = serve(config, logger, member, ports, { peers: network.peers, backups });
+  const { drain, grpc } = serve(config, logger, member, ports, { peers: network.peers, backups });
   member.onBatchApplied(() => grpc.flush());
   const version = announceVersion(member, systemTimers, logger);
   return {
@@ -165,8 +165,7 @@ async function start(
       // While clients are still served, so that their writes go on through the next leader.
       await member.stepAside();
       await ports.stopAccepting();
-      rpc.drain();
-      v2.close();
+      drain();
       await drained(grpc);
       grpc.close();
       await ports.close();
@@ -205,7 +204,7 @@ function serve(
   member: RaftMember,
   { door, metricsDoor, gate, tls }: ClientPorts,
   { peers, backups }: { peers: Peers | undefined; backups: BackupService | undefined },
-): { rpc: Rpc; grpc: GrpcServer; v2: V2Api } {
+): { grpc: GrpcServer; drain: () => void } {
   const { minorVersion, flags } = config;
   const serverVersion = serverVersionOf(minorVersion);
   const rpc = openRpc({
@@ -244,7 +243,12 @@ function serve(
   door.answer(clientHttpHandler(config, { ...routes, monitoring: monitoring.handler }));
   metricsDoor.answer(monitoring.metricsHandler);
   metricsDoor.open((connection) => connection.destroy());
-  return { rpc, grpc, v2 };
+  // Ends the calls that only their clients would end.
+  const drain = (): void => {
+    rpc.drain();
+    v2.close();
+  };
+  return { grpc, drain };
 }
 
 function startV2Api(
