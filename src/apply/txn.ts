@@ -178,10 +178,10 @@ export function checkRange(
 
 function checkPut(store: Store, leases: LeaseTable, put: PutRequest): EtcdError | undefined {
   if (put.key === "") return errors.EmptyKey;
+  if (put.lease !== 0n && !leases.has(put.lease)) return errors.LeaseNotFound;
   if (put.ignoreValue || put.ignoreLease) {
     if (store.count(pointQuery(put.key)) === 0) return errors.KeyNotFound;
   }
-  if (put.lease !== 0n && !leases.has(put.lease)) return errors.LeaseNotFound;
   return undefined;
 }
 

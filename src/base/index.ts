@@ -1,3 +1,4 @@
+
 export { afterCallback } from "./after-callback.ts";
 export { alignedBuffer } from "./aligned-buffer.ts";
 export { ByteReader } from "./byte-reader.ts";
@@ -23,3 +24,4 @@ export { xxh32 } from "./xxh32.ts";
 export { TransferChecksum } from "./transfer-checksum.ts";
 export { errorText, toError } from "./error-text.ts";
 export { quorumSize } from "./quorum-size.ts";
+export { LogBudget } from "./log-budget.ts";

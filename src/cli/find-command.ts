@@ -17,7 +17,18 @@ export function findCommand<Context>(
   program: Program<Context>,
   words: readonly string[],
 ): Found<Context> | undefined {
-  const positions = argumentPositions(program, words);
+  // A command's own flag may come before its name. As in cobra, it may then take a value.
+  return (
+    commandAt(program, words, argumentPositions(program, words)) ??
+    commandAt(program, words, argumentPositions(program, words, true))
+  );
+}
+
+function commandAt<Context>(
+  program: Program<Context>,
+  words: readonly string[],
+  positions: readonly number[],
+): Found<Context> | undefined {
   let candidates = program.commands
     .filter(({ name }) => name !== "")
     .map((entry) => ({ entry, names: namesOf(entry) }));
@@ -56,7 +67,11 @@ function byPrefix<Context>(
   return meant.size === 1 ? matching : [];
 }
 
-function argumentPositions(program: Program<never>, words: readonly string[]): number[] {
+function argumentPositions(
+  program: Program<never>,
+  words: readonly string[],
+  unknownFlagsTakeValues = false,
+): number[] {
   const leading = [...(program.globalFlags ?? []), ...(program.leadingFlags ?? [])];
   const positions: number[] = [];
   for (let at = 0; at < words.length; at += 1) {
@@ -69,7 +84,8 @@ function argumentPositions(program: Program<never>, words: readonly string[]): n
     const spec = leading.find(({ name, short }) =>
       [`--${name}`, `-${program.syntax === "go" ? name : (short ?? "")}`].includes(word),
     );
-    if (spec !== undefined && spec.kind !== "bool") at += 1;
+    const isUnknown = spec === undefined && /^(--(?!help$)[^=]+|-[^h])$/.test(word);
+    if (isUnknown ? unknownFlagsTakeValues : spec !== undefined && spec.kind !== "bool") at += 1;
   }
   return positions;
 }

@@ -235,11 +235,11 @@ export class ClientCall {
   #receive(message: Buffer): void {
     if (this.#onDone !== undefined) {
       if (this.#response === undefined) this.#response = message;
-      else this.#abort(Code.INTERNAL, "more than one message in answer to a unary call");
+      else this.#abort(Code.INTERNAL, "received more than one response to a unary call");
     } else if (this.#isPaused) {
       const kept = compact(message);
       if (!this.#host.budget.take(kept.length)) {
-        this.#abort(Code.RESOURCE_EXHAUSTED, "too many messages wait on this connection");
+        this.#abort(Code.RESOURCE_EXHAUSTED, "too many unprocessed messages on this connection");
         return;
       }
       this.#inboxBytes += kept.length;
@@ -298,7 +298,7 @@ export class ClientCall {
   #endUnary(onDone: UnaryDone, code: Code, message: string): void {
     if (code !== Code.OK) onDone(code, message, undefined, this);
     else if (this.#response !== undefined) onDone(code, message, this.#response, this);
-    else onDone(Code.INTERNAL, "a unary call was answered without a message", undefined, this);
+    else onDone(Code.INTERNAL, "received no response message for a unary call", undefined, this);
   }
 }
 

@@ -210,7 +210,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
       return;
     }
     const refuse = (): void => {
-      if (isFull) call.refuse(Code.RESOURCE_EXHAUSTED, "too many calls wait for a stream");
+      if (isFull) call.refuse(Code.RESOURCE_EXHAUSTED, "too many calls are waiting for a stream");
       else call.refuse(Code.UNAVAILABLE, this.closeReason);
     };
     // The events of a stream are not set yet: it is told at the end of the turn.
@@ -262,7 +262,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
 
   onGoaway(code: number, _lastStreamId: number, debugText: string): void {
     const detail = debugText === "" ? `code ${code}` : debugText;
-    this.closeReason = `the connection takes no more calls: ${detail}`;
+    this.closeReason = `the connection accepts no new calls: ${detail}`;
     this.#refuseWaiting();
     this.#options.onGoaway?.(code, debugText);
   }

@@ -12,7 +12,7 @@ function allowed(everyMs: number, streamCount: number, hasSent: boolean, permit 
 }
 
 test("keepalive: PINGs closer than MinTime → the third strike is too many (FR-05)", () => {
-  assert.equal(allowed(4_999, 1, false), 3);
+  assert.equal(allowed(4_499, 1, false), 3);
   assert.equal(allowed(5_000, 1, false), 10);
 });
 
@@ -45,4 +45,12 @@ test("keepalive: etcd's defaults (FR-05, FR-06)", () => {
     minTimeMs: 5_000,
     permitWithoutStream: false,
   });
+});
+
+test("keepalive: pings at the minimum interval, with jitter and stalls → always allowed (FR-05)", () => {
+  const keepalive = new Keepalive({ ...KEEPALIVE_DEFAULT, permitWithoutStream: true });
+  for (let ping = 0; ping < 1000; ping += 1) {
+    const delayMs = ping % 7 === 0 ? 4000 : (ping * 37) % 50;
+    assert.ok(keepalive.allowsPing(ping * 5000 + delayMs, ping % 2, false), `ping ${ping}`);
+  }
 });

@@ -24,6 +24,8 @@ export const KEEPALIVE_DEFAULT: KeepaliveOptions = {
 
 /** What grpc-go lets pass before it takes PINGs for abuse. */
 const PING_STRIKES_MAX = 2;
+/** A client that pings at exactly the minimum interval arrives slightly early half the time. */
+const PING_TOLERANCE = 0.9;
 /** A client without streams may ask this seldom in any case. */
 const IDLE_PING_MS = 2 * 60 * 60 * 1000;
 
@@ -50,7 +52,9 @@ export class Keepalive {
       return true;
     }
     const isIdle = streamCount === 0 && !this.#options.permitWithoutStream;
-    if (sinceMs < (isIdle ? IDLE_PING_MS : this.#options.minTimeMs)) this.#strikes += 1;
+    const isEarly = sinceMs < (isIdle ? IDLE_PING_MS : this.#options.minTimeMs * PING_TOLERANCE);
+    // Only consecutive early pings count: a stall makes one ping late and the next look early.
+    this.#strikes = isEarly ? this.#strikes + 1 : 0;
     return this.#strikes <= PING_STRIKES_MAX;
   }
 

@@ -6,6 +6,7 @@
  * that grows with what has really come, so that announcing a large message costs the announcer its
  * bytes.
  */
+import { errorText } from "../base/index.ts";
 import { Code } from "../errors/index.ts";
 import {
   BUDGET_LOW_SHARE,
@@ -51,15 +52,20 @@ export interface MessageFault {
   readonly message: string;
 }
 
+/** Returns undefined if the result would exceed `bytesMax`. Throws if the data is not gzip. */
+export type Gunzip = (compressed: Buffer, bytesMax: number) => Buffer | undefined;
+
 export class MessageReader {
   /** Set when the stream cannot go on; `read` gives nothing any more. */
   fault: MessageFault | undefined = undefined;
   readonly #messageBytesMax: number;
   readonly #budget: BufferBudget;
   readonly #encoding: string;
+  readonly #gunzip: Gunzip | undefined;
   #chunk: Buffer | undefined = undefined;
   #lo = 0;
   #hi = 0;
+  #isCompressed = false;
   #prefix = 0;
   #prefixLength = 0;
   /** Length of the message under way; -1 between messages. */
@@ -67,8 +73,9 @@ export class MessageReader {
   #assembly: Buffer | undefined = undefined;
   #assembled = 0;
 
-  /** `encoding` is what the peer's grpc-encoding header said, for the text of a refusal. */
-  constructor(messageBytesMax: number, budget: BufferBudget, encoding: string) {
+  /** `encoding` is what the peer's grpc-encoding header said. */
+  constructor(messageBytesMax: number, budget: BufferBudget, encoding: string, gunzip?: Gunzip) {
+    this.#gunzip = encoding === "gzip" ? gunzip : undefined;
     this.#messageBytesMax = messageBytesMax;
     this.#budget = budget;
     this.#encoding = encoding;
@@ -83,6 +90,25 @@ export class MessageReader {
 
   /** The next whole message; undefined when there is none yet or `fault` is set. */
   read(): Buffer | undefined {
+    const message = this.#readFramed();
+    return message !== undefined && this.#isCompressed ? this.#inflate(message) : message;
+  }
+
+  #inflate(compressed: Buffer): Buffer | undefined {
+    const max = this.#messageBytesMax;
+    try {
+      const message = this.#gunzip?.(compressed, max);
+      if (message !== undefined) return message;
+      const text = `grpc: received message after decompression larger than max ${max}`;
+      this.fault = { code: Code.RESOURCE_EXHAUSTED, message: text };
+    } catch (error) {
+      const text = `grpc: failed to decompress the received message: ${errorText(error)}`;
+      this.fault = { code: Code.INTERNAL, message: text };
+    }
+    return undefined;
+  }
+
+  #readFramed(): Buffer | undefined {
     if (this.fault !== undefined || this.#chunk === undefined) return undefined;
     if (this.#length < 0 && !this.#readPrefix(this.#chunk)) return undefined;
     const available = this.#hi - this.#lo;
@@ -134,7 +160,8 @@ export class MessageReader {
   }
 
   #checkFlag(flag: number): void {
-    if (flag === 0) return;
+    this.#isCompressed = flag === 1;
+    if (flag === 0 || (flag === 1 && this.#gunzip !== undefined)) return;
     if (flag !== 1) {
       const text = `grpc: received unexpected payload format ${flag}`;
       this.fault = { code: Code.INTERNAL, message: text };

@@ -18,6 +18,7 @@ export interface MethodEntry {
 export interface Registry {
   readonly entries: ReadonlyMap<string, MethodEntry>;
   readonly services: ReadonlySet<string>;
+  readonly acceptsGzip: boolean;
 }
 
 export class RequestHead {
@@ -61,6 +62,7 @@ export class RequestHead {
       return { code: Code.INTERNAL, message };
     }
     if (entry === undefined) return unknownMethod(this.path, registry);
+    if (this.encoding === "gzip" && registry.acceptsGzip) return undefined;
     if (this.encoding !== "" && this.encoding !== "identity") return noDecompressor(this.encoding);
     return undefined;
   }

@@ -16,9 +16,10 @@ import type { PeerInfo } from "../io/index.ts";
 import type { Exchange } from "./exchange.ts";
 import { type GrpcLimits, KEPT_MESSAGE_BYTES, MESSAGE_PREFIX_BYTES } from "./limits.ts";
 import type { HeldStreams } from "./held-streams.ts";
-import { type BufferBudget, compact, MessageReader } from "./message-reader.ts";
+import { type BufferBudget, compact, type Gunzip, MessageReader } from "./message-reader.ts";
 import type { RequestHead } from "./request-head.ts";
 import { decodeBinary } from "./metadata.ts";
+import type { CallEnded } from "./server-options.ts";
 import { encodeStatusMessage } from "./status.ts";
 import type { MethodEntry } from "./request-head.ts";
 import type { ServerStream } from "./types.ts";
@@ -34,6 +35,8 @@ export interface CallHost {
   readonly responseHeaders: PreparedHeaders;
   /** `grpc-status 0`. */
   readonly okTrailers: PreparedHeaders;
+  readonly gunzip: Gunzip | undefined;
+  readonly onCallEnded: CallEnded | undefined;
 }
 
 const RESPONSE_FIELDS = [":status", "200", "content-type", "application/grpc"];
@@ -55,6 +58,7 @@ export class Call implements Exchange, ServerStream {
   readonly #block: HeaderBlock;
   readonly #entry: MethodEntry;
   readonly #encoding: string;
+  readonly #startMs: number;
   #reader: MessageReader | undefined = undefined;
   /** The request of a unary call, until the client has half-closed. */
   #request: Buffer | undefined = undefined;
@@ -85,6 +89,7 @@ export class Call implements Exchange, ServerStream {
     this.#block = block;
     this.#entry = entry;
     this.#encoding = head.encoding;
+    this.#startMs = host.http2.nowMs;
     this.path = head.path;
     this.deadlineMs = host.http2.nowMs + head.timeoutMs;
     entry.stats.started += 1;
@@ -243,6 +248,7 @@ export class Call implements Exchange, ServerStream {
   #done(code: Code): void {
     this.isOver = true;
     this.#entry.stats.handled[code] = (this.#entry.stats.handled[code] as number) + 1;
+    this.#host.onCallEnded?.(this, this.#entry.stats, code, this.#startMs);
     if (this.#reader !== undefined) {
       this.#reader.close();
       this.#host.heldStreams.done(this.#stream);
@@ -298,8 +304,13 @@ export class Call implements Exchange, ServerStream {
   }
 
   #read(chunk: Buffer, lo: number, hi: number): void {
-    const { limits, budget } = this.#host;
-    this.#reader ??= new MessageReader(limits.receiveMessageBytesMax, budget, this.#encoding);
+    const { limits, budget, gunzip } = this.#host;
+    this.#reader ??= new MessageReader(
+      limits.receiveMessageBytesMax,
+      budget,
+      this.#encoding,
+      gunzip,
+    );
     const reader = this.#reader;
     reader.feed(chunk, lo, hi);
     for (let message = reader.read(); message !== undefined; message = reader.read()) {
@@ -344,7 +355,7 @@ export class Call implements Exchange, ServerStream {
   /** False: the connection keeps too much already, and the call has failed with that. */
   #takeRoom(bytes: number): boolean {
     if (!this.#host.budget.take(bytes)) {
-      this.fail(Code.RESOURCE_EXHAUSTED, "grpc: too many messages wait on this connection");
+      this.fail(Code.RESOURCE_EXHAUSTED, "grpc: too many unprocessed messages on this connection");
       return false;
     }
     this.#keptBytes += bytes;

@@ -14,10 +14,10 @@ import { HttpExchange } from "./http-exchange.ts";
 import { HeldStreams } from "./held-streams.ts";
 import { Keepalive } from "./keepalive.ts";
 import type { GrpcLimits } from "./limits.ts";
-import { BufferBudget } from "./message-reader.ts";
+import { BufferBudget, type Gunzip } from "./message-reader.ts";
 import { type Registry, RequestHead } from "./request-head.ts";
 import { Call, type CallHost, newResponseHeaders } from "./server-call.ts";
-import type { GrpcServerOptions, ServerShared } from "./server.ts";
+import type { CallEnded, GrpcServerOptions, ServerShared } from "./server-options.ts";
 import { encodeStatusMessage } from "./status.ts";
 
 export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
@@ -28,6 +28,8 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
   readonly heldStreams: HeldStreams;
   readonly responseHeaders = newResponseHeaders();
   readonly okTrailers = new PreparedHeaders(["grpc-status", "0"]);
+  readonly gunzip: Gunzip | undefined;
+  readonly onCallEnded: CallEnded | undefined;
   readonly #registry: Registry;
   readonly #onHttpRequest: HttpHandler | undefined;
   readonly #logger: Logger;
@@ -46,6 +48,8 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
     this.peer = connection.peer;
     this.limits = shared.limits;
     this.budget = new BufferBudget(shared.limits.bufferedBytesMax);
+    this.gunzip = options.gunzip;
+    this.onCallEnded = options.onCallEnded;
     this.#registry = shared.registry;
     this.#onHttpRequest = options.onHttpRequest;
     this.#logger = options.logger;
@@ -174,7 +178,9 @@ export class GrpcServerConnection implements Http2Events<Exchange>, CallHost {
         http2.sendPing(0);
         break;
       case "dead":
-        this.#logger.info("closed a silent connection", { "remote-addr": this.peer.address });
+        this.#logger.info("closed a connection after a keepalive timeout", {
+          "remote-addr": this.peer.address,
+        });
         this.#driver.destroy();
         break;
       case "nothing":

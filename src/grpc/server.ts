@@ -1,34 +1,12 @@
 /** A gRPC server: its methods, and the connections that were given to it. */
-import type { Clock, Connection, HttpHandler, Logger, Timer, Timers } from "../io/index.ts";
+import type { Connection, Timer } from "../io/index.ts";
 import { FlushQueue } from "./flush-queue.ts";
-import { KEEPALIVE_DEFAULT, type KeepaliveOptions } from "./keepalive.ts";
-import { GRPC_LIMITS_DEFAULT, type GrpcLimits, TICK_MS } from "./limits.ts";
+import { KEEPALIVE_DEFAULT } from "./keepalive.ts";
+import { GRPC_LIMITS_DEFAULT, TICK_MS } from "./limits.ts";
 import { MethodStats, ServerStats } from "./method-stats.ts";
-import type { MethodEntry, Registry } from "./request-head.ts";
+import type { MethodEntry } from "./request-head.ts";
 import { GrpcServerConnection } from "./server-connection.ts";
-import type { MethodTable } from "./types.ts";
-
-export interface GrpcServerOptions {
-  readonly methods: MethodTable;
-  readonly clock: Clock;
-  readonly timers: Timers;
-  readonly logger: Logger;
-  /** Requests that are not gRPC (FR-11). Without it they get status 415. */
-  readonly onHttpRequest?: HttpHandler;
-  readonly limits?: Partial<GrpcLimits>;
-  readonly keepalive?: Partial<KeepaliveOptions>;
-  /** Shared with others who write once a turn; made when missing. */
-  readonly flushQueue?: FlushQueue;
-}
-
-/** What all connections of a server have in common. */
-export interface ServerShared {
-  readonly registry: Registry;
-  readonly limits: GrpcLimits;
-  readonly keepalive: KeepaliveOptions;
-  readonly flushQueue: FlushQueue;
-  readonly stats: ServerStats;
-}
+import type { GrpcServerOptions, ServerShared } from "./server-options.ts";
 
 export class GrpcServer {
   readonly stats: ServerStats;
@@ -53,7 +31,7 @@ export class GrpcServer {
     this.stats = new ServerStats(stats);
     this.#options = options;
     this.#shared = {
-      registry: { entries, services },
+      registry: { entries, services, acceptsGzip: options.gunzip !== undefined },
       limits: { ...GRPC_LIMITS_DEFAULT, ...options.limits },
       keepalive: { ...KEEPALIVE_DEFAULT, ...options.keepalive },
       flushQueue: options.flushQueue ?? new FlushQueue(),

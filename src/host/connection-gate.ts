@@ -87,11 +87,14 @@ export class ConnectionGate {
   /** At once the first time, then what has come together in each second. */
   #tell(address: string | undefined): void {
     if (this.#isQuiet || this.refused === this.#refusedLogged) return;
-    this.#logger?.warn("refused connections: too many are open (see the limit of open files)", {
-      count: this.refused - this.#refusedLogged,
-      "connections-max": this.connectionsMax,
-      "remote-addr": address,
-    });
+    this.#logger?.warn(
+      "rejected connections: too many are open; raise the open file limit (ulimit -n)",
+      {
+        count: this.refused - this.#refusedLogged,
+        "connections-max": this.connectionsMax,
+        "remote-addr": address,
+      },
+    );
     this.#refusedLogged = this.refused;
     this.#isQuiet = true;
     const end = (): void => {

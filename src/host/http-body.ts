@@ -46,7 +46,9 @@ export class IncomingBody implements HttpBody {
     message.on("close", () => {
       if (isOver) return;
       stop();
-      events.onError(failure ?? failed("the connection broke off", "ECONNRESET"));
+      events.onError(
+        failure ?? failed("the connection was closed before the end of the body", "ECONNRESET"),
+      );
     });
     if (message.destroyed) message.emit("close");
   }

@@ -113,7 +113,8 @@ class PeerAgent extends Agent {
     }
     await tls?.refresh();
     const socket = connectTls({
-      ...(tls && { secureContext: tls.clientContext }),
+      // Without verification there is no need to load the system's trust store.
+      ...(tls && { secureContext: isUnverified === true ? tls.serverContext : tls.clientContext }),
       ...where,
       ...serverNameOf(address),
       rejectUnauthorized: isUnverified !== true,
@@ -189,7 +190,7 @@ function exchange(agent: PeerAgent, request: HttpClientRequest): Promise<HttpCli
     let hasAnswer = false;
     const expectAnswer = (): void => {
       limit ??= setTimeout(
-        () => outgoing.destroy(failed(`no answer within ${answerTimeoutMs} ms`, "ETIMEDOUT")),
+        () => outgoing.destroy(failed(`no response within ${answerTimeoutMs} ms`, "ETIMEDOUT")),
         answerTimeoutMs,
       );
     };

@@ -9,14 +9,15 @@ import { openSync, write } from "node:fs";
  */
 export class LineWriter {
   droppedLines = 0;
-  readonly #descriptor: number;
+  readonly #descriptorFor: (bytes: number) => number;
   readonly #backlogBytesMax: number;
   #waiting = "";
   #isWriting = false;
   #idleWaiters: (() => void)[] = [];
 
-  constructor(descriptor: number, backlogBytesMax: number) {
-    this.#descriptor = descriptor;
+  /** `descriptor` may be a function, which is asked before each batch of whole lines. */
+  constructor(descriptor: number | ((bytes: number) => number), backlogBytesMax: number) {
+    this.#descriptorFor = typeof descriptor === "number" ? () => descriptor : descriptor;
     this.#backlogBytesMax = backlogBytesMax;
   }
 
@@ -60,14 +61,14 @@ export class LineWriter {
     }
     const batch = Buffer.from(this.#waiting);
     this.#waiting = "";
-    this.#send(batch, 0);
+    this.#send(this.#descriptorFor(batch.length), batch, 0);
   }
 
-  #send(batch: Buffer, from: number): void {
-    write(this.#descriptor, batch, from, batch.length - from, null, (error, written) => {
-      if (error?.code === "EAGAIN") setTimeout(() => this.#send(batch, from), 10);
+  #send(descriptor: number, batch: Buffer, from: number): void {
+    write(descriptor, batch, from, batch.length - from, null, (error, written) => {
+      if (error?.code === "EAGAIN") setTimeout(() => this.#send(descriptor, batch, from), 10);
       else if (error || written === 0 || from + written === batch.length) this.#next();
-      else this.#send(batch, from + written);
+      else this.#send(descriptor, batch, from + written);
     });
   }
 }

@@ -8,6 +8,7 @@ import { createRequire } from "node:module";
 import type { pino } from "pino";
 import type { LogFields, Logger, LogLevel } from "../io/index.ts";
 import { LineWriter } from "./line-writer.ts";
+import { type LogRotation, RotatingFile } from "./rotating-file.ts";
 
 /** Bytes that may wait for one output. Beyond: lines are dropped. */
 const LOG_BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
@@ -19,6 +20,8 @@ export interface LogOptions {
   readonly format: "json" | "console";
   /** "stderr", "stdout", "default" (stderr), "systemd/journal" (stderr), or paths of files. */
   readonly outputs: readonly string[];
+  /** Applies to the files among `outputs`. */
+  readonly rotation?: LogRotation | undefined;
 }
 
 export interface HostLogger extends Logger {
@@ -26,8 +29,6 @@ export interface HostLogger extends Logger {
   flush(): Promise<void>;
   /** Whether lines come out on stderr. */
   readonly isOnStderr: boolean;
-  /** Whether they come out nowhere else. */
-  readonly isOnStderrAlone: boolean;
 }
 
 const FLUSH_LIMIT_MS = 500;
@@ -51,10 +52,16 @@ function isStderr(name: string): boolean {
   return name === "default" || name === "stderr" || name === "systemd/journal";
 }
 
-function openOutput(name: string): LineWriter {
+function openOutput(
+  name: string,
+  rotation: LogRotation | undefined,
+  onRotationError: (error: Error) => void,
+): LineWriter {
   if (name === "stdout") return new LineWriter(1, LOG_BACKLOG_BYTES_MAX);
   if (isStderr(name)) return new LineWriter(2, LOG_BACKLOG_BYTES_MAX);
-  return LineWriter.open(name, LOG_BACKLOG_BYTES_MAX);
+  if (rotation === undefined) return LineWriter.open(name, LOG_BACKLOG_BYTES_MAX);
+  const file = new RotatingFile(name, rotation, onRotationError);
+  return new LineWriter((bytes) => file.descriptorFor(bytes), LOG_BACKLOG_BYTES_MAX);
 }
 
 /** `time<TAB>level<TAB>caller<TAB>message<TAB>{fields}`, for people. */
@@ -67,7 +74,6 @@ function consoleLine(json: string): string {
 interface Outputs {
   flush(): Promise<void>;
   readonly isOnStderr: boolean;
-  readonly isOnStderrAlone: boolean;
 }
 
 /**
@@ -91,10 +97,6 @@ class PinoLogger implements HostLogger {
 
   get isOnStderr(): boolean {
     return this.#outputs.isOnStderr;
-  }
-
-  get isOnStderrAlone(): boolean {
-    return this.#outputs.isOnStderrAlone;
   }
 
   debug(message: string, fields?: LogFields): void {
@@ -128,7 +130,11 @@ class PinoLogger implements HostLogger {
 
 /** Opens the outputs. Throws when a file cannot be opened. */
 export function openLog(options: LogOptions): HostLogger {
-  const outputs = [...new Set(options.outputs)].map(openOutput);
+  const outputs = [...new Set(options.outputs)].map((name) =>
+    openOutput(name, options.rotation, (error) =>
+      logger.error("log rotation failed", { error: error.message }),
+    ),
+  );
   const format = options.format === "console" ? consoleLine : (line: string): string => line;
   const write = (line: string): void => {
     const text = format(line);
@@ -151,9 +157,9 @@ export function openLog(options: LogOptions): HostLogger {
     },
     { write },
   );
-  return new PinoLogger(root, "server", {
+  const logger: HostLogger = new PinoLogger(root, "server", {
     flush,
     isOnStderr: options.outputs.some(isStderr),
-    isOnStderrAlone: options.outputs.every(isStderr),
   });
+  return logger;
 }

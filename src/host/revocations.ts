@@ -27,7 +27,7 @@ function addSerials(serials: Set<string>, list: Buffer): void {
   if (revoked === undefined || revoked.tag !== DerTag.SEQUENCE) return;
   for (const entry of readDer(revoked.content)) {
     const serial = inside(entry, "revoked certificate")[0];
-    if (serial?.tag !== DerTag.INTEGER) throw new DerError("serial number is no INTEGER");
+    if (serial?.tag !== DerTag.INTEGER) throw new DerError("serial number is not an INTEGER");
     serials.add(serialKey(serial.content.toString("hex")));
   }
 }
@@ -42,6 +42,6 @@ function isTime(element: DerElement | undefined): boolean {
 }
 
 function inside(element: DerElement | undefined, what: string): DerElement[] {
-  if (element?.tag !== DerTag.SEQUENCE) throw new DerError(`${what} is no SEQUENCE`);
+  if (element?.tag !== DerTag.SEQUENCE) throw new DerError(`${what} is not a SEQUENCE`);
   return readDer(element.content);
 }

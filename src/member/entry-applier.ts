@@ -33,7 +33,15 @@ export interface EntryApplierOptions {
   readonly timers: Timers;
 }
 
+/** Is told how long applies take. Times are monotonic milliseconds. */
+interface ApplyTimer {
+  applied(kind: string, isSuccess: boolean, startMs: number): void;
+  /** The revisions that a compaction applied at `startMs` made obsolete are deleted. */
+  compacted(startMs: number): void;
+}
+
 export class EntryApplier implements Applier {
+  timer: ApplyTimer | undefined;
   /** Applied since the start; operations that arrived inside a snapshot are not counted. */
   readonly operations = {
     puts: 0,
@@ -75,18 +83,39 @@ export class EntryApplier implements Applier {
   }
 
   applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): Applying {
-    const { consistency, state } = this.#options;
+    const { consistency, state, clock } = this.#options;
+    const startMs = this.timer === undefined ? 0 : clock.monotonicMs();
     consistency.entry(entry.data);
     const started = state.current.machine.applyInSlices(entry.index, entry.term, request, isWaited);
-    if (started instanceof SlicedTask) return SlicedTask.start(this.#finish(request, started));
+    if (started instanceof SlicedTask)
+      return SlicedTask.start(this.#finish(request, started, startMs));
     if (request.operation.kind !== "put") this.#applied(request, started);
+    this.#timed(request, started, startMs);
     return started;
   }
 
-  *#finish(request: RaftRequest, task: SlicedTask<ApplyOutcome>): Sliced<ApplyOutcome> {
+  *#finish(
+    request: RaftRequest,
+    task: SlicedTask<ApplyOutcome>,
+    startMs: number,
+  ): Sliced<ApplyOutcome> {
     const outcome = yield* this.#options.state.current.atomically(task);
     this.#applied(request, outcome);
+    this.#timed(request, outcome, startMs);
     return outcome;
+  }
+
+  #timed({ operation }: RaftRequest, outcome: ApplyOutcome, startMs: number): void {
+    const { timer } = this;
+    if (timer === undefined) return;
+    const isSuccess = !(outcome instanceof EtcdError);
+    timer.applied(operation.kind, isSuccess, startMs);
+    if (operation.kind === "compaction" && isSuccess) void this.#timeCompaction(startMs);
+  }
+
+  async #timeCompaction(startMs: number): Promise<void> {
+    await this.#options.state.current.compactionWorker.finished();
+    this.timer?.compacted(startMs);
   }
 
   #applied({ header, operation }: RaftRequest, outcome: ApplyOutcome): void {

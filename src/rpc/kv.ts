@@ -54,7 +54,7 @@ export function kvMethods(context: RpcContext): [string, Method][] {
       "/etcdserverpb.KV/RangeStream",
       {
         kind: "server_stream",
-        handle: (call, request) => serveRangeStream(context, call, request),
+        handle: (call, request) => serveRangeStream(context, call, request, range),
       },
     ],
   ];

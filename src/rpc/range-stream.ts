@@ -17,16 +17,23 @@ import {
   sizeFramedPair,
 } from "../wire/index.ts";
 import { answering, attempt, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
+import { asUnaryRange } from "./sorted-range-stream.ts";
 import { checkRange } from "./validate.ts";
 
 /** Records in the first message; doubled and halved after it by size (RS-03). */
 const FIRST_CHUNK_RECORDS = 10;
 const SLICE_BYTES = 64 * 1024;
 
-export function serveRangeStream(context: RpcContext, call: ServerStream, bytes: Buffer): void {
+export function serveRangeStream(
+  context: RpcContext,
+  call: ServerStream,
+  bytes: Buffer,
+  serveRange: (context: RpcContext, call: ServerStream, bytes: Buffer) => void,
+): void {
   const request = decodeRangeRequest(bytes);
   const refusal = checkRange(request) ?? checkStreamable(request);
   if (refusal !== undefined) return failCall(call, refusal);
+  if (request.sortTarget !== SortTarget.KEY) return serveRange(context, asUnaryRange(call), bytes);
   // Made only when it may read: it takes the revision of that moment.
   const start = (): void => {
     context.access.requireRange(call, request);
@@ -37,9 +44,8 @@ export function serveRangeStream(context: RpcContext, call: ServerStream, bytes:
 }
 
 function checkStreamable(request: RangeRequest): EtcdError | undefined {
-  if (request.sortTarget !== SortTarget.KEY || request.sortOrder === SortOrder.DESCEND) {
-    return errors.RangeStreamSort;
-  }
+  const isByKey = request.sortTarget === SortTarget.KEY && request.sortOrder === SortOrder.ASCEND;
+  if (request.sortOrder !== SortOrder.NONE && !isByKey) return errors.RangeStreamSort;
   return hasRevisionFilter(request) ? errors.RangeStreamFilter : undefined;
 }
 

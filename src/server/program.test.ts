@@ -271,7 +271,7 @@ test("program: a failed start is one line: of the log, or plain where the log do
   if (spawnSync("script", ["--version"]).status !== 0) return;
   const terminal = new Program(t, [], { command });
   assert.equal(await terminal.exit(), 1);
-  assert.match(terminal.output, /^holdfast: data directory .*\r\n$/);
+  assert.match(terminal.output, /^\{"level":"error",.*"error":"data directory .*"\}\r\n$/);
 });
 
 test("program: port 0 → the real port is advertised", async (t) => {

@@ -91,11 +91,13 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
     setRuntimeFlags();
     notifySystemd(process.env, "READY=1");
     keepWatchdogQuiet(process.env, process.pid, systemTimers);
-    if (process.stdout.isTTY) print(STDOUT, firstSteps(config, member));
+    // Tools that parse JSON logs run the server under a pseudo-terminal too.
+    if (config.log.format === "console" && process.stdout.isTTY)
+      print(STDOUT, firstSteps(config, member));
   });
   const failure = await member.failed;
   if (!(failure instanceof MemberRemoved)) {
-    return await giveUp(logger, "the member cannot go on", failure);
+    return await giveUp(logger, "member stopped after a fatal error", failure);
   }
   // As etcd: nothing has failed, and a restart would change nothing.
   logger.warn("server error", { error: failure.message });
@@ -114,27 +116,20 @@ function end(member: RunningMember, logger: HostLogger): void {
       process.exit(0);
     })
     .catch(async (error: Error) => {
-      logger.error("closing failed", { error: error.message });
+      logger.error("failed to close the member", { error: error.message });
       await logger.flush();
       endProcess(0);
     });
 }
 
-/**
- * The last line: of the log, or for people who do not read JSON. Where both would come out at the
- * same place, one is enough.
- */
+/** Logs the error and exits. If the log does not go to stderr, one plain line goes there too. */
 async function giveUp(logger: HostLogger, what: string, error: unknown): Promise<never> {
   const reason = error instanceof Error ? error.message : String(error);
   const isExpected = error instanceof Error && EXPECTED.has(error.name);
-  const isForPeople = process.stderr.isTTY && logger.isOnStderrAlone;
-  // A stack belongs in a report of the bug, whoever reads it.
-  if (!isForPeople || !isExpected) {
-    logger.error(what, { error: reason, ...(isExpected ? {} : { stack: (error as Error).stack }) });
-    await logger.flush();
-  }
-  const isTold = !process.stderr.isTTY && logger.isOnStderr && logger.isEnabled("error");
-  if (!isTold) print(STDERR, `holdfast: ${reason.replaceAll("\n", " ")}\n`);
+  logger.error(what, { error: reason, ...(isExpected ? {} : { stack: (error as Error).stack }) });
+  await logger.flush();
+  const isShown = logger.isOnStderr && logger.isEnabled("error");
+  if (!isShown) print(STDERR, `holdfast: ${reason.replaceAll("\n", " ")}\n`);
   endProcess(1);
 }
 
@@ -212,10 +207,10 @@ export async function serve(parts: readonly string[]): Promise<void> {
     process.exit(1);
   }
   warnAll(logger, warnings);
-  process.on("uncaughtException", (error) => void giveUp(logger, "a bug ended the process", error));
+  process.on("uncaughtException", (error) => void giveUp(logger, "uncaught exception", error));
   try {
     await run(config, logger);
   } catch (error) {
-    await giveUp(logger, "the member could not be started", error);
+    await giveUp(logger, "failed to start the member", error);
   }
 }

@@ -31,11 +31,11 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   },
   {
     id: "TX-13",
-    what: "the first refusal in order is given, as since 3.6; etcd 3.4 checks all puts first",
+    what: "the first refusal in order is given, as in 3.7; etcd 3.4 checks all puts first, and a key before its lease",
     explains: ({ operation, left, right }) =>
       operation.kind === "txn" &&
       /^refused .*(requested lease|key) not found$/.test(left) &&
-      /^refused .*required revision (has been compacted|is a future revision)$/.test(right),
+      /^refused .*(revision has been compacted|is a future revision|lease not found)$/.test(right),
   },
   {
     id: "CP-03",
@@ -82,8 +82,5 @@ export function explainForNewest(difference: Difference): string | undefined {
   const { operation, left, right, compacted } = difference;
   // At exactly the compacted revision etcd returns the hash that it took before that compaction.
   const isAtCompaction = operation.kind === "hashKv" && operation.request.revision === compacted;
-  if (isAtCompaction && !`${left}${right}`.includes("refused")) return "MA-06";
-  // A put in a transaction that lacks both its key and its lease.
-  const isBothMissing = /lease not found$/.test(left) && /key not found$/.test(right);
-  return operation.kind === "txn" && isBothMissing ? "TX-13" : undefined;
+  return isAtCompaction && !`${left}${right}`.includes("refused") ? "MA-06" : undefined;
 }

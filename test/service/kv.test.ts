@@ -299,7 +299,7 @@ test("range stream: count only and an empty range are one message (RS-06, RS-09)
 
 test("range stream: sorting and filters are refused in so many words (RS-01)", async () => {
   const service = await withKeys(1);
-  const sorted = await streamed(service, { key: "k", rangeEnd: "l", sortTarget: 3 });
+  const sorted = await streamed(service, { key: "k", rangeEnd: "l", sortTarget: 3, sortOrder: 1 });
   assert.deepEqual(sorted.end, {
     code: Code.UNIMPLEMENTED,
     message: "RangeStream does not support custom sort orders",

@@ -10,6 +10,8 @@ import type { CliIo } from "../io.ts";
  * than every 5 s, so the flag's default of 2 s would end any stream that is idle for 8 s.
  */
 const KEEPALIVE_MS_MIN = 10_000;
+/** What grpc-go waits for a connection, or for the response to a ping, when given no timeout. */
+const GRPC_GO_TIMEOUT_MS = 20_000;
 
 /** Sends nothing yet. `overrides` take precedence over the flags. Throws CliError. */
 export async function openClient(
@@ -28,7 +30,7 @@ export async function openClient(
     user: token === "" ? user : undefined,
     token: token === "" ? undefined : token,
     timeoutMs: flags.durationMs("command-timeout"),
-    connectTimeoutMs: flags.durationMs("dial-timeout"),
+    connectTimeoutMs: dialTimeoutOf(flags),
     keepalive: keepaliveOf(flags),
     sendBytesMax: orDefault(flags.count("max-request-bytes")),
     receiveBytesMax: orDefault(flags.count("max-recv-bytes")),
@@ -37,10 +39,15 @@ export async function openClient(
   });
 }
 
+/** As in etcdctl, zero leaves the timeout to gRPC. */
+export function dialTimeoutOf(flags: Flags): number {
+  return Math.max(flags.durationMs("dial-timeout"), 0) || GRPC_GO_TIMEOUT_MS;
+}
+
 export function keepaliveOf(flags: Flags): { timeMs: number; timeoutMs: number } {
   return {
     timeMs: Math.max(flags.durationMs("keepalive-time"), KEEPALIVE_MS_MIN),
-    timeoutMs: flags.durationMs("keepalive-timeout"),
+    timeoutMs: Math.max(flags.durationMs("keepalive-timeout"), 0) || GRPC_GO_TIMEOUT_MS,
   };
 }
 

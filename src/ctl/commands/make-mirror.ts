@@ -132,7 +132,7 @@ async function openDestination(context: Context, flags: Flags, endpoint: string)
     endpoints: [endpoint],
     tls: isTls ? tls : undefined,
     user,
-    connectTimeoutMs: context.flags.durationMs("dial-timeout"),
+    connectTimeoutMs: dialTimeoutOf(context.flags),
   });
 }
 

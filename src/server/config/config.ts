@@ -11,6 +11,8 @@ export interface TlsSide {
   readonly dialling: TlsOptions | undefined;
   /** Generate a certificate under `<data-dir>/fixtures` if `files` is undefined. */
   readonly isAuto: boolean;
+  /** The name that a dialed member's certificate must have, instead of the host in its URL. */
+  readonly serverName?: string | undefined;
   /** Also applies to a generated certificate. */
   readonly protocol: Pick<TlsOptions, "cipherSuites" | "minVersion" | "maxVersion">;
 }
@@ -46,6 +48,7 @@ export interface ServerConfig {
     readonly minTimeMs: number;
     readonly timeMs: number;
     readonly timeoutMs: number;
+    readonly permitWithoutStream: boolean;
   };
   readonly retention: Retention;
   /** Undefined if scheduled backups are disabled. */

@@ -45,7 +45,12 @@ test("config: no option at all → etcd's defaults", () => {
   assert.equal(config.minorVersion, 7);
   assert.equal(config.flags["max-request-bytes"], 1_572_864);
   assert.equal(config.flags["max-concurrent-streams"], 4_294_967_295);
-  assert.deepEqual(config.keepalive, { minTimeMs: 5000, timeMs: 7_200_000, timeoutMs: 20_000 });
+  assert.deepEqual(config.keepalive, {
+    minTimeMs: 5000,
+    timeMs: 7_200_000,
+    timeoutMs: 20_000,
+    permitWithoutStream: true,
+  });
   assert.deepEqual(
     [config.flags["heartbeat-interval"], config.flags["election-timeout"]],
     [100, 1000],
@@ -322,6 +327,23 @@ test("config: zero and small values → what etcd makes of them", () => {
   assert.deepEqual(keepalive("3s", "0"), [7_200_000, 20_000]);
   assert.deepEqual(keepalive("1ms", "2s"), [1000, 2000]);
   assert.equal(resolve({ "grpc-keepalive-min-time": "0" }).keepalive.minTimeMs, 300_000);
+});
+
+test("config: log rotation → its settings, or an error that names the mistake", () => {
+  const on = { "enable-log-rotation": "true", "log-outputs": "stderr,a.log" };
+  const json = (text: string) => ({ ...on, "log-rotation-config-json": text });
+  assert.equal(resolve({ "log-outputs": "a.log" }).log.rotation, undefined);
+  assert.equal(resolve(on).log.rotation?.sizeBytesMax, 100 * 2 ** 20);
+  assert.deepEqual(resolve(json('{"MaxSize":1,"maxage":2,"compress":true,"x":1}')).log.rotation, {
+    sizeBytesMax: 2 ** 20,
+    ageMsMax: 172_800_000,
+    backupsMax: 0,
+    isLocalTime: false,
+    isCompressed: true,
+  });
+  assert.match(refusal(json("{")), /^improperly formatted log rotation config/);
+  assert.match(refusal(json('{"maxsize":"1"}')), /"maxsize" must be a non-negative number/);
+  assert.match(refusal({ ...on, "log-outputs": "stderr" }), /requires a single file path/);
 });
 
 test("config: feature gates and log options are checked by name", () => {

@@ -145,6 +145,8 @@ function keepaliveOf(flags: Flags): ServerConfig["keepalive"] {
   const timeoutMs = flags["grpc-keepalive-timeout"];
   return {
     ...GRPC_GO_KEEPALIVE,
+    // Unlike etcd, which disconnects an idle client that pings at all.
+    permitWithoutStream: true,
     ...(minTimeMs > 0 && { minTimeMs }),
     ...(timeMs > 0 &&
       timeoutMs > 0 && { timeMs: Math.max(timeMs, KEEPALIVE_TIME_MS_MIN), timeoutMs }),

@@ -47,6 +47,7 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
   });
   const http = openHttpClient({
     ...(pair && { tls: pair.dialling, isUnverified: pair.isSelfSigned }),
+    serverName: config.peerTls.serverName,
   });
   return {
     urls: listeners.map((listener) => listener.url),

@@ -5,10 +5,12 @@
  */
 import type { Logger } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";
+import { withDiscoveredCluster } from "./srv-discovery.ts";
 import { MemberReplaced, type RunningMember, startOnce } from "./start-member.ts";
 
 /** Settles when the member runs, with or without the rest of its cluster. */
-export async function startMember(config: ServerConfig, logger: Logger): Promise<RunningMember> {
+export async function startMember(given: ServerConfig, logger: Logger): Promise<RunningMember> {
+  const config = await withDiscoveredCluster(given, logger);
   const serving = Promise.withResolvers<void>();
   const failed = Promise.withResolvers<Error>();
   let current = await startOnce(config, logger);

@@ -49,7 +49,6 @@ export const CLUSTERING_FLAGS = {
   "discovery-srv": {
     kind: "string",
     help: "DNS domain whose SRV records _etcd-server-ssl._tcp and _etcd-server._tcp list the initial members. Replaces --initial-cluster.",
-    unsupported: "SRV discovery is not implemented",
   },
   "discovery-srv-name": {
     kind: "string",

@@ -12,7 +12,6 @@ export const MONITORING_FLAGS = {
     kind: "string",
     default: "basic",
     help: "Level of detail of the metrics: basic, or extensive to add a latency histogram for each gRPC method.",
-    ignored: "latency histograms are not implemented",
   },
   "enable-pprof": {
     kind: "bool",
@@ -24,14 +23,12 @@ export const MONITORING_FLAGS = {
     kind: "duration",
     default: "300ms",
     help: "Log a warning for a unary request that takes longer than this.",
-    ignored: "slow requests are not logged",
     zeroIsDefault: true,
   },
   "warning-apply-duration": {
     kind: "duration",
     default: "100ms",
     help: "Log a warning for a request that takes longer than this to apply.",
-    ignored: "slow requests are not logged",
   },
   "enable-distributed-tracing": {
     kind: "bool",
@@ -89,7 +86,6 @@ export const LOGGING_FLAGS = {
     kind: "bool",
     default: "false",
     help: "Rotate the log file. --log-outputs must name exactly one file.",
-    ignored: "log rotation is not implemented",
   },
   "log-rotation-config-json": {
     kind: "string",

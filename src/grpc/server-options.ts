@@ -1,0 +1,43 @@
+/** What a gRPC server is given, and what its connections share. */
+import type { Code } from "../errors/index.ts";
+import type { Clock, HttpHandler, Logger, Timers } from "../io/index.ts";
+import type { FlushQueue } from "./flush-queue.ts";
+import type { KeepaliveOptions } from "./keepalive.ts";
+import type { GrpcLimits } from "./limits.ts";
+import type { Gunzip } from "./message-reader.ts";
+import type { MethodStats, ServerStats } from "./method-stats.ts";
+import type { Registry } from "./request-head.ts";
+import type { MethodTable, ServerCall } from "./types.ts";
+
+/** `startMs` is the monotonic time at which the call's headers arrived. */
+export type CallEnded = (
+  call: ServerCall,
+  method: MethodStats,
+  code: Code,
+  startMs: number,
+) => void;
+
+export interface GrpcServerOptions {
+  readonly methods: MethodTable;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  /** Handles requests that are not gRPC (FR-11). Without it they get status 415. */
+  readonly onHttpRequest?: HttpHandler;
+  /** Without it, compressed requests are rejected. Responses are never compressed. */
+  readonly gunzip?: Gunzip;
+  /** Called once for every call, however it ends. */
+  readonly onCallEnded?: CallEnded;
+  readonly limits?: Partial<GrpcLimits>;
+  readonly keepalive?: Partial<KeepaliveOptions>;
+  /** Shared with others who write once per event-loop iteration. Created if missing. */
+  readonly flushQueue?: FlushQueue;
+}
+
+export interface ServerShared {
+  readonly registry: Registry;
+  readonly limits: GrpcLimits;
+  readonly keepalive: KeepaliveOptions;
+  readonly flushQueue: FlushQueue;
+  readonly stats: ServerStats;
+}

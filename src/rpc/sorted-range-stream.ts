@@ -1,0 +1,44 @@
+/**
+ * A RangeStream with a sort target but no sort order, which etcd accepts. It cannot be streamed in
+ * key order, so the unary Range serves it, and its response becomes the stream's only message.
+ */
+import type { ServerStream } from "../grpc/index.ts";
+
+/** Field 1 of RangeStreamResponse, length-delimited. */
+const RANGE_RESPONSE_TAG = 0x0a;
+
+function fieldPrefix(lengthBytes: number): Uint8Array {
+  const bytes = [RANGE_RESPONSE_TAG];
+  let rest = lengthBytes;
+  for (; rest >= 0x80; rest >>>= 7) bytes.push((rest & 0x7f) | 0x80);
+  return Uint8Array.of(...bytes, rest);
+}
+
+/** `call` as the unary handler must see it: it wraps the response and then ends the stream. */
+export function asUnaryRange(call: ServerStream): ServerStream {
+  let bytesLeft = 0;
+  const sendPiece = (piece: Uint8Array, isLent?: boolean): boolean => {
+    const hasRoom = call.sendPiece(piece, isLent);
+    bytesLeft -= piece.length;
+    if (bytesLeft === 0) call.end();
+    return hasRoom;
+  };
+  const beginMessage = (lengthBytes: number): boolean => {
+    const prefix = fieldPrefix(lengthBytes);
+    bytesLeft = prefix.length + lengthBytes;
+    call.beginMessage(bytesLeft);
+    return sendPiece(prefix);
+  };
+  const respond = (message: Uint8Array): void => {
+    beginMessage(message.length);
+    sendPiece(message);
+  };
+  const overrides = { sendPiece, beginMessage, respond };
+  return new Proxy(call, {
+    get: (target, name) => {
+      const value: unknown = Reflect.get(Object.hasOwn(overrides, name) ? overrides : target, name);
+      return typeof value === "function" ? (value.bind(target) as unknown) : value;
+    },
+    set: (target, name, value) => Reflect.set(target, name, value),
+  });
+}

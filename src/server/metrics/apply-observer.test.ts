@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import type { Logger } from "../../io/index.ts";
+import { ManualTime } from "../../testing/index.ts";
+import { ApplyObserver } from "./apply-observer.ts";
+import { CallObserver } from "./call-observer.ts";
+
+const time = new ManualTime();
+
+test("apply observer: many slow applies → all counted, ten logged", () => {
+  const warnings: string[] = [];
+  const logger = { warn: (message: string) => void warnings.push(message) } as Logger;
+  const observer = new ApplyObserver(100, time, logger);
+  observer.applied("put", true, time.monotonicMs() - 100);
+  for (let count = 0; count < 25; count += 1)
+    observer.applied("txn", true, time.monotonicMs() - 101);
+  assert.equal(warnings.length, 10);
+  const slow = observer.metrics().find(({ name }) => name === "etcd_server_slow_apply_total");
+  assert.deepEqual(slow?.type === "counter" && slow.samples(), [{ value: 25 }]);
+});
+
+test("durations: docs/reference/metrics.md lists every metric of the observers", () => {
+  const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");
+  const flags = { metrics: "basic", "warning-unary-request-duration": 1 };
+  const logger = {} as Logger;
+  const observers = [new ApplyObserver(1, time, logger), new CallObserver(flags, time, logger)];
+  for (const { name, type, help } of observers.flatMap((observer) => observer.metrics())) {
+    assert.ok(page.includes(`| \`${name}\` | ${type} | ${help} |`), name);
+  }
+});

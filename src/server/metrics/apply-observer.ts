@@ -1,0 +1,73 @@
+/** Times applies and compactions: etcd's duration metrics, and the warning for a slow apply. */
+import { exponentialBounds, Histogram, LogBudget } from "../../base/index.ts";
+import type { Clock, Logger } from "../../io/index.ts";
+import { counter, type MetricSource } from "../../monitoring/index.ts";
+
+const APPLY_BOUNDS = exponentialBounds(0.0001, 2, 20);
+
+export class ApplyObserver {
+  readonly #byKind = new Map<string, { readonly true: Histogram; readonly false: Histogram }>();
+  readonly #compactionMs = new Histogram(exponentialBounds(100, 2, 14));
+  readonly #warnings = new LogBudget();
+  readonly #slowMs: number;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  #slowCount = 0;
+
+  constructor(slowMs: number, clock: Clock, logger: Logger) {
+    this.#slowMs = slowMs;
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  applied(kind: string, isSuccess: boolean, startMs: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    let histograms = this.#byKind.get(kind);
+    if (histograms === undefined) {
+      histograms = { true: new Histogram(APPLY_BOUNDS), false: new Histogram(APPLY_BOUNDS) };
+      this.#byKind.set(kind, histograms);
+    }
+    (isSuccess ? histograms.true : histograms.false).observe((nowMs - startMs) / 1000);
+    if (nowMs - startMs <= this.#slowMs) return;
+    this.#slowCount += 1;
+    if (!this.#warnings.take(nowMs)) return;
+    this.#logger.warn("apply request took too long", {
+      took: `${(nowMs - startMs).toFixed(3)}ms`,
+      "expected-duration": `${this.#slowMs}ms`,
+      request: kind,
+    });
+  }
+
+  compacted(startMs: number): void {
+    this.#compactionMs.observe(this.#clock.monotonicMs() - startMs);
+  }
+
+  metrics(): MetricSource[] {
+    return [
+      {
+        name: "etcd_server_apply_duration_seconds",
+        help: "Time to apply a committed request, by operation and success.",
+        type: "histogram",
+        histograms: () =>
+          [...this.#byKind].flatMap(([kind, histograms]) => {
+            const op = kind.replace(/^./, (first) => first.toUpperCase());
+            return Object.entries(histograms).map(([success, histogram]) => ({
+              labels: { op, success, version: "v3" },
+              histogram,
+            }));
+          }),
+      },
+      counter(
+        "etcd_server_slow_apply_total",
+        "Applies that took longer than --warning-apply-duration.",
+        () => this.#slowCount,
+      ),
+      {
+        name: "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
+        help: "Time from a compaction until its revisions are deleted.",
+        type: "histogram",
+        histograms: () => [{ histogram: this.#compactionMs }],
+      },
+    ];
+  }
+}

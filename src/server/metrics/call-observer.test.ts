@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Code } from "../../errors/index.ts";
+import { MethodStats, type ServerCall } from "../../grpc/index.ts";
+import type { Logger } from "../../io/index.ts";
+import { ManualTime } from "../../testing/index.ts";
+import { CallObserver } from "./call-observer.ts";
+
+function observe(metrics: string): { counts: string[]; warnings: unknown[] } {
+  const warnings: unknown[] = [];
+  const logger = { warn: (_, fields) => void warnings.push(fields?.["response type"]) } as Logger;
+  const time = new ManualTime();
+  const flags = { metrics, "warning-unary-request-duration": 300 };
+  const observer = new CallObserver(flags, time, logger);
+  const put = new MethodStats("/etcdserverpb.KV/Put", "unary");
+  const snapshot = new MethodStats("/etcdserverpb.Maintenance/Snapshot", "server_stream");
+  for (const [method, code, ms] of [
+    [put, Code.OK, 1],
+    [put, Code.OK, 301],
+    [put, Code.UNAVAILABLE, 1],
+    [snapshot, Code.OK, 5000],
+  ] as const) {
+    const call = { path: method.method, peer: { address: "a:1" } } as ServerCall;
+    observer.onCallEnded(call, method, code, time.monotonicMs() - ms);
+  }
+  const counts = observer
+    .metrics()
+    .flatMap((metric) =>
+      (metric.type === "histogram" ? metric.histograms() : [])
+        .filter(({ histogram }) => histogram.count > 0)
+        .map(
+          ({ labels = {}, histogram }) =>
+            `${metric.name} ${Object.values(labels)[0]} ${histogram.count}`,
+        ),
+    );
+  return { counts, warnings };
+}
+
+test("call observer: calls → counted by type and success; only a slow unary one is logged", () => {
+  assert.deepEqual(observe("basic"), {
+    counts: [
+      "etcd_server_request_duration_seconds true 2",
+      "etcd_server_request_duration_seconds false 1",
+      "etcd_disk_backend_snapshot_duration_seconds undefined 1",
+    ],
+    warnings: ["Put"],
+  });
+});
+
+test("call observer: --metrics=extensive → also a histogram for each method", () => {
+  assert.deepEqual(observe("extensive").counts.slice(0, 2), [
+    "grpc_server_handling_seconds Put 3",
+    "grpc_server_handling_seconds Snapshot 1",
+  ]);
+});

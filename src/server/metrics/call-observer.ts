@@ -1,0 +1,146 @@
+/** Times gRPC calls: etcd's duration metrics, and the warning for a slow unary request. */
+import { exponentialBounds, Histogram, LogBudget } from "../../base/index.ts";
+import type { CallEnded, MethodStats } from "../../grpc/index.ts";
+import type { Clock, Logger } from "../../io/index.ts";
+import type { MetricSource } from "../../monitoring/index.ts";
+import type { Flags } from "../config/flag-table.ts";
+
+/** Prometheus' default buckets, which alerts on grpc_server_handling_seconds assume. */
+const HANDLING_BOUNDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+const REQUEST_BOUNDS = exponentialBounds(0.001, 2, 14);
+
+/** The `type` label of etcd_server_request_duration_seconds, by method. */
+const REQUEST_TYPES: Readonly<Record<string, string>> = {
+  Range: "Range",
+  Put: "Put",
+  DeleteRange: "DeleteRange",
+  Txn: "Txn",
+  Compact: "Compaction",
+  LeaseGrant: "LeaseGrant",
+  LeaseRevoke: "LeaseRevoke",
+};
+
+/** Metrics that time the successful calls of one method. */
+const METHOD_METRICS = [
+  {
+    method: "Range",
+    name: "etcd_server_range_duration_seconds",
+    help: "Latency of range requests, including the wait for a linearizable read.",
+    bounds: exponentialBounds(0.0001, 2, 20),
+    labels: { success: "true" },
+  },
+  {
+    method: "Defragment",
+    name: "etcd_disk_backend_defrag_duration_seconds",
+    help: "Duration of defragmentations.",
+    bounds: exponentialBounds(0.1, 2, 13),
+  },
+  {
+    method: "Snapshot",
+    name: "etcd_disk_backend_snapshot_duration_seconds",
+    help: "Duration of snapshots streamed to clients.",
+    bounds: exponentialBounds(0.01, 2, 17),
+  },
+  {
+    method: "HashKV",
+    name: "etcd_mvcc_hash_rev_duration_seconds",
+    help: "Duration of HashKV requests.",
+    bounds: exponentialBounds(0.01, 2, 15),
+  },
+];
+
+interface Histograms {
+  readonly handling: Histogram | undefined;
+  readonly request: { readonly true: Histogram; readonly false: Histogram } | undefined;
+  readonly own: Histogram | undefined;
+}
+
+export class CallObserver {
+  readonly #byMethod = new Map<MethodStats, Histograms>();
+  readonly #own = METHOD_METRICS.map((spec) => ({
+    ...spec,
+    histogram: new Histogram(spec.bounds),
+  }));
+  readonly #warnings = new LogBudget();
+  readonly #isExtensive: boolean;
+  readonly #slowMs: number;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+
+  constructor(
+    flags: Pick<Flags, "metrics" | "warning-unary-request-duration">,
+    clock: Clock,
+    logger: Logger,
+  ) {
+    this.#isExtensive = flags.metrics === "extensive";
+    this.#slowMs = flags["warning-unary-request-duration"];
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  readonly onCallEnded: CallEnded = (call, method, code, startMs) => {
+    const nowMs = this.#clock.monotonicMs();
+    const seconds = (nowMs - startMs) / 1000;
+    const { handling, request, own } = this.#byMethod.get(method) ?? this.#add(method);
+    handling?.observe(seconds);
+    (code === 0 ? request?.true : request?.false)?.observe(seconds);
+    if (code === 0) own?.observe(seconds);
+    if (nowMs - startMs <= this.#slowMs || method.type !== "unary") return;
+    if (!this.#warnings.take(nowMs)) return;
+    this.#logger.warn("request stats", {
+      "time spent": `${(nowMs - startMs).toFixed(3)}ms`,
+      "expected-duration": `${this.#slowMs}ms`,
+      remote: call.peer.address,
+      "response type": call.path,
+      "grpc-code": code,
+    });
+  };
+
+  #add(stats: MethodStats): Histograms {
+    const request = { true: new Histogram(REQUEST_BOUNDS), false: new Histogram(REQUEST_BOUNDS) };
+    const histograms = {
+      handling: this.#isExtensive ? new Histogram(HANDLING_BOUNDS) : undefined,
+      request: stats.method in REQUEST_TYPES ? request : undefined,
+      own: this.#own.find(({ method }) => method === stats.method)?.histogram,
+    };
+    this.#byMethod.set(stats, histograms);
+    return histograms;
+  }
+
+  metrics(): MetricSource[] {
+    return [
+      {
+        name: "grpc_server_handling_seconds",
+        help: "Latency of RPCs. Only with --metrics=extensive.",
+        type: "histogram",
+        histograms: () =>
+          [...this.#byMethod].flatMap(([{ method, service, type }, { handling }]) => {
+            const labels = { grpc_method: method, grpc_service: service, grpc_type: type };
+            return handling === undefined ? [] : { labels, histogram: handling };
+          }),
+      },
+      {
+        name: "etcd_server_request_duration_seconds",
+        help: "Latency of key-value and lease requests, by type and success.",
+        type: "histogram",
+        histograms: () =>
+          [...this.#byMethod].flatMap(([{ method }, { request }]) =>
+            Object.entries(request ?? {}).map(([success, histogram]) => ({
+              labels: { success, type: REQUEST_TYPES[method] ?? method },
+              histogram,
+            })),
+          ),
+      },
+      ...this.#own.map(
+        ({ name, help, labels = {}, histogram }): MetricSource => ({
+          name,
+          help,
+          type: "histogram",
+          histograms: () => [
+            Object.keys(labels).length === 0 ? { histogram } : { labels, histogram },
+          ],
+        }),
+      ),
+    ];
+  }
+}
