@@ -3,7 +3,8 @@
  * embedded by a small program that is type-checked against what was installed.
  */
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { ROOT, run, temporaryDirectory } from "./harness/process.ts";
@@ -55,6 +56,61 @@ const OPTIONS = {
   files: ["embed.ts", "client.ts"],
 };
 
+/** The directory of a Node.js on PATH that is too old to run the command. */
+const OLD_NODE = (process.env.PATH ?? "")
+  .split(":")
+  .find((directory) =>
+    /^v2[0-3]\./.test(String(spawnSync(join(directory, "node"), ["-v"]).stdout)),
+  );
+const skipOldNode = OLD_NODE === undefined && "there is no Node.js 20 to 23 on PATH";
+
+const SERVING = `
+import { startMember } from "holdfast";
+import { connect } from "holdfast/client";
+
+const member = await startMember({ dataDirectory: "data" });
+const client = connect({ endpoints: member.clientUrls });
+await client.kv.put("k", "v");
+console.log(process.version, String((await client.kv.get("k")).kvs[0].value));
+client.close();
+await member.close();
+`;
+
+/** Installs `source` with the old Node.js, then uses the command and the library with it. */
+async function assertServesOnOldNode(source: string): Promise<void> {
+  const cwd = temporaryDirectory("old-node");
+  const options = { cwd, env: { PATH: `${OLD_NODE}:/usr/bin:/bin` }, deadlineMs: 500_000 };
+  writeFileSync(join(cwd, "package.json"), '{ "name": "app", "private": true }');
+  writeFileSync(join(cwd, "serve.mjs"), SERVING);
+  const flags = ["--no-audit", "--no-fund", "--loglevel=error", "--prefer-offline"];
+  const installed = await run("npm", ["install", ...flags, source], options);
+  assert.equal(installed.code, 0, installed.stderr);
+  assert.ok(
+    !existsSync(join(cwd, "node_modules", ".bin", "node")),
+    "the project keeps its Node.js",
+  );
+  const command = await run(join(cwd, "node_modules", ".bin", "holdfast"), ["--version"], options);
+  assert.match(command.stdout, /^Go Version: none \(Node\.js v24\./m, command.stderr);
+  const library = await run("node", ["serve.mjs"], options);
+  assert.match(library.stdout, /^v2[0-3]\.\S+ v\n$/, library.stderr);
+}
+
+test("package: the installed runtime is that of the lock file, on x64 and arm64", () => {
+  const script = readFileSync(join(ROOT, "bin", "install-runtime.mjs"), "utf8");
+  const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8"));
+  for (const arch of ["x64", "arm64"]) {
+    const { version } = packages[`node_modules/node-linux-${arch}`];
+    assert.ok(script.includes(`RUNTIME_VERSION = "${version}"`), arch);
+  }
+});
+
+test("package: installed from git under an old Node.js → command and library work", {
+  skip: skipOldNode || (process.env.LONG_SUITE !== "1" && "long suite only"),
+}, async () => {
+  const head = await run("git", ["rev-parse", "HEAD"], { cwd: ROOT });
+  await assertServesOnOldNode(`git+file://${ROOT}#${head.stdout.trim()}`);
+});
+
 describe("package", () => {
   let folder: string;
   // The Node that runs this test comes first, for npm, npx and what they start.
@@ -95,6 +151,13 @@ describe("package", () => {
     assert.deepEqual(strange, []);
     assert.ok(files.includes("index.d.ts") && files.includes("index.js"));
     assert.ok(files.includes("client/index.d.ts") && files.includes("client/index.js"));
+  });
+
+  test("package: installed under an old Node.js → command and library work", {
+    skip: skipOldNode,
+  }, async () => {
+    const archive = readdirSync(folder).find((name) => name.endsWith(".tgz")) ?? "";
+    await assertServesOnOldNode(join(folder, archive));
   });
 
   test("package: npx holdfast --version → the version, as etcd prints it", async () => {

@@ -45,7 +45,7 @@ export function nodePath() {
   if (major >= NODE_MAJOR_WANTED) return process.execPath;
   const machine = `${process.platform}-${process.arch}`;
   return fail(
-    `no Node ${NODE_MAJOR_WANTED} package exists for ${machine}, and this is Node ` +
+    `no Node ${NODE_MAJOR_WANTED} package runs on this ${machine} system (it needs glibc), and this is Node ` +
       `${process.versions.node}; install Node ${NODE_MAJOR_WANTED} or newer and try again`,
   );
 }
@@ -165,6 +165,10 @@ export function setUpPackages() {
     fail(`Node ${process.versions.node} is too old: 20 or newer is wanted to set up`);
   }
   install();
+  // The lock file's Node.js needs glibc. On musl it must not hide the one on PATH.
+  if (existsSync(bin("node")) && spawnSync(bin("node"), ["--version"]).error?.code === "ENOENT") {
+    rmSync(bin("node"));
+  }
 }
 
 /** Packages and dist/, as `npm start` and `npm test` need them; false when the build failed. */

@@ -1,3 +1,4 @@
+import "./polyfills.ts";
 
 export { afterCallback } from "./after-callback.ts";
 export { alignedBuffer } from "./aligned-buffer.ts";

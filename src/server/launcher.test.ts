@@ -77,9 +77,9 @@ test("launcher: a runtime beside the package or on PATH, but none that is too ol
   writeFileSync(join(old, "node"), "#!/bin/sh\necho v20.1.2\n", { mode: 0o755 });
   const refused = call(launcher, [], { path: `${old}:/usr/bin:/bin` });
   assert.equal(refused.status, 1);
-  assert.equal(
+  assert.match(
     refused.err,
-    "holdfast: Node.js 24 or newer is needed, found 20; install it and put it on PATH",
+    /^holdfast: Node\.js 24 or newer is needed, found 20; .* on PATH, or run: node .*install-runtime\.mjs$/,
   );
   const onPath = call(launcher, ["x"], { path: `${dirname(process.execPath)}:/usr/bin:/bin` });
   assert.match(onPath.out, /^\d+ x /);

@@ -1,0 +1,14 @@
+/** What the library needs of the language and Node.js 20 lacks. Newer versions are left alone. */
+if (!Object.hasOwn(Promise, "withResolvers")) {
+  Object.defineProperty(Promise, "withResolvers", {
+    configurable: true,
+    writable: true,
+    value: <T>(): PromiseWithResolvers<T> => {
+      const resolvers: Partial<PromiseWithResolvers<T>> = {};
+      resolvers.promise = new Promise<T>((resolve, reject) => {
+        Object.assign(resolvers, { resolve, reject });
+      });
+      return resolvers as PromiseWithResolvers<T>;
+    },
+  });
+}
