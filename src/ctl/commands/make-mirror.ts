@@ -19,7 +19,7 @@ import {
 } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { readPem } from "../../cli/connection/open-client.ts";
+import { dialTimeoutOf, readPem } from "../../cli/connection/open-client.ts";
 
 const PAGE_PAIRS = 1_000;
 const REPORT_MS = 30_000;

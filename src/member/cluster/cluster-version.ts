@@ -168,7 +168,7 @@ export class ClusterVersionMonitor {
     const { clusterVersion, downgrade } = this.#options;
     const facts = { clusterVersion: clusterVersion(), downgrade: downgrade(), versions };
     if (isDowngradeDone(facts)) {
-      this.#options.logger.info("downgrade finished: every member runs the target version", {
+      this.#options.logger.info("the cluster has been downgraded", {
         "target-version": facts.downgrade.targetVersion,
       });
       return this.#propose({ kind: "downgradeInfoSet", enabled: false, version: "" });

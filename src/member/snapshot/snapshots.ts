@@ -329,7 +329,7 @@ export class Snapshots {
       return confState;
     };
     await this.#swap(confStateOf, { keepsReplaced: integrity.isQuarantined });
-    logger.info("applied a snapshot", {
+    logger.info("applied snapshot", {
       index,
       term,
       revision: state.current.store.currentRevision,
