@@ -19,15 +19,23 @@ export function isFounded(dataDirectory: string): boolean {
   return existsSync(join(dataDirectory, "member", "format"));
 }
 
+/** Whether the member has been bootstrapped, by Holdfast or by etcd. */
+export function hasMemberData({ dataDirectory, walDirectory }: ServerConfig): boolean {
+  const etcdFile = join(dataDirectory, "member", "snap", "db");
+  const hasWal = existsSync(walDirectory ?? join(dataDirectory, "member", "wal"));
+  return isFounded(dataDirectory) || (hasWal && existsSync(etcdFile));
+}
+
 /**
  * Ignoring a discovery service at the first start would make every member a cluster of its own.
  * Later starts ignore it, as etcd's do. Throws ConfigError.
  */
-export function refuseDiscoveryService({ flags }: ServerConfig): void {
+export function refuseDiscoveryService(config: ServerConfig): void {
+  const { flags } = config;
   const name = (["discovery", "discovery-endpoints", "discovery-token"] as const).find(
     (candidate) => flags[candidate].length > 0,
   );
-  if (name === undefined) return;
+  if (name === undefined || hasMemberData(config)) return;
   throw new ConfigError(
     `cannot bootstrap with --${name}: discovery services are not supported; use ` +
       "--initial-cluster or --discovery-srv",

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Logger } from "../../io/index.ts";
+import { refuseDiscoveryService } from "../config/bootstrap-checks.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { showInitialCluster } from "../config/initial-cluster.ts";
 import { resolveConfig } from "../config/server-config.ts";
@@ -114,10 +115,22 @@ test("SRV discovery: no records, or none for this member → an error; with data
     () => discover("http://localhost:1", { "initial-cluster": "me=http://localhost:1" }),
     /multiple discovery or bootstrap flags are set/,
   );
-  mkdirSync(join(directory, "old", "member", "wal"), { recursive: true });
+  for (const name of ["wal", "snap/db"]) {
+    mkdirSync(join(directory, "old", "member", name), { recursive: true });
+  }
   const old = await discover("http://localhost:1", {
     ...unknown,
     "data-dir": join(directory, "old"),
   });
   assert.equal(old.initialCluster.length, 1);
+});
+
+test("discovery service: at the first start → refused; on a member with data → ignored", () => {
+  const given = { discovery: "http://127.0.0.1:1/token", "data-dir": join(directory, "token") };
+  const { config } = resolveConfig(new Map(Object.entries(given)));
+  assert.throws(() => refuseDiscoveryService(config), /cannot bootstrap with --discovery:/);
+  for (const name of ["wal", "snap/db"]) {
+    mkdirSync(join(directory, "token", "member", name), { recursive: true });
+  }
+  assert.doesNotThrow(() => refuseDiscoveryService(config));
 });

@@ -1,10 +1,8 @@
 /** `--discovery-srv`: the initial cluster from a domain's DNS SRV records. */
 import dns from "node:dns/promises";
-import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { errorText } from "../../base/index.ts";
 import type { Logger } from "../../io/index.ts";
-import { isFounded } from "../config/bootstrap-checks.ts";
+import { hasMemberData } from "../config/bootstrap-checks.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { readInitialCluster } from "../config/initial-cluster.ts";
@@ -22,10 +20,9 @@ export async function withDiscoveredCluster(
   config: ServerConfig,
   logger: Logger,
 ): Promise<ServerConfig> {
-  const { name, flags, dataDirectory } = config;
+  const { name, flags } = config;
   const domain = flags["discovery-srv"];
-  const hasWal = existsSync(join(dataDirectory, "member", "wal"));
-  if (domain === "" || hasWal || isFounded(dataDirectory)) return config;
+  if (domain === "" || hasMemberData(config)) return config;
 
   const failures: string[] = [];
   const urls = await peerUrlsIn(domain, flags["discovery-srv-name"], failures);
