@@ -313,7 +313,7 @@ export class MemberParts {
   }
 
   #newReleaser(): LogReleaser {
-    const { settings, timers } = this.environment;
+    const { settings, timers, logger } = this.environment;
     const { wal, snapshotIndex } = this.recovered;
     const { storage, cluster } = this;
     return new LogReleaser({
@@ -321,6 +321,7 @@ export class MemberParts {
       storage,
       settings,
       timers,
+      logger,
       snapshotIndex,
       confState: () => cluster.changes.confState,
       onFatal: (error) => this.#repairOrFail(error),

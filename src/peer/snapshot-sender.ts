@@ -95,7 +95,7 @@ export class SnapshotSender {
     if (failure === undefined) {
       measures.snapshotsSent.add();
       measures.snapshotSendSeconds.observe((clock.monotonicMs() - startMs) / 1000);
-      logger.info("sent a snapshot", fields);
+      logger.info("sent database snapshot", fields);
     } else {
       measures.snapshotSendFailures.add();
       logger.warn("cannot send a snapshot", { ...fields, error: failure });

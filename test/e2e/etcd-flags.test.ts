@@ -77,6 +77,7 @@ test("metrics and log: requests and maintenance → etcd's histograms and log li
   await server.says(/"msg":"request stats"/);
   await server.says(/"msg":"apply request took too long"/);
   await server.says(/"msg":"finished scheduled compaction"/);
+  await server.says(/"msg":"saved snapshot"/);
   assert.equal(server.log.match(/--memory-mlock has no effect/g)?.length, 1);
   assert.ok(!server.log.includes("secret-value"));
   for (const line of server.log.split("\n").slice(0, -1))

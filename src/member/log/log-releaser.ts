@@ -7,7 +7,7 @@
  * way, and a while after, nothing is let go of, or the follower would need the next one at once.
  */
 import type { AppliedPoint } from "../../backend/index.ts";
-import type { Timer, Timers } from "../../io/index.ts";
+import type { Logger, Timer, Timers } from "../../io/index.ts";
 import type { WalSnapshot } from "../../wal/index.ts";
 import type { ConfState } from "../../wire/index.ts";
 
@@ -31,6 +31,7 @@ export interface LogReleaserOptions {
     readonly walsMax: number;
   };
   readonly timers: Timers;
+  readonly logger?: Pick<Logger, "info">;
   /** Index of the newest snapshot record in the log; 0 by default. */
   readonly snapshotIndex?: number;
   readonly onFatal: (error: Error) => void;
@@ -142,6 +143,7 @@ export class LogReleaser {
   async #record(point: AppliedPoint): Promise<void> {
     const { wal, confState, settings } = this.#options;
     await wal.saveSnapshot({ index: point.index, term: point.term, confState: confState() });
+    this.#options.logger?.info("saved snapshot", { "snapshot-index": point.index });
     this.#snapshotIndex = point.index;
     this.#releasable = Math.max(0, point.index - settings.snapshotCatchUpEntries);
     if (this.#isDue()) await this.#release();

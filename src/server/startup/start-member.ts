@@ -25,6 +25,9 @@ import { openRpc, type Rpc } from "../../rpc/index.ts";
 import type { Logger } from "../../io/index.ts";
 import { openV2Api, type V2Api } from "../../v2http/index.ts";
 import { announce, announceVersion } from "./announcement.ts";
+import { gunzip } from "../listeners/gunzip.ts";
+import { ApplyObserver } from "../metrics/apply-observer.ts";
+import { CallObserver } from "../metrics/call-observer.ts";
 import { backupMetrics } from "../metrics/backup-metrics.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
@@ -219,7 +222,10 @@ function serve(
     electionTimeoutMs: flags["election-timeout"],
   });
   const hasOwnHttp = config.listenClientHttpUrls.length > 0;
-  const grpc = serveGrpc(config, logger, rpc, hasOwnHttp ? undefined : door.http);
+  const calls = new CallObserver(flags, systemClock, logger.child("rpc"));
+  const applies = new ApplyObserver(flags["warning-apply-duration"], systemClock, logger);
+  member.parts.applier.timer = applies;
+  const grpc = serveGrpc(config, logger, rpc, calls, hasOwnHttp ? undefined : door.http);
   const monitoring = openGateway({
     member,
     timers: systemTimers,
@@ -230,6 +236,8 @@ function serve(
       ...hostMetrics(),
       ...transportMetrics(grpc.stats),
       ...requestMetrics(rpc),
+      ...calls.metrics(),
+      ...applies.metrics(),
       ...connectionMetrics(gate),
       ...tlsMetrics(tls),
       ...peerMetrics(member.id, () => peers?.measures() ?? []),
@@ -284,6 +292,7 @@ function serveGrpc(
   config: ServerConfig,
   logger: Logger,
   rpc: Rpc,
+  { onCallEnded }: CallObserver,
   http: ClientListener["http"] | undefined,
 ): GrpcServer {
   return new GrpcServer({
@@ -304,5 +313,7 @@ function serveGrpc(
       },
     },
     keepalive: config.keepalive,
+    gunzip,
+    onCallEnded,
   });
 }
