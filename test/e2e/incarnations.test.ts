@@ -10,6 +10,7 @@ import { poll } from "../harness/process.ts";
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 
 const WAIT_MS = 60_000;
+const skip = process.env["LONG_SUITE"] === "1" ? false : "in the long suite";
 
 async function cluster(t: TestContext, members = 3): Promise<Cluster> {
   const started = await Cluster.start("holdfast", { members, heartbeatMs: 50, electionMs: 500 });
@@ -74,7 +75,9 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
   for (const member of three.members) assert.equal((await page(member, "/readyz")).text, "ok\n");
 });
 
-test("a wiped majority: --accept-rollback does not cross, and the new data can be kept", async (t) => {
+test("a wiped majority: --accept-rollback does not cross, and the new data can be kept", {
+  skip,
+}, async (t) => {
   const three = await split(t, ["--accept-rollback"]);
   const m1 = three.member(0);
   let text = "";
@@ -96,7 +99,9 @@ test("a wiped majority: --accept-rollback does not cross, and the new data can b
   assert.deepEqual(await keysOf(m1), ["new1", "new2"]);
 });
 
-test("a wiped majority beside the running survivor waits, and says how to go on", async (t) => {
+test("a wiped majority beside the running survivor waits, and says how to go on", {
+  skip,
+}, async (t) => {
   const three = await cluster(t);
   const [m1, m2, m3] = three.members as Three;
   await Promise.all([m2.kill(), m3.kill()]);
