@@ -65,7 +65,16 @@ const MEMBER_STATES = {
       "the cluster is unavailable, and a stopped member may hold the only copy of recent writes",
       `start any stopped members; if there are none, restart ${name} once with ` +
         "--accept-rollback (of several rolled-back members, the one with the highest revision), " +
-        "which gives up the writes that no running member has",
+        "which may give up acknowledged writes",
+    ),
+  "diverged-no-quorum": ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
+    error(
+      `its history conflicts with that of rolled-back members (${facts.evidence}); it holds ` +
+        `revision ${facts.revision}, and the other members have no leader`,
+      "the cluster is unavailable, and it may hold the only copy of acknowledged writes",
+      `to keep the data of ${name}, stop the others and restart ${name} once with ` +
+        "--force-new-cluster; to keep theirs, restart those that report a rollback once with " +
+        "--accept-rollback",
     ),
   empty: (_: Facts) =>
     warning("its data directory was empty; it is rejoining the cluster", REDUNDANCY, AUTOMATIC),

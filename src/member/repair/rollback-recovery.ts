@@ -45,6 +45,7 @@ import { RUNS_ELSEWHERE } from "./replacements.ts";
 
 /** `StoredBootEpoch.lost` of a member that has served before and started without any data. */
 export const EMPTY_DATA_DIRECTORY = "its data directory was empty";
+const LOG_DIVERGES = "log diverges";
 /** A replacement that takes longer than this many election timeouts is reported as blocked. */
 const BLOCKED_TIMEOUTS = 4;
 
@@ -143,6 +144,11 @@ export class RollbackRecovery {
 
   get isBeingReplaced(): boolean {
     return this.quarantine !== undefined && !this.#isUnknownToLeader;
+  }
+
+  /** A leader tried to overwrite entries that are committed here: the loss is that leader's. */
+  get hasDiverged(): boolean {
+    return this.quarantine?.startsWith(LOG_DIVERGES) === true;
   }
 
   get wasEmpty(): boolean {
@@ -244,7 +250,7 @@ export class RollbackRecovery {
     } else if (evidence.kind === "conflictBelowCommit") {
       const { index, term, ownTerm } = evidence;
       this.detector.prove(
-        `log diverges at index ${index}: local term ${ownTerm}, leader's term ${term}`,
+        `${LOG_DIVERGES} at index ${index}: local term ${ownTerm}, leader's term ${term}`,
       );
     }
   }

@@ -17,7 +17,7 @@ export interface SelfDiagnosisOptions {
   readonly filter: Pick<IncarnationFilter, "of" | "others">;
   readonly rollback: Pick<
     RollbackRecovery,
-    "awaited" | "blockage" | "quarantine" | "refusals" | "wasEmpty"
+    "awaited" | "blockage" | "hasDiverged" | "quarantine" | "refusals" | "wasEmpty"
   >;
   readonly stateRepair: Pick<StateRepair, "hasGivenUp" | "isQuarantined">;
   readonly logger: Logger;
@@ -68,7 +68,8 @@ export class SelfDiagnosis {
       const [peer = 0n] = filter.others;
       return diagnose("empty-no-quorum", { name, incarnation: filter.of(peer) });
     }
-    return diagnose("rolled-back-no-quorum", { name, evidence, revision: store.currentRevision });
+    const row = rollback.hasDiverged ? "diverged-no-quorum" : "rolled-back-no-quorum";
+    return diagnose(row, { name, evidence, revision: store.currentRevision });
   }
 
   #badStore(): Finding | undefined {
