@@ -2,14 +2,19 @@
  * The peer URLs: bound before anything on the disk is touched, and what a member calls others with.
  * Until the member is there every request is answered with 503; peers come again.
  */
-import { ConnectionGate, listen, openHttpClient, type TlsMaterial } from "../../host/index.ts";
+import {
+  ConnectionGate,
+  connectionsMaxOf,
+  descriptorLimit,
+  listen,
+  openHttpClient,
+  type TlsMaterial,
+} from "../../host/index.ts";
 import type { HttpClient, HttpStreamHandler, Logger } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
 import { loadTls } from "./tls-files.ts";
 
-/** Each other member holds a handful. Beyond: peers wait, then are closed. */
-const CONNECTIONS_MAX = 128;
 /** A member speaks at once. Whoever says nothing must not keep its place from one. */
 const FIRST_BYTES_TIMEOUT_MS = 5_000;
 
@@ -30,7 +35,8 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
   // Peer ports are the first to be bound.
   checkListenOverlap(config);
   const pair = await loadTls(config, "peer", logger);
-  const gate = new ConnectionGate(CONNECTIONS_MAX, logger);
+  const share = connectionsMaxOf(descriptorLimit()).peers;
+  const gate = new ConnectionGate(share.open, logger, share.waiting);
   let handle: HttpStreamHandler = (_request, response) =>
     response.send(503, { "content-type": "text/plain; charset=utf-8" }, NOT_READY);
   const listeners = await listen({
