@@ -9,7 +9,6 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
-  watch,
   writeFileSync,
 } from "node:fs";
 import * as http2 from "node:http2";
@@ -17,6 +16,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { listenAsSystemd, notifySocketMissing } from "../../test/harness/notify-socket.ts";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
@@ -280,18 +280,15 @@ test("program: port 0 → the real port is advertised", async (t) => {
   assert.match(program.output, new RegExp(`ClientURLs:\\[${url}\\]`));
 });
 
-test("program: systemd is told when it asked for it", async (t) => {
+test("program: the main process tells systemd when it is ready", {
+  skip: notifySocketMissing(),
+}, async (t) => {
   const directory = temporary(t);
-  const told = join(directory, "told");
-  const helper = `#!/bin/sh\necho "$NOTIFY_SOCKET $*" > ${told}.tmp && mv ${told}.tmp ${told}\n`;
-  writeFileSync(join(directory, "systemd-notify"), helper, { mode: 0o755 });
-  const watching = watch(directory);
-  t.after(() => watching.close());
-  const env = { NOTIFY_SOCKET: "/run/n", PATH: `${directory}:${process.env["PATH"]}` };
-  const program = start(t, directory, [], { env });
+  const address = join(directory, "notify");
+  const systemd = await listenAsSystemd(t, address);
+  const program = start(t, directory, [], { env: { NOTIFY_SOCKET: address } });
   await program.line("ready to serve client requests");
-  while (!existsSync(told)) await once(watching, "change");
-  assert.equal(readFileSync(told, "utf8"), "/run/n READY=1\n");
+  assert.deepEqual(await systemd.until(1), [{ pid: program.child.pid, text: "READY=1" }]);
 });
 
 test("program: SIGHUP keeps its default action", async (t) => {

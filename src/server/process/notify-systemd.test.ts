@@ -1,72 +1,26 @@
 import assert from "node:assert/strict";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { test, type TestContext } from "node:test";
+import { test } from "node:test";
+import { listenAsSystemd, notifySocketMissing } from "../../../test/harness/notify-socket.ts";
 import { ManualTime } from "../../testing/index.ts";
 import { keepWatchdogQuiet, notifySystemd } from "./notify-systemd.ts";
 
-/** An environment in which systemd's helper writes down what it is told. */
-function withHelper(t: TestContext): { env: NodeJS.ProcessEnv; told: () => string } {
-  const directory = mkdtempSync(join(tmpdir(), "holdfast-notify-"));
-  t.after(() => rmSync(directory, { recursive: true, force: true }));
-  const log = join(directory, "told");
-  writeFileSync(log, "");
-  const script = join(directory, "systemd-notify");
-  writeFileSync(script, `#!/bin/sh\necho "$*" >> ${log}\n`);
-  chmodSync(script, 0o755);
-  const env = { PATH: `${directory}:/bin:/usr/bin`, NOTIFY_SOCKET: "/run/none" };
-  return { env, told: () => readFileSync(log, "utf8") };
-}
+const skip = notifySocketMissing();
 
-function tell(env: NodeJS.ProcessEnv, state: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const isAsked: boolean = notifySystemd(env, state, () => resolve(isAsked));
-    if (!isAsked) resolve(isAsked);
-  });
-}
-
-test("systemd: not asked, or without its helper → nothing happens", async () => {
-  assert.equal(await tell({ PATH: "/" }, "READY=1"), false);
-  assert.equal(await tell({ PATH: "/", NOTIFY_SOCKET: "" }, "READY=1"), false);
-  assert.equal(await tell({ PATH: "/nowhere", NOTIFY_SOCKET: "/run/none" }, "READY=1"), true);
+test("systemd: without NOTIFY_SOCKET, or with another process's watchdog, nothing is sent", () => {
+  assert.equal(notifySystemd({}, "READY=1"), false);
+  const other = { NOTIFY_SOCKET: "@unused", WATCHDOG_USEC: "30000000", WATCHDOG_PID: "8" };
+  assert.equal(keepWatchdogQuiet(other, 7, new ManualTime()), undefined);
 });
 
-test("systemd: asked → its helper is told", async (t) => {
-  const { env, told } = withHelper(t);
-  assert.equal(await tell(env, "READY=1"), true);
-  assert.equal(told(), "READY=1\n");
-});
-
-test("systemd: a watchdog for another process, or none → no sign of life is promised", (t) => {
-  const { env } = withHelper(t);
-  const timers = new ManualTime();
-  assert.equal(keepWatchdogQuiet(env, 7, timers), undefined);
-  const other = { ...env, WATCHDOG_USEC: "30000000", WATCHDOG_PID: "8" };
-  assert.equal(keepWatchdogQuiet(other, 7, timers), undefined);
-  assert.equal(keepWatchdogQuiet({ ...env, WATCHDOG_USEC: "soon" }, 7, timers), undefined);
-});
-
-test("systemd: WATCHDOG_USEC is 30 s → a sign of life each 10 s, and one helper at a time", async (t) => {
-  const { env, told } = withHelper(t);
+test("systemd: a watchdog of 30 s is pinged every 10 s", { skip }, async (t) => {
+  const address = `@holdfast-notify-${process.pid}`;
+  const systemd = await listenAsSystemd(t, address);
+  const env = { NOTIFY_SOCKET: address, WATCHDOG_USEC: "30000000", WATCHDOG_PID: "7" };
   const time = new ManualTime();
-  const asking = { ...env, WATCHDOG_USEC: "30000000", WATCHDOG_PID: "7" };
-  const timer = keepWatchdogQuiet(asking, 7, time);
-  assert.ok(timer !== undefined);
+  keepWatchdogQuiet(env, 7, time);
   time.advance(9_999);
-  assert.equal(told(), "");
-  time.advance(30_001);
-  // Its end is told later than its word: the helper is asked again until it has come.
-  while (!told().startsWith("WATCHDOG=1\n")) await turn();
-  assert.equal(told(), "WATCHDOG=1\n");
-  while (told() === "WATCHDOG=1\n") {
-    time.advance(10_000);
-    await turn();
-  }
-  assert.match(told(), /^(WATCHDOG=1\n)+$/);
-  timer.cancel();
+  notifySystemd(env, "READY=1");
+  time.advance(10_001);
+  const texts = (await systemd.until(3)).map(({ text }) => text);
+  assert.deepEqual(texts, ["READY=1", "WATCHDOG=1", "WATCHDOG=1"]);
 });
-
-function turn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
-}
