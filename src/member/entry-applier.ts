@@ -3,7 +3,7 @@ import type { Applying, ApplyOutcome } from "../apply/index.ts";
 import { type Sliced, SlicedTask } from "../base/index.ts";
 import { EtcdError, errors } from "../errors/index.ts";
 import type { Consistency } from "../integrity/index.ts";
-import type { Clock, Timers } from "../io/index.ts";
+import type { Clock, Logger, Timers } from "../io/index.ts";
 import type { RevisionChanges } from "../mvcc/index.ts";
 import { NONE } from "../raft/index.ts";
 import type { Entry, RaftRequest } from "../wire/index.ts";
@@ -31,6 +31,7 @@ export interface EntryApplierOptions {
   readonly settings: Pick<MemberSettings, "heartbeatMs" | "electionTimeoutMs">;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly logger: Logger;
 }
 
 /** Is told how long applies take. Times are monotonic milliseconds. */
@@ -51,6 +52,7 @@ export class EntryApplier implements Applier {
     leasesRevoked: 0,
   };
   readonly #options: EntryApplierOptions;
+  #hasWarnedOfV2 = false;
   readonly #batchListeners: (() => void)[] = [];
 
   constructor(options: EntryApplierOptions) {
@@ -127,10 +129,20 @@ export class EntryApplier implements Applier {
     else if (operation.kind === "compaction") state.current.compactionWorker.wake();
     else if (operation.kind === "auth")
       auth.applied(operation.auth, state.current.machine.appliedIndex);
+    else if (operation.kind === "v2FromEtcd" && operation.isWrite) this.#warnOfV2();
     else if (operation.kind === "downgradeInfoSet") cluster.versions.wake();
     else if (operation.kind === "alarm" && proposer.isOfEarlierRun(header)) {
       repair.recheckSpaceAlarm();
     }
+  }
+
+  #warnOfV2(): void {
+    if (this.#hasWarnedOfV2) return;
+    this.#hasWarnedOfV2 = true;
+    this.#options.logger.warn(
+      "an etcd member wrote v2 keys, which Holdfast does not take over; " +
+        "export them before you remove the last etcd member",
+    );
   }
 
   applyConfChange(entry: Entry): void {
