@@ -17,6 +17,8 @@ import {
 } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
+// Pinned to 1.5: from 1.6 on, loading it crashes Node.js 20, which the library supports.
+// @ts-expect-error That version has no type declarations.
 import { tryLock } from "fs-native-extensions";
 import { explainFileError } from "./file-error.ts";
 import { HostError } from "./host-error.ts";
@@ -79,7 +81,7 @@ async function acquire(
   directory: string,
   kind: string,
 ): Promise<string | undefined> {
-  const isLocked = tryLock(descriptor);
+  const isLocked = (tryLock as (descriptor: number) => boolean)(descriptor);
   const [, pid, host] = /^(\d+) (\S*)\n/.exec(readFileSync(descriptor, "utf8")) ?? [];
   if (!isLocked) {
     if (pid === undefined) return "another process";
