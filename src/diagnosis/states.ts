@@ -78,6 +78,8 @@ const MEMBER_STATES = {
     ),
   empty: (_: Facts) =>
     warning("its data directory was empty; it is rejoining the cluster", REDUNDANCY, AUTOMATIC),
+  rejoining: (_: Facts) =>
+    warning("it has rejoined as a learner, and votes once it has caught up", REDUNDANCY, AUTOMATIC),
   "empty-no-quorum": ({ name, incarnation }: Facts<{ incarnation: string | undefined }>) =>
     error(
       "it has lost its data and cannot rejoin, because the other members have no leader",

@@ -47,5 +47,8 @@ async function problem(
   const isSerializable = query.get("serializable") === "true";
   if (!isSerializable && member.status().leader === 0n) return "RAFT NO LEADER";
   const failure = isSerializable ? serializableRead(options) : await linearizableRead(options);
-  return failure === undefined ? undefined : `RANGE ERROR:${failure}`;
+  if (failure !== undefined) return `RANGE ERROR:${failure}`;
+  // Its clients expect the voter that it was, and a learner rejects their requests.
+  const isRejoining = member.findings().some(({ state }) => state === "rejoining");
+  return isRejoining && !isSerializable ? "REJOINING AS LEARNER" : undefined;
 }

@@ -134,6 +134,7 @@ test("a wiped member rejoins with its first flags, twice, and not after its remo
     await m3.stop();
     m3.wipe();
     await m3.start(WAIT_MS);
+    assert.equal((await m3.status())?.isLearner, false, "/health passes only for the voter");
     await untilVoters(three, 3);
     assert.notEqual(await m3.id(), before);
     assert.deepEqual(await keysOf(m3), ["old"]);

@@ -151,6 +151,15 @@ export class RollbackRecovery {
     return this.quarantine?.startsWith(LOG_DIVERGES) === true;
   }
 
+  /** It has replaced a voter, and is still a learner. */
+  get awaitsPromotion(): boolean {
+    const { id, cluster } = this.#options;
+    const row = this.#rejoin?.members.find((member) => member.id === id);
+    return (
+      row?.isLearner === true && !row.staysLearner && !cluster.changes.confState.voters.includes(id)
+    );
+  }
+
   get wasEmpty(): boolean {
     return this.quarantine === EMPTY_DATA_DIRECTORY;
   }

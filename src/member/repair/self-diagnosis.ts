@@ -17,7 +17,13 @@ export interface SelfDiagnosisOptions {
   readonly filter: Pick<IncarnationFilter, "of" | "others">;
   readonly rollback: Pick<
     RollbackRecovery,
-    "awaited" | "blockage" | "hasDiverged" | "quarantine" | "refusals" | "wasEmpty"
+    | "awaited"
+    | "awaitsPromotion"
+    | "blockage"
+    | "hasDiverged"
+    | "quarantine"
+    | "refusals"
+    | "wasEmpty"
   >;
   readonly stateRepair: Pick<StateRepair, "hasGivenUp" | "isQuarantined">;
   readonly logger: Logger;
@@ -33,7 +39,7 @@ export class SelfDiagnosis {
   }
 
   findings(): MemberFinding[] {
-    const { incarnations, rollback, name } = this.#options;
+    const { incarnations } = this.#options;
     const conflicts = incarnations.conflicts().map(({ ours, theirs, isBlocking, peers }) => ({
       ...diagnose("incarnation-conflict", { name: "", ours, theirs }),
       isBlocking,
@@ -46,11 +52,16 @@ export class SelfDiagnosis {
     const faults = [this.#lostData(), this.#badStore()].flatMap((finding) =>
       finding === undefined ? [] : [{ ...finding, isBlocking: true }],
     );
-    const { awaited } = rollback;
-    if (awaited === undefined) return [...conflicts, ...faults];
-    const missing = awaited.map((id) => this.#nameOf(id));
-    const pending = { ...diagnose("rollback-check-pending", { name, missing }), isBlocking: false };
-    return [...conflicts, ...faults, pending];
+    const waiting = this.#waiting();
+    return [...conflicts, ...faults, ...(waiting ? [{ ...waiting, isBlocking: false }] : [])];
+  }
+
+  #waiting(): Finding | undefined {
+    const { name, rollback } = this.#options;
+    if (rollback.quarantine !== undefined) return undefined;
+    if (rollback.awaitsPromotion) return diagnose("rejoining", { name });
+    const missing = rollback.awaited?.map((id) => this.#nameOf(id));
+    return missing && diagnose("rollback-check-pending", { name, missing });
   }
 
   #lostData(): Finding | undefined {
