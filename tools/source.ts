@@ -7,8 +7,6 @@ export interface Import {
   /** As written: "../wire/index.ts", "node:fs", "lmdb". */
   readonly specifier: string;
   readonly line: number;
-  /** `import type`: gone when the program runs. */
-  readonly isType: boolean;
 }
 
 export interface SourceFile {
@@ -95,7 +93,7 @@ function strip(text: string, keepsLiterals: boolean): string {
 }
 
 const IMPORT =
-  /(?:\b(?:import|export)\s+(type\s)?[^;"'`]*?\bfrom\s*|\bimport\s*\(\s*|\bimport\s*|\bnew\s+URL\s*\(\s*)(["'])([^"'\n]+)\2/g;
+  /(?:\b(?:import|export)\s+[^;"'`]*?\bfrom\s*|\bimport\s*\(\s*|\bimport\s*|\bnew\s+URL\s*\(\s*)(["'])([^"'\n]+)\1/g;
 
 export function lineAt(text: string, offset: number): number {
   let line = 1;
@@ -108,13 +106,13 @@ export function parseSource(path: string, text: string): SourceFile {
   const code = strip(text, false);
   const imports: Import[] = [];
   for (const match of uncommented.matchAll(IMPORT)) {
-    const [all, type, , specifier = ""] = match;
+    const [all, , specifier = ""] = match;
     // A literal may hold words that look like an import.
     if (code[match.index] !== all[0]) continue;
     // new URL("./worker.ts", import.meta.url) names a file only when it is relative.
     if (all.startsWith("new") && !specifier.startsWith(".")) continue;
     const line = lineAt(text, match.index + all.length);
-    imports.push({ specifier, line, isType: type !== undefined });
+    imports.push({ specifier, line });
   }
   return { path, text, uncommented, code, imports };
 }

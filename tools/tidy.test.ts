@@ -231,19 +231,21 @@ test("tidy: a suite under test/ proves its module through the entry point, other
   );
 });
 
-test("tidy: words in literals and comments are no imports, types make no ring", () => {
+test("tidy: words in literals and comments are no imports, a cycle of type imports is refused", () => {
   const { imports } = parseSource(
     "src/a/a.ts",
     'const t = ["from", ", "];\n// import "x"\nimport type { A } from "./b.ts";\nimport "./c.ts";\nimport {\n  d,\n} from "./d.ts";\n',
   );
   assert.deepEqual(imports, [
-    { specifier: "./b.ts", line: 3, isType: true },
-    { specifier: "./c.ts", line: 4, isType: false },
-    { specifier: "./d.ts", line: 7, isType: false },
+    { specifier: "./b.ts", line: 3 },
+    { specifier: "./c.ts", line: 4 },
+    { specifier: "./d.ts", line: 7 },
   ]);
   const ring = {
     "src/a/one.ts": 'import type { T } from "./two.ts";',
     "src/a/two.ts": 'import { o } from "./one.ts";',
   };
-  assert.deepEqual(messages(cycles, ring), []);
+  assert.deepEqual(messages(cycles, ring), [
+    "src/a/two.ts:1 src/a/one.ts -> src/a/two.ts -> src/a/one.ts",
+  ]);
 });

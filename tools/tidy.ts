@@ -126,7 +126,7 @@ export const layers: Rule = (tree) => {
   return findings;
 };
 
-/** No file of the product imports itself by a detour; types alone may go round. */
+/** No source file imports itself, directly or not. A cycle of type imports is one too. */
 export const cycles: Rule = (tree) => {
   const findings: Finding[] = [];
   const state = new Map<string, "open" | "done">();
@@ -134,8 +134,8 @@ export const cycles: Rule = (tree) => {
   const visit = (path: string): void => {
     state.set(path, "open");
     trail.push(path);
-    for (const { specifier, line, isType } of tree.files.get(path)?.imports ?? []) {
-      if (!specifier.startsWith(".") || isType) continue;
+    for (const { specifier, line } of tree.files.get(path)?.imports ?? []) {
+      if (!specifier.startsWith(".")) continue;
       const target = resolveImport(path, specifier);
       if (!tree.files.has(target)) continue;
       if (state.get(target) === "open") {
