@@ -173,6 +173,25 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
     watch.cancel();
   });
 
+  test("the JSON gateway and the lock service → the same checks (GW-14, AR-06)", async () => {
+    const post = async (path: string, body: object, token?: string): Promise<string> => {
+      const headers = token === undefined ? {} : { authorization: token };
+      const response = await fetch(server.url + path, {
+        method: "POST",
+        headers,
+        body: JSON.stringify(body),
+      });
+      return response.ok ? "OK" : `${response.status} ${await response.text()}`;
+    };
+    const key = btoa("secret");
+    assert.match(await post("/v3/kv/range", { key }), /^400 .*user name is empty/);
+    assert.match(await post("/v3/kv/range", { key }, ann), /^403 .*permission denied/);
+    assert.equal(await post("/v3/kv/range", { key }, `Bearer ${root}`), "OK");
+    // etcd reports errors inside a lock call with the code Unknown.
+    assert.match(await post("/v3/lock/lock", { name: key }, ann), /^500 .*permission denied/);
+    assert.equal(await post("/v3/lock/lock", { name: btoa("ann/lock") }, ann), "OK");
+  });
+
   test("a lease runs out → its keys go, though no user revokes it", async () => {
     await client.must(request(METHODS.leaseGrant, { id: 8n, ttl: 1n }), ann);
     await client.must(put("ann/brief", { lease: 8n }), ann);
