@@ -19,3 +19,4 @@ export { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn } from "./read-txn.ts"
 export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 export type * from "./types.ts";
 export { decodeConfStateRow, encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
+export { decodeEntry } from "./decode-entry.ts";

@@ -47,7 +47,7 @@ const LOG: readonly Entry[] = [
   put(3, "a"),
   put(4, "b"),
   { type: EntryType.NORMAL, term: 2, index: 5, data: Buffer.alloc(0) },
-  { type: EntryType.NORMAL, term: 2, index: 6, data: Buffer.from("no request") },
+  { type: EntryType.NORMAL, term: 2, index: 6, data: Buffer.alloc(0) },
   confChange(7, ConfChangeType.ADD_NODE, 6n),
   confChange(8, ConfChangeType.UPDATE_NODE, 5n, { peerUrls: ["http://new:5"] }),
   confChange(9, ConfChangeType.ADD_NODE, 7n),
@@ -88,4 +88,10 @@ test("replay: interrupted and begun again with all entries → as if it had been
   assert.equal(second.revision, 4);
   assert.equal(second.store.keyCount, 2);
   assert.equal(second.store.get("a", 0) === undefined, false);
+});
+
+test("replay: an entry that cannot be read → an error instead of a different state", async () => {
+  const replay = await Replay.open(new MemoryBackend(), turn);
+  const entry = { type: EntryType.NORMAL, term: 1, index: 1, data: Buffer.from("no request") };
+  await assert.rejects(replay.apply([entry]), /cannot apply log entry 1/);
 });

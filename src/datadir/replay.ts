@@ -8,6 +8,7 @@
 import { openAlarms } from "../alarm/index.ts";
 import {
   createMachine,
+  decodeEntry,
   decodeMemberRecord,
   type Machine,
   type MemberRecord,
@@ -80,7 +81,8 @@ export class Replay {
     const { index, term } = entry;
     if (index <= this.backend.applied.index) return;
     if (entry.type !== EntryType.NORMAL) changeMembers(entry, this.#machine);
-    const request = requestOf(entry);
+    const request =
+      entry.type === EntryType.NORMAL && entry.data.length > 0 ? decodeEntry(entry) : undefined;
     if (request === undefined) this.#machine.advance(index, term);
     else this.#machine.apply(index, term, request, false);
   }

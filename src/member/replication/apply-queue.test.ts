@@ -127,16 +127,25 @@ test("apply queue: what `done` brings is applied after it, in its own turn", () 
   assert.deepEqual(steps, ["1", "to 1", "2", "to 2"]);
 });
 
-test("apply queue: entries that are empty, unreadable or of the configuration → their own ways", () => {
+test("apply queue: entries that are empty or of the configuration → their own ways", () => {
   const { queue, steps } = setUp();
   const entries = [
     entryOf(1, EMPTY),
-    entryOf(2, Buffer.from("\xff\xff\xff", "latin1")),
+    entryOf(2, EMPTY),
     { ...entryOf(3), type: EntryType.CONF_CHANGE },
     { ...entryOf(4), type: EntryType.CONF_CHANGE_V2 },
   ];
   queue.push(entries, () => undefined);
   assert.deepEqual(steps, ["pass 1", "pass 2", "conf 3", "conf 4", "to 4"]);
+});
+
+test("apply queue: an entry that cannot be read → the member stops before it, and skips nothing", () => {
+  const { queue, steps, broken, time } = setUp();
+  const entries = [entryOf(1, EMPTY), entryOf(2, Buffer.of(0xff, 0xff)), entryOf(3, EMPTY)];
+  queue.push(entries, () => assert.fail("the batch is not complete"));
+  time.turn();
+  assert.deepEqual(steps, ["pass 1"]);
+  assert.match(String(broken), /cannot apply log entry 2/);
 });
 
 test("apply queue: a store that is behind → nothing is applied until it has caught up", () => {

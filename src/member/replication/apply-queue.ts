@@ -2,11 +2,16 @@
  * Applies committed entries in order, in bounded slices. The event loop runs between slices, so
  * that heartbeats and clients are not delayed.
  */
-import { ALREADY_APPLIED, type Applying, type ApplyOutcome } from "../../apply/index.ts";
-import { assert, MalformedError, SlicedTask } from "../../base/index.ts";
+import {
+  ALREADY_APPLIED,
+  type Applying,
+  type ApplyOutcome,
+  decodeEntry,
+} from "../../apply/index.ts";
+import { assert, SlicedTask } from "../../base/index.ts";
 import { EtcdError, errors } from "../../errors/index.ts";
 import type { Timers } from "../../io/index.ts";
-import { decodeRaftRequest, type Entry, EntryType, type RaftRequest } from "../../wire/index.ts";
+import { type Entry, EntryType, type RaftRequest } from "../../wire/index.ts";
 import { APPLY_SLICE_ENTRIES } from "../limits.ts";
 import type { Proposal, Proposals } from "./proposals.ts";
 
@@ -18,7 +23,7 @@ export interface Applier {
   readonly lastWork: number;
   /** A change of the configuration: handed over when no crash takes it back. */
   applyConfChange(entry: Entry): void;
-  /** An empty entry, or one that cannot be read: it only moves the applied index. */
+  /** An empty entry: it only moves the applied index. */
   pass(entry: Entry): void;
   /** A slice was applied, up to `index`. */
   appliedTo(index: number): void;
@@ -177,14 +182,13 @@ export class ApplyQueue {
     if (last > 0) this.#options.applier.appliedTo(last);
   }
 
-  /** The log is taken as hostile: what cannot be read is passed over, on every member alike. */
+  /** Throws for an entry that this member cannot apply, which stops it. */
   #apply(entry: Entry): void {
     const { applier, proposals } = this.#options;
     if (entry.type !== EntryType.NORMAL) return applier.applyConfChange(entry);
     if (entry.data.length === 0) return applier.pass(entry);
     const proposal = proposals.claim(entry.data);
-    const request = proposal === undefined ? tryDecode(entry.data) : proposal.request;
-    if (request === undefined) return applier.pass(entry);
+    const request = proposal === undefined ? decodeEntry(entry) : proposal.request;
     const { operation } = request;
     if (operation.kind === "txn") {
       this.#left -= Math.max(operation.txn.success.length, operation.txn.failure.length);
@@ -225,13 +229,4 @@ function answer(waiter: LargeEntry["waiter"], outcome: ApplyOutcome): void {
   if (outcome === ALREADY_APPLIED) waiter.refused(errors.Timeout);
   else if (outcome instanceof EtcdError) waiter.refused(outcome);
   else waiter.done(outcome);
-}
-
-function tryDecode(data: Buffer): RaftRequest | undefined {
-  try {
-    return decodeRaftRequest(data);
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined;
-    throw error;
-  }
 }

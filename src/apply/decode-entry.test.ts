@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { EntryType, marshalRaftRequest, type RaftOperation } from "../wire/index.ts";
+import { decodeEntry } from "./decode-entry.ts";
+
+const header = { memberPrefix: 1, sequence: 2, username: "", authRevision: 0 };
+const entryOf = (data: Buffer) => ({ type: EntryType.NORMAL, term: 1, index: 7, data });
+const decoded = (operation: RaftOperation) =>
+  decodeEntry(entryOf(marshalRaftRequest({ header, operation }))).operation;
+
+test("decode entry: an unknown operation, or bytes that are no request → an error, never a skip", () => {
+  assert.throws(
+    () => decoded({ kind: "unknown", tag: 1_400 }),
+    /entry 7: unknown operation \(field 1400\).*upgrade/,
+  );
+  assert.throws(() => decodeEntry(entryOf(Buffer.of(0xff, 0xff))), /cannot apply log entry 7/);
+});
+
+test("decode entry: a known operation, and etcd's test operation without effect → returned", () => {
+  for (const operation of [
+    { kind: "leaseRevoke", leaseRevoke: { id: 5n } },
+    { kind: "unknown", tag: 9_900 },
+  ] as const) {
+    assert.deepEqual(decoded(operation), operation);
+  }
+});

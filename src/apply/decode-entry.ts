@@ -1,0 +1,33 @@
+/** Reads the request of a committed entry, or refuses to go on without it. */
+import { MalformedError } from "../base/index.ts";
+import { decodeRaftRequest, type Entry, type RaftRequest } from "../wire/index.ts";
+
+/** An operation of etcd's own downgrade tests, which has no effect there either. */
+const DOWNGRADE_VERSION_TEST = 9_900;
+
+/** The other members apply this entry, so skipping it would make this member's state differ. */
+export class InapplicableEntry extends Error {
+  constructor({ index }: Entry, reason: string) {
+    super(
+      `cannot apply log entry ${index}: ${reason}; it was probably written by a newer version of ` +
+        "Holdfast or etcd, so upgrade this member; its data is intact",
+    );
+    this.name = "InapplicableEntry";
+  }
+}
+
+/** For a normal entry that is not empty. Throws InapplicableEntry. */
+export function decodeEntry(entry: Entry): RaftRequest {
+  let request: RaftRequest;
+  try {
+    request = decodeRaftRequest(entry.data);
+  } catch (error) {
+    if (error instanceof MalformedError) throw new InapplicableEntry(entry, error.message);
+    throw error;
+  }
+  const { operation } = request;
+  if (operation.kind === "unknown" && operation.tag !== DOWNGRADE_VERSION_TEST) {
+    throw new InapplicableEntry(entry, `unknown operation (field ${operation.tag})`);
+  }
+  return request;
+}
