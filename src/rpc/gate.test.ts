@@ -22,9 +22,21 @@ test("hasleader: a unary call without a leader → refused at once, others not (
   assert.equal((await desk.call("KV/Range", range(true), WANTS_LEADER)).code, 0);
 });
 
-test("hasleader: a stream that begins without a leader → refused at once (FR-21)", async () => {
+test("hasleader: a stream that begins during a short election → admitted, and it stays (FR-21)", async () => {
   const desk = new Desk();
   desk.member.lead(0n);
+  await desk.pass(1_999);
+  const watch = desk.stream("Watch/Watch", WANTS_LEADER);
+  await desk.settle();
+  desk.member.lead(3n);
+  await desk.pass(5_000);
+  assert.equal(watch.end, undefined);
+});
+
+test("hasleader: a stream that begins two election timeouts without a leader → refused at once (FR-21)", async () => {
+  const desk = new Desk();
+  desk.member.lead(0n);
+  await desk.pass(2_000);
   const watch = desk.stream("Watch/Watch", WANTS_LEADER);
   await desk.settle();
   assert.deepEqual(watch.end, NO_LEADER);

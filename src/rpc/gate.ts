@@ -12,6 +12,11 @@ import { quarantineErrorOf, failCall } from "./context.ts";
 
 /** A stream costs its client much more to open again than a call, so it is ended this late. */
 const ELECTIONS_WITHOUT_LEADER = 3;
+/**
+ * New streams are admitted for this long after the leader is lost. etcd's followers take up to as
+ * long to notice the loss, and the watches of a dead leader's clients move to them in that time.
+ */
+const ELECTIONS_OF_GRACE = 2;
 const STATUS = "/etcdserverpb.Maintenance/Status";
 const SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot";
 const STATE_SERVICES = ["/etcdserverpb.KV/", "/etcdserverpb.Lease/", "/etcdserverpb.Watch/"];
@@ -35,6 +40,7 @@ export class Gate {
   #isClosed = false;
   readonly #forgetLeader: () => void;
   #patience: Timer | undefined = undefined;
+  #grace: Timer | undefined = undefined;
 
   constructor(options: GateOptions) {
     this.#options = options;
@@ -58,7 +64,8 @@ export class Gate {
     if (member.isLearner && call.path !== SNAPSHOT) return errors.NotSupportedForLearner;
     const doubt = quarantineErrorOf(member);
     if (doubt !== undefined && isOfState(call.path)) return doubt;
-    if (member.leader === 0n && wantsLeader(call)) return errors.NoLeader;
+    const isLeaderless = member.leader === 0n && this.#grace === undefined;
+    if (isLeaderless && wantsLeader(call)) return errors.NoLeader;
     if (this.#isClosed && ENDLESS.has(call.path)) return errors.Stopped;
     this.#streams.add(call);
     call.atEnd(() => this.#streams.delete(call));
@@ -82,16 +89,24 @@ export class Gate {
     this.#isClosed = true;
     this.#forgetLeader();
     this.#patience?.cancel();
+    this.#endGrace();
     this.#end(errors.Stopped, (call) => ENDLESS.has(call.path));
   }
 
   #onLeader(leader: bigint): void {
     this.#patience?.cancel();
     this.#patience = undefined;
+    this.#endGrace();
     if (leader !== 0n) return;
     const { timers, electionTimeoutMs } = this.#options;
     const delayMs = ELECTIONS_WITHOUT_LEADER * electionTimeoutMs;
     this.#patience = timers.after(delayMs, () => this.#end(errors.NoLeader, wantsLeader));
+    this.#grace = timers.after(ELECTIONS_OF_GRACE * electionTimeoutMs, () => this.#endGrace());
+  }
+
+  #endGrace(): void {
+    this.#grace?.cancel();
+    this.#grace = undefined;
   }
 
   #end(error: EtcdError, isMeant: (call: ServerStream) => boolean): void {
