@@ -142,3 +142,23 @@ test("image: the store or the snapshot is closed while it is read → the reader
   image.close();
   await assert.rejects(bytesOf(image), /snapshot is closed|snapshot thread exited/);
 });
+
+test("image: a cluster version → storageVersion follows it from 3.6 on, and is absent before", async (t) => {
+  const backend = await openLmdbBackend({ directory: directoryOf(t) });
+  backend.put("meta", Buffer.from("storageVersion"), Buffer.from("3.6.0"));
+  for (const [cluster, storage] of [
+    ["3.7.0", "3.7.0"],
+    ["3.6.0", "3.6.0"],
+    ["3.5.0", undefined],
+  ] as const) {
+    backend.put("cluster", Buffer.from("clusterVersion"), Buffer.from(cluster));
+    await backend.commit();
+    const sliced = await imageOfView(backend.openReadView(), () => Promise.resolve());
+    for (const image of [await open(backend), sliced]) {
+      const text = (await bytesOf(image)).toString("latin1");
+      image.close();
+      assert.equal(/storageVersion(\d\.\d\.\d)/.exec(text)?.[1], storage);
+    }
+  }
+  await backend.close();
+});

@@ -4,6 +4,7 @@
  * `imageOfView` makes it on the loop in slices, for any backend; lmdb-image.ts has a thread for it.
  */
 import { BboltPlanner, BboltWriter, type BboltPlan } from "../snapshot/index.ts";
+import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
 import { type ReadView, type StoreImage, TABLES, type Table } from "./types.ts";
 
 /** etcd's buckets in the byte order of their names. What is a member's own is not among them. */
@@ -56,6 +57,11 @@ async function* fileOf(
 }
 
 async function* slices(view: ReadView, table: Table, turn: () => Promise<void>) {
+  if (table === "meta") {
+    const rows = view.scan(table, NOTHING, undefined, Number.POSITIVE_INFINITY);
+    yield withStorageVersion(rows, view.get("cluster", CLUSTER_VERSION_KEY));
+    return;
+  }
   for (let lo = NOTHING; ; ) {
     await turn();
     const rows = view.scan(table, lo, undefined, SLICE_ROWS, SLICE_BYTES);

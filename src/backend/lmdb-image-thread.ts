@@ -13,7 +13,8 @@ import { BUCKETS, IMAGE_PIECE_BYTES } from "./image.ts";
 import { type BinaryDatabase, keyEncoder, openEnvironment } from "./lmdb-env.ts";
 import { readApplied, readRecord } from "./lmdb-rows.ts";
 import { CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
-import type { AppliedPoint, Table } from "./types.ts";
+import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
+import type { AppliedPoint, Row, Table } from "./types.ts";
 
 export interface ImageThreadOptions {
   readonly path: string;
@@ -63,10 +64,9 @@ function openView() {
     const options = { name: table, cache: false, keyEncoder, encoder };
     databases.set(table, environment.root.openDB(options as never) as BinaryDatabase);
   }
-  const applied = readApplied((table, key) =>
-    readRecord(environment.tables.get(table) as BinaryDatabase, table, key, { transaction }),
-  );
-  return { environment, transaction, databases, applied };
+  const read = (table: Table, key: Buffer) =>
+    readRecord(environment.tables.get(table) as BinaryDatabase, table, key, { transaction });
+  return { environment, transaction, databases, read, applied: readApplied(read) };
 }
 
 function viewOf(bytes: Uint8Array, size = bytes.length): RawRow["value"] {
@@ -88,10 +88,26 @@ function valueBytesOf(table: Table, row: RawRow): number {
   return count;
 }
 
+function metaRows(): Row[] {
+  const rows: Row[] = [];
+  const stored = rowsOf("meta");
+  for (let step = stored.next(); step.done !== true; step = stored.next()) {
+    const { key, value } = step.value;
+    const valueBytes = valueBytesOf("meta", step.value);
+    checkRecord("meta", key, value.bytes, valueBytes);
+    rows.push({ key: Buffer.from(key), value: Buffer.from(value.bytes.subarray(0, valueBytes)) });
+  }
+  return withStorageVersion(rows, view.read("cluster", CLUSTER_VERSION_KEY));
+}
+
 function planFile(): BboltPlan {
   const planner = new BboltPlanner();
   for (const table of BUCKETS) {
     planner.beginBucket(table);
+    if (table === "meta") {
+      for (const { key, value } of metaRows()) planner.row(key.length, value.length);
+      continue;
+    }
     const rows = rowsOf(table);
     for (let step = rows.next(); step.done !== true; step = rows.next()) {
       planner.row(step.value.key.length, valueBytesOf(table, step.value));
@@ -107,6 +123,10 @@ function* fileOf(plan: BboltPlan): Generator<Buffer, void, void> {
   const writer = new BboltWriter(plan, IMAGE_PIECE_BYTES);
   for (const table of BUCKETS) {
     writer.beginBucket(table);
+    if (table === "meta") {
+      for (const { key, value } of metaRows()) writer.row(key, value);
+      continue;
+    }
     const rows = rowsOf(table);
     let count = 0;
     try {

@@ -1,0 +1,19 @@
+/**
+ * The row `storageVersion` that etcd 3.6 and later keep in bucket `meta`. It follows the cluster
+ * version, so a snapshot derives it instead of the store keeping it.
+ */
+import type { Row } from "./types.ts";
+
+export const CLUSTER_VERSION_KEY = Buffer.from("clusterVersion");
+const STORAGE_VERSION_KEY = Buffer.from("storageVersion");
+const FIRST_MINOR = 6;
+
+/** All rows of `meta` as a snapshot has them. Unchanged while the cluster version is undecided. */
+export function withStorageVersion(rows: Row[], clusterVersion: Buffer | undefined): Row[] {
+  const minor = Number(/^3\.(\d+)\./.exec(clusterVersion?.toString() ?? "")?.[1] ?? 0);
+  if (minor === 0) return rows;
+  const others = rows.filter(({ key }) => !key.equals(STORAGE_VERSION_KEY));
+  if (minor < FIRST_MINOR) return others;
+  const row = { key: STORAGE_VERSION_KEY, value: Buffer.from(`3.${minor}.0`) };
+  return [...others, row].sort((a, b) => a.key.compare(b.key));
+}
