@@ -1,12 +1,13 @@
 /**
  * Scrubbing after a compaction: walks the index, not the store. What the index drops names the
- * records to delete, so nothing is read from the medium for it.
+ * records to delete. Before that, the records are read once for the compaction's hash.
  *
  * Invariant: table `meta` holds `scheduledCompactRev` before the first record goes and
  *   `finishedCompactRev` after the last one, in this order on the medium too (CP-04, DB-04).
  */
 import type { Backend } from "../backend/index.ts";
 import type { Key } from "../base/index.ts";
+import { CompactionHashes } from "./compaction-hashes.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { READERS_STEPS_MAX, SLICE_KEYS, STEPS_PER_RECORD } from "./limits.ts";
 import { lowestKey, mainOf, revisionKey } from "./revision.ts";
@@ -18,6 +19,7 @@ const FINISHED = Buffer.from("finishedCompactRev", "latin1");
 export class Compaction {
   readonly #backend: Backend;
   readonly #index: KeyIndex;
+  readonly hashes: CompactionHashes;
   /** -1 when never compacted. */
   revision = -1;
   isRunning = false;
@@ -39,6 +41,7 @@ export class Compaction {
   constructor(backend: Backend, index: KeyIndex) {
     this.#backend = backend;
     this.#index = index;
+    this.hashes = new CompactionHashes(backend, index);
   }
 
   /** Takes up what the store says: an unfinished compaction goes on from its start. */
@@ -67,6 +70,8 @@ export class Compaction {
   }
 
   schedule(revision: number): void {
+    // Compactions that overtake each other must not keep the removal waiting for their hashes.
+    if (!this.isRunning) this.hashes.begin(revision, this.revision);
     this.revision = revision;
     this.isRunning = true;
     this.#after = undefined;
@@ -98,6 +103,7 @@ export class Compaction {
   /** Drops at most `recordsMax` records; false when nothing is left to do. */
   step(recordsMax: number): boolean {
     if (!this.isRunning) return false;
+    if (this.hashes.step(recordsMax * STEPS_PER_RECORD)) return true;
     if (this.#holds > 0 || this.#isRead()) return true;
     this.scrubbedRevision = this.revision;
     this.#waited = 0;

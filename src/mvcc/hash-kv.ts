@@ -45,11 +45,12 @@ export class RecordHash {
   readonly #keptAt: number;
   value = crc32c(0, Buffer.from("key", "latin1"));
 
-  constructor(scope: Pick<HashJob, "index" | "revision" | "compactRevision">) {
+  constructor(scope: Pick<HashJob, "index" | "revision" | "compactRevision">, keptAt?: number) {
     const { index, revision, compactRevision } = scope;
     this.#scope = scope;
     // With no key left alive etcd's set of revisions to keep is empty, and then it skips none.
-    this.#keptAt = index.count("", undefined, revision) === 0 ? compactRevision : revision;
+    this.#keptAt =
+      keptAt ?? (index.count("", undefined, revision) === 0 ? compactRevision : revision);
   }
 
   record(key: Buffer, value: Buffer): void {

@@ -221,6 +221,10 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     };
   }
 
+  compactionHash(revision: number): HashOutcome | undefined {
+    return this.compaction.hashes.at(revision);
+  }
+
   async hashKv(
     revision: number,
     rest?: () => Promise<void>,

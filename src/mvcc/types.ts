@@ -173,6 +173,8 @@ export interface Store {
    * below the compact revision.
    */
   nextChange(key: Key, end: Key, lo: number): number;
+  /** The hash that a recent compaction at `revision` took of the history before it. */
+  compactionHash(revision: number): HashOutcome | undefined;
   /** HashKV (MA-06) in slices that yield to the loop, or wait for `rest` in between. */
   hashKv(
     revision: number,

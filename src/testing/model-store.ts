@@ -137,6 +137,10 @@ export class ModelStore {
     throw new Error("model store: no cursors");
   }
 
+  compactionHash(): undefined {
+    return undefined;
+  }
+
   hashKv(): never {
     throw new Error("model store: no hashes");
   }

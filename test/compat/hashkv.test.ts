@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { MemoryBackend } from "../../src/backend/index.ts";
 import { Prng } from "../../src/base/index.ts";
 import { openStore } from "../../src/mvcc/index.ts";
-import { etcdBinaries } from "../harness/etcd-binaries.ts";
+import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
 import { type Server, start } from "../harness/process.ts";
 
 function base64(text: string): string {
@@ -92,10 +92,19 @@ async function change(etcd: Server, store: Store, prng: Prng): Promise<void> {
 async function compact(etcd: Server, store: Store, prng: Prng): Promise<void> {
   const revision = store.currentRevision - prng.below(12);
   const answer = await call(etcd, "kv/compaction", { revision: String(revision), physical: true });
+  const wasCompacting = store.isCompacting;
   const outcome = store.compact(revision);
   assert.equal(outcome === "ok", answer["header"] !== undefined, JSON.stringify(answer));
   // Sometimes the hash is taken while superseded records are still there.
-  if (prng.chance(0.5)) while (store.compactStep(3));
+  if (prng.chance(0.5)) return;
+  while (store.compactStep(3));
+  if (outcome !== "ok" || wasCompacting || revision === 0 || COMPARED_SERIES === "3.4") return;
+  const wanted = await hashOf(etcd, revision);
+  assert.deepEqual(store.compactionHash(revision), {
+    hash: wanted["hash"],
+    compactRevision: wanted["compact_revision"] ?? 0,
+    hashRevision: revision,
+  });
 }
 
 async function compareHashes(etcd: Server, store: Store, prng: Prng): Promise<void> {

@@ -1,0 +1,63 @@
+/**
+ * etcd hashes the history while it compacts it, and from then on answers HashKV for that revision
+ * with this hash and the compact revision before it. So does this, for as many compactions.
+ */
+import { type Backend, isStoreDamage } from "../backend/index.ts";
+import { RecordHash } from "./hash-kv.ts";
+import type { KeyIndex } from "./key-index.ts";
+import { lowestKey } from "./revision.ts";
+import type { HashOutcome } from "./types.ts";
+
+const KEPT_MAX = 10;
+const STEP_BYTES = 1024 * 1024;
+
+interface Job {
+  readonly hash: RecordHash;
+  readonly revision: number;
+  readonly compactRevision: number;
+  next: Buffer;
+}
+
+export class CompactionHashes {
+  readonly #backend: Pick<Backend, "scan">;
+  readonly #index: KeyIndex;
+  #kept: HashOutcome[] = [];
+  #job: Job | undefined;
+
+  constructor(backend: Pick<Backend, "scan">, index: KeyIndex) {
+    this.#backend = backend;
+    this.#index = index;
+  }
+
+  at(revision: number): HashOutcome | undefined {
+    return this.#kept.find(({ hashRevision }) => hashRevision === revision);
+  }
+
+  /** Nothing after `compactRevision` may be removed until `step` returns false. */
+  begin(revision: number, compactRevision: number): void {
+    const hash = new RecordHash({ index: this.#index, revision, compactRevision }, revision);
+    this.#job = { hash, revision, compactRevision, next: lowestKey(0) };
+  }
+
+  /** Hashes up to `rowsMax` records. False when none were left. */
+  step(rowsMax: number): boolean {
+    const job = this.#job;
+    if (job === undefined) return false;
+    const hi = lowestKey(job.revision + 1);
+    try {
+      const rows = this.#backend.scan("key", job.next, hi, rowsMax, STEP_BYTES);
+      for (const { key, value } of rows) job.hash.record(key, value);
+      const last = rows.at(-1);
+      if (last !== undefined) job.next = Buffer.concat([last.key, Buffer.of(0)]);
+      if (this.#backend.scan("key", job.next, hi, 1).length > 0) return true;
+      const { hash, compactRevision, revision: hashRevision } = job;
+      const outcome = { hash: hash.value, compactRevision, hashRevision };
+      this.#kept = [...this.#kept, outcome].slice(-KEPT_MAX);
+    } catch (error) {
+      // The compaction may be about to remove the corrupt record; the scrubber reports any other.
+      if (!isStoreDamage(error)) throw error;
+    }
+    this.#job = undefined;
+    return false;
+  }
+}
