@@ -201,6 +201,8 @@ export interface MemberCluster {
 export interface MemberMaintenance {
   hash(): Promise<number>;
   hashKv(revision: number): Promise<HashOutcome | EtcdError>;
+  /** The hash that a recent compaction at `revision` took. Clients get it, as in etcd. */
+  compactionHash(revision: number): HashOutcome | undefined;
   defragment(): Promise<void>;
   snapshot(): Promise<SnapshotStream>;
   /** Resolves when the deletions of all applied compactions are on disk (CP-02). */

@@ -199,6 +199,10 @@ export class FakeMember implements Member {
     return Promise.resolve(1);
   }
 
+  compactionHash(): undefined {
+    return undefined;
+  }
+
   hashKv(): never {
     return unused();
   }

@@ -129,7 +129,9 @@ async function hash(context: RpcContext, call: ServerStream): Promise<void> {
 
 async function hashKv(context: RpcContext, call: ServerStream, bytes: Buffer): Promise<void> {
   const { revision } = decodeMessage(HashKVRequestSchema, bytes);
-  const outcome = await context.member.maintenance.hashKv(Number(revision));
+  const { maintenance } = context.member;
+  const taken = revision > 0n ? maintenance.compactionHash(Number(revision)) : undefined;
+  const outcome = taken ?? (await maintenance.hashKv(Number(revision)));
   if ("code" in outcome) return refuseCall(context, call, outcome);
   const header = coldHeader(context);
   // The store has gone on meanwhile.

@@ -32,6 +32,10 @@ export class Maintenance implements MemberMaintenance {
     return this.#options.state.current.hashKv(revision, rest);
   }
 
+  compactionHash(revision: number): HashOutcome | undefined {
+    return this.#options.state.current.store.compactionHash(revision);
+  }
+
   async defragment(): Promise<void> {
     await this.#options.snapshots.swapped();
     return this.#options.state.current.defragment();
