@@ -13,15 +13,27 @@ import { DirectWriter } from "./direct-socket.ts";
 import { IncomingBody, joinHeaders } from "./http-body.ts";
 import { peerOf } from "./socket-connection.ts";
 
+export interface HttpStreamServerOptions {
+  readonly headersTimeoutMs: number;
+  readonly logger: Logger;
+  /**
+   * While true, a connection is closed after its response. etcd opens one for each concurrent
+   * request and keeps up to 1 024 of them idle, which would leave none for Raft.
+   */
+  readonly isCrowded: () => boolean;
+}
+
 export class HttpStreamServer {
   /** Takes connections, and is closed, by the listener. */
   readonly server: AcceptedServer;
   readonly #handler: HttpStreamHandler;
   readonly #logger: Logger;
+  readonly #isCrowded: () => boolean;
 
-  constructor(handler: HttpStreamHandler, options: { headersTimeoutMs: number; logger: Logger }) {
+  constructor(handler: HttpStreamHandler, options: HttpStreamServerOptions) {
     this.#handler = handler;
     this.#logger = options.logger;
+    this.#isCrowded = options.isCrowded;
     // A body may last for hours; its reader bounds the silence in it.
     const requestTimeoutMs = 0;
     const { headersTimeoutMs } = options;
@@ -32,6 +44,7 @@ export class HttpStreamServer {
   }
 
   async #onRequest(message: IncomingMessage, answer: ServerResponse): Promise<void> {
+    if (this.#isCrowded()) answer.shouldKeepAlive = false;
     const response = new StreamResponse(message, answer);
     try {
       const target = URL.parse(message.url ?? "/", "http://localhost");

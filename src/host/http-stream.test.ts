@@ -1,7 +1,8 @@
 /** HTTP/1.1 with bodies as streams, both sides of it against each other. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -370,4 +371,19 @@ test("streamed body: however fast it is taken → the event loop has its turns m
   isOver = true;
   answer.body.destroy();
   assert.ok(turns.size >= chunks / 5, `${chunks} chunks in ${turns.size} turns`);
+});
+
+test("server: enough idle keep-alive connections to fill it → all served, half stay open", async (t) => {
+  const { url, gate } = await serve(t, (_request, response) => response.send(200, {}, "ok"));
+  let kept = 0;
+  for (let count = 0; count < gate.connectionsMax; count += 1) {
+    const socket = connect(Number(new URL(url).port), "127.0.0.1");
+    t.after(() => socket.destroy());
+    socket.write("GET /leases HTTP/1.1\r\nhost: peer\r\n\r\n");
+    const head = String(await once(socket, "data"));
+    assert.match(head, /^HTTP\/1.1 200/);
+    if (/connection: close/i.test(head)) await once(socket.resume(), "close");
+    else kept += 1;
+  }
+  assert.equal(kept, gate.connectionsMax / 2);
 });

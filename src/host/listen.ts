@@ -105,7 +105,9 @@ class Front {
     this.#options = options;
     const { http, streams, logger, httpBodyBytesMax: bodyBytesMax } = options;
     const headersTimeoutMs = options.headersTimeoutMs ?? HEADERS_TIMEOUT_MS;
-    if (streams) this.#http1 = new HttpStreamServer(streams, { headersTimeoutMs, logger }).server;
+    const isCrowded = (): boolean => options.gate.openCount > options.gate.connectionsMax / 2;
+    if (streams)
+      this.#http1 = new HttpStreamServer(streams, { headersTimeoutMs, logger, isCrowded }).server;
     else if (http)
       this.#http1 = new Http1Server(http, { headersTimeoutMs, bodyBytesMax, logger }).server;
   }
