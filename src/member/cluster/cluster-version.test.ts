@@ -126,6 +126,8 @@ class Cluster {
     this.asked += 1;
     const server = this.versions.get(id);
     if (server === "silent") return new Promise(() => undefined);
+    const etcd = { server: "3.7.5", cluster: "3.7.0", isEtcd: true };
+    if (server === "etcd") return Promise.resolve(etcd);
     if (server === undefined) return Promise.reject(new Error("refused"));
     return Promise.resolve({ server, cluster: "not_decided" });
   }
@@ -170,6 +172,18 @@ test("monitor: a version and no incarnation → the version again, with one", as
   await settled();
   const again = { kind: "clusterVersionSet", version: "3.7.0", incarnation: "0707070707070707" };
   assert.deepEqual(cluster.proposed, [again]);
+});
+
+test("monitor: a member is etcd, or unknown → no incarnation until all are Holdfast", async () => {
+  const cluster = new Cluster();
+  cluster.incarnation = undefined;
+  cluster.clusterVersion = "3.7.0";
+  for (const version of ["etcd", undefined, "3.7.1"]) {
+    assert.deepEqual(cluster.proposed, []);
+    cluster.versions.set(3n, version);
+    await cluster.pass(4_000);
+  }
+  assert.equal(cluster.incarnation, "0707070707070707");
 });
 
 test("monitor: nobody but the leader looks (PV-01)", async () => {

@@ -163,7 +163,8 @@ export class ClusterVersionMonitor {
   }
 
   async #look(): Promise<void> {
-    const versions = await this.#askAll();
+    const peers = await this.#askAll();
+    const versions = peers.map((peer) => peer?.server);
     if (this.#isClosed || !this.#options.isLeader()) return this.#looked();
     const { clusterVersion, downgrade } = this.#options;
     const facts = { clusterVersion: clusterVersion(), downgrade: downgrade(), versions };
@@ -173,23 +174,29 @@ export class ClusterVersionMonitor {
       });
       return this.#propose({ kind: "downgradeInfoSet", enabled: false, version: "" });
     }
-    const version = decideClusterVersion(facts) ?? this.#versionToRepeat(facts.clusterVersion);
+    const addition = this.#newIncarnation(peers, facts.clusterVersion === undefined);
+    const repeated = addition.incarnation === undefined ? undefined : facts.clusterVersion;
+    const version = decideClusterVersion(facts) ?? repeated;
     if (version === undefined || this.#putsOff(facts)) return this.#looked();
     this.#options.logger.info("setting the cluster version", {
       from: facts.clusterVersion ?? "not decided",
       to: version,
     });
-    this.#propose({ kind: "clusterVersionSet", version, ...this.#newIncarnation() });
+    this.#propose({ kind: "clusterVersionSet", version, ...addition });
   }
 
-  /** A cluster from before there were incarnations is given one, with the version that it has. */
-  #versionToRepeat(version: string | undefined): string | undefined {
-    return this.#options.incarnation() === undefined ? version : undefined;
-  }
-
-  #newIncarnation(): { incarnation?: string } {
+  /**
+   * A cluster without an incarnation is given one, but not while a member is or may be etcd. etcd
+   * does not store it, and would propose another one after its conversion to Holdfast.
+   */
+  #newIncarnation(
+    peers: readonly (PeerVersions | undefined)[],
+    isFirstDecision: boolean,
+  ): { incarnation?: string } {
     const { incarnation, entropy } = this.#options;
-    return incarnation() === undefined ? { incarnation: entropy.bytes(8).toString("hex") } : {};
+    const mayHaveEtcd = peers.some((peer) => (peer === undefined ? !isFirstDecision : peer.isEtcd));
+    if (incarnation() !== undefined || mayHaveEtcd) return {};
+    return { incarnation: entropy.bytes(8).toString("hex") };
   }
 
   /** A new cluster's members come up at about the same time: once, the late ones are waited for. */
@@ -201,27 +208,24 @@ export class ClusterVersionMonitor {
     return true;
   }
 
-  #askAll(): Promise<(string | undefined)[]> {
+  #askAll(): Promise<(PeerVersions | undefined)[]> {
     const { members, selfId, serverVersion, network } = this.#options;
-    const answers = members().map(({ id }): Promise<string | undefined> => {
-      if (id === selfId) return Promise.resolve(serverVersion);
+    const answers = members().map(({ id }): Promise<PeerVersions | undefined> => {
+      if (id === selfId) return Promise.resolve({ server: serverVersion, cluster: "" });
       return this.#bounded(network.versions(id));
     });
     return Promise.all(answers);
   }
 
   /** A peer that says nothing must not hold up the next look. */
-  #bounded(answer: Promise<PeerVersions>): Promise<string | undefined> {
+  #bounded(answer: Promise<PeerVersions>): Promise<PeerVersions | undefined> {
     return new Promise((resolve) => {
       const timer = this.#options.timers.after(ANSWER_TIMEOUT_MS, () => resolve(undefined));
-      const settle = (version: string | undefined) => {
+      const settle = (version: PeerVersions | undefined) => {
         timer.cancel();
         resolve(version);
       };
-      answer.then(
-        ({ server }) => settle(server),
-        () => settle(undefined),
-      );
+      answer.then(settle, () => settle(undefined));
     });
   }
 
