@@ -68,7 +68,7 @@ test("data directory: one of a real etcd is left alone and told apart", async (t
   writeFileSync(`${root}/member/snap/db`, "");
   await assert.rejects(
     openDataDirectory(hostDisk, root),
-    /holds an etcd store .* etcdctl make-mirror/,
+    /holds an etcd store .* start Holdfast on it to import it/,
   );
 });
 

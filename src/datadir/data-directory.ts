@@ -11,6 +11,8 @@
  *   <data>/member/store.incoming/   a store being made from a snapshot (install-store.ts)
  *   <data>/member/store.old/        the store that such a one has replaced, until it is removed
  *   <data>/member/snap/    snapshots that arrive from other members (snapshot-inbox.ts)
+ *   <data>/member/compat            the etcd version that was imported (etcd/compat-file.ts)
+ *   <data>/conversion.json          an unfinished import or export (etcd/conversion.ts)
  *   <data>/restore.unfinished       a restore that has not come to its end (restore.ts)
  *   <data>/restore.scratch/         where a restore from backups works (backup/)
  *   <data>/disaster.ready/ a recovery that was begun and must be finished first (disaster/)
@@ -23,6 +25,7 @@ export { parentOf };
 
 const FORMAT = 1;
 const FORMAT_PREFIX = "holdfast ";
+export const FORMAT_LINE = `${FORMAT_PREFIX}${FORMAT}`;
 const FORMAT_TEXT = /^holdfast [1-9]\d*$/;
 
 export interface DataDirectory {
@@ -52,6 +55,9 @@ export const RESTORE_SCRATCH = "restore.scratch";
 
 /** Stands while a restore fills the directory: what is in it is not whole. */
 export const RESTORE_UNFINISHED = "restore.unfinished";
+
+/** Exists while files are being converted from or to etcd's format. */
+export const CONVERSION_NOTE = "conversion.json";
 
 /** Of the file system, at the top of a volume; root alone can read it. */
 export const LOST_AND_FOUND = "lost+found";
@@ -126,15 +132,23 @@ async function refuseUnfinished(disk: Disk, root: string): Promise<void> {
   );
 }
 
+/** Whether the directory is in etcd's format. Not meaningful while a conversion is unfinished. */
+export async function isEtcdDirectory(disk: Disk, root: string): Promise<boolean> {
+  const has = (name: string) => disk.exists(`${root}/member/${name}`);
+  return (await has("snap/db")) && !(await has("store")) && !(await has("format"));
+}
+
 async function refuseEtcds(disk: Disk, root: string): Promise<void> {
-  const member = `${root}/member`;
-  const isEtcds =
-    (await disk.exists(`${member}/snap/db`)) && !(await disk.exists(`${member}/store`));
-  if (!isEtcds) return;
+  if (await disk.exists(`${root}/${CONVERSION_NOTE}`)) {
+    throw new DataDirectoryError(
+      `the conversion of data directory ${root} was interrupted; start Holdfast on it, or run ` +
+        "holdfast utl export-to-etcd again",
+    );
+  }
+  if (!(await isEtcdDirectory(disk, root))) return;
   throw new DataDirectoryError(
-    `data directory ${root} holds an etcd store (${member}/snap/db), and Holdfast keeps its own ` +
-      `format; make a directory of it with holdfast utl snapshot restore ${member}/snap/db ` +
-      "--skip-hash-check --data-dir NEW, or copy the keys of an etcd that runs with etcdctl make-mirror",
+    `data directory ${root} holds an etcd store (${root}/member/snap/db); use etcd's own tools, ` +
+      "or start Holdfast on it to import it",
   );
 }
 
@@ -159,7 +173,7 @@ async function checkFormat(
   path: string,
   { root, mends }: { readonly root: string; readonly mends: boolean },
 ): Promise<void> {
-  const wanted = `${FORMAT_PREFIX}${FORMAT}`;
+  const wanted = FORMAT_LINE;
   const bytes = await readWhole(disk, path);
   const found = bytes === undefined ? wanted : formatIn(bytes);
   if (found === undefined) {

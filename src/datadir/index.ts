@@ -3,6 +3,7 @@ export {
   type DataDirectory,
   DataDirectoryError,
   findDataDirectory,
+  isEtcdDirectory,
   isRestoreUnfinished,
   LOST_AND_FOUND,
   openDataDirectory,
@@ -65,3 +66,9 @@ export { type ForcedLog, forceSingle, type ForceSingleOptions } from "./force-si
 export { changeMembers, type MemberRows, Replay, requestOf } from "./replay.ts";
 export { isOutsideWal } from "./vacancy.ts";
 export { readWhole, writeWhole } from "./whole-file.ts";
+export { settleCompat } from "./etcd/compat-file.ts";
+export { type ConversionPlace, resumeConversion } from "./etcd/conversion.ts";
+export { exportEtcd } from "./etcd/export.ts";
+export { importEtcd } from "./etcd/import.ts";
+export { type EtcdState, inspectEtcd } from "./etcd/inspect.ts";
+export { encodeV2Store, membershipIn } from "./etcd/v2-store.ts";

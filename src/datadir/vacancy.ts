@@ -10,9 +10,9 @@ export function isPermanentEntry(name: string): boolean {
   return name === "lock" || name === LOST_AND_FOUND;
 }
 
-/** In a WAL directory, additionally what a disaster recovery keeps there. */
+/** In a WAL directory, additionally what a disaster recovery or a conversion keeps there. */
 export function isOutsideWal(name: string): boolean {
-  return isPermanentEntry(name) || name.startsWith("before-disaster-");
+  return isPermanentEntry(name) || /^before-disaster-|\.before-(import|export)-/.test(name);
 }
 
 /** Whether `path` is missing, or holds only permanent entries and directories that are vacant. */

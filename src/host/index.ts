@@ -8,6 +8,7 @@ export {
 } from "./directory-lock.ts";
 export { systemDigests } from "./digests.ts";
 export { hostDisk, withoutSync } from "./disk.ts";
+export { lockEtcdWal } from "./etcd-lock.ts";
 export { explainFileError } from "./file-error.ts";
 export { failureOf, HostError } from "./host-error.ts";
 export { type HttpClientOptions, openHttpClient } from "./http-stream-client.ts";

@@ -60,6 +60,11 @@ const COMMANDS: readonly UtlEntry[] = [
     summary: "Checks the storage version of a data directory against a target version",
     load: async () => (await import("./migrate-command.ts")).migrate,
   },
+  {
+    name: "export-to-etcd",
+    summary: "Converts a stopped member's data directory so that etcd starts on it",
+    load: async () => (await import("./export-command.ts")).exportToEtcd,
+  },
   ...BBOLT_COMMANDS,
   { name: "version", summary: "Prints the version of etcdutl", load: async () => version },
   ...completionCommands("etcdutl"),

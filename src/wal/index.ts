@@ -8,3 +8,4 @@ export { listSegments, type Segment, SEGMENT_BYTES, walExists } from "./segment.
 export { verifyLog, type VerifyLogOptions } from "./verify.ts";
 export { TermRuns } from "./term-runs.ts";
 export { Wal, WalMetrics, type WalOptions, type WalPosition } from "./wal.ts";
+export { encodeLog, type EtcdLog, type LogContent, readEtcdLog } from "./etcd-log.ts";

@@ -45,7 +45,8 @@ export interface ClusterOptions {
 
 /** One member: an address, a data directory, and at most one process. */
 export class ClusterMember {
-  readonly kind: Kind;
+  /** The program of the next start. */
+  kind: Kind;
   readonly name: string;
   readonly place: Place;
   readonly dataDirectory: string;

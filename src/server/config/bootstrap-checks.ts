@@ -14,16 +14,10 @@ type Wanted = Pick<
   "name" | "advertisePeerUrls" | "initialCluster" | "initialClusterState"
 >;
 
-/** Whether a member, however young, lives in the data directory. */
+/** Whether the data directory holds a member: Holdfast's, etcd's, or one being converted. */
 export function isFounded(dataDirectory: string): boolean {
-  return existsSync(join(dataDirectory, "member", "format"));
-}
-
-/** Whether the member has been bootstrapped, by Holdfast or by etcd. */
-export function hasMemberData({ dataDirectory, walDirectory }: ServerConfig): boolean {
-  const etcdFile = join(dataDirectory, "member", "snap", "db");
-  const hasWal = existsSync(walDirectory ?? join(dataDirectory, "member", "wal"));
-  return isFounded(dataDirectory) || (hasWal && existsSync(etcdFile));
+  const signs = ["member/format", "member/snap/db", "conversion.json"];
+  return signs.some((name) => existsSync(join(dataDirectory, name)));
 }
 
 /**
@@ -35,7 +29,7 @@ export function refuseDiscoveryService(config: ServerConfig): void {
   const name = (["discovery", "discovery-endpoints", "discovery-token"] as const).find(
     (candidate) => flags[candidate].length > 0,
   );
-  if (name === undefined || hasMemberData(config)) return;
+  if (name === undefined || isFounded(config.dataDirectory)) return;
   throw new ConfigError(
     `cannot bootstrap with --${name}: discovery services are not supported; use ` +
       "--initial-cluster or --discovery-srv",

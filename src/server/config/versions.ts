@@ -22,7 +22,7 @@ export function clusterVersionOf(minor: number): string {
 
 /** Y of the value 3.Y that `--compat` has. Throws ConfigError for a version that is not known. */
 export function minorVersionOf(name: string | undefined): number {
-  if (name === undefined) return MINOR_VERSION_DEFAULT;
+  if (name === undefined || name === "") return MINOR_VERSION_DEFAULT;
   const minor = /^3\.(\d)$/.exec(name)?.[1];
   if (minor === undefined || !MINOR_VERSIONS.includes(Number(minor))) {
     const known = MINOR_VERSIONS.map((known) => `3.${known}`).join(", ");

@@ -2,7 +2,7 @@
 import dns from "node:dns/promises";
 import { errorText } from "../../base/index.ts";
 import type { Logger } from "../../io/index.ts";
-import { hasMemberData } from "../config/bootstrap-checks.ts";
+import { isFounded } from "../config/bootstrap-checks.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { readInitialCluster } from "../config/initial-cluster.ts";
@@ -22,7 +22,7 @@ export async function withDiscoveredCluster(
 ): Promise<ServerConfig> {
   const { name, flags } = config;
   const domain = flags["discovery-srv"];
-  if (domain === "" || hasMemberData(config)) return config;
+  if (domain === "" || isFounded(config.dataDirectory)) return config;
 
   const failures: string[] = [];
   const urls = await peerUrlsIn(domain, flags["discovery-srv-name"], failures);

@@ -10,6 +10,7 @@ import { GrpcServer } from "../../grpc/index.ts";
 import { HTTP2_LIMITS_DEFAULT } from "../../http2/index.ts";
 import {
   checkMemberAccess,
+  type DirectoryLock,
   explainFileError,
   hostDisk,
   lockDirectory,
@@ -45,6 +46,7 @@ import {
   tlsMetrics,
   transportMetrics,
 } from "../metrics/host-metrics.ts";
+import { adoptEtcdData } from "./etcd-import.ts";
 import { restoreInitially } from "./initial-restore.ts";
 import { memberOptions } from "./member-options.ts";
 import { clientHttpHandler, httpBodyBytesMax } from "../listeners/http-routes.ts";
@@ -107,25 +109,16 @@ export async function startOnce(config: ServerConfig, logger: Logger): Promise<R
 }
 
 async function start(
-  config: ServerConfig,
+  given: ServerConfig,
   logger: Logger,
   undo: (() => Promise<void>)[],
 ): Promise<RunningMember> {
-  const auth = await openAuthSettings(config, logger);
-  const isFresh = !isFounded(config.dataDirectory);
-  if (isFresh) {
-    refuseDiscoveryService(config);
-    await checkInitialCluster(config, systemResolve);
-  }
-  await makeMemberDirectories(config);
-  const lock = await lockMemberDirectories(config);
-  undo.push(() => lock.release());
-  checkMemberAccess(config);
-  if (isFresh) await requireSpaceForStore(hostDisk, config.dataDirectory);
-  await restoreInitially(config, logger);
-  const peerPorts = await bindPeerPorts(config, logger);
+  const auth = await openAuthSettings(given, logger);
+  const lock = await prepareDirectories(given, logger, undo);
+  const peerPorts = await bindPeerPorts(given, logger);
   undo.push(() => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
+  const config = await adoptEtcdData(given, peerPorts.http, logger);
   // One that is forced to be alone speaks with nobody.
   if (!config.flags["force-new-cluster"]) {
     const { dataDirectory } = config;
@@ -179,6 +172,25 @@ async function start(
       await lock.release();
     },
   };
+}
+
+async function prepareDirectories(
+  config: ServerConfig,
+  logger: Logger,
+  undo: (() => Promise<void>)[],
+): Promise<DirectoryLock> {
+  const isFresh = !isFounded(config.dataDirectory);
+  if (isFresh) {
+    refuseDiscoveryService(config);
+    await checkInitialCluster(config, systemResolve);
+  }
+  await makeMemberDirectories(config);
+  const lock = await lockMemberDirectories(config);
+  undo.push(() => lock.release());
+  checkMemberAccess(config);
+  if (isFresh) await requireSpaceForStore(hostDisk, config.dataDirectory);
+  await restoreInitially(config, logger);
+  return lock;
 }
 
 function startBackups(

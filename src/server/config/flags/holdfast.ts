@@ -44,8 +44,7 @@ export const HOLDFAST_FLAGS = {
   },
   compat: {
     kind: "string",
-    default: "3.7",
-    help: "etcd version to report and to behave as: 3.4, 3.5, 3.6 or 3.7.",
+    help: "etcd version to report and to behave as: 3.4, 3.5, 3.6 or 3.7. By default 3.7, or that of an imported data directory.",
   },
   "config-file": {
     kind: "string",

@@ -1,0 +1,37 @@
+/**
+ * `<data>/member/compat`: the etcd version that an imported member runs as. Without it the cluster
+ * version would rise once the last etcd is gone, and that etcd could no longer open the data.
+ */
+import type { Disk } from "../../io/index.ts";
+import { DataDirectoryError } from "../data-directory.ts";
+import { sealed, unsealed } from "../sealed-file.ts";
+import { readWhole, writeWhole } from "../whole-file.ts";
+
+export const COMPAT_FILE = "compat";
+
+export function encodeCompat(minorVersion: number): Buffer {
+  return sealed(`3.${minorVersion}`);
+}
+
+/**
+ * The minor version to run as; undefined if the member was not imported. A `given` one replaces the
+ * stored one, since the cluster version may follow it and cannot fall back by itself.
+ */
+export async function settleCompat(
+  disk: Disk,
+  root: string,
+  given: number | undefined,
+): Promise<number | undefined> {
+  const path = `${root}/member/${COMPAT_FILE}`;
+  const bytes = await readWhole(disk, path);
+  if (bytes === undefined) return undefined;
+  if (given !== undefined) {
+    if (!bytes.equals(encodeCompat(given))) await writeWhole(disk, path, encodeCompat(given));
+    return given;
+  }
+  const minor = /^3\.(\d+)$/.exec(unsealed(bytes) ?? "")?.[1];
+  if (minor !== undefined) return Number(minor);
+  throw new DataDirectoryError(
+    `${path} is damaged; start once with --compat set to the cluster version to rewrite it`,
+  );
+}

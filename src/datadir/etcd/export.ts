@@ -1,0 +1,144 @@
+/** Converts a stopped member's data directory in place into one that etcd starts on. */
+import { readAuthMode } from "../../auth/index.ts";
+import type { Backend } from "../../backend/index.ts";
+import type { Clock, Timers } from "../../io/index.ts";
+import { encodeLog, type LogContent, readWal, walExists } from "../../wal/index.ts";
+import type { Entry } from "../../wire/index.ts";
+import { bootEpochPaths, readBootEpoch } from "../boot-epoch.ts";
+import { DataDirectoryError } from "../data-directory.ts";
+import { openImage } from "../image.ts";
+import { finishInstall } from "../install-store.ts";
+import { REJOIN_NOTE } from "../rejoin.ts";
+import { requestOf } from "../replay.ts";
+import { COMPAT_FILE } from "./compat-file.ts";
+import {
+  commitConversion,
+  type ConversionPlace,
+  discardStaged,
+  stagedPath,
+  stageFile,
+} from "./conversion.ts";
+import { confStateOf, snapFiles, walFiles } from "./import.ts";
+import { minorOf } from "./inspect.ts";
+import { replayMembership } from "./membership.ts";
+import { encodeSnapFile, encodeV2Store, membershipIn, snapFileName } from "./v2-store.ts";
+
+export interface ExportEtcdOptions extends ConversionPlace {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly openBackend: (directory: string) => Promise<Backend>;
+  readonly openReadOnly: (directory: string) => Promise<Backend>;
+}
+
+export interface Exported {
+  /** Y of the cluster version 3.Y, the oldest etcd that opens the directory. */
+  readonly minorVersion: number | undefined;
+  /** Of the Holdfast files that were set aside. */
+  readonly suffix: string;
+  readonly warnings: readonly string[];
+}
+
+/** The format file is first: without it no Holdfast tool takes the directory for its own. */
+const OWN_FILES = ["format", "store", "epoch", "floors", "peers.json", COMPAT_FILE];
+
+/** Throws DataDirectoryError. If staging fails, the member's files are untouched. */
+export async function exportEtcd(options: ExportEtcdOptions): Promise<Exported> {
+  const { disk, paths, clock } = options;
+  await requireHealthy(options);
+  await finishInstall(options);
+  await disk.makeDirectory(paths.snapshots, 0o700);
+  await discardStaged(options);
+  const backend = await options.openBackend(paths.store);
+  let staged: Awaited<ReturnType<typeof stage>>;
+  try {
+    staged = await stage(options, backend);
+  } catch (error) {
+    await discardStaged(options);
+    throw error;
+  } finally {
+    await backend.close();
+  }
+  const { snapName, segmentName, minorVersion, warnings } = staged;
+  const suffix = await commitConversion(options, { kind: "export", wallMs: clock.wallMs() }, [
+    { area: "member", old: OWN_FILES, staged: [] },
+    { area: "snap", old: ["db", ...(await snapFiles(options))], staged: [snapName, "db"] },
+    { area: "wal", old: await walFiles(options), staged: [segmentName] },
+  ]);
+  return { minorVersion, suffix, warnings };
+}
+
+async function requireHealthy(place: ConversionPlace): Promise<void> {
+  const { disk, paths } = place;
+  if (!(await walExists(disk, paths.wal))) {
+    throw refusal(place, `there is no WAL in ${paths.wal}; pass the member's --wal-dir`);
+  }
+  const epoch = await readBootEpoch(disk, bootEpochPaths(paths).life);
+  if (epoch?.lost === undefined && !(await disk.exists(`${paths.root}/${REJOIN_NOTE}`))) return;
+  throw refusal(place, "the member lost data and is rejoining; start it and let it finish");
+}
+
+async function stage(options: ExportEtcdOptions, backend: Backend) {
+  const { disk, paths, timers } = options;
+  const membership = membershipIn(backend);
+  const log = await readLog(options, backend);
+  const committed = log.entries.filter(({ index }) => index <= log.hardState.commit);
+  const minorVersion = minorOf(replayMembership(membership, committed, membership).version);
+  if (minorVersion === 4 && log.entries.some(isUnknownTo34)) {
+    throw refusal(
+      options,
+      "its WAL ends with entries that etcd 3.4 cannot apply; start the cluster, wait until it is " +
+        "healthy, and stop it with SIGTERM",
+    );
+  }
+  const metadata = { ...backend.applied, confState: confStateOf(membership) };
+  const snapName = snapFileName(metadata);
+  const snapFile = encodeSnapFile({ data: encodeV2Store(membership), metadata });
+  await stageFile(disk, stagedPath(paths, "snap", snapName), [snapFile]);
+  const segment = encodeLog({ ...log, snapshot: metadata });
+  await stageFile(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
+  const { image } = await openImage({ backend, timers });
+  try {
+    await stageFile(disk, stagedPath(paths, "snap", "db"), image.read(0));
+  } finally {
+    image.close();
+  }
+  return { snapName, segmentName: segment.name, minorVersion, warnings: warningsOf(backend) };
+}
+
+async function readLog(
+  place: ConversionPlace,
+  { applied }: Backend,
+): Promise<Omit<LogContent, "snapshot">> {
+  if (applied.index === 0) throw refusal(place, "its store is empty; start the member first");
+  const reader = await readWal(place.disk, place.paths.wal, applied);
+  const entries: Entry[] = [];
+  for await (const batch of reader.batches()) entries.push(...batch);
+  const { metadata, hardState, lastIndex } = reader;
+  if (metadata === undefined || lastIndex < applied.index) {
+    throw refusal(place, `its WAL ends at index ${lastIndex}, before its store (${applied.index})`);
+  }
+  const commit = Math.min(lastIndex, Math.max(hardState.commit, applied.index));
+  return { metadata, entries, hardState: { ...hardState, commit } };
+}
+
+function isUnknownTo34(entry: Entry): boolean {
+  const kind = requestOf(entry)?.operation.kind;
+  return (
+    kind === "clusterVersionSet" || kind === "memberAttributesSet" || kind === "downgradeInfoSet"
+  );
+}
+
+function warningsOf(backend: Backend): string[] {
+  const warnings: string[] = [];
+  if (backend.storedRows("alarm") > 0) {
+    warnings.push("an alarm is active, and etcd applies every alarm to the whole cluster");
+  }
+  if (readAuthMode(backend) === "suspended") {
+    warnings.push("authentication was suspended by a restore, and etcd will enforce it");
+  }
+  return warnings;
+}
+
+function refusal({ paths }: ConversionPlace, reason: string): DataDirectoryError {
+  return new DataDirectoryError(`cannot export ${paths.root}: ${reason}`);
+}

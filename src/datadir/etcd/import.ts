@@ -1,0 +1,128 @@
+/**
+ * Converts etcd's data directory in place: the bbolt file becomes a store, and a new WAL continues
+ * from it with the same IDs, term, vote and remaining entries.
+ *
+ * etcd's WAL is not reused. That of a restored member begins at index 1 without holding the data,
+ * and a member that was caught up from it alone would be empty.
+ */
+import {
+  CLUSTER_INCARNATION,
+  encodeConfStateRow,
+  encodeMemberRecord,
+  META_CONF_STATE,
+} from "../../apply/index.ts";
+import { readAuthMode, writeAuthMode } from "../../auth/index.ts";
+import { type Backend, type EtcdTable, META_DIGEST } from "../../backend/index.ts";
+import type { Clock, Timers } from "../../io/index.ts";
+import { encodeLog } from "../../wal/index.ts";
+import { type ConfState, emptyConfState } from "../../wire/index.ts";
+import { writeBootEpoch } from "../boot-epoch.ts";
+import { FORMAT_LINE } from "../data-directory.ts";
+import { formatId } from "../ids.ts";
+import { importStore } from "../import-store.ts";
+import { sealed } from "../sealed-file.ts";
+import { COMPAT_FILE, encodeCompat } from "./compat-file.ts";
+import {
+  commitConversion,
+  type ConversionPlace,
+  discardStaged,
+  stagedPath,
+  stageFile,
+} from "./conversion.ts";
+import type { EtcdState } from "./inspect.ts";
+import { CLUSTER_VERSION, type Membership } from "./v2-store.ts";
+
+export interface ImportEtcdOptions extends ConversionPlace {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly openBackend: (directory: string) => Promise<Backend>;
+}
+
+/** Resolves with the suffix that etcd's files have now. If staging fails, they are untouched. */
+export async function importEtcd(options: ImportEtcdOptions, state: EtcdState): Promise<string> {
+  const { disk, paths, clock } = options;
+  const { metadata, point, membership, entries, hardState, minorVersion } = state;
+  const snapshot = { ...point, confState: confStateOf(membership) };
+  const segment = encodeLog({ metadata, snapshot, entries, hardState });
+  await discardStaged(options);
+  try {
+    await stageStore(options, state);
+    await stageFile(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
+    // Holdfast peers may remember an earlier run of this member. A new base makes them forget it.
+    const epoch = Math.floor(clock.wallMs() / 1_000);
+    await writeBootEpoch(disk, stagedPath(paths, "member", "epoch"), {
+      epoch,
+      nonce: 0,
+      base: epoch,
+    });
+    if (minorVersion !== undefined) {
+      await stageFile(disk, stagedPath(paths, "member", COMPAT_FILE), [encodeCompat(minorVersion)]);
+    }
+    await stageFile(disk, stagedPath(paths, "member", "format"), [sealed(FORMAT_LINE)]);
+  } catch (error) {
+    await discardStaged(options);
+    throw error;
+  }
+  const own = ["store", "epoch", ...(minorVersion === undefined ? [] : [COMPAT_FILE]), "format"];
+  return commitConversion(options, { kind: "import", wallMs: clock.wallMs() }, [
+    { area: "snap", old: ["db", ...(await snapFiles(options))], staged: [] },
+    { area: "wal", old: await walFiles(options), staged: [segment.name] },
+    { area: "member", old: own, staged: own },
+  ]);
+}
+
+export async function snapFiles({ disk, paths }: ConversionPlace): Promise<string[]> {
+  return (await disk.list(paths.snapshots)).filter((name) => /\.snap(\.db)?$/.test(name));
+}
+
+export async function walFiles({ disk, paths }: ConversionPlace): Promise<string[]> {
+  return (await disk.list(paths.wal)).filter((name) => /\.(wal|tmp|broken)$/.test(name));
+}
+
+export function confStateOf({ members }: Membership): ConfState {
+  const ids = (isLearner: boolean): bigint[] =>
+    members
+      .filter((member) => member.isLearner === isLearner)
+      .map(({ id }) => id)
+      .sort((a, b) => (a < b ? -1 : 1));
+  return { ...emptyConfState(), voters: ids(false), learners: ids(true) };
+}
+
+async function stageStore(options: ImportEtcdOptions, state: EtcdState): Promise<void> {
+  const isEmpty = state.point.index === 0;
+  await importStore({
+    ...options,
+    imagePath: state.storePath,
+    directory: stagedPath(options.paths, "member", "store"),
+    newPoint: state.point,
+    keeps: (table, { key }) => !isEmpty && !isRewritten(table, key),
+    finish: (backend) => {
+      if (!isEmpty) describeCluster(backend, state);
+    },
+  });
+}
+
+function isRewritten(table: EtcdTable, key: Buffer): boolean {
+  // A digest row is left over from an export, and etcd did not keep it current.
+  if (table === "meta") return key.equals(META_DIGEST) || key.equals(META_CONF_STATE);
+  if (table === "cluster") return key.equals(CLUSTER_VERSION);
+  return table === "members" || table === "members_removed";
+}
+
+function describeCluster(backend: Backend, { membership, incarnation }: EtcdState): void {
+  const keyOf = (id: bigint): Buffer => Buffer.from(formatId(id));
+  for (const member of membership.members) {
+    backend.put("members", keyOf(member.id), Buffer.from(encodeMemberRecord(member)));
+  }
+  for (const id of membership.removed) {
+    backend.put("members_removed", keyOf(id), Buffer.from("removed"));
+  }
+  const { version } = membership;
+  if (version !== undefined) backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
+  if (incarnation !== undefined) {
+    backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
+  }
+  backend.put("meta", META_CONF_STATE, encodeConfStateRow(confStateOf(membership)));
+  // etcd enforced it, even if an earlier Holdfast had suspended it.
+  if (readAuthMode(backend) !== "off") writeAuthMode(backend, "on");
+}

@@ -1,0 +1,66 @@
+/**
+ * Membership as etcd 3.4 and 3.5 recover it: from the v2 store of a snapshot and the WAL entries
+ * after it. Their bbolt file has a copy, but it can be stale (a promoted learner, a removed member)
+ * or ahead of the file's consistent index.
+ */
+import { decodeMemberRecord, type MemberRecord } from "../../apply/index.ts";
+import { ConfChangeType, decodeConfChange, type Entry, EntryType } from "../../wire/index.ts";
+import { requestOf } from "../replay.ts";
+import type { Membership } from "./v2-store.ts";
+
+/**
+ * `copy` is the bbolt file's. It tells whether a learner was admitted, which depends on a flag of
+ * etcd that the WAL does not record.
+ */
+export function replayMembership(
+  start: Membership,
+  entries: readonly Entry[],
+  copy: Membership,
+): Membership {
+  const members = new Map(start.members.map((member) => [member.id, member]));
+  const removed = new Set(start.removed);
+  const admitted = new Set([...copy.members.map(({ id }) => id), ...copy.removed]);
+  let { version } = start;
+  for (const entry of entries) {
+    if (entry.type === EntryType.CONF_CHANGE) change({ members, removed, admitted }, entry);
+    const operation = requestOf(entry)?.operation;
+    if (operation?.kind === "clusterVersionSet") version = operation.version;
+    if (operation?.kind !== "memberAttributesSet") continue;
+    const member = members.get(operation.memberId);
+    if (member !== undefined) members.set(member.id, { ...member, ...operation.attributes });
+  }
+  return { members: [...members.values()], removed: [...removed], version };
+}
+
+interface Tables {
+  readonly members: Map<bigint, MemberRecord>;
+  readonly removed: Set<bigint>;
+  readonly admitted: ReadonlySet<bigint>;
+}
+
+/** The WAL also holds the changes that the cluster rejected. */
+function change({ members, removed, admitted }: Tables, entry: Entry): void {
+  const { type, nodeId: id, context } = decodeConfChange(entry.data);
+  const present = members.get(id);
+  if (removed.has(id)) return;
+  if (type === ConfChangeType.REMOVE_NODE) {
+    if (members.delete(id)) removed.add(id);
+    return;
+  }
+  const text = context.toString();
+  const record = decodeMemberRecord(text);
+  if (record === undefined) return;
+  if (/"isPromote":\s*true/.test(text)) {
+    if (present !== undefined) members.set(id, { ...present, isLearner: false });
+    return;
+  }
+  const taken = [...members.values()].flatMap((other) => (other.id === id ? [] : other.peerUrls));
+  if (record.peerUrls.some((url) => taken.includes(url))) return;
+  if (type === ConfChangeType.UPDATE_NODE) {
+    if (present !== undefined) members.set(id, { ...present, peerUrls: record.peerUrls });
+    return;
+  }
+  const isLearner = type === ConfChangeType.ADD_LEARNER;
+  if (present !== undefined || (isLearner && !admitted.has(id))) return;
+  members.set(id, { ...record, id, isLearner });
+}

@@ -1,0 +1,19 @@
+/** etcd marks its data as in use with open file description locks on its WAL segments. */
+import { closeSync, existsSync, openSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { tryLock } from "fs-native-extensions";
+import { DirectoryInUse, type DirectoryLock } from "./directory-lock.ts";
+
+/** Keeps etcd from starting on the WAL until released. Throws DirectoryInUse if one runs on it. */
+export function lockEtcdWal(directory: string): DirectoryLock {
+  const names = existsSync(directory) ? readdirSync(directory) : [];
+  const newest = names
+    .filter((name) => name.endsWith(".wal"))
+    .sort()
+    .at(-1);
+  if (newest === undefined) return { release: () => Promise.resolve() };
+  const descriptor = openSync(join(directory, newest), "r+");
+  if (tryLock(descriptor)) return { release: async () => closeSync(descriptor) };
+  closeSync(descriptor);
+  throw new DirectoryInUse(`WAL directory ${directory} is in use by etcd: stop it first`);
+}

@@ -1,0 +1,41 @@
+/** Real etcd's directories are imported in test/compat/data-directory.test.ts. */
+import assert from "node:assert/strict";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import type { HttpClient, Logger } from "../../io/index.ts";
+import { readCommandLine } from "../config/command-line.ts";
+import { resolveConfig } from "../config/server-config.ts";
+import { adoptEtcdData } from "./etcd-import.ts";
+
+const logger = { info: () => undefined } as unknown as Logger;
+
+function directoryWith(t: TestContext, name: string) {
+  const root = mkdtempSync(join(tmpdir(), "holdfast-adopt-"));
+  t.after(() => rmSync(root, { recursive: true, force: true }));
+  mkdirSync(join(root, "member/snap"), { recursive: true });
+  writeFileSync(join(root, "member", name), "garbage");
+  const adopt = async (...flags: string[]): Promise<number> => {
+    const { config } = resolveConfig(readCommandLine(["--data-dir", root, ...flags]).settings);
+    return (await adoptEtcdData(config, {} as HttpClient, logger)).minorVersion;
+  };
+  return { root, adopt };
+}
+
+test("adopt: the stored version is damaged → refused until --compat is given, which then stays", async (t) => {
+  const { adopt } = directoryWith(t, "compat");
+  await assert.rejects(adopt(), /compat is damaged; start once with --compat/);
+  assert.equal(await adopt("--compat", "3.5"), 5);
+  assert.equal(await adopt(), 5);
+});
+
+test("adopt: a db that is no bbolt file → an error that names it, and nothing changes", async (t) => {
+  const { root, adopt } = directoryWith(t, "snap/db");
+  await assert.rejects(adopt(), /member\/snap\/db/);
+  assert.deepEqual(readdirSync(root, { recursive: true }), [
+    "member",
+    "member/snap",
+    "member/snap/db",
+  ]);
+});

@@ -1,0 +1,122 @@
+/** Lets a member start on etcd's data directory, and as the version of etcd's cluster. */
+import { openLmdbBackend } from "../../backend/index.ts";
+import {
+  type ConversionPlace,
+  DataDirectoryError,
+  type EtcdState,
+  formatId,
+  importEtcd,
+  inspectEtcd,
+  isEtcdDirectory,
+  pathsOf,
+  resumeConversion,
+  settleCompat,
+} from "../../datadir/index.ts";
+import { hostDisk, lockEtcdWal, systemClock, systemTimers } from "../../host/index.ts";
+import type { HttpClient, Logger } from "../../io/index.ts";
+import { fetchVersions } from "../../peer/index.ts";
+import type { ServerConfig } from "../config/config.ts";
+import { MINOR_VERSIONS } from "../config/versions.ts";
+
+const PEER_RESPONSE_MS_MAX = 2_000;
+
+/** Call with the directories locked. Resolves with the configuration to run with. */
+export async function adoptEtcdData(
+  config: ServerConfig,
+  http: HttpClient,
+  logger: Logger,
+): Promise<ServerConfig> {
+  const { dataDirectory, walDirectory } = config;
+  const place = { disk: hostDisk, paths: pathsOf(dataDirectory, walDirectory) };
+  if (await resumeConversion(place)) logger.info("finished an interrupted conversion");
+  if (await isEtcdDirectory(hostDisk, dataDirectory)) {
+    const lock = lockEtcdWal(place.paths.wal);
+    try {
+      await convert(config, place, http, logger);
+    } finally {
+      await lock.release();
+    }
+  }
+  const minorVersion = await settleCompat(hostDisk, dataDirectory, givenVersion(config));
+  if (minorVersion === undefined || minorVersion === config.minorVersion) return config;
+  logger.info("running as the etcd version that the data came from; --compat changes it", {
+    compat: `3.${minorVersion}`,
+  });
+  return { ...config, minorVersion };
+}
+
+function givenVersion({ flags, minorVersion }: ServerConfig): number | undefined {
+  return flags.compat === "" ? undefined : minorVersion;
+}
+
+async function convert(
+  config: ServerConfig,
+  place: ConversionPlace,
+  http: HttpClient,
+  logger: Logger,
+): Promise<void> {
+  logger.info("importing etcd's data directory", { "data-dir": config.dataDirectory });
+  const state = await inspectEtcd(place);
+  const reason = configConflict(config, state) ?? (await peerConflict(state, http));
+  if (reason !== undefined) {
+    throw new DataDirectoryError(
+      `cannot import etcd's data directory ${config.dataDirectory}: ${reason}; etcd's files are ` +
+        "unchanged (see docs/operating/migration.md)",
+    );
+  }
+  const openBackend = (directory: string) => openLmdbBackend({ directory });
+  const host = { clock: systemClock, timers: systemTimers, openBackend };
+  const suffix = await importEtcd({ ...place, ...host }, state);
+  logger.info("imported etcd's data directory", {
+    "local-member-id": formatId(state.metadata.nodeId),
+    "cluster-id": formatId(state.metadata.clusterId),
+    "store-index": state.point.index,
+    "wal-entries": state.entries.length,
+    "etcd-files": `*${suffix}`,
+  });
+  if (state.hasV2Keys) {
+    logger.warn("keys of etcd's v2 API were not imported; they remain in etcd's files", {
+      "etcd-files": `*${suffix}`,
+    });
+  }
+}
+
+function configConflict(config: ServerConfig, state: EtcdState): string | undefined {
+  const { minorVersion } = state;
+  if (minorVersion !== undefined && !MINOR_VERSIONS.includes(minorVersion)) {
+    const known = `3.${Math.min(...MINOR_VERSIONS)} to 3.${Math.max(...MINOR_VERSIONS)}`;
+    return `its cluster version is 3.${minorVersion}; bring the cluster to one of ${known} first`;
+  }
+  const given = givenVersion(config);
+  if (given !== undefined && given < (minorVersion ?? 0)) {
+    return `its cluster version is 3.${minorVersion}, above --compat 3.${given}; drop the flag`;
+  }
+  if (state.hasV2Keys && config.flags["enable-v2"]) {
+    return (
+      "it has keys of the v2 API, which cannot be imported; save them from etcd, start once " +
+      "without --enable-v2, and write them back"
+    );
+  }
+  return undefined;
+}
+
+/** etcd 3.4 panics on the entry with which a member publishes its name. */
+async function peerConflict(state: EtcdState, http: HttpClient): Promise<string | undefined> {
+  if ((state.minorVersion ?? 0) > 4) return undefined;
+  const peers = state.newest.members.filter(({ id }) => id !== state.metadata.nodeId);
+  const urls = peers.flatMap(({ peerUrls }) => peerUrls);
+  const responses = await Promise.allSettled(
+    urls.map((url) => fetchVersions({ http, timeoutMs: PEER_RESPONSE_MS_MAX }, url)),
+  );
+  const old = urls.filter((_url, at) => {
+    const response = responses[at];
+    // A peer that does not respond is taken to be stopped.
+    if (response?.status !== "fulfilled") return false;
+    return response.value.isEtcd === true && /^3\.[0-4]\./.test(response.value.server);
+  });
+  if (old.length === 0) return undefined;
+  return (
+    `etcd 3.4 is running at ${old.join(", ")} and would crash on Holdfast's log entries; stop ` +
+    "all members before converting any, or upgrade the cluster to etcd 3.5 first"
+  );
+}

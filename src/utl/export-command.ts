@@ -1,0 +1,67 @@
+/** `export-to-etcd`: converts a stopped member's data directory into etcd's format. */
+import { openLmdbBackend, openStoreReadOnly } from "../backend/index.ts";
+import { CliError, type CliOutput, pathFlag } from "../cli/index.ts";
+import {
+  type ConversionPlace,
+  exportEtcd,
+  findDataDirectory,
+  isEtcdDirectory,
+  pathsOf,
+  resumeConversion,
+} from "../datadir/index.ts";
+import {
+  giveOwner,
+  hostDisk,
+  lockMemberDirectories,
+  systemClock,
+  systemTimers,
+} from "../host/index.ts";
+import type { UtlCommand } from "./types.ts";
+import { DATA_DIR_FLAG } from "./values.ts";
+
+export const exportToEtcd: UtlCommand = {
+  usage: "--data-dir <path> [--wal-dir <path>]",
+  arity: [0, 0],
+  examples: [
+    {
+      line: "etcdutl export-to-etcd --data-dir /var/lib/etcd",
+      says: "let etcd start on this member's data",
+    },
+  ],
+  flags: [DATA_DIR_FLAG, pathFlag("wal-dir", "", "the member's --wal-dir, if it has one")],
+  run: async ({ io }, _args, flags) => {
+    const dataDirectory = flags.text("data-dir");
+    const walDirectory = flags.text("wal-dir") || undefined;
+    const member = `${dataDirectory}/member`;
+    if (!(await hostDisk.exists(member))) {
+      throw new CliError(`data-dir "${dataDirectory}" has no member: no such directory`);
+    }
+    const paths = pathsOf(dataDirectory, walDirectory);
+    const lock = await lockMemberDirectories({ dataDirectory, walDirectory });
+    try {
+      await convert({ disk: hostDisk, paths }, io);
+    } finally {
+      giveOwner(member, member);
+      giveOwner(member, paths.wal);
+      await lock.release();
+    }
+  },
+};
+
+async function convert(place: ConversionPlace, io: CliOutput): Promise<void> {
+  const { root, wal } = place.paths;
+  await resumeConversion(place);
+  if (await isEtcdDirectory(hostDisk, root)) return io.stdout(`${root} is in etcd's format.\n`);
+  await findDataDirectory(hostDisk, root, wal);
+  const { minorVersion, suffix, warnings } = await exportEtcd({
+    ...place,
+    clock: systemClock,
+    timers: systemTimers,
+    openBackend: (directory) => openLmdbBackend({ directory }),
+    openReadOnly: openStoreReadOnly,
+  });
+  for (const warning of warnings) io.stderr(`Warning: ${warning}\n`);
+  const etcd = minorVersion === undefined ? "etcd" : `etcd 3.${minorVersion}`;
+  io.stdout(`${root} is in etcd's format. Start ${etcd} on it with the same flags.\n`);
+  io.stdout(`Holdfast's files are kept as *${suffix}.\n`);
+}

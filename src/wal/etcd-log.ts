@@ -1,0 +1,144 @@
+/**
+ * The WAL as etcd treats it, for converting a data directory in either direction.
+ *
+ * reader.ts enforces what a Holdfast member guarantees about its own WAL. etcd guarantees less: a
+ * kill can leave the record of a snapshot that was never installed, and a store that is ahead of
+ * the WAL. So this reader only reports what is there, and its caller decides.
+ */
+import type { Disk } from "../io/index.ts";
+import type { Entry, HardState } from "../wire/index.ts";
+import { RecordBuffer } from "./encoder.ts";
+import { WalCorrupt } from "./errors.ts";
+import {
+  marshalHardState,
+  marshalMetadata,
+  marshalSnapshot,
+  readEntry,
+  readHardState,
+  readMetadata,
+  readSnapshot,
+  RecordType,
+  type WalMetadata,
+  type WalSnapshot,
+} from "./record.ts";
+import { listSegments, segmentName } from "./segment.ts";
+import { SegmentReader } from "./segment-reader.ts";
+
+export interface EtcdLog {
+  readonly metadata: WalMetadata;
+  readonly hardState: HardState;
+  /** Oldest first. One beyond the commit index was never installed, and is left out. */
+  readonly snapshots: readonly WalSnapshot[];
+  /** The wanted entries, ascending, without those that a later leader replaced. */
+  readonly entries: readonly Entry[];
+  /** The WAL has every entry from `firstIndex` to `lastIndex`. */
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+}
+
+/**
+ * Reads all segments and changes nothing. A torn end is ignored. `isWanted` only borrows the
+ * entry's data. Throws WalCorrupt.
+ */
+export async function readEtcdLog(
+  disk: Disk,
+  directory: string,
+  isWanted: (entry: Entry) => boolean,
+): Promise<EtcdLog> {
+  const segments = await listSegments(disk, directory);
+  const log = new Collector(isWanted);
+  let crc: number | undefined;
+  for (const [position, { path }] of segments.entries()) {
+    const isLast = position === segments.length - 1;
+    const segment = new SegmentReader(await disk.open(path, "read"), { isLast, crc });
+    try {
+      await segment.open();
+      while (!segment.isAtEnd) {
+        for (let type = segment.next(); type !== 0; type = segment.next()) log.take(type, segment);
+        if (!segment.isAtEnd) await segment.fill();
+      }
+      if (isLast) await segment.checkBeyond();
+    } finally {
+      await segment.close();
+    }
+    crc = segment.crc;
+  }
+  const { metadata, hardState, entries, firstIndex, lastIndex } = log;
+  if (metadata === undefined) {
+    const wanted = "a metadata record";
+    throw new WalCorrupt({ path: directory, offset: 0, found: "the end of the log", wanted });
+  }
+  const snapshots = log.snapshots.filter(({ index }) => index <= hardState.commit);
+  return { metadata, hardState, snapshots, entries, firstIndex, lastIndex };
+}
+
+class Collector {
+  metadata: WalMetadata | undefined;
+  hardState: HardState = { term: 0, vote: 0n, commit: 0 };
+  readonly snapshots: WalSnapshot[] = [];
+  readonly entries: Entry[] = [];
+  firstIndex = 1;
+  lastIndex = 0;
+  readonly #isWanted: (entry: Entry) => boolean;
+
+  constructor(isWanted: (entry: Entry) => boolean) {
+    this.#isWanted = isWanted;
+  }
+
+  take(type: number, segment: SegmentReader): void {
+    const read = <T>(decode: (bytes: Buffer, lo: number, hi: number) => T | undefined): T => {
+      const record = decode(segment.window, segment.frame.dataLo, segment.frame.dataHi);
+      if (record === undefined) throw segment.fault("malformed data", `a record of type ${type}`);
+      return record;
+    };
+    if (type === RecordType.ENTRY) this.#takeEntry(read(readEntry));
+    else if (type === RecordType.STATE) this.hardState = read(readHardState);
+    else if (type === RecordType.METADATA) this.metadata = read(readMetadata);
+    else if (type === RecordType.SNAPSHOT) this.#takeSnapshot(read(readSnapshot));
+  }
+
+  #takeEntry(entry: Entry): void {
+    const { index } = entry;
+    if (index > this.lastIndex + 1 || index < this.firstIndex) this.firstIndex = index;
+    this.#truncate(index);
+    this.lastIndex = index;
+    if (this.#isWanted(entry)) this.entries.push({ ...entry, data: Buffer.from(entry.data) });
+  }
+
+  /** A snapshot is committed, so an entry that contradicts it and all later ones are void. */
+  #takeSnapshot(snapshot: WalSnapshot): void {
+    this.snapshots.push(snapshot);
+    const entry = this.entries.findLast(({ index }) => index === snapshot.index);
+    if (entry === undefined || entry.term === snapshot.term) return;
+    this.#truncate(snapshot.index);
+    this.firstIndex = snapshot.index + 1;
+    this.lastIndex = snapshot.index;
+  }
+
+  #truncate(from: number): void {
+    while ((this.entries.at(-1)?.index ?? 0) >= from) this.entries.pop();
+  }
+}
+
+export interface LogContent {
+  readonly metadata: WalMetadata;
+  /** Where the store ends. Index 0: the entries begin with the first. */
+  readonly snapshot: WalSnapshot;
+  readonly entries: readonly Entry[];
+  readonly hardState: HardState;
+}
+
+/** A whole WAL as one segment, which both etcd and Holdfast open. */
+export function encodeLog(content: LogContent): { readonly name: string; readonly bytes: Buffer } {
+  const { metadata, snapshot, entries, hardState } = content;
+  const records = new RecordBuffer();
+  records.addCrc(0);
+  let crc = records.addRecord(RecordType.METADATA, 0, marshalMetadata(metadata));
+  crc = records.addRecord(RecordType.SNAPSHOT, crc, marshalSnapshot({ index: 0, term: 0 }));
+  if (snapshot.index > 0) {
+    crc = records.addRecord(RecordType.SNAPSHOT, crc, marshalSnapshot(snapshot));
+  }
+  for (const entry of entries) crc = records.addEntry(crc, entry);
+  records.addRecord(RecordType.STATE, crc, marshalHardState(hardState));
+  return { name: segmentName(0, 0), bytes: Buffer.from(records.written) };
+}
