@@ -9,8 +9,10 @@ import type { AppliedPoint, Backend } from "../../backend/index.ts";
 import { errorText } from "../../base/index.ts";
 import {
   type DataDirectory,
+  encodeV2Store,
   importStore,
   installStore,
+  membershipIn,
   openImage,
   openStoreImage,
   type SnapshotInbox,
@@ -161,8 +163,14 @@ export class Snapshots {
     this.#sending.add(to);
     logHold.hold();
     try {
+      // etcd up to 3.6 reads the membership from here, so it must be that of the image.
+      const v2Store = (): Buffer => encodeV2Store(membershipIn(state.current.backend));
+      const data = v2Store();
       const { image, applied } = await this.#openImage(to);
       try {
+        if (!this.#isClosed && image.format !== "store" && !data.equals(v2Store())) {
+          throw new Error("the membership changed meanwhile; it will be created again");
+        }
         if (!this.#isClosed) await integrity.attested(applied.index, to);
       } catch (error) {
         image.close();
@@ -170,7 +178,7 @@ export class Snapshots {
       }
       if (this.#isClosed) return image.close();
       const metadata = { ...applied, confState: changes.confStateAt(applied.index) };
-      const snapshot = { data: Buffer.alloc(0), metadata };
+      const snapshot = { data, metadata };
       const digest = state.current.chain.at(applied.index);
       const named = digest === undefined ? message : { ...message, digest };
       const isResync = context.equals(RESYNC);
