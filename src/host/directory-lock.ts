@@ -75,13 +75,18 @@ export async function lockDirectory(
   }
 }
 
+/** Takes an exclusive OFD lock on the whole file. False if another holds one. */
+export function tryLockFile(descriptor: number): boolean {
+  return (tryLock as (descriptor: number) => boolean)(descriptor);
+}
+
 /** Undefined when the lock is ours; otherwise a description of who has the directory. */
 async function acquire(
   descriptor: number,
   directory: string,
   kind: string,
 ): Promise<string | undefined> {
-  const isLocked = (tryLock as (descriptor: number) => boolean)(descriptor);
+  const isLocked = tryLockFile(descriptor);
   const [, pid, host] = /^(\d+) (\S*)\n/.exec(readFileSync(descriptor, "utf8")) ?? [];
   if (!isLocked) {
     if (pid === undefined) return "another process";

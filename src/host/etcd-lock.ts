@@ -1,8 +1,7 @@
 /** etcd marks its data as in use with open file description locks on its WAL segments. */
 import { closeSync, existsSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { tryLock } from "fs-native-extensions";
-import { DirectoryInUse, type DirectoryLock } from "./directory-lock.ts";
+import { DirectoryInUse, type DirectoryLock, tryLockFile } from "./directory-lock.ts";
 
 /** Keeps etcd from starting on the WAL until released. Throws DirectoryInUse if one runs on it. */
 export function lockEtcdWal(directory: string): DirectoryLock {
@@ -13,7 +12,7 @@ export function lockEtcdWal(directory: string): DirectoryLock {
     .at(-1);
   if (newest === undefined) return { release: () => Promise.resolve() };
   const descriptor = openSync(join(directory, newest), "r+");
-  if (tryLock(descriptor)) return { release: async () => closeSync(descriptor) };
+  if (tryLockFile(descriptor)) return { release: async () => closeSync(descriptor) };
   closeSync(descriptor);
   throw new DirectoryInUse(`WAL directory ${directory} is in use by etcd: stop it first`);
 }
