@@ -70,7 +70,10 @@ test("rejoin: again and again → the newest three of the old data are kept", as
 test("rejoin: a note that cannot be read → refused, and said what to do", async () => {
   const disk = await newDisk();
   disk.place("/d/rejoin.json", Buffer.from("{"));
-  await assert.rejects(resumeRejoin(disk, "/d", undefined), /rejoin.json cannot be read .*move the data directory aside/);
+  await assert.rejects(
+    resumeRejoin(disk, "/d", undefined),
+    /rejoin.json cannot be read .*move the data directory aside/,
+  );
 });
 
 test("rejoin: data of another incarnation → kept, however often the member rejoins", async () => {
