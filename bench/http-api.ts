@@ -2,7 +2,7 @@
  * Server CPU time for each request over HTTP/1.1, beside etcd: the JSON gateway against etcd 3.7,
  * the v2 API against etcd 3.4. One member, 16 keep-alive connections, values of 256 bytes.
  *
- *     npm run build && HOLDFAST_UNDER_TEST=dist/program/main.js node bench/http-api.ts [requests]
+ *     node bench/http-api.ts [requests]
  */
 import { readFileSync } from "node:fs";
 import { Agent, request } from "node:http";
