@@ -30,7 +30,7 @@ export type ConnectionShares = Readonly<Record<"clients" | "peers" | "metrics", 
 
 /** Divides the limit of open files, so that no kind of listener can starve another or the store. */
 export function connectionsMaxOf(limit: number): ConnectionShares {
-  const peers = shareOf(Math.min(128, Math.max(32, Math.floor(limit / 16))));
+  const peers = shareOf(Math.min(1_024, Math.max(32, Math.floor(limit / 16))));
   const metrics = shareOf(Math.min(256, Math.max(8, Math.floor(limit / 64))));
   const taken = DESCRIPTORS_RESERVED + peers.open + peers.waiting + metrics.open + metrics.waiting;
   const left = Math.max(20, limit - taken);

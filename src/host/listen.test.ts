@@ -273,7 +273,7 @@ test("listen: clients, peers and metrics together stay below the limit of open f
     );
   }
   assert.equal(connectionsMaxOf(100).clients.open, 16);
-  assert.equal(connectionsMaxOf(Number.POSITIVE_INFINITY).peers.open, 128);
+  assert.equal(connectionsMaxOf(Number.POSITIVE_INFINITY).peers.open, 1_024);
 });
 
 test("listen: unix sockets, also named as host:port, a stale file replaced, a live one refused", async (t) => {

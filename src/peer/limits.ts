@@ -64,7 +64,7 @@ export const CLOSE_MS = 200;
 export const QUESTION_MS = 5_000;
 /**
  * Questions to one member under way, each on a connection of its own. Beyond: they wait, for the
- * other side takes no more than 128 connections, and the consensus needs some of them.
+ * other side takes a limited number of connections, and the consensus needs some of them.
  */
 export const FORWARDED_CONCURRENCY = 8;
 /** A hash reads the whole store. */
