@@ -17,18 +17,20 @@ interface JsonNode {
 
 /**
  * The clients' keys from `rows`, below "/1". `clusterFiles` are further files by their whole path,
- * for what etcd keeps below "/0": "/0/version", "/0/members/<id>/attributes" and so on.
+ * for what etcd keeps below "/0": "/0/version", "/0/members/<id>/attributes" and so on. Without
+ * `rows`, "/1" and the index are left out, and an etcd that loads the JSON keeps its own.
  */
 export function v2StoreAsEtcdJson(
-  rows: RowSource,
+  rows: RowSource | undefined,
   clusterFiles: Iterable<readonly [path: string, value: string]> = [],
 ): string {
   const root = plainNode("/", undefined);
   const children = root.Children as Record<string, JsonNode>;
   children["0"] = plainNode("/0", undefined);
-  children["1"] = keysOf(Tree.load(rows));
+  if (rows !== undefined) children["1"] = keysOf(Tree.load(rows));
   for (const [path, value] of clusterFiles) addFile(root, path, value);
-  return JSON.stringify({ Root: root, CurrentIndex: readIndex(rows) ?? 0, CurrentVersion: 2 });
+  const index = rows && (readIndex(rows) ?? 0);
+  return JSON.stringify({ Root: root, CurrentIndex: index, CurrentVersion: 2 });
 }
 
 function keysOf(tree: Tree): JsonNode {

@@ -2,6 +2,7 @@
 import { readAuthMode } from "../../auth/index.ts";
 import type { Backend } from "../../backend/index.ts";
 import type { Clock, Timers } from "../../io/index.ts";
+import { V2Store } from "../../v2store/index.ts";
 import { encodeLog, type LogContent, readWal, walExists } from "../../wal/index.ts";
 import type { Entry } from "../../wire/index.ts";
 import { bootEpochPaths, readBootEpoch } from "../boot-epoch.ts";
@@ -40,6 +41,8 @@ export interface Exported {
 
 /** The format file is first: without it no Holdfast tool takes the directory for its own. */
 const OWN_FILES = ["format", "store", "epoch", "floors", "peers.json", COMPAT_FILE];
+
+const ENTRIES_SINCE_35 = ["clusterVersionSet", "memberAttributesSet", "downgradeInfoSet"];
 
 /** Throws DataDirectoryError. If staging fails, the member's files are untouched. */
 export async function exportEtcd(options: ExportEtcdOptions): Promise<Exported> {
@@ -83,16 +86,17 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
   const log = await readLog(options, backend);
   const committed = log.entries.filter(({ index }) => index <= log.hardState.commit);
   const minorVersion = minorOf(replayMembership(membership, committed, membership).version);
-  if (minorVersion === 4 && log.entries.some(isUnknownTo34)) {
+  if (log.entries.some((entry) => isUnknownTo(minorVersion, entry))) {
     throw refusal(
       options,
-      "its WAL ends with entries that etcd 3.4 cannot apply; start the cluster, wait until it is " +
+      "its WAL ends with entries that this etcd cannot apply; start the member, wait until it is " +
         "healthy, and stop it with SIGTERM",
     );
   }
   const metadata = { ...backend.applied, confState: confStateOf(membership) };
   const snapName = snapFileName(metadata);
-  const snapFile = encodeSnapFile({ data: encodeV2Store(membership), metadata });
+  const data = encodeV2Store(membership, hasV2Api(minorVersion) ? backend : undefined);
+  const snapFile = encodeSnapFile({ data, metadata });
   await stageFile(disk, stagedPath(paths, "snap", snapName), [snapFile]);
   const segment = encodeLog({ ...log, snapshot: metadata });
   await stageFile(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
@@ -102,7 +106,12 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
   } finally {
     image.close();
   }
-  return { snapName, segmentName: segment.name, minorVersion, warnings: warningsOf(backend) };
+  return {
+    snapName,
+    segmentName: segment.name,
+    minorVersion,
+    warnings: warningsOf(backend, minorVersion),
+  };
 }
 
 async function readLog(
@@ -121,20 +130,27 @@ async function readLog(
   return { metadata, entries, hardState: { ...hardState, commit } };
 }
 
-function isUnknownTo34(entry: Entry): boolean {
-  const kind = requestOf(entry)?.operation.kind;
-  return (
-    kind === "clusterVersionSet" || kind === "memberAttributesSet" || kind === "downgradeInfoSet"
-  );
+/** etcd would panic on it. */
+function isUnknownTo(minorVersion: number | undefined, entry: Entry): boolean {
+  const kind = requestOf(entry)?.operation.kind ?? "";
+  if (minorVersion === 4) return ENTRIES_SINCE_35.includes(kind);
+  return kind === "v2" && !hasV2Api(minorVersion);
 }
 
-function warningsOf(backend: Backend): string[] {
+function hasV2Api(minorVersion: number | undefined): boolean {
+  return minorVersion !== undefined && minorVersion <= 5;
+}
+
+function warningsOf(backend: Backend, minorVersion: number | undefined): string[] {
   const warnings: string[] = [];
   if (backend.storedRows("alarm") > 0) {
     warnings.push("an alarm is active, and etcd applies every alarm to the whole cluster");
   }
   if (readAuthMode(backend) === "suspended") {
     warnings.push("authentication was suspended by a restore, and etcd will enforce it");
+  }
+  if (!hasV2Api(minorVersion) && new V2Store(backend).isActive) {
+    warnings.push("this etcd has no v2 API; the v2 keys stay in the store for Holdfast alone");
   }
   return warnings;
 }

@@ -8,6 +8,7 @@
 import { decodeMemberRecord, type MemberRecord } from "../../apply/index.ts";
 import type { Backend } from "../../backend/index.ts";
 import { ByteReader, type ByteWriter, crc32c, MalformedError } from "../../base/index.ts";
+import { v2StoreAsEtcdJson } from "../../v2store/index.ts";
 import { decodeSnapshot, encodeSnapshot, marshal, type Snapshot } from "../../wire/index.ts";
 import { formatId } from "../ids.ts";
 
@@ -23,10 +24,7 @@ interface V2Node {
   readonly Children?: Readonly<Record<string, V2Node>> | null;
 }
 
-type Tree = string | { readonly [name: string]: Tree };
-
 export const CLUSTER_VERSION = Buffer.from("clusterVersion");
-const NEVER = "0001-01-01T00:00:00Z";
 const CRC_TAG = 0x08;
 const DATA_TAG = 0x12;
 
@@ -44,31 +42,23 @@ export function idsOf(names: readonly string[]): bigint[] {
   return names.filter((name) => /^[0-9a-f]{1,16}$/.test(name)).map((name) => BigInt(`0x${name}`));
 }
 
-/** etcd decodes this into its live store, so `/1`, which is left out, keeps its keys. */
-export function encodeV2Store({ members, removed, version }: Membership): Buffer {
-  const cluster = {
-    members: Object.fromEntries(members.map((member) => [formatId(member.id), treeOf(member)])),
-    removed_members: Object.fromEntries(removed.map((id) => [formatId(id), ""])),
-    ...(version === undefined ? {} : { version }),
-  };
-  return Buffer.from(JSON.stringify({ Root: nodeOf("", { 0: cluster }), CurrentVersion: 2 }));
+/** With `keysFrom`, the keys of the v2 API are included; etcd 3.6 and later refuse those. */
+export function encodeV2Store(
+  { members, removed, version }: Membership,
+  keysFrom?: Pick<Backend, "get" | "scan">,
+): Buffer {
+  const files = members.flatMap(filesOf);
+  for (const id of removed) files.push([`/0/removed_members/${formatId(id)}`, ""]);
+  if (version !== undefined) files.push(["/0/version", version]);
+  return Buffer.from(v2StoreAsEtcdJson(keysFrom, files));
 }
 
-function treeOf({ peerUrls, isLearner, name, clientUrls }: MemberRecord): Tree {
-  return {
-    raftAttributes: JSON.stringify({ peerURLs: peerUrls, ...(isLearner ? { isLearner } : {}) }),
-    attributes: JSON.stringify({ name, clientURLs: clientUrls }),
-  };
-}
-
-function nodeOf(path: string, tree: Tree): object {
-  const head = { Path: path || "/", CreatedIndex: 0, ModifiedIndex: 0, ExpireTime: NEVER };
-  if (typeof tree === "string") return { ...head, Value: tree, Children: null };
-  const children = Object.entries(tree).map(([name, child]) => [
-    name,
-    nodeOf(`${path}/${name}`, child),
-  ]);
-  return { ...head, Value: "", Children: Object.fromEntries(children) };
+function filesOf({ id, peerUrls, isLearner, name, clientUrls }: MemberRecord): [string, string][] {
+  const path = `/0/members/${formatId(id)}`;
+  return [
+    [`${path}/raftAttributes`, JSON.stringify({ peerURLs: peerUrls, isLearner })],
+    [`${path}/attributes`, JSON.stringify({ name, clientURLs: clientUrls })],
+  ];
 }
 
 /** Throws SyntaxError. */
