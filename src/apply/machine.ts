@@ -10,7 +10,7 @@
  */
 import type { AlarmSet } from "../alarm/index.ts";
 import { applyAuthRequest, Authorizer, AuthStore, type Caller, needsRoot } from "../auth/index.ts";
-import type { Backend } from "../backend/index.ts";
+import { type Backend, CLUSTER_FLEET } from "../backend/index.ts";
 import { type Sliced, SlicedTask, WorkBudget } from "../base/index.ts";
 import { Code, EtcdError, errors } from "../errors/index.ts";
 import type { Lessor } from "../lease/index.ts";
@@ -87,6 +87,7 @@ class StateMachine implements Machine {
   #clusterVersion: string | undefined;
   #downgrade: DowngradeInfo;
   #incarnation: string | undefined;
+  #fleetRecord: string | undefined;
   onChanges: (changes: RevisionChanges) => void = () => {};
 
   constructor(parts: MachineParts) {
@@ -102,6 +103,7 @@ class StateMachine implements Machine {
     this.#members = new MemberTable(parts.backend);
     this.#clusterVersion = parts.backend.get("cluster", CLUSTER_VERSION)?.toString();
     this.#incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
+    this.#fleetRecord = parts.backend.get("cluster", CLUSTER_FLEET)?.toString();
     this.#downgrade = decodeDowngrade(parts.backend.get("cluster", DOWNGRADE)?.toString() ?? "");
   }
 
@@ -146,6 +148,10 @@ class StateMachine implements Machine {
 
   get incarnation(): string | undefined {
     return this.#incarnation;
+  }
+
+  get fleetRecord(): string | undefined {
+    return this.#fleetRecord;
   }
 
   get downgrade(): DowngradeInfo {
@@ -206,6 +212,7 @@ class StateMachine implements Machine {
       case "clusterVersionSet":
         return this.#setClusterVersion(operation.version, operation.incarnation);
       case "memberAttributesSet":
+        if (operation.fleet !== undefined) this.#setFleetRecord(operation.fleet);
         return this.#setAttributes(operation.memberId, operation.attributes);
       case "downgradeInfoSet":
         return this.#setDowngrade(operation.enabled, operation.version);
@@ -366,6 +373,11 @@ class StateMachine implements Machine {
       this.#backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation as string));
     }
     return { kind: "clusterVersionSet" };
+  }
+
+  #setFleetRecord(record: string): void {
+    this.#backend.put("cluster", CLUSTER_FLEET, Buffer.from(record));
+    this.#fleetRecord = record;
   }
 
   #setDowngrade(enabled: boolean, version: string): ApplyOutcome {

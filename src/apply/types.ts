@@ -98,6 +98,8 @@ export interface Machine {
    * the same. Another one after a restore (docs/operating/backup.md); undefined until decided.
    */
   readonly incarnation: string | undefined;
+  /** The JSON that the agents last wrote (src/agent/record.ts); undefined if none has. */
+  readonly fleetRecord: string | undefined;
   /** Members by id, as the entries so far made them. */
   members(): readonly MemberRecord[];
   /** The effects of a configuration change, for member/ to call while it applies one. */

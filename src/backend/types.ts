@@ -34,6 +34,12 @@ export const META_TERM = "term";
  */
 export const META_DIGEST = Buffer.from("holdfast_digest2");
 
+/**
+ * Key of table `cluster`: the agents' record. Members without the fleet skip the field that carries
+ * it, so it is left out of the state digest and never makes a mixed cluster diverge.
+ */
+export const CLUSTER_FLEET = Buffer.from("fleet");
+
 /** What the file of a new store is called. */
 export const STORE_FILE_NAME = "data-000001.mdb";
 

@@ -12,6 +12,7 @@
 import {
   type AppliedPoint,
   type Backend,
+  CLUSTER_FLEET,
   META_DIGEST,
   type ReadView,
   type Row,
@@ -67,7 +68,8 @@ export class DigestingBackend implements Backend {
     const checksum = this.#inner.put(table, key, value);
     const seed = SEEDS.get(table);
     const isOwnPace = table === "meta" && key.latin1Slice(0, key.length) === SCRUB_PROGRESS;
-    if (seed !== undefined && !isOwnPace) {
+    const isOptional = table === "cluster" && key.equals(CLUSTER_FLEET);
+    if (seed !== undefined && !isOwnPace && !isOptional) {
       this.#effect(table, key, seed ^ checksum, key.length + value.length);
     }
     return checksum;

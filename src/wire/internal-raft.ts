@@ -51,6 +51,7 @@ import { encodeV2Request, isV2Request, readV2Request } from "./v2-request.ts";
 
 const TWO_32 = 0x1_0000_0000;
 const INCARNATION_TAG = 100 * 8 + 2;
+const FLEET_TAG = 101 * 8 + 2;
 const HEADER_FIELD = 100;
 
 /** Field numbers of the operations. */
@@ -157,6 +158,9 @@ function encodeOperation(writer: ByteWriter, operation: V3Operation): void {
       return;
     case "memberAttributesSet":
       encodeMemberAttributesSet(writer, operation.memberId, operation.attributes);
+      if (operation.fleet === undefined) return;
+      writer.uint(FLEET_TAG); // 101, not etcd's
+      writer.utf8(operation.fleet);
       return;
     case "downgradeInfoSet":
       fieldBool(writer, 8, operation.enabled); // 1 enabled
@@ -424,12 +428,14 @@ function readDowngradeInfoSet(
 
 function readMemberAttributesSet(
   reader: ByteReader,
-  set: { memberId: bigint; attributes: MemberAttributes },
+  set: { memberId: bigint; attributes: MemberAttributes; fleet?: string },
 ): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     if (tag === 8) {
       set.memberId = reader.bigUint();
+    } else if (tag === FLEET_TAG) {
+      set.fleet = reader.utf8();
     } else if (tag === 18) {
       const outer = reader.enter();
       while (reader.pos < reader.end) {

@@ -222,7 +222,8 @@ export type RaftOperation =
   | { kind: "alarm"; alarm: AlarmRequest }
   /** The incarnation, 16 hex digits, is beside what etcd knows: it comes with the first version. */
   | { kind: "clusterVersionSet"; version: string; incarnation?: string }
-  | { kind: "memberAttributesSet"; memberId: bigint; attributes: MemberAttributes }
+  /** `fleet` is the agents' record, in a field that etcd and the first release skip. */
+  | { kind: "memberAttributesSet"; memberId: bigint; attributes: MemberAttributes; fleet?: string }
   | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
   | { kind: "auth"; auth: AuthRequest }
   | { kind: "v2"; request: V2Request }
