@@ -69,16 +69,17 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   // A finished backup is read back by a thread of its own.
   backup: { layer: 7, never: ["raft", "http2", "grpc", "peer", "rpc"], usesNode: true },
+  agent: { layer: 7, friends: ["monitoring", "peer"], never: ["wal", "backend", "snapshot"] },
   server: {
     layer: 8,
     friends: ["ctl", "dev", "disaster", "guard", "subnet", "utl"],
     usesNode: true,
     touchesWorld: true,
   },
-  dev: { layer: 8, only: ["base", "wire", "cli"], usesNode: true, touchesWorld: true },
+  dev: { layer: 8, only: ["agent", "base", "wire", "cli"], usesNode: true, touchesWorld: true },
   ctl: {
     layer: 8,
-    only: ["health", "base", "errors", "wire", "cli", "client", "host"],
+    only: ["agent", "health", "base", "errors", "wire", "cli", "client", "host"],
     usesNode: true,
     touchesWorld: true,
   },
@@ -95,7 +96,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
     only: ["base", "errors", "io", "cli", "client", "host", "monitoring"],
     usesNode: true,
   },
-  agent: { layer: 8, only: ["base", "errors", "cli", "client", "host"], usesNode: true },
 };
 
 /** Above host, only these may import it: everyone else gets its I/O interfaces handed in. */
@@ -107,7 +107,6 @@ export const HOST_USERS: readonly string[] = [
   "disaster",
   "guard",
   "subnet",
-  "agent",
 ];
 
 /** npm packages that more than one module may import. */
@@ -141,6 +140,8 @@ export const LINE_COLUMNS_MAX = 100;
 /** Source files that have no test of their own, each with what proves them instead. */
 export const UNTESTED: Readonly<Record<string, string>> = {
   "src/server/main.ts": "the process tests under test/ start it",
+  "src/server/agent/start-agent.ts": "the suites under test/fleet/ start it",
+  "src/server/agent/process-host.ts": "the suites under test/fleet/ start it",
   "src/server/serve.ts": "the process tests under test/ start it",
   "src/server/startup/running-member.ts":
     "test/e2e/time-travel.test.ts has it start a member again",
@@ -151,6 +152,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/server/startup/member-options.ts": "every suite under test/e2e/ opens a member with them",
   "src/server/process/stop-signals.ts": "src/server/program.test.ts sends them",
   "src/guard/process/watchdog.ts": "test/guard/run.test.ts runs it",
+  "src/dev/fleet-status.ts": "test/e2e/dev.test.ts runs it",
   "src/dev/dev-cluster.ts": "test/e2e/dev.test.ts runs it",
   "src/server/embed.ts": "test/package.test.ts embeds a member",
   "src/server/config/help.ts": "test/e2e/lifecycle.test.ts asks for it",
@@ -173,4 +175,5 @@ export const SUITES: Readonly<Record<string, string>> = {
   v2http: "test/service/",
   guard: "test/guard/",
   subnet: "test/subnet/",
+  agent: "test/fleet/",
 };

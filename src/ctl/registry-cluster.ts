@@ -3,6 +3,7 @@ import type { Entry } from "./command.ts";
 
 const member = () => import("./commands/member.ts");
 const endpoint = () => import("./commands/endpoint.ts");
+const fleet = () => import("./fleet/commands.ts");
 const alarm = () => import("./commands/alarm.ts");
 const downgrade = () => import("./commands/downgrade.ts");
 const memberV2 = () => import("./v2/member.ts");
@@ -53,6 +54,36 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
     name: "member replace",
     summary: "Replaces a failed member with a new one",
     load: async () => (await import("./commands/member-replace.ts")).memberReplace,
+  },
+  {
+    group: "Cluster",
+    name: "fleet status",
+    summary: "Shows the hosts of a fleet and how many failures it can take",
+    load: async () => (await fleet()).status,
+  },
+  {
+    group: "Cluster",
+    name: "fleet plan",
+    summary: "Shows the fleet's next step, or the rule that blocks it",
+    load: async () => (await fleet()).plan,
+  },
+  {
+    group: "Cluster",
+    name: "fleet resize",
+    summary: "Sets the number of voters",
+    load: async () => (await fleet()).resize,
+  },
+  {
+    group: "Cluster",
+    name: "fleet drain",
+    summary: "Moves the member off a host",
+    load: async () => (await fleet()).drain,
+  },
+  {
+    group: "Cluster",
+    name: "fleet restart",
+    summary: "Restarts all hosts into the installed version, one at a time",
+    load: async () => (await fleet()).restart,
   },
   {
     group: "Cluster",

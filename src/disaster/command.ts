@@ -4,10 +4,12 @@
  * next; it keeps the locks of the directories for as long as it works on them.
  */
 import { resolve } from "node:path";
+import { createInterface } from "node:readline";
 import {
   CliExit,
   type CliOutput,
   type Command,
+  FlagError,
   type Flags,
   type FlagSpec,
   type Invocation,
@@ -22,6 +24,8 @@ import { quote, rejoinText } from "./rejoin.ts";
 import { recoveredText, survivorText, verdictText } from "./report.ts";
 import { inspectSurvivor, type Place, readSurvivor, type Survivor, takeLock } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, judge, type Verdict } from "./verdict.ts";
+import { AGENT_DATA_DIRECTORY } from "./agent-socket.ts";
+import { recoverThroughAgent } from "./with-agent.ts";
 
 export interface DisasterIo extends CliOutput {
   /** Whether stderr, where progress is shown, is a terminal. */
@@ -40,10 +44,15 @@ const WAL_DIR_FLAG: FlagSpec = {
   help: "the member's --wal-dir, if it had one; give it once per data directory, in the same order",
 };
 
+const YES_FLAG = switchFlag("yes", "with a running agent, recover without asking");
+
 const INSPECT: DisasterCommand = {
-  usage: "[options] <data-dir>...",
-  arity: [1, Infinity],
+  usage: "[options] [<data-dir>...]",
   examples: [
+    {
+      line: "holdfast disaster",
+      says: "on a host whose agent is running: show what may be missing, ask, and recover",
+    },
     {
       line: "holdfast disaster /var/lib/etcd",
       says: "show what this member has and what may be missing",
@@ -53,8 +62,14 @@ const INSPECT: DisasterCommand = {
       says: "compare several survivors, or copies of their data directories",
     },
   ],
-  flags: [WAL_DIR_FLAG],
-  run: ({ io }, directories, flags) => exitWith(inspect(readPlaces(directories, flags), io)),
+  flags: [WAL_DIR_FLAG, YES_FLAG],
+  run: ({ io }, directories, flags) =>
+    exitWith(
+      (async () => {
+        const exitCode = await withAgent(directories, flags, io);
+        return exitCode ?? inspect(readPlaces(directories, flags), io);
+      })(),
+    ),
 };
 
 const RECOVER: DisasterCommand = {
@@ -69,8 +84,10 @@ const RECOVER: DisasterCommand = {
     },
   ],
   flags: [WAL_DIR_FLAG, switchFlag("yes", "perform the recovery; without it, only inspect")],
-  run: ({ io }, directories, flags) => {
+  run: async ({ io }, directories, flags) => {
     const places = readPlaces(directories, flags);
+    const exitCode = await withAgent(directories, flags, io);
+    if (exitCode !== undefined) return exitWith(Promise.resolve(exitCode));
     if (flags.on("yes")) return exitWith(withLocks(places, io, recoverOne));
     return exitWith(inspect(places, io).then(() => Exit.REFUSED));
   },
@@ -80,13 +97,15 @@ const DISASTER: Program<Invocation<DisasterIo>> = {
   name: "holdfast disaster",
   summary: "recovers a cluster that has permanently lost a majority of its members",
   description: `Examples:
+  holdfast disaster
   holdfast disaster /var/lib/etcd
   holdfast disaster recover /var/lib/etcd --yes
 
-Stop the members that use these directories first. If the disks of the lost majority can be brought
-back, on the same hosts or on others with the same addresses, start those members instead.`,
+On a host of a fleet, leave the agent running: the command asks, and the agent does the rest.
+Otherwise stop the members that use these directories first. If the disks of the lost majority can
+be brought back, on the same hosts or on others with the same addresses, start those members instead.`,
   usageExitCode: Exit.USAGE,
-  leadingFlags: [WAL_DIR_FLAG],
+  leadingFlags: [WAL_DIR_FLAG, YES_FLAG],
   commands: [
     {
       name: "inspect",
@@ -112,6 +131,35 @@ async function exitWith(work: Promise<number>): Promise<void> {
     throw explainFileError(error);
   });
   if (exitCode !== Exit.SUCCESS) throw new CliExit(exitCode);
+}
+
+/** Resolves with the exit code, or with undefined if the directories are to be read directly. */
+async function withAgent(
+  directories: readonly string[],
+  flags: Flags,
+  io: DisasterIo,
+): Promise<number | undefined> {
+  if (directories.length > 1) return undefined;
+  const directory = resolve(directories[0] ?? (io.env?.["ETCD_DATA_DIR"] || AGENT_DATA_DIRECTORY));
+  const confirm = async (question: string) => flags.on("yes") || (await askYes(question));
+  const isRecovered = await recoverThroughAgent(directory, {
+    stdout: (text) => io.stdout(text),
+    confirm,
+  });
+  if (isRecovered !== undefined) return isRecovered ? Exit.SUCCESS : Exit.REFUSED;
+  if (directories.length > 0) return undefined;
+  throw new FlagError(
+    `no agent is running on ${directory}; name the data directory of an agent or of a stopped member`,
+  );
+}
+
+async function askYes(question: string): Promise<boolean> {
+  process.stdout.write(`${question} Type "yes": `);
+  const lines = createInterface({ input: process.stdin });
+  const { value } = await lines[Symbol.asyncIterator]().next();
+  lines.close();
+  if (!process.stdin.isTTY) process.stdout.write("\n");
+  return String(value).trim() === "yes";
 }
 
 function readPlaces(directories: readonly string[], flags: Flags): Place[] {

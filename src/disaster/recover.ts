@@ -18,13 +18,20 @@
  */
 import { readFileSync } from "node:fs";
 import { dirname, relative } from "node:path";
+import { recordAfterDisaster } from "../agent/index.ts";
 import {
   CLUSTER_INCARNATION,
   encodeConfStateRow,
   encodeMemberRecord,
   META_CONF_STATE,
 } from "../apply/index.ts";
-import { type Backend, META_DIGEST, openLmdbBackend, openStoreReadOnly } from "../backend/index.ts";
+import {
+  type Backend,
+  CLUSTER_FLEET,
+  META_DIGEST,
+  openLmdbBackend,
+  openStoreReadOnly,
+} from "../backend/index.ts";
 import {
   bumpRevision,
   type DataDirectory,
@@ -223,6 +230,17 @@ async function standAlone(
   const confState = { ...emptyConfState(), voters: [id] };
   backend.put("meta", META_CONF_STATE, encodeConfStateRow(confState));
   backend.delete("local", CHECKPOINT_KEY);
+  const fleet = backend.get("cluster", CLUSTER_FLEET)?.toString();
+  const lost = {
+    id: formatId(log.clusterId),
+    incarnation: backend.get("cluster", CLUSTER_INCARNATION)?.toString(),
+  };
+  const at = new Date(systemClock.wallMs()).toISOString();
+  backend.put(
+    "cluster",
+    CLUSTER_FLEET,
+    Buffer.from(recordAfterDisaster(fleet, lost, { incarnation, at })),
+  );
   backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
   bumpRevision(backend, replay.revision + REVISION_BUMP);
   // As if it were an entry, of a term in which nobody else was elected.

@@ -8,3 +8,4 @@ export type * from "./types.ts";
 export type { AuthSettings } from "./auth/auth-service.ts";
 export { discover, type Discovery } from "./startup/discovery.ts";
 export { decideEmptyStart } from "./startup/empty-start.ts";
+export { promised } from "./waiter.ts";

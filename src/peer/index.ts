@@ -1,3 +1,4 @@
+export { readAll } from "./body.ts";
 export {
   fetchCluster,
   fetchDowngradeEnabled,

@@ -5,7 +5,7 @@
  */
 import { type ByteWriter, MalformedError, toError } from "../base/index.ts";
 import { Code, EtcdError, errors } from "../errors/index.ts";
-import type { ServerCall } from "../grpc/index.ts";
+import type { MethodTable, ServerCall } from "../grpc/index.ts";
 import { isDamage } from "../integrity/index.ts";
 import type { Member, Waiter } from "../member/index.ts";
 import type { Logger, Timers } from "../io/index.ts";
@@ -26,6 +26,8 @@ export interface RpcOptions {
   readonly electionTimeoutMs: number;
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
   readonly trustsCertificates: boolean;
+  /** Served behind the same guards. With authentication on they need root. */
+  readonly moreMethods?: MethodTable | undefined;
 }
 
 export interface RpcContext extends RpcOptions {

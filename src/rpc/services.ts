@@ -65,6 +65,7 @@ export function openRpc(options: RpcOptions): Rpc {
     authMethods(context),
     concurrencyMethods(context, methods),
     health.methods(),
+    options.moreMethods ?? [],
   ];
   for (const table of tables) {
     for (const [path, method] of table)

@@ -16,6 +16,7 @@ type Program = (parts: readonly string[]) => Promise<number>;
 const stdio = async () => (await import("../cli/index.ts")).processIo();
 
 const PROGRAMS: Readonly<Record<Verb, Program>> = {
+  agent: (parts) => runServer(parts, true).then(() => 0),
   ctl: async (parts) => (await import("../ctl/index.ts")).runCtl(parts, await stdio()),
   dev: async (parts) => (await import("../dev/index.ts")).runDev(parts),
   disaster: async (parts) => {
@@ -24,6 +25,7 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
       stdout: (text) => printAll(STDOUT, text),
       stderr: (text) => printAll(STDERR, text),
       isTerminal: process.stderr.isTTY,
+      env: process.env,
     });
   },
   guard: async (parts) => (await import("../guard/index.ts")).runGuard(parts, await stdio()),
@@ -48,9 +50,9 @@ const program = new Map<string | undefined, Program>(Object.entries(PROGRAMS)).g
 if (program === undefined) await runServer(process.argv.slice(2));
 else process.exitCode = await program(process.argv.slice(3));
 
-async function runServer(parts: readonly string[]): Promise<void> {
+async function runServer(parts: readonly string[], isAgent = false): Promise<void> {
   const { textFor } = await import("./config/texts.ts");
-  const text = textFor(parts);
+  const text = textFor(parts, isAgent);
   if (text !== undefined) printAll(STDOUT, text);
-  else await (await import("./serve.ts")).serve(parts);
+  else await (await import("./serve.ts")).serve(parts, isAgent);
 }

@@ -19,6 +19,7 @@ import type { RunningMember } from "./startup/start-member.ts";
 import { print, STDERR, STDOUT } from "./process/print.ts";
 import { endAtSignal, ignoreUserSignals, stopAtSignal } from "./process/stop-signals.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "./config/versions.ts";
+import { AGENT_FLAGS } from "./config/flags/agent.ts";
 
 /** From the first signal to the end, whatever hangs (FR-13). */
 const STOP_MS_MAX = 4_500;
@@ -28,11 +29,19 @@ interface Plan {
   readonly warnings: readonly string[];
 }
 
-async function plan(parts: readonly string[]): Promise<Plan> {
+async function plan(parts: readonly string[], isAgent: boolean): Promise<Plan> {
   const { settings } = readCommandLine(parts);
   const early: string[] = [];
   const warn = (message: string, key: string): void => void early.push(`${message}: ${key}`);
-  const given = await allSettings(settings, warn);
+  const agentFlag = Object.keys(AGENT_FLAGS).find((name) => settings.has(name));
+  if (!isAgent && agentFlag !== undefined) {
+    throw new UsageError(`--${agentFlag} is a flag of "holdfast agent"`);
+  }
+  let given = await allSettings(settings, warn);
+  if (isAgent) given = await (await import("./agent/agent-flags.ts")).withAgentDefaults(given);
+  for (const name of isAgent ? [] : Object.keys(AGENT_FLAGS)) {
+    if (given.delete(name)) warn('option ignored because only "holdfast agent" takes it', name);
+  }
   const { config, warnings } = resolveConfig(given);
   return { config, warnings: [...early, ...warnings] };
 }
@@ -66,7 +75,7 @@ async function allSettings(
   return given;
 }
 
-async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
+function logStart(config: ServerConfig, logger: Logger): void {
   logger.info("starting Holdfast", {
     "holdfast-version": HOLDFAST_VERSION,
     "etcd-version": serverVersionOf(config.minorVersion),
@@ -76,6 +85,33 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
     "data-dir": config.dataDirectory,
     "listen-client-urls": config.listenClientUrls,
   });
+}
+
+async function runAgent(config: ServerConfig, logger: HostLogger): Promise<void> {
+  const { execInstalled, startAgent } = await import("./agent/start-agent.ts");
+  letThreadsLimitTheirHeaps();
+  // After a restart in place the watchdog is already running.
+  keepWatchdogQuiet(process.env, process.pid, systemTimers);
+  const agent = await startAgent(config, logger);
+  let isStopping = false;
+  stopAtSignal((signal) => {
+    isStopping = true;
+    logger.info("received signal; shutting down", { signal });
+    end(agent, logger);
+  });
+  // A standby may never serve, so the unit is ready as soon as the agent runs.
+  notifySystemd(process.env, "READY=1");
+  void agent.serving.then(setRuntimeFlags);
+  const ending = await agent.ended;
+  if (ending !== "restart")
+    return await giveUp(logger, "agent stopped after a fatal error", ending);
+  logger.info("restarting into the installed version");
+  await Promise.race([agent.close(), new Promise((done) => setTimeout(done, STOP_MS_MAX))]);
+  await logger.flush();
+  if (!isStopping) execInstalled();
+}
+
+async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
   // Only now: texts and refusals need not wait for everything to be loaded.
   const [{ MemberRemoved }, { startMember }] = await Promise.all([
     import("./startup/start-member.ts"),
@@ -106,7 +142,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
 }
 
 /** Closes the member and ends the process with 0, whatever hangs. */
-function end(member: RunningMember, logger: HostLogger): void {
+function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
   setTimeout(() => endProcess(0), STOP_MS_MAX);
   void member
     .close()
@@ -185,13 +221,13 @@ function endWithStdin(): void {
 }
 
 /** `parts` is the command line without the program; one that asks for a text is texts.ts's. */
-export async function serve(parts: readonly string[]): Promise<void> {
+export async function serve(parts: readonly string[], isAgent: boolean): Promise<void> {
   endAtSignal();
   ignoreUserSignals();
   if (process.env["HOLDFAST_ENDS_WITH_STDIN"] === "1") endWithStdin();
   let planned: Plan;
   try {
-    planned = await plan(parts);
+    planned = await plan(parts, isAgent);
   } catch (error) {
     if (!(error instanceof UsageError) && !(error instanceof ConfigError)) throw error;
     const usage = error instanceof UsageError ? `\n${USAGE}` : "";
@@ -209,7 +245,8 @@ export async function serve(parts: readonly string[]): Promise<void> {
   warnAll(logger, warnings);
   process.on("uncaughtException", (error) => void giveUp(logger, "uncaught exception", error));
   try {
-    await run(config, logger);
+    logStart(config, logger);
+    await (isAgent ? runAgent : run)(config, logger);
   } catch (error) {
     await giveUp(logger, "failed to start the member", error);
   }

@@ -10,8 +10,9 @@ export type Settings = Map<string, string>;
 const ETCD_VERBS: ReadonlySet<string> = new Set(["gateway", "grpc-proxy"]);
 
 /** The other programs of the family: each is named by the first word alone. */
-export type Verb = "ctl" | "dev" | "disaster" | "guard" | "health" | "subnet" | "utl";
+export type Verb = "agent" | "ctl" | "dev" | "disaster" | "guard" | "health" | "subnet" | "utl";
 const VERBS: ReadonlySet<string> = new Set<Verb>([
+  "agent",
   "ctl",
   "dev",
   "disaster",
@@ -22,7 +23,7 @@ const VERBS: ReadonlySet<string> = new Set<Verb>([
 ]);
 
 /** Holdfast's own, of versions to come. */
-const LATER_VERBS: ReadonlySet<string> = new Set(["agent", "restore"]);
+const LATER_VERBS: ReadonlySet<string> = new Set(["restore"]);
 
 export interface CommandLine {
   readonly settings: Settings;

@@ -3,6 +3,7 @@
  * flags/; this file joins the groups and derives the type of their values.
  */
 import { ACCESS_FLAGS } from "./flags/access.ts";
+import { AGENT_FLAGS } from "./flags/agent.ts";
 import { CLUSTERING_FLAGS } from "./flags/clustering.ts";
 import { HOLDFAST_FLAGS } from "./flags/holdfast.ts";
 import {
@@ -28,6 +29,7 @@ const SECTIONS = {
   Maintenance: MAINTENANCE_FLAGS,
   Unsafe: UNSAFE_FLAGS,
   Holdfast: HOLDFAST_FLAGS,
+  Agent: AGENT_FLAGS,
   "Older etcd versions": LEGACY_FLAGS,
 };
 

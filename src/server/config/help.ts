@@ -10,6 +10,9 @@ export const USAGE = `Usage:
   holdfast --config-file FILE
     Start a member configured by a YAML or JSON file. Flags and environment variables are ignored.
 
+  holdfast agent --join HOST,... [flags]
+    Run one host of a cluster that builds, heals and upgrades itself.
+
   holdfast dev
     Run a local cluster for development.
 
@@ -75,6 +78,25 @@ export function helpText(): string {
   }
   parts.push(EXAMPLES);
   return parts.join("\n");
+}
+
+export function agentHelpText(): string {
+  const flags = FLAGS.filter(({ section }) => section === "Agent").map(
+    (flag) => `  --${flag.name} '${flag.default}'\n${wrapped(describeFlag(flag))}`,
+  );
+  return `Usage: holdfast agent --join HOST,... [flags]
+
+Runs one host of a fleet. Give every host the same command. The agents create the cluster, grow it,
+and replace dead members from standbys. "holdfast ctl fleet" shows and steers them.
+
+${flags.join("")}
+The server's flags (holdfast --help) apply too. --name defaults to the host name, and --data-dir to
+/var/lib/holdfast.
+
+Example:
+
+  holdfast agent --size 3 --bootstrap-expect 3 --join 10.0.0.1,10.0.0.2,10.0.0.3
+`;
 }
 
 /** Tools parse the first line to decide which flags to pass. */

@@ -1,14 +1,14 @@
 /** Command lines that ask for a text alone; nothing else is loaded for them. */
 import { readCommandLine } from "./command-line.ts";
 import { ConfigError, UsageError } from "./config-error.ts";
-import { helpText, versionText } from "./help.ts";
+import { agentHelpText, helpText, versionText } from "./help.ts";
 import { MINOR_VERSION_DEFAULT } from "./versions.ts";
 
 /** Undefined when a member is wanted, or when `serve` has to say what is wrong. */
-export function textFor(parts: readonly string[]): string | undefined {
+export function textFor(parts: readonly string[], isAgent = false): string | undefined {
   try {
     const { settings, isHelpWanted } = readCommandLine(parts);
-    if (isHelpWanted) return helpText();
+    if (isHelpWanted) return isAgent ? agentHelpText() : helpText();
     if (settings.get("version") !== "true") return undefined;
     const compat = settings.get("compat");
     return versionText(compat === undefined ? MINOR_VERSION_DEFAULT : Number(compat.slice(2)));

@@ -14,7 +14,14 @@ const HELD_BYTES_MAX = 64 * 1024;
  * With what is below them (/livez/serializable_read). Tools take an answer of any other page
  * (/version) for a member that serves.
  */
-const EARLY_PAGES: ReadonlySet<string> = new Set(["health", "livez", "readyz", "metrics", "care"]);
+const EARLY_PAGES: ReadonlySet<string> = new Set([
+  "health",
+  "livez",
+  "readyz",
+  "metrics",
+  "care",
+  "fleet",
+]);
 
 interface Held {
   readonly connection: Connection;

@@ -22,6 +22,8 @@ export interface PeerPorts {
   /** With real ports. */
   readonly urls: readonly string[];
   readonly http: HttpClient;
+  /** Another client with the same certificates, which its caller closes. */
+  openClient(): HttpClient;
   readonly tls: TlsMaterial | undefined;
   /** From here on peers are answered. */
   open(handle: HttpStreamHandler): void;
@@ -51,13 +53,16 @@ export async function bindPeerPorts(config: ServerConfig, logger: Logger): Promi
     pair?.close();
     throw error;
   });
-  const http = openHttpClient({
-    ...(pair && { tls: pair.dialling, isUnverified: pair.isSelfSigned }),
-    serverName: config.peerTls.serverName,
-  });
+  const openClient = (): HttpClient =>
+    openHttpClient({
+      ...(pair && { tls: pair.dialling, isUnverified: pair.isSelfSigned }),
+      serverName: config.peerTls.serverName,
+    });
+  const http = openClient();
   return {
     urls: listeners.map((listener) => listener.url),
     http,
+    openClient,
     tls: pair?.listening,
     open: (opened) => {
       handle = opened;

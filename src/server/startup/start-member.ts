@@ -6,7 +6,7 @@ import { BackupService, ThreadImageReader } from "../../backup/index.ts";
 import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
 import { formatId, requireSpaceForStore } from "../../datadir/index.ts";
 import { openGateway, peerMetrics } from "../../monitoring/index.ts";
-import { GrpcServer } from "../../grpc/index.ts";
+import { type MethodTable, GrpcServer } from "../../grpc/index.ts";
 import { HTTP2_LIMITS_DEFAULT } from "../../http2/index.ts";
 import {
   checkMemberAccess,
@@ -20,10 +20,10 @@ import {
   systemDigests,
   systemTimers,
 } from "../../host/index.ts";
-import { openMember, type RaftMember } from "../../member/index.ts";
+import { openMember, type RaftMember, type StartMode } from "../../member/index.ts";
 import type { Peers } from "../../peer/index.ts";
 import { openRpc, type Rpc } from "../../rpc/index.ts";
-import type { Logger } from "../../io/index.ts";
+import type { HttpHandler, Logger } from "../../io/index.ts";
 import { openV2Api, type V2Api } from "../../v2http/index.ts";
 import { announce, announceVersion } from "./announcement.ts";
 import { gunzip } from "../listeners/gunzip.ts";
@@ -50,12 +50,13 @@ import { adoptEtcdData } from "./etcd-import.ts";
 import { restoreInitially } from "./initial-restore.ts";
 import { memberOptions } from "./member-options.ts";
 import { clientHttpHandler, httpBodyBytesMax } from "../listeners/http-routes.ts";
-import { bindPeerPorts } from "../listeners/peer-ports.ts";
+import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { refuseSecondCopy } from "./duplicate-member.ts";
 import { systemResolve } from "./same-urls.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import { openAuthSettings } from "./auth-settings.ts";
 import { recordEarlyCallers } from "./early-callers.ts";
+import type { MetricSource } from "../../monitoring/exposition.ts";
 
 /** Calls under way get this long at a stop (FR-13); the whole stop stays under 5 s. */
 const DRAIN_MS = 3_000;
@@ -94,14 +95,30 @@ export interface RunningMember {
   close(): Promise<void>;
 }
 
+/** What an agent gives the member that it runs. The agent holds the directories' locks. */
+export interface Supervisor {
+  readonly peerPorts: PeerPorts;
+  /** Takes the place of the bootstrap flags. */
+  readonly beginning: () => Promise<StartMode>;
+  readonly routes: (next: HttpHandler) => HttpHandler;
+  readonly methods: MethodTable;
+  readonly metrics: readonly MetricSource[];
+}
+
+type StartedMember = RunningMember & { readonly member: RaftMember };
+
 /**
  * Settles when the member runs, with or without the rest of its cluster. `failed` may settle with
  * MemberReplaced: running-member.ts starts it again then.
  */
-export async function startOnce(config: ServerConfig, logger: Logger): Promise<RunningMember> {
+export async function startOnce(
+  config: ServerConfig,
+  logger: Logger,
+  supervisor?: Supervisor,
+): Promise<StartedMember> {
   const undo: (() => Promise<void>)[] = [];
   try {
-    return await start(config, logger, undo);
+    return await start(config, logger, undo, supervisor);
   } catch (error) {
     for (const step of undo.reverse()) await step();
     throw explainFileError(error, config.dataDirectory);
@@ -112,10 +129,11 @@ async function start(
   given: ServerConfig,
   logger: Logger,
   undo: (() => Promise<void>)[],
-): Promise<RunningMember> {
+  supervisor: Supervisor | undefined,
+): Promise<StartedMember> {
   const auth = await openAuthSettings(given, logger);
-  const lock = await prepareDirectories(given, logger, undo);
-  const peerPorts = await bindPeerPorts(given, logger);
+  const lock = await prepareDirectories(given, logger, undo, supervisor);
+  const peerPorts = supervisor?.peerPorts ?? (await bindPeerPorts(given, logger));
   undo.push(() => peerPorts.close());
   const callers = recordEarlyCallers(peerPorts);
   const config = await adoptEtcdData(given, peerPorts.http, logger);
@@ -139,13 +157,19 @@ async function start(
       onRemoved: () => failure.resolve(new MemberRemoved()),
     },
   );
-  const member = await openMember({ ...options, auth });
+  const beginning = supervisor?.beginning ?? options.beginning;
+  const member = await openMember({ ...options, beginning, auth });
   if (network.peers !== undefined) peerPorts.open(network.peers.handle);
   const backups = startBackups(config, logger, member);
-  const { drain, grpc } = serve(config, logger, member, ports, { peers: network.peers, backups });
+  const { drain, grpc } = serve(config, logger, member, ports, {
+    peers: network.peers,
+    backups,
+    supervisor,
+  });
   member.onBatchApplied(() => grpc.flush());
   const version = announceVersion(member, systemTimers, logger);
   return {
+    member,
     clientUrls: ports.clientUrls,
     metricsUrls: ports.metricsUrls,
     memberId: formatId(member.id),
@@ -169,7 +193,7 @@ async function start(
       await member.close();
       version.close();
       await peerPorts.close();
-      await lock.release();
+      await lock?.release();
     },
   };
 }
@@ -178,15 +202,16 @@ async function prepareDirectories(
   config: ServerConfig,
   logger: Logger,
   undo: (() => Promise<void>)[],
-): Promise<DirectoryLock> {
+  supervisor: Supervisor | undefined,
+): Promise<DirectoryLock | undefined> {
   const isFresh = !isFounded(config.dataDirectory);
   if (isFresh) {
     refuseDiscoveryService(config);
     await checkInitialCluster(config, systemResolve);
   }
   await makeMemberDirectories(config);
-  const lock = await lockMemberDirectories(config);
-  undo.push(() => lock.release());
+  const lock = supervisor === undefined ? await lockMemberDirectories(config) : undefined;
+  undo.push(async () => lock?.release());
   checkMemberAccess(config);
   if (isFresh) await requireSpaceForStore(hostDisk, config.dataDirectory);
   await restoreInitially(config, logger);
@@ -218,11 +243,20 @@ function serve(
   logger: Logger,
   member: RaftMember,
   { door, metricsDoor, gate, tls }: ClientPorts,
-  { peers, backups }: { peers: Peers | undefined; backups: BackupService | undefined },
+  {
+    peers,
+    backups,
+    supervisor,
+  }: {
+    peers: Peers | undefined;
+    backups: BackupService | undefined;
+    supervisor: Supervisor | undefined;
+  },
 ): { grpc: GrpcServer; drain: () => void } {
   const { minorVersion, flags } = config;
   const serverVersion = serverVersionOf(minorVersion);
   const rpc = openRpc({
+    moreMethods: supervisor?.methods,
     trustsCertificates: config.flags["client-cert-auth"],
     member,
     timers: systemTimers,
@@ -254,14 +288,16 @@ function serve(
       ...tlsMetrics(tls),
       ...peerMetrics(member.id, () => peers?.measures() ?? []),
       ...backupMetrics(backups?.measures),
+      ...(supervisor?.metrics ?? []),
     ],
     variables: debugVariables,
   });
+  const withFleet = supervisor?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
   const v2 = startV2Api(config, logger, member, peers);
   const routes = { v2, isAuthEnabled, methods: rpc.methods, stats: grpc.stats.methods };
-  door.answer(clientHttpHandler(config, { ...routes, monitoring: monitoring.handler }));
-  metricsDoor.answer(monitoring.metricsHandler);
+  door.answer(clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }));
+  metricsDoor.answer(withFleet(monitoring.metricsHandler));
   metricsDoor.open((connection) => connection.destroy());
   // Ends the calls that only their clients would end.
   const drain = (): void => {

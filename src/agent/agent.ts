@@ -1,0 +1,340 @@
+/**
+ * One host of a fleet. It polls the other hosts, starts and stops its own member as host/decide.ts
+ * says, and manages the cluster while that member leads. All I/O is injected.
+ */
+import { errorText, toError } from "../base/index.ts";
+import { errors } from "../errors/index.ts";
+import type { Timer } from "../io/index.ts";
+import { decideHost, type HostDecision } from "./host/decide.ts";
+import { Neighbors } from "./host/neighbors.ts";
+import { type HostState, HostStorage } from "./host/storage.ts";
+import { LocalMember, parseId } from "./local-member.ts";
+import { Manager } from "./manager.ts";
+import { Observer, type Scene } from "./observer.ts";
+import { type FleetCommand, FleetRefusal } from "./plan/commands.ts";
+import { plan } from "./plan/plan.ts";
+import { type AgentOptions, type HostedMember, NothingToResume, type Start } from "./ports.ts";
+import { type ClusterRef, isSameCluster } from "./record.ts";
+import { type HostReport, leaderAmong } from "./report.ts";
+import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./status.ts";
+
+/** A report is valid for this many election timeouts. */
+const REPORT_TIMEOUTS = 3;
+/** Of the directories moved aside, a report names the newest. */
+const ASIDE_REPORTED_MAX = 8;
+
+interface Running {
+  readonly hosted: HostedMember;
+  readonly local: LocalMember;
+  readonly manager: Manager;
+  end?: "removed" | "replaced";
+}
+
+export class Agent {
+  readonly #options: AgentOptions;
+  readonly #boot: string;
+  readonly #storage: HostStorage;
+  readonly #neighbors: Neighbors;
+  readonly #observer: Observer;
+  #ticket: string;
+  #state: HostState = { peerUrls: [] };
+  /** True until the directory has been read, so that nobody takes this host for an empty one. */
+  #hasData = true;
+  #backups: HostReport["backups"] = "none";
+  #setAside: readonly string[] = [];
+  #note: string | undefined;
+  #running: Running | undefined;
+  #timer: Timer | undefined;
+  /** Whatever changes the member or the data directory. Only one such task runs at a time. */
+  #task: Promise<unknown> | undefined;
+  #isClosed = false;
+
+  constructor(options: AgentOptions) {
+    const { settings, disk, clock, logger, transport } = options;
+    this.#options = options;
+    this.#boot = this.#random();
+    this.#ticket = this.#random();
+    this.#storage = new HostStorage(disk, settings.dataDirectory, settings.walDirectory);
+    this.#neighbors = new Neighbors({
+      boot: this.#boot,
+      peerUrls: settings.peerUrls,
+      validMs: REPORT_TIMEOUTS * settings.electionTimeoutMs,
+      fetch: (url) => transport.report(url),
+      clock,
+      logger,
+    });
+    const askedMs = (host: HostReport): number | undefined => this.#neighbors.askedMs(host);
+    this.#observer = new Observer({ ...settings, clock, askedMs });
+  }
+
+  /** Resolves when the host has taken its first decision. Rejects if its data cannot be used. */
+  async start(): Promise<void> {
+    const { timers, settings } = this.#options;
+    await this.#exclusively(async () => {
+      this.#state = await this.#storage.open();
+      await this.#readDirectory();
+      for (const url of this.#state.peerUrls) this.#neighbors.learn(url);
+      // Before the member starts: its cluster may have been replaced while this host was away.
+      await this.#poll();
+      // An empty host also asks the hosts that those have named.
+      if (!this.#hasData) await this.#poll();
+      await this.#act();
+    });
+    if (!this.#isClosed)
+      this.#timer = timers.every(settings.electionTimeoutMs / 2, () => this.#tick());
+  }
+
+  /** Stops the member in good order. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    await this.#exclusively(() => this.#stopMember());
+  }
+
+  /** `from` is the caller's peer URL. */
+  report(from?: string): HostReport {
+    if (from !== undefined) this.#neighbors.learn(from);
+    const { hostId: id, name, zone, version, peerUrls, bootstrapExpect } = this.#options.settings;
+    const others = this.#neighbors.reports();
+    const local = this.#running?.local;
+    return {
+      ...{ id, name, zone, version, peerUrls, bootstrapExpect },
+      boot: this.#boot,
+      ticket: this.#ticket,
+      cluster: this.#cluster(),
+      hasData: this.#hasData,
+      member: local?.report(others),
+      pledge: this.#state.pledge?.ticket,
+      backups: this.#backups,
+      neighbors: others.flatMap((other) => other.peerUrls.slice(0, 1)),
+      setAside: this.#setAside,
+      note: this.#note,
+    };
+  }
+
+  /** The reports of all hosts that respond, this one first. */
+  hosts(): Scene["hosts"] {
+    return [this.report(), ...this.#neighbors.reports()];
+  }
+
+  /** As this host sees it. */
+  localStatus(): FleetStatus {
+    const scene = this.#scene();
+    const { hosts, local } = scene;
+    const view = this.#observer.view(scene);
+    if (view === undefined) return statusWithoutMembers(hosts[0], hosts);
+    const next = view.leader === undefined ? NO_LEADER : plan(view, this.#options.settings.size);
+    const lagOf = (host: HostReport) => (local?.leaderTerm ? this.#observer.lag(host) : undefined);
+    return statusOf(view, next, hosts, lagOf);
+  }
+
+  /** As the leader sees it, if it responds. */
+  async status(): Promise<FleetStatus> {
+    const url = this.#leaderUrl();
+    if (url === undefined) return this.localStatus();
+    return this.#options.transport.status(url).catch((error: unknown) => {
+      this.#options.logger.debug("cannot get the leader's status", { error: errorText(error) });
+      return this.localStatus();
+    });
+  }
+
+  /** Resolves with the leader's decision. Rejects with FleetRefusal unless a retry may succeed. */
+  async command(command: FleetCommand, mayForward: boolean): Promise<string> {
+    if (this.#running?.local.leaderTerm !== undefined)
+      return this.#running.manager.command(command);
+    const url = mayForward ? this.#leaderUrl() : undefined;
+    if (url !== undefined) return this.#options.transport.command(url, command);
+    if (this.localStatus().plan.rule !== "no-agent") throw errors.NoLeader;
+    throw new FleetRefusal('the leader has no agent; restart it as "holdfast agent" first');
+  }
+
+  /** Stops the member, runs `work` on its data, and starts it again even if `work` fails. */
+  withMemberStopped<T>(work: () => Promise<T>): Promise<T> {
+    return this.#exclusively(async () => {
+      await this.#stopMember();
+      try {
+        return await work();
+      } finally {
+        await this.#startMember({ kind: "resume" }).catch(this.#fail);
+      }
+    });
+  }
+
+  #random(): string {
+    return this.#options.entropy.bytes(8).toString("hex");
+  }
+
+  #scene(): Scene {
+    return { local: this.#running?.local, hosts: this.hosts() };
+  }
+
+  #cluster(): ClusterRef | undefined {
+    const running = this.#running?.local.cluster;
+    const stored = this.#state.cluster;
+    const isLessKnown = running?.incarnation === undefined && running?.id === stored?.id;
+    return isLessKnown ? stored : (running ?? stored);
+  }
+
+  /** Undefined if this host leads, or no leader's agent responds. */
+  #leaderUrl(): string | undefined {
+    const hosts = this.hosts();
+    const [self] = hosts;
+    const own = hosts.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
+    const known = own.find(
+      ({ member }) => member !== undefined && member.id === self.member?.leader,
+    );
+    const leader = known ?? leaderAmong(own);
+    return leader === self ? undefined : leader?.peerUrls[0];
+  }
+
+  async #poll(): Promise<void> {
+    const members = this.report().member?.members ?? [];
+    const urls = members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
+    await this.#neighbors.poll([...this.#options.joinUrls(), ...urls]);
+  }
+
+  #tick(): void {
+    void this.#poll();
+    this.#observer.tick(this.#scene());
+    this.#running?.local.followAddresses(this.#neighbors.reports());
+    this.#running?.manager.tick();
+    if (this.#task === undefined) void this.#exclusively(() => this.#act()).catch(this.#fail);
+  }
+
+  readonly #fail = (error: unknown): void => {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#options.host.fail(toError(error));
+  };
+
+  #exclusively<T>(work: () => Promise<T>): Promise<T> {
+    const result = Promise.resolve(this.#task).then(work);
+    const task = Promise.allSettled([result]).then(() => {
+      if (this.#task === task) this.#task = undefined;
+    });
+    this.#task = task;
+    return result;
+  }
+
+  async #act(): Promise<void> {
+    if (this.#isClosed) return;
+    if (this.#running?.end === "removed") return this.#leave("removed");
+    if (this.#running?.end === "replaced") await this.#stopMember();
+    const isUndecided = !this.#hasData && this.#state.cluster === undefined;
+    if (isUndecided) this.#backups = await this.#options.host.findBackups();
+    await this.#remember();
+    const [self, ...others] = this.hosts();
+    const decision = decideHost(self, others, this.#state.pledge);
+    this.#setNote(decision.kind === "wait" ? decision.reason : undefined);
+    await this.#carryOut(decision);
+    if (this.#running === undefined) await this.#options.host.standBy();
+  }
+
+  async #carryOut(decision: HostDecision): Promise<void> {
+    const { host, logger } = this.#options;
+    switch (decision.kind) {
+      case "none":
+      case "wait":
+        return;
+      case "resume":
+      case "bootstrap":
+        return this.#startMember({ kind: decision.kind });
+      case "join":
+        return this.#startMember(joinMode(decision));
+      case "pledge":
+        this.#ticket = this.#random();
+        return this.#save({ pledge: decision.pledge });
+      case "retire":
+        // A quarantined member is removed in the course of its own repair, and ends by itself.
+        return this.#running?.local.isQuarantined ? undefined : this.#leave("removed");
+      case "enter":
+        if (this.#hasData) await this.#leave("disaster");
+        logger.info("standing by", { "cluster-id": decision.cluster.id });
+        return this.#save({ cluster: decision.cluster, pledge: undefined });
+      case "restart":
+        this.#isClosed = true;
+        return host.restart();
+    }
+  }
+
+  async #startMember(start: Start): Promise<void> {
+    const { host, settings, clock, logger } = this.#options;
+    if (this.#isClosed) return;
+    this.#hasData = true;
+    this.#ticket = this.#random();
+    let hosted: HostedMember;
+    try {
+      hosted = await host.startMember(start);
+    } catch (error) {
+      if (!(error instanceof NothingToResume)) throw error;
+      return this.#leave("unfinished");
+    }
+    const local = new LocalMember(hosted.member);
+    const view = () => {
+      const scene = this.#scene();
+      const { isServing, record } = scene.hosts[0].member ?? {};
+      return scene.local === local && isServing && record ? this.#observer.view(scene) : undefined;
+    };
+    const manager = new Manager({ local, view, initialSize: settings.size, clock, logger });
+    const running: Running = { hosted, local, manager };
+    this.#running = running;
+    void hosted.ended.then((end) => {
+      if (this.#running !== running) return;
+      if (end instanceof Error) return this.#fail(end);
+      running.end = end;
+      if (this.#task === undefined) void this.#exclusively(() => this.#act()).catch(this.#fail);
+    });
+    await this.#readDirectory();
+    await this.#remember();
+  }
+
+  async #stopMember(): Promise<void> {
+    const running = this.#running;
+    this.#running = undefined;
+    await running?.hosted.close();
+  }
+
+  async #leave(reason: string): Promise<void> {
+    const { clock, logger } = this.#options;
+    const incarnation = this.#cluster()?.incarnation;
+    await this.#stopMember();
+    const directory = await this.#storage.setAside(reason, incarnation, clock.wallMs());
+    logger.warn("moved this host's former member data aside", { reason, directory });
+    await this.#readDirectory();
+  }
+
+  async #readDirectory(): Promise<void> {
+    this.#setAside = (await this.#storage.listAside()).slice(-ASIDE_REPORTED_MAX);
+    this.#hasData = await this.#storage.hasData();
+  }
+
+  /** Stores the cluster and the peers' URLs, which outlive a --join list that has gone stale. */
+  async #remember(): Promise<void> {
+    const { cluster, neighbors } = this.report();
+    const isNewPeer = neighbors.some((url) => !this.#state.peerUrls.includes(url));
+    if (isNewPeer) await this.#save({ peerUrls: neighbors });
+    if (JSON.stringify(cluster) === JSON.stringify(this.#state.cluster)) return;
+    await this.#save({ cluster, pledge: undefined });
+  }
+
+  /** Other hosts hear of a change only once it is durable. */
+  async #save(changes: Partial<HostState>): Promise<void> {
+    const state = { ...this.#state, ...changes };
+    await this.#storage.save(state);
+    this.#state = state;
+  }
+
+  #setNote(note: string | undefined): void {
+    if (note !== undefined && note !== this.#note) this.#options.logger.warn(note);
+    this.#note = note;
+  }
+}
+
+function joinMode({ cluster, id, members }: HostDecision & { kind: "join" }): Start {
+  return {
+    kind: "join",
+    clusterId: parseId(cluster.id),
+    id: parseId(id),
+    members: members.map((row) => ({ ...row, id: parseId(row.id) })),
+  };
+}

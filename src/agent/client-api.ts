@@ -1,0 +1,96 @@
+/** What an agent adds to the client and metrics URLs: pages, one gRPC method and metrics. */
+import { errorText } from "../base/index.ts";
+import { Code } from "../errors/index.ts";
+import type { MethodTable } from "../grpc/index.ts";
+import type { HttpHandler, HttpResponse } from "../io/index.ts";
+import { exposition, gauge, type Metric } from "../monitoring/exposition.ts";
+import type { Agent } from "./agent.ts";
+import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
+import { parseAs } from "./shape.ts";
+import { type FleetStatus, stopObjection } from "./status.ts";
+
+function respond(status: number, type: string, body: string): HttpResponse {
+  return { status, headers: { "content-type": type, "cache-control": "no-store" }, body };
+}
+
+function plain(status: number, line: string): HttpResponse {
+  return respond(status, "text/plain; charset=utf-8", `${line}\n`);
+}
+
+/** Answers the paths below /fleet/, and passes the others on. */
+export function clientRoutes(agent: Agent, next: HttpHandler): HttpHandler {
+  return async (request) => {
+    const { path, method } = request;
+    if (path !== "/fleet/status" && path !== "/fleet/safe-to-stop") return next(request);
+    if (method !== "GET" && method !== "HEAD") return plain(405, "Method Not Allowed");
+    const status = await agent.status();
+    if (path === "/fleet/status") return respond(200, "application/json", JSON.stringify(status));
+    const objection = stopObjection(status, agent.report().member?.id);
+    return objection === undefined ? plain(200, "ok") : plain(409, objection);
+  };
+}
+
+/** A host without a member is alive, and not ready. */
+export function standbyRoutes(agent: Agent): HttpHandler {
+  const metrics = fleetMetrics(agent);
+  return clientRoutes(agent, ({ path }) => {
+    const reason = agent.report().note ?? "this host is a standby and has no member";
+    const pages: Readonly<Record<string, () => HttpResponse>> = {
+      "/livez": () => plain(200, "ok"),
+      "/metrics": () =>
+        respond(200, "text/plain; version=0.0.4; charset=utf-8", exposition(metrics)),
+      "/health": () =>
+        respond(503, "application/json", JSON.stringify({ health: "false", reason })),
+    };
+    return Promise.resolve(pages[path]?.() ?? plain(503, reason));
+  });
+}
+
+/** Request and response are JSON. With authentication on it needs root, as any unlisted method. */
+export function fleetMethods(agent: Agent): MethodTable {
+  return new Map([
+    [
+      "/holdfast.Fleet/Command",
+      {
+        kind: "unary",
+        handle: (call, request) => {
+          const command = parseAs(FLEET_COMMAND, request.toString());
+          if (command === undefined)
+            return call.fail(Code.INVALID_ARGUMENT, "unknown fleet command");
+          agent.command(command, true).then(
+            (decision) => call.respond(Buffer.from(JSON.stringify({ decision }))),
+            (error: unknown) => {
+              const isFinal = error instanceof FleetRefusal;
+              call.fail(isFinal ? Code.FAILED_PRECONDITION : Code.UNAVAILABLE, errorText(error));
+            },
+          );
+        },
+      },
+    ],
+  ]);
+}
+
+/** As this host sees the fleet. */
+export function fleetMetrics(agent: Agent): Metric[] {
+  const of = (name: string, help: string, read: (status: FleetStatus) => number): Metric =>
+    gauge(`holdfast_fleet_${name}`, help, () => read(agent.localStatus()));
+  return [
+    of("size", "Number of voters wanted.", ({ size }) => size),
+    of("voters", "Number of voters.", ({ voters }) => voters),
+    of("healthy_voters", "Voters that are up and caught up.", (now) => now.healthyVoters),
+    of("standbys", "Hosts that can take a member.", ({ standbys }) => standbys),
+    of(
+      "failure_tolerance",
+      "Voters that can fail without loss of quorum.",
+      (now) => now.failureTolerance,
+    ),
+    of(
+      "foreign_hosts",
+      "Reachable hosts that belong to another cluster.",
+      ({ hosts }) => hosts.filter(({ role }) => role === "foreign").length,
+    ),
+    of("restart_stopped", "Whether the last fleet restart stopped early.", ({ restart }) =>
+      Number(restart?.state === "stopped"),
+    ),
+  ];
+}

@@ -1,0 +1,54 @@
+/** What `holdfast disaster` shows on a host whose agent is running, before anything changes. */
+import { quorumSize } from "../base/index.ts";
+import { isSameCluster } from "./record.ts";
+import { type HostReport, leaderAmong, type MemberReport, namesOf } from "./report.ts";
+
+export interface DisasterCheck {
+  readonly text: string;
+  /** Why this host must not recover the cluster now; undefined if it may. */
+  readonly refusal?: string | undefined;
+}
+
+/** `hosts` are all that respond, this one first. */
+export function checkDisaster(hosts: readonly [HostReport, ...HostReport[]]): DisasterCheck {
+  const [self] = hosts;
+  const own = self.member;
+  const peers = hosts.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
+  const refuse = (refusal: string): DisasterCheck => ({ text: "", refusal });
+  const leader = leaderAmong(peers);
+  if (leader !== undefined || own?.leader !== undefined) {
+    return refuse("the cluster has a leader, so nothing has to be recovered");
+  }
+  const survivors = peers.filter(({ member }) => member !== undefined);
+  if (own === undefined || own.applied === 0) {
+    const others = survivors.filter((host) => host !== self);
+    const advice = others.length > 0 ? `run this on one of ${namesOf(others)}` : "restore a backup";
+    return refuse(`${self.name} has no data; ${advice}`);
+  }
+  const voters = own.members.filter(({ isLearner }) => !isLearner);
+  const lost = voters.filter(({ id }) => !survivors.some(({ member }) => member?.id === id));
+  const quorum = quorumSize(voters.length);
+  if (voters.length - lost.length >= quorum) {
+    return refuse(
+      "a majority of the voters is running; wait for the election, and check their logs",
+    );
+  }
+  const ahead = survivors.filter(({ member }) => member !== undefined && isAhead(member, own));
+  if (ahead.length > 0) return refuse(`${namesOf(ahead)} has newer data; run this there`);
+  const loss =
+    lost.length >= quorum
+      ? `Writes after index ${own.lastIndex} may be missing: the lost voters are a majority, and may\n` +
+        "have acknowledged writes that never reached this host. Their number is unknown."
+      : "No acknowledged write is missing: the lost voters could not commit by themselves.";
+  const lines = [
+    `Cluster ${self.cluster?.id} has no quorum: ${lost.length} of ${voters.length} voters are lost (${namesOf(lost)}).`,
+    `${self.name} has the newest data: revision ${own.revision}, index ${own.lastIndex}, term ${own.lastTerm}.`,
+    loss,
+    "If the lost hosts can be started with their disks, do that instead.",
+  ];
+  return { text: `${lines.join("\n")}\n` };
+}
+
+function isAhead(a: MemberReport, b: MemberReport): boolean {
+  return a.lastTerm === b.lastTerm ? a.lastIndex > b.lastIndex : a.lastTerm > b.lastTerm;
+}

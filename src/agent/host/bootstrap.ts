@@ -1,0 +1,91 @@
+/**
+ * Decides whether this empty host creates the cluster. Pure.
+ *
+ * Each host pledges itself, on disk, to one candidate's ticket, and the candidate bootstraps a
+ * single-member cluster once --bootstrap-expect hosts, itself included, have done so. A pledge ends
+ * only when its candidate is seen empty with another ticket: it can then no longer use the old one.
+ * So two clusters would take twice that many hosts, whatever fails in between.
+ */
+import { quorumSize } from "../../base/index.ts";
+import { compareText, type HostReport, namesOf } from "../report.ts";
+
+export interface Pledge {
+  readonly host: string;
+  readonly name: string;
+  readonly ticket: string;
+}
+
+export type BootstrapDecision =
+  | { readonly kind: "bootstrap" }
+  /** Replaces or ends this host's pledge, and gives up its own ticket. */
+  | { readonly kind: "pledge"; readonly pledge: Pledge | undefined }
+  | { readonly kind: "wait"; readonly reason: string };
+
+function wait(reason: string): BootstrapDecision {
+  return { kind: "wait", reason };
+}
+
+export function decideBootstrap(
+  self: HostReport,
+  others: readonly HostReport[],
+  pledge: Pledge | undefined,
+): BootstrapDecision {
+  const settled = others.filter(({ hasData, cluster }) => hasData || cluster !== undefined);
+  if (settled.length > 0)
+    return wait(`waiting for the cluster of ${namesOf(settled)} to have a leader`);
+  if (self.bootstrapExpect === 0) {
+    return wait(
+      "no cluster found at --join; to create one, start its hosts with --bootstrap-expect",
+    );
+  }
+  if (pledge !== undefined) return keepOrRelease(pledge, others);
+
+  const all = [self, ...others];
+  const hosts = candidatesAmong(all);
+  const [first = self] = hosts;
+  const withBackups = all.filter(({ backups }) => backups !== "none");
+  if (withBackups.length > 0 && first.backups !== "restorable") {
+    return wait(
+      `not creating an empty cluster, because ${namesOf(withBackups)} found backups; restore ` +
+        "them with --initial-restore-from, or use an empty --backup-location",
+    );
+  }
+  const expected = Math.max(quorumSize(hosts.length), ...hosts.map((host) => host.bootstrapExpect));
+  if (hosts.length < expected) {
+    return wait(`waiting for ${expected} hosts to bootstrap; found ${namesOf(hosts)}`);
+  }
+  if (first.id === self.id && first !== self) return wait(`${first.name} has the same --host-id`);
+  if (first !== self) {
+    return { kind: "pledge", pledge: { host: first.id, name: first.name, ticket: first.ticket } };
+  }
+  const pledged = hosts.filter((host) => host === self || host.pledge === self.ticket);
+  if (pledged.length >= expected) return { kind: "bootstrap" };
+  return wait(`waiting for ${namesOf(hosts.filter((host) => !pledged.includes(host)))} to agree`);
+}
+
+/** One for each host id. The first is to bootstrap: one that can restore, else the lowest id. */
+function candidatesAmong(all: readonly HostReport[]): HostReport[] {
+  const restores = ({ backups }: HostReport): number => Number(backups === "restorable");
+  return all
+    .filter(({ bootstrapExpect }) => bootstrapExpect > 0)
+    .sort(
+      (a, b) =>
+        restores(b) - restores(a) ||
+        compareText(a.id, b.id) ||
+        compareText(a.peerUrls.join(), b.peerUrls.join()),
+    )
+    .filter((host, at, sorted) => sorted.findIndex(({ id }) => id === host.id) === at);
+}
+
+function keepOrRelease(pledge: Pledge, others: readonly HostReport[]): BootstrapDecision {
+  const reports = others.filter(({ id }) => id === pledge.host);
+  if (reports.length === 0) {
+    return wait(
+      `waiting for ${pledge.name}, which may have created the cluster; if it is lost for good, ` +
+        "stop this agent and remove agent.json from its data directory",
+    );
+  }
+  if (reports.every(({ ticket }) => ticket !== pledge.ticket))
+    return { kind: "pledge", pledge: undefined };
+  return wait(`waiting for ${pledge.name} to create the cluster`);
+}

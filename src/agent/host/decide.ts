@@ -1,0 +1,77 @@
+/** What a host does next with its own member and data, given the other hosts' reports. Pure. */
+import { type ClusterRef, isSameCluster } from "../record.ts";
+import {
+  hasSameUrls,
+  type HostReport,
+  isLeader,
+  leaderAmong,
+  type MemberRow,
+  namesOf,
+} from "../report.ts";
+import { type BootstrapDecision, decideBootstrap, type Pledge } from "./bootstrap.ts";
+
+export type HostDecision =
+  | BootstrapDecision
+  | { readonly kind: "none" | "resume" | "restart" | "retire" }
+  /** Becomes a standby of the cluster. Any data is moved aside first. */
+  | { readonly kind: "enter"; readonly cluster: ClusterRef }
+  | {
+      readonly kind: "join";
+      readonly cluster: ClusterRef;
+      readonly id: string;
+      readonly members: readonly MemberRow[];
+    };
+
+export function decideHost(
+  self: HostReport,
+  others: readonly HostReport[],
+  pledge: Pledge | undefined,
+): HostDecision {
+  const successor = others.find((other) => isLeader(other) && succeeds(other, self.cluster));
+  if (successor?.cluster !== undefined) return { kind: "enter", cluster: successor.cluster };
+  if (self.hasData && self.member === undefined) return { kind: "resume" };
+  if (self.cluster === undefined) return findCluster(self, others, pledge);
+
+  const own = others.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
+  const leader = leaderAmong([self, ...own])?.member;
+  if (leader?.record?.restart?.current?.boot === self.boot) return { kind: "restart" };
+  if (self.member !== undefined) {
+    const { id } = self.member;
+    return { kind: own.some(({ member }) => member?.removed.includes(id)) ? "retire" : "none" };
+  }
+  if (leader === undefined) return { kind: "wait", reason: leaderless(self.cluster, own) };
+  const row = leader.members.find(({ peerUrls }) => hasSameUrls(peerUrls, self.peerUrls));
+  if (row?.isLearner !== true || leader.record?.invited?.ticket !== self.ticket) {
+    return { kind: "none" };
+  }
+  return { kind: "join", cluster: self.cluster, id: row.id, members: leader.members };
+}
+
+/** Only `holdfast disaster` names a predecessor. A restore or a second bootstrap does not. */
+function succeeds({ member }: HostReport, cluster: ClusterRef | undefined): boolean {
+  return member?.record?.predecessors.some((lost) => isSameCluster(lost, cluster)) === true;
+}
+
+function findCluster(
+  self: HostReport,
+  others: readonly HostReport[],
+  pledge: Pledge | undefined,
+): HostDecision {
+  const leaders = others.filter(
+    (host) => isLeader(host) && !others.some((other) => succeeds(other, host.cluster)),
+  );
+  const cluster = leaders[0]?.cluster;
+  if (cluster === undefined) return decideBootstrap(self, others, pledge);
+  if (leaders.every((host) => isSameCluster(host.cluster, cluster)))
+    return { kind: "enter", cluster };
+  const reason = `${namesOf(leaders)} lead different clusters; stop the hosts of the wrong one`;
+  return { kind: "wait", reason };
+}
+
+function leaderless({ id }: ClusterRef, own: readonly HostReport[]): string {
+  if (own.some(({ hasData }) => hasData)) return `cluster ${id} has no leader`;
+  return (
+    `no member of cluster ${id} responds; if all are lost for good, stop this agent and remove ` +
+    "agent.json from its data directory, so that it can join another cluster"
+  );
+}

@@ -1,0 +1,114 @@
+/**
+ * Keeps the latest report of every other host. Reports are only ever fetched, never pushed, so a
+ * host counts only if this one reaches it and trusts its certificate. A caller names its own URL,
+ * which is how a new host becomes known.
+ */
+import { errorText } from "../../base/index.ts";
+import type { Clock, Logger } from "../../io/index.ts";
+import type { HostReport } from "../report.ts";
+
+/** URLs that are polled besides --join and the members'. Beyond: new ones wait for a free place. */
+const LEARNED_MAX = 64;
+/** A learned URL that has not responded for this long is dropped. */
+const FORGET_MS = 600_000;
+
+export interface NeighborsOptions {
+  /** This agent's, to recognize its own report. */
+  readonly boot: string;
+  readonly peerUrls: readonly string[];
+  /** A report is valid for this long after it was requested. */
+  readonly validMs: number;
+  readonly fetch: (url: string) => Promise<HostReport>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class Neighbors {
+  readonly #options: NeighborsOptions;
+  /** When each URL was learned or last responded. */
+  readonly #learned = new Map<string, number>();
+  /** By the host's first peer URL; one host may respond at several. */
+  readonly #reports = new Map<string, { readonly report: HostReport; readonly askedMs: number }>();
+  readonly #fetching = new Map<string, Promise<void>>();
+  readonly #failures = new Map<string, string>();
+
+  constructor(options: NeighborsOptions) {
+    this.#options = options;
+  }
+
+  learn(url: string): void {
+    if (this.#learned.has(url) || this.#learned.size >= LEARNED_MAX) return;
+    if (this.#mayAsk(url)) this.#learned.set(url, this.#options.clock.monotonicMs());
+  }
+
+  /** Asks every URL that has no request in flight. Resolves when all have responded or failed. */
+  async poll(urls: readonly string[]): Promise<void> {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const [url, atMs] of this.#learned)
+      if (nowMs - atMs > FORGET_MS) this.#learned.delete(url);
+    const wanted = new Set([...urls, ...this.#learned.keys()].filter((url) => this.#mayAsk(url)));
+    for (const url of this.#failures.keys()) if (!wanted.has(url)) this.#failures.delete(url);
+    for (const url of wanted) {
+      if (this.#fetching.has(url)) continue;
+      this.#fetching.set(
+        url,
+        this.#ask(url).finally(() => this.#fetching.delete(url)),
+      );
+    }
+    await Promise.all(this.#fetching.values());
+  }
+
+  /** The hosts that respond. */
+  reports(): HostReport[] {
+    const { clock, validMs } = this.#options;
+    for (const [key, { askedMs }] of this.#reports) {
+      if (clock.monotonicMs() - askedMs > validMs) this.#reports.delete(key);
+    }
+    return [...this.#reports.values()].map(({ report }) => report);
+  }
+
+  /** When the report was requested, on the monotonic clock. Undefined for this host's own. */
+  askedMs({ peerUrls: [key = ""] }: HostReport): number | undefined {
+    return this.#reports.get(key)?.askedMs;
+  }
+
+  /** With peer TLS, a host cannot get in by offering a plain URL. */
+  #mayAsk(url: string): boolean {
+    const { peerUrls } = this.#options;
+    return !peerUrls.includes(url) && (isTls(url) || !peerUrls.every(isTls));
+  }
+
+  async #ask(url: string): Promise<void> {
+    const { fetch, clock, logger, boot } = this.#options;
+    const askedMs = clock.monotonicMs();
+    try {
+      const report = await fetch(url);
+      if (report.boot === boot) return;
+      if (!report.peerUrls.every((other) => this.#mayAsk(other))) {
+        throw new Error(
+          `it advertises ${report.peerUrls.join(",")}: this host's own URL, or one without TLS`,
+        );
+      }
+      this.#failures.delete(url);
+      this.#keep(url, report, askedMs);
+    } catch (error) {
+      const text = errorText(error);
+      if (this.#failures.get(url) !== text) logger.warn("cannot reach agent", { url, error: text });
+      this.#failures.set(url, text);
+    }
+  }
+
+  #keep(url: string, report: HostReport, askedMs: number): void {
+    const [key = url] = report.peerUrls;
+    if (this.#learned.has(url)) this.#learned.set(url, askedMs);
+    for (const other of [key, ...report.neighbors]) this.learn(other);
+    // A host that cannot be reached at the URL it advertises could not take part in Raft.
+    if (!report.peerUrls.includes(url) && this.#failures.has(key)) return;
+    if (askedMs >= (this.#reports.get(key)?.askedMs ?? askedMs))
+      this.#reports.set(key, { report, askedMs });
+  }
+}
+
+function isTls(url: string): boolean {
+  return /^(https|unixs):/.test(url);
+}

@@ -1,0 +1,121 @@
+/**
+ * The agent's files in the data directory:
+ *
+ *   agent.json      the cluster that the host belongs to, and where its peers were
+ *   agent.moving    the suffix of the data that is being moved aside, until all of it has been
+ *   member.quarantine-<time>-incarnation-<id>-<reason>    a former member's data
+ *
+ * The segments of a separate WAL directory get the same suffix. A member that repairs itself prunes
+ * its own quarantined copies, but none whose name has an incarnation (datadir/rejoin.ts).
+ */
+import {
+  asideLabel,
+  DataDirectoryError,
+  formatId,
+  isOutsideWal,
+  pathsOf,
+  readPeers,
+  readWhole,
+  REJOIN_NOTE,
+  writeWhole,
+} from "../../datadir/index.ts";
+import type { Disk } from "../../io/index.ts";
+import { CLUSTER_REF, type ClusterRef } from "../record.ts";
+import { list, object, optional, parseAs, text } from "../shape.ts";
+import type { Pledge } from "./bootstrap.ts";
+
+export interface HostState {
+  readonly cluster?: ClusterRef | undefined;
+  readonly pledge?: Pledge | undefined;
+  readonly peerUrls: readonly string[];
+}
+
+const HOST_STATE = object<HostState>({
+  cluster: optional(CLUSTER_REF),
+  pledge: optional(object<Pledge>({ host: text, name: text, ticket: text })),
+  peerUrls: list(text),
+});
+
+const ASIDE = ".quarantine-";
+
+export class HostStorage {
+  readonly #disk: Disk;
+  readonly #root: string;
+  readonly #wal: string | undefined;
+
+  constructor(disk: Disk, dataDirectory: string, walDirectory: string | undefined) {
+    this.#disk = disk;
+    this.#root = dataDirectory;
+    this.#wal = walDirectory;
+  }
+
+  /** Also finishes a move that a crash interrupted. Throws DataDirectoryError. */
+  async open(): Promise<HostState> {
+    const unfinished = await readWhole(this.#disk, `${this.#root}/agent.moving`);
+    if (unfinished !== undefined) await this.#move(unfinished.toString());
+    const path = `${this.#root}/agent.json`;
+    const bytes = await readWhole(this.#disk, path);
+    const state = bytes === undefined ? { peerUrls: [] } : parseAs(HOST_STATE, bytes.toString());
+    if (state === undefined) {
+      throw new DataDirectoryError(
+        `${path} is damaged; remove it, and the agent finds its cluster again`,
+      );
+    }
+    if (!(await this.hasData())) return state;
+    // The data decides: an operator may have restored a snapshot while the agent was stopped.
+    const known = await readPeers(this.#disk, pathsOf(this.#root));
+    const cluster = known && { id: formatId(known.clusterId), incarnation: known.incarnation };
+    const peerUrls = [...state.peerUrls, ...(known?.members.flatMap((row) => row.peerUrls) ?? [])];
+    return { cluster, peerUrls };
+  }
+
+  save(state: HostState): Promise<void> {
+    const json = `${JSON.stringify(state, undefined, 2)}\n`;
+    return writeWhole(this.#disk, `${this.#root}/agent.json`, Buffer.from(json));
+  }
+
+  async hasData(): Promise<boolean> {
+    const names = await this.#disk.list(this.#root);
+    if (names.includes(REJOIN_NOTE)) return true;
+    if (!names.includes("member")) return false;
+    // A volume for the WAL may be mounted there before the first start.
+    return (await this.#disk.list(`${this.#root}/member`)).some((name) => name !== "wal");
+  }
+
+  /** No member may be running. Returns the directory that holds the data now. */
+  async setAside(reason: string, incarnation: string | undefined, wallMs: number): Promise<string> {
+    let suffix = ASIDE + asideLabel(wallMs, `incarnation-${incarnation ?? "unknown"}-${reason}`);
+    while (await this.#disk.exists(`${this.#root}/member${suffix}`)) suffix += "+";
+    await writeWhole(this.#disk, `${this.#root}/agent.moving`, Buffer.from(suffix));
+    await this.#move(suffix);
+    return `${this.#root}/member${suffix}`;
+  }
+
+  /** Oldest first within each kind. */
+  async listAside(): Promise<string[]> {
+    const names = await this.#disk.list(this.#root);
+    const isAside = (name: string): boolean =>
+      name.startsWith(`member${ASIDE}`) || name.startsWith("before-disaster-");
+    return names.filter(isAside).map((name) => `${this.#root}/${name}`);
+  }
+
+  async #move(suffix: string): Promise<void> {
+    const disk = this.#disk;
+    await this.#renameAll(this.#root, [REJOIN_NOTE, "member"], suffix);
+    // A WAL inside member/ has gone with it.
+    if (this.#wal !== undefined && (await disk.exists(this.#wal))) {
+      const names = await disk.list(this.#wal);
+      const segments = names.filter((name) => !isOutsideWal(name) && !name.includes(ASIDE));
+      await this.#renameAll(this.#wal, segments, suffix);
+    }
+    await disk.remove(`${this.#root}/agent.moving`);
+    await disk.syncDirectory(this.#root);
+  }
+
+  async #renameAll(directory: string, names: readonly string[], suffix: string): Promise<void> {
+    for (const path of names.map((name) => `${directory}/${name}`)) {
+      if (await this.#disk.exists(path)) await this.#disk.rename(path, path + suffix);
+    }
+    await this.#disk.syncDirectory(directory);
+  }
+}

@@ -1,0 +1,14 @@
+export { Agent } from "./agent.ts";
+export { clientRoutes, fleetMethods, fleetMetrics, standbyRoutes } from "./client-api.ts";
+export { checkDisaster, type DisasterCheck } from "./disaster-check.ts";
+export { httpTransport, peerRoutes } from "./peer-api.ts";
+export { type FleetCommand, SIZE_MAX } from "./plan/commands.ts";
+export {
+  type AgentSettings,
+  type HostedMember,
+  type MemberHost,
+  NothingToResume,
+  type Start,
+} from "./ports.ts";
+export { recordAfterDisaster } from "./record.ts";
+export type { FleetStatus, HostStatus } from "./status.ts";

@@ -1,0 +1,108 @@
+/** Carries out the plan while this host's member leads, one step at a time. */
+import { errorText } from "../base/index.ts";
+import { errors } from "../errors/index.ts";
+import type { Clock, Logger } from "../io/index.ts";
+import type { LocalMember } from "./local-member.ts";
+import { type FleetCommand, planCommand } from "./plan/commands.ts";
+import { plan } from "./plan/plan.ts";
+import type { Step } from "./plan/step.ts";
+import type { FleetView } from "./plan/view.ts";
+import { amend } from "./record.ts";
+
+/** Steps that follow each other within one tick. */
+const STEPS_MAX = 8;
+
+export interface ManagerOptions {
+  readonly local: LocalMember;
+  /** Current at each call. Undefined while the member cannot hold a record yet. */
+  readonly view: () => FleetView | undefined;
+  readonly initialSize: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class Manager {
+  readonly #options: ManagerOptions;
+  /** Steps and commands each rewrite the whole record, so they take turns. */
+  #queue: Promise<unknown> = Promise.resolve();
+  #isConverging = false;
+  /** The term in which the member led at the last tick. */
+  #term: number | undefined;
+  /** The term in which it has applied all that earlier leaders committed. */
+  #readyTerm: number | undefined;
+  #lastFailure = "";
+
+  constructor(options: ManagerOptions) {
+    this.#options = options;
+  }
+
+  tick(): void {
+    const term = this.#options.local.leaderTerm;
+    // A new leader first has to hear from its followers.
+    const isSettled = term !== undefined && term === this.#term;
+    this.#term = term;
+    if (!isSettled || this.#isConverging) return;
+    this.#isConverging = true;
+    void this.#inTurn(() => this.#converge(term))
+      .catch((error: unknown) => this.#failed(errorText(error)))
+      .finally(() => {
+        this.#isConverging = false;
+      });
+  }
+
+  /** Resolves with the decision once it is committed. Rejects with FleetRefusal or an EtcdError. */
+  command(command: FleetCommand): Promise<string> {
+    return this.#inTurn(async () => {
+      const view = this.#viewIn(this.#readyTerm);
+      if (view === undefined) throw errors.NotLeader;
+      const step = planCommand(command, view);
+      await this.#record(step, view);
+      return step.text;
+    });
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(work);
+    this.#queue = Promise.allSettled([result]);
+    return result;
+  }
+
+  #viewIn(term: number | undefined): FleetView | undefined {
+    const { local, view } = this.#options;
+    return term !== undefined && local.leaderTerm === term ? view() : undefined;
+  }
+
+  async #converge(term: number): Promise<void> {
+    const { local, initialSize } = this.#options;
+    if (this.#readyTerm !== term) {
+      await local.barrier();
+      this.#readyTerm = term;
+    }
+    for (let steps = 0; steps < STEPS_MAX; steps += 1) {
+      const view = this.#viewIn(term);
+      const next = view && plan(view, initialSize);
+      if (view === undefined || next?.state !== "acting") return;
+      await this.#record(next, view);
+      if (next.action === undefined) continue;
+      // Committing the record has applied any change that timed out earlier, so look again.
+      const after = this.#viewIn(term);
+      const again = after && plan(after, initialSize);
+      if (JSON.stringify(again) !== JSON.stringify(next)) continue;
+      await local.perform(next.action);
+      this.#lastFailure = "";
+    }
+  }
+
+  async #record({ text, changes = {}, isQuiet }: Step, { record }: FleetView): Promise<void> {
+    const { local, clock, logger } = this.#options;
+    const event = isQuiet ? undefined : { at: new Date(clock.wallMs()).toISOString(), text };
+    await local.commit(amend({ ...record, ...changes }, {}, event));
+    if (!isQuiet) logger.info("fleet decision", { decision: text });
+  }
+
+  #failed(error: string): void {
+    if (error !== this.#lastFailure)
+      this.#options.logger.warn("fleet step failed; retrying", { error });
+    this.#lastFailure = error;
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * Adds time to the reports: for how long a member has been down, and whether it keeps up. Every
+ * member observes, so that a new leader does not start --dead-after from zero.
+ */
+import type { Clock } from "../io/index.ts";
+import type { LocalMember } from "./local-member.ts";
+import { type FleetView, type Progress, viewOf } from "./plan/view.ts";
+import { isSameCluster, readRecord } from "./record.ts";
+import { type HostReport, leaderAmong, type MemberReport, sharesUrl } from "./report.ts";
+
+/** Without a leader for this many election timeouts, nobody's absence has counted. */
+const LEADERLESS_TIMEOUTS = 5;
+/** A member is caught up if it has applied what was committed this many election timeouts ago. */
+const LAG_TIMEOUTS = 1;
+/** While its host responds, a new learner gets this long to start before it counts as down. */
+const LEARNER_START_MS = 300_000;
+const SAMPLES_MAX = 32;
+
+export interface ObserverOptions {
+  readonly electionTimeoutMs: number;
+  readonly deadAfterMs: number;
+  readonly clock: Clock;
+  /** When another host's report was requested. */
+  readonly askedMs: (host: HostReport) => number | undefined;
+}
+
+/** This host's member, if it runs, and the reports of all responding hosts with this one first. */
+export interface Scene {
+  readonly local: LocalMember | undefined;
+  readonly hosts: readonly [HostReport, ...HostReport[]];
+}
+
+export class Observer {
+  readonly #options: ObserverOptions;
+  /** When each member was last active, and from when on it counts as down. */
+  readonly #seen = new Map<string, { readonly activeMs: number; readonly downFromMs: number }>();
+  /** The commit index at recent ticks, oldest first. */
+  #samples: { readonly atMs: number; readonly committed: number }[] = [];
+  #hadLeaderAtMs = Number.NEGATIVE_INFINITY;
+  #restart: { readonly boot: string | undefined; readonly sinceMs: number } | undefined;
+
+  constructor(options: ObserverOptions) {
+    this.#options = options;
+  }
+
+  tick(scene: Scene): void {
+    const { clock, electionTimeoutMs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (scene.local === undefined) this.#samples = [];
+    else this.#samples.push({ atMs: nowMs, committed: scene.local.committed });
+    this.#samples = this.#samples.slice(-SAMPLES_MAX);
+    const view = scene.local && this.view(scene);
+    if (view?.leader === undefined) return;
+    const isFresh = nowMs - this.#hadLeaderAtMs > LEADERLESS_TIMEOUTS * electionTimeoutMs;
+    this.#hadLeaderAtMs = nowMs;
+    const before = new Map(isFresh ? [] : this.#seen);
+    this.#seen.clear();
+    for (const { id, isActive, isLearner, peerUrls } of view.members) {
+      const last = (isActive ? undefined : before.get(id)) ?? {
+        activeMs: nowMs,
+        downFromMs: nowMs,
+      };
+      const isStarting =
+        isLearner &&
+        nowMs - last.activeMs < LEARNER_START_MS &&
+        view.hosts.some((host) => sharesUrl(host.peerUrls, peerUrls));
+      this.#seen.set(id, isStarting ? { ...last, downFromMs: nowMs } : last);
+    }
+    const boot = view.record.restart?.current?.boot;
+    if (isFresh || boot !== this.#restart?.boot) this.#restart = { boot, sinceMs: nowMs };
+  }
+
+  /** From this host's member, or else from the best informed one. Undefined if none responds. */
+  view({ local, hosts }: Scene): FleetView | undefined {
+    const [self] = hosts;
+    const own = hosts.filter((host) => isSameCluster(host.cluster, self.cluster));
+    const source = self.member ?? (leaderAmong(own) ?? own.find((host) => host.member))?.member;
+    if (self.cluster === undefined || source === undefined) return undefined;
+    const { clock, deadAfterMs } = this.#options;
+    const record = source.record ?? readRecord(undefined, "");
+    const restart = this.#restart;
+    const isTimed = restart !== undefined && restart.boot === record.restart?.current?.boot;
+    return viewOf({
+      cluster: self.cluster,
+      leader: source.leader,
+      record,
+      members: source.members,
+      hosts,
+      progress: (id, agent) => this.#progress(id, agent, source, local),
+      repairing: local?.repairing ?? [],
+      deadAfterMs,
+      restartWaitedMs: isTimed ? clock.monotonicMs() - restart.sinceMs : 0,
+    });
+  }
+
+  /** How many entries the host's member was behind when it reported. */
+  lag(agent: HostReport): number | undefined {
+    const committed = this.#committedAt(this.#options.askedMs(agent));
+    if (agent.member === undefined || committed === undefined) return undefined;
+    return Math.max(0, committed - agent.member.applied);
+  }
+
+  #progress(
+    id: string,
+    agent: HostReport | undefined,
+    source: MemberReport,
+    local: LocalMember | undefined,
+  ): Progress {
+    const { clock, electionTimeoutMs, askedMs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const downMs = nowMs - (this.#seen.get(id)?.downFromMs ?? nowMs);
+    const report = agent?.member;
+    if (local?.leaderTerm === undefined) {
+      const isActive = report !== undefined && report.leader === source.leader;
+      return { isActive, isCaughtUp: report?.isServing === true, downMs };
+    }
+    const isActive = local.silentMs(id) <= electionTimeoutMs;
+    const lagMs = LAG_TIMEOUTS * electionTimeoutMs;
+    const hasLog = local.match(id) >= (this.#committedAt(nowMs - lagMs) ?? 0);
+    // Of a member without an agent, only Raft tells anything.
+    const isManaged = source.record?.placements.some(({ memberId }) => memberId === id) === true;
+    if (agent === undefined) return { isActive, isCaughtUp: hasLog && !isManaged, downMs };
+    const floor = this.#committedAt((askedMs(agent) ?? nowMs) - lagMs) ?? 0;
+    const hasApplied = report?.isServing === true && report.applied >= floor;
+    return { isActive, isCaughtUp: hasLog && hasApplied, downMs };
+  }
+
+  /** At the last tick before `atMs`, or at the oldest. Without a time: at the last tick. */
+  #committedAt(atMs = Number.POSITIVE_INFINITY): number | undefined {
+    return (this.#samples.findLast((sample) => sample.atMs <= atMs) ?? this.#samples[0])?.committed;
+  }
+}

@@ -1,0 +1,89 @@
+/** What the operator's commands change in the fleet record. The planner does the rest. Pure. */
+import { count, flag, object, oneOf, type Shape, text } from "../shape.ts";
+import { type Step, step } from "./step.ts";
+import { type FleetView, votersOf } from "./view.ts";
+
+/** Every write waits for a majority, so more voters only slow the cluster down. */
+export const SIZE_MAX = 9;
+
+export type FleetCommand =
+  | { readonly kind: "resize"; readonly size: number }
+  /** `host` is a name or a host id. */
+  | { readonly kind: "drain"; readonly host: string; readonly undo: boolean }
+  | { readonly kind: "restart"; readonly cancel: boolean };
+
+const SHAPES = [
+  object<{ kind: "resize"; size: number }>({ kind: oneOf("resize"), size: count }),
+  object<{ kind: "drain"; host: string; undo: boolean }>({
+    kind: oneOf("drain"),
+    host: text,
+    undo: flag,
+  }),
+  object<{ kind: "restart"; cancel: boolean }>({ kind: oneOf("restart"), cancel: flag }),
+];
+
+export const FLEET_COMMAND: Shape<FleetCommand> = (value): value is FleetCommand =>
+  SHAPES.some((shape) => shape(value));
+
+/** The request is wrong or not allowed now. Repeating it does not help. */
+export class FleetRefusal extends Error {
+  constructor(message: string) {
+    super(message);
+    this.name = "FleetRefusal";
+  }
+}
+
+/** Throws FleetRefusal. */
+export function planCommand(command: FleetCommand, view: FleetView): Step {
+  switch (command.kind) {
+    case "resize":
+      return resize(command.size);
+    case "drain":
+      return drain(command.host, command.undo, view);
+    case "restart":
+      return command.cancel ? cancelRestart(view) : restart(view);
+  }
+}
+
+function resize(size: number): Step {
+  if (size < 1 || size > SIZE_MAX) throw new FleetRefusal(`the size must be 1 to ${SIZE_MAX}`);
+  return step(`set the size to ${size}`, undefined, { size });
+}
+
+function drain(wanted: string, undo: boolean, view: FleetView): Step {
+  const { record, hosts, standbys } = view;
+  const known = [
+    ...hosts,
+    ...record.placements.map(({ host, name }) => ({ id: host, name })),
+    ...record.drained.map((id) => ({ id, name: id })),
+  ];
+  const matches = known.filter(({ id, name }) => id === wanted || name === wanted);
+  const [host] = matches;
+  if (host === undefined) {
+    throw new FleetRefusal(`no host is named "${wanted}"; "holdfast ctl fleet status" lists them`);
+  }
+  const ids = [...new Set(matches.map(({ id }) => id))];
+  if (ids.length > 1) {
+    throw new FleetRefusal(`several hosts are named "${wanted}"; give one of ${ids.join(", ")}`);
+  }
+  const others = record.drained.filter((id) => id !== host.id);
+  if (undo) return step(`stop draining ${host.name}`, undefined, { drained: others });
+  const remains =
+    votersOf(view).some(({ hostId, isDrained }) => hostId !== host.id && !isDrained) ||
+    standbys.some(({ id }) => id !== host.id);
+  if (!remains) throw new FleetRefusal(`${host.name} is the last host; start another one first`);
+  return step(`drain ${host.name}`, undefined, { drained: [...others, host.id] });
+}
+
+function restart({ record, hosts }: FleetView): Step {
+  // Asking again follows the running restart, so a client can retry.
+  if (record.restart?.state === "running") return step("restart all hosts");
+  const pending = hosts.map(({ id, name, boot }) => ({ host: id, name, boot }));
+  return step("restart all hosts", undefined, { restart: { state: "running", pending } });
+}
+
+function cancelRestart({ record: { restart } }: FleetView): Step {
+  if (restart?.state !== "running") throw new FleetRefusal("no restart is running");
+  const stopped = { ...restart, state: "stopped", reason: "it was canceled" } as const;
+  return step("cancel the restart", undefined, { restart: stopped });
+}

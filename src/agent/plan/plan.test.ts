@@ -1,0 +1,212 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { checkDisaster } from "../disaster-check.ts";
+import { decideHost } from "../host/decide.ts";
+import { type FleetRecord, readRecord, recordAfterDisaster } from "../record.ts";
+import type { HostReport, MemberReport } from "../report.ts";
+import { planCommand } from "./commands.ts";
+import { plan } from "./plan.ts";
+import { type FleetView, viewOf } from "./view.ts";
+
+const CLUSTER = { id: "c", incarnation: "1" };
+const urlsOf = (name: string): string[] => [`http://${name}:2380`];
+
+function host(name: string, more: Partial<HostReport> = {}): HostReport {
+  const identity = { id: name, name, zone: "", version: "1", peerUrls: urlsOf(name) };
+  const run = { boot: `boot-${name}`, ticket: `ticket-${name}`, hasData: false };
+  return {
+    ...identity,
+    ...run,
+    bootstrapExpect: 0,
+    backups: "none",
+    neighbors: [],
+    setAside: [],
+    ...more,
+  };
+}
+
+function member(id: string, more: Partial<MemberReport> = {}): MemberReport {
+  const log = { term: 1, applied: 9, lastTerm: 1, lastIndex: 9, revision: 1 };
+  return { id, ...log, isServing: true, members: [], removed: [], ...more };
+}
+
+/** Hosts as "name:zone:traits", of learner, standby, behind, down, dead, wiped. The first leads. */
+function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs = 0): FleetView {
+  const all = hosts.split(" ").map((text) => {
+    const [name = "", zone = "", traits = ""] = text.split(":");
+    return { name, zone, is: (pattern: RegExp) => pattern.test(traits) };
+  });
+  const members = all.filter(({ is }) => !is(/standby/));
+  const placements = members.map(({ name, zone }) => ({ memberId: name, host: name, name, zone }));
+  return viewOf({
+    cluster: CLUSTER,
+    leader: all[0]?.name,
+    record: { ...readRecord(undefined, "1"), size: 3, placements, ...changes },
+    members: members.map(({ name, is }) => ({
+      id: name,
+      name,
+      peerUrls: urlsOf(name),
+      clientUrls: [],
+      isLearner: is(/learner/),
+    })),
+    hosts: all
+      .filter(({ is }) => !is(/down|dead/))
+      .map(({ name, zone, is }) =>
+        host(name, {
+          zone,
+          cluster: CLUSTER,
+          ...(!is(/standby|wiped/) && { hasData: true, member: member(name) }),
+        }),
+      ),
+    progress: (id) => {
+      const is = (pattern: RegExp): boolean =>
+        all.some((one) => one.name === id && one.is(pattern));
+      return {
+        isActive: !is(/down|dead|wiped/),
+        isCaughtUp: !is(/behind/),
+        downMs: is(/dead/) ? 60_000 : 1_000,
+      };
+    },
+    repairing: [],
+    deadAfterMs: 60_000,
+    restartWaitedMs,
+  });
+}
+
+function next(...parts: Parameters<typeof view>): string {
+  const result = plan(view(...parts), 0);
+  return result.state === "blocked" ? `[${result.rule}]` : result.text.replace(/:.*/, "");
+}
+
+test("plan: the next step, or the rule that blocks it", () => {
+  const cases: [string, string, Partial<FleetRecord>?][] = [
+    ["a b c d::standby", "3 of 3 voters are healthy"],
+    ["a", "[no-standby]"],
+    ["a b::standby c::standby", "add b as a learner"],
+    ["a b::learner,behind c::standby", "[catching-up]"],
+    ["a b::learner", "promote b to a voter"],
+    ["a b::learner,dead", "remove b"],
+    ["a b c::down d::standby", "[dead-after]"],
+    ["a b c::dead", "[no-standby]"],
+    ["a b::dead c::dead d::standby", "[quorum]"],
+    ["a:x b:y c:z:dead d:w:standby e:z:standby f:x:standby", "add e as a learner"],
+    ["a b c::dead d::learner,behind", "[catching-up]"],
+    ["a b c::dead d::learner", "remove c"],
+    ["a b c d::learner", "remove learner d"],
+    ["a b c::wiped", "remove c"],
+    ["a b::wiped", "[quorum]"],
+    ["a b c d e::dead", "remove e", { size: 5 }],
+    ["a b::down c d e", "remove b"],
+    ["a:x b:x c:y d:z", "remove b"],
+    ["a:x b:x c:y d:z:standby", "add d as a learner"],
+    ["a b c d::standby", "add d as a learner", { drained: ["b"] }],
+    ["a b c::down", "[quorum]", { drained: ["b"] }],
+    ["a b c d", "transfer the leadership to b before a is removed", { drained: ["a"] }],
+    ["a b::standby c::standby", "add c as a learner", { failedHost: "b" }],
+  ];
+  for (const [hosts, expected, changes] of cases)
+    assert.equal(next(hosts, changes), expected, hosts);
+});
+
+test("plan: a restart takes standbys, followers, then the leader, and stops if a host stays away", () => {
+  const { restart } =
+    planCommand({ kind: "restart", cancel: false }, view("a b c d::standby")).changes ?? {};
+  assert.ok(restart !== undefined);
+  const only = (names: string) => ({
+    restart: { ...restart, pending: restart.pending.filter(({ name }) => names.includes(name)) },
+  });
+  assert.equal(next("a b c d::standby", only("abcd")), "restart d");
+  assert.equal(next("a b c", only("ac")), "restart c");
+  assert.equal(next("a b::dead c", only("ac")), "stop the restart");
+  assert.equal(next("a b::behind c", only("ac")), "[quorum]");
+  assert.equal(next("a b c", only("a")), "transfer the leadership to b before a restarts");
+  const waiting = { restart: { ...restart, current: { host: "b", name: "b", boot: "earlier" } } };
+  assert.equal(next("a b::behind c", waiting), "[restarting]");
+  assert.equal(next("a b c", waiting), "b is back with version 1");
+  assert.equal(
+    plan(view("a b::dead c", waiting, 60_000), 0).text,
+    "stop the restart: b did not come back within 60s",
+  );
+});
+
+test("plan: the last host cannot be drained", () => {
+  assert.throws(
+    () => planCommand({ kind: "drain", host: "a", undo: false }, view("a")),
+    /last host/,
+  );
+});
+
+test("bootstrap: needs enough pledges, and no sign of a cluster", () => {
+  const empty = (name: string, more: Partial<HostReport> = {}) =>
+    host(name, { bootstrapExpect: 3, ...more });
+  const pledged = [empty("b", { pledge: "ticket-a" }), empty("c", { pledge: "ticket-a" })];
+  const kindFor = (others: HostReport[], self = empty("a")): string =>
+    decideHost(self, others, undefined).kind;
+  assert.equal(kindFor(pledged), "bootstrap");
+  assert.equal(kindFor(pledged, host("a")), "wait");
+  assert.equal(kindFor([empty("b", { pledge: "ticket-a" }), empty("c")]), "wait");
+  assert.equal(
+    kindFor([empty("b", { pledge: "ticket-a" }), empty("c", { id: "b", pledge: "ticket-a" })]),
+    "wait",
+  );
+  for (const sign of [{ hasData: true }, { cluster: CLUSTER }, { backups: "found" }] as const) {
+    assert.equal(kindFor([...pledged, host("d", sign)]), "wait");
+  }
+  assert.equal(kindFor([empty("a"), empty("c")], empty("b")), "pledge");
+  // A candidate that is out of sight may have bootstrapped, so the pledge holds.
+  const pledge = { host: "a", name: "a", ticket: "ticket-a" };
+  assert.equal(decideHost(empty("b"), [empty("c"), empty("d")], pledge).kind, "wait");
+  assert.deepEqual(decideHost(empty("b"), [empty("a", { ticket: "new" })], pledge), {
+    kind: "pledge",
+    pledge: undefined,
+  });
+});
+
+test("a host crosses to another cluster only after a disaster recovery of its own", () => {
+  const self = host("a", { cluster: CLUSTER, hasData: true, member: member("a") });
+  const kindBeside = (row: string | undefined, incarnation: string): string => {
+    const leading = member("b", { leader: "b", record: readRecord(row, incarnation) });
+    return decideHost(
+      self,
+      [host("b", { cluster: { id: "d", incarnation }, member: leading })],
+      undefined,
+    ).kind;
+  };
+  const recovered = recordAfterDisaster(undefined, CLUSTER, { incarnation: "2", at: "" });
+  assert.equal(kindBeside(recovered, "2"), "enter");
+  assert.equal(kindBeside(undefined, "2"), "none");
+  assert.equal(
+    kindBeside(recovered, "3"),
+    "none",
+    "a snapshot of the recovered cluster was restored",
+  );
+  const again = recordAfterDisaster(
+    recovered,
+    { id: "d", incarnation: "2" },
+    { incarnation: "3", at: "" },
+  );
+  assert.equal(kindBeside(again, "3"), "enter");
+});
+
+test("disaster: is refused where another survivor has newer data, or a majority runs", () => {
+  const members = ["a", "b", "c", "d", "e"].map((id) => ({
+    id,
+    name: id,
+    peerUrls: [],
+    clientUrls: [],
+    isLearner: false,
+  }));
+  const survivor = (id: string, lastIndex: number) =>
+    host(id, { cluster: CLUSTER, member: member(id, { members, lastIndex }) });
+  assert.match(
+    checkDisaster([survivor("a", 9), survivor("b", 10)]).refusal ?? "",
+    /b has newer data/,
+  );
+  assert.match(
+    checkDisaster([survivor("a", 9), survivor("b", 9), survivor("c", 9)]).refusal ?? "",
+    /majority/,
+  );
+  const { text, refusal } = checkDisaster([survivor("b", 10), survivor("a", 9)]);
+  assert.equal(refusal, undefined);
+  assert.match(text, /3 of 5 voters are lost \(c, d, e\)[^]*after index 10 may be missing/);
+});

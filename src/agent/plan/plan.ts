@@ -1,0 +1,206 @@
+/**
+ * The leader's next step toward the wanted size. Pure, and a function of the present state alone,
+ * so a new leader needs no hand-over. The first rule that applies decides.
+ */
+import { quorumSize } from "../../base/index.ts";
+import type { Placement } from "../record.ts";
+import { hasSameUrls, namesOf, sharesUrl } from "../report.ts";
+import { awaitRestart, nextRestart } from "./restart.ts";
+import { blocked, type Plan, seconds, step } from "./step.ts";
+import { type FleetView, isDead, isHealthy, type MemberView, votersOf } from "./view.ts";
+import { bestStandby, improvesSpread, surplusVoter } from "./zones.ts";
+
+/**
+ * Up to this many voters, a dead one keeps its seat until a replacement is ready: removing it would
+ * not let the cluster survive more failures, and it may still come back.
+ */
+const VOTERS_KEPT = 3;
+
+interface Voters {
+  readonly all: readonly MemberView[];
+  readonly dead: readonly MemberView[];
+  /** Dead or drained. */
+  readonly leaving: readonly MemberView[];
+  readonly staying: readonly MemberView[];
+}
+
+/** `initialSize` is this host's --size, or 0. It counts only until the record has a size. */
+export function plan(view: FleetView, initialSize: number): Plan {
+  const all = votersOf(view);
+  const dead = all.filter((voter) => isDead(voter, view));
+  const leaving = all.filter((voter) => voter.isDrained || dead.includes(voter));
+  const voters = { all, dead, leaving, staying: all.filter((voter) => !leaving.includes(voter)) };
+  return (
+    awaitRestart(view) ??
+    requireAgents(view) ??
+    keepRecord(view, initialSize) ??
+    requireQuorum(all) ??
+    awaitRepair(view) ??
+    updateAddress(view) ??
+    removeGone(view, voters) ??
+    finishLearner(view, voters) ??
+    addLearner(view, voters) ??
+    shrink(view, voters) ??
+    nextRestart(view) ??
+    explainWait(view, voters)
+  );
+}
+
+/** A cluster that is being adopted is left alone until every running member has an agent. */
+function requireAgents({ members }: FleetView): Plan | undefined {
+  const unmanaged = members.filter(({ isActive, hostId }) => isActive && hostId === undefined);
+  if (unmanaged.length === 0) return undefined;
+  const text = `no agent runs ${namesOf(unmanaged)}; restart each as "holdfast agent" with its flags`;
+  return blocked("no-agent", text);
+}
+
+function keepRecord(view: FleetView, initialSize: number): Plan | undefined {
+  const { record, members, hosts } = view;
+  // A member skips the record while it runs a version without the fleet, and may lead afterwards.
+  const copies = hosts.flatMap(({ member }) => member?.record ?? []);
+  const newer = copies.find(({ revision }) => revision > record.revision);
+  if (newer !== undefined)
+    return { ...step("take over a newer record"), changes: newer, isQuiet: true };
+  if (record.size === 0) {
+    const expected = hosts.map(({ bootstrapExpect }) => bootstrapExpect);
+    const size = initialSize || Math.max(VOTERS_KEPT, votersOf(view).length, ...expected);
+    return step(`set the size to ${size}`, undefined, { size });
+  }
+  const placements = members.flatMap(({ id, hostId, name, zone }): Placement[] =>
+    hostId === undefined ? [] : [{ memberId: id, host: hostId, name, zone }],
+  );
+  if (JSON.stringify(placements) === JSON.stringify(record.placements)) return undefined;
+  return { ...step("record the members' hosts", undefined, { placements }), isQuiet: true };
+}
+
+function requireQuorum(voters: readonly MemberView[]): Plan | undefined {
+  const down = voters.filter(({ isActive }) => !isActive);
+  if (voters.length - down.length >= quorumSize(voters.length)) return undefined;
+  return blocked("quorum", `no quorum: ${down.length} of ${voters.length} voters are down`);
+}
+
+/** A member whose disk was rolled back has its old id removed and a new one added by itself. */
+function awaitRepair({ repairing, members, hosts }: FleetView): Plan | undefined {
+  if (members.some(({ isLearner }) => isLearner)) return undefined;
+  const id = repairing.find((old) => !members.some((member) => member.id === old));
+  if (id === undefined) return undefined;
+  const host = hosts.find(({ member }) => member?.id === id);
+  if (host !== undefined) return blocked("repair", `${host.name} is replacing its own member`);
+  return step(`clear the alarm of removed member ${id}`, { kind: "clear-alarm", id });
+}
+
+function movedMembers({ members }: FleetView): { member: MemberView; urls: readonly string[] }[] {
+  return members.flatMap((member) => {
+    const urls = member.agent?.peerUrls;
+    return urls === undefined || hasSameUrls(urls, member.peerUrls) ? [] : [{ member, urls }];
+  });
+}
+
+function updateAddress(view: FleetView): Plan | undefined {
+  for (const { member, urls } of movedMembers(view)) {
+    if (view.members.some((other) => other !== member && sharesUrl(other.peerUrls, urls))) continue;
+    const text = `change the peer URLs of ${member.name} to ${urls.join(",")}`;
+    return step(text, { kind: "update", id: member.id, peerUrls: urls });
+  }
+  return undefined;
+}
+
+/** Removes members that are down and not worth waiting for. The others have a quorum. */
+function removeGone(view: FleetView, { all, dead, staying }: Voters): Plan | undefined {
+  for (const member of view.members) {
+    const remove = { kind: "remove", id: member.id } as const;
+    const { name, isLearner, isActive, isLost, isDrained, hostId } = member;
+    const failure = isLearner ? { failedHost: hostId } : undefined;
+    if (isLost) return step(`remove ${name}: its host has lost its data`, remove, failure);
+    if (isDrained && (isLearner || !isActive)) return step(`remove ${name}: it is drained`, remove);
+    const isSpare = all.length > VOTERS_KEPT || staying.length >= view.record.size;
+    if (isLearner ? isDead(member, view) : dead.includes(member) && isSpare) {
+      return step(
+        `remove ${name}: down for more than ${seconds(view.deadAfterMs)}`,
+        remove,
+        failure,
+      );
+    }
+  }
+  return undefined;
+}
+
+function isWanted(zone: string, { record }: FleetView, { staying }: Voters): boolean {
+  if (staying.length !== record.size) return staying.length < record.size;
+  return staying.every(isHealthy) && improvesSpread(zone, staying);
+}
+
+function finishLearner(view: FleetView, voters: Voters): Plan | undefined {
+  const learner = view.members.find(({ isLearner }) => isLearner);
+  if (learner === undefined) return undefined;
+  const { id, name } = learner;
+  if (!isWanted(learner.zone, view, voters)) {
+    return step(`remove learner ${name}: it is not needed`, { kind: "remove", id });
+  }
+  if (!isHealthy(learner)) return blocked("catching-up", `learner ${name} is catching up`);
+  const [dead] = voters.dead;
+  if (dead === undefined) return step(`promote ${name} to a voter`, { kind: "promote", id });
+  const text = `remove ${dead.name}: down for more than ${seconds(view.deadAfterMs)}, and ${name} replaces it`;
+  return step(text, { kind: "remove", id: dead.id });
+}
+
+function addLearner(view: FleetView, voters: Voters): Plan | undefined {
+  const wanted = view.standbys.filter(({ zone }) => isWanted(zone, view, voters));
+  const host = bestStandby(wanted, voters, view.record.failedHost);
+  if (host === undefined) return undefined;
+  const invited = { host: host.id, ticket: host.ticket };
+  return step(
+    `add ${host.name} as a learner`,
+    { kind: "add", peerUrls: host.peerUrls },
+    { invited },
+  );
+}
+
+/** Removes a drained or surplus voter, if the healthy ones that remain are a quorum. */
+function shrink({ record }: FleetView, { all, staying }: Voters): Plan | undefined {
+  const drained = all.filter(({ isDrained }) => isDrained);
+  const voter = surplusVoter(
+    drained.length === 0 && staying.length > record.size ? staying : drained,
+  );
+  if (voter === undefined) return undefined;
+  const { id, name } = voter;
+  const rest = all.filter((other) => other !== voter);
+  const healthy = rest.filter(isHealthy);
+  const successor = healthy.find(({ isDrained }) => !isDrained) ?? healthy[0];
+  if (successor === undefined || healthy.length < quorumSize(rest.length)) {
+    const text = `${name} stays: without it, ${healthy.length} of ${rest.length} voters would be healthy`;
+    return blocked("quorum", text);
+  }
+  if (voter.isLeader) {
+    const text = `transfer the leadership to ${successor.name} before ${name} is removed`;
+    return step(text, { kind: "transfer", id: successor.id });
+  }
+  const why = voter.isDrained ? "it is drained" : `the size is ${record.size}`;
+  return step(`remove ${name}: ${why}`, { kind: "remove", id });
+}
+
+function explainWait(view: FleetView, { all, dead, staying }: Voters): Plan {
+  const { size } = view.record;
+  const down = staying.find(({ isActive }) => !isActive);
+  if (down !== undefined) {
+    const left = seconds(view.deadAfterMs - down.downMs);
+    return blocked("dead-after", `${down.name} is down, and counts as dead in ${left}`);
+  }
+  if (dead.length > 0) {
+    return blocked("no-standby", `no standby can replace ${namesOf(dead)}; start another host`);
+  }
+  if (all.length < size) {
+    return blocked(
+      "no-standby",
+      `${all.length} of ${size} voters; start ${size - all.length} more hosts`,
+    );
+  }
+  const [moved] = movedMembers(view);
+  if (moved !== undefined) {
+    const text = `${moved.member.name} is at ${moved.urls.join(",")}, which another member is listed with; drain one of them`;
+    return blocked("address-in-use", text);
+  }
+  const behind = all.filter((voter) => !isHealthy(voter));
+  if (behind.length > 0) return blocked("catching-up", `${namesOf(behind)} is catching up`);
+  return { state: "converged", text: `${size} of ${size} voters are healthy` };
+}

@@ -1,0 +1,66 @@
+/** The order of `fleet restart`: standbys, followers, the leader last; one host at a time. Pure. */
+import type { HostRun, Restart } from "../record.ts";
+import { type HostReport, namesOf } from "../report.ts";
+import { blocked, type Plan, seconds, step } from "./step.ts";
+import { type FleetView, isDead, isHealthy, type MemberView, votersOf } from "./view.ts";
+
+/** While a host is restarting, nothing else happens. Undefined if none is. */
+export function awaitRestart(view: FleetView): Plan | undefined {
+  const { restart } = view.record;
+  if (restart?.current === undefined) return undefined;
+  const { host, name, boot } = restart.current;
+  const reports = view.hosts.filter(({ id }) => id === host);
+  const back = reports.some((report) => report.boot === boot) ? undefined : reports[0];
+  const member = view.members.find(({ hostId }) => hostId === host);
+  if (back !== undefined && (member === undefined || isHealthy(member))) {
+    const changes = { restart: { ...restart, current: undefined } };
+    return step(`${name} is back with version ${back.version}`, undefined, changes);
+  }
+  if (view.restartWaitedMs < view.deadAfterMs) {
+    return blocked("restarting", `waiting for ${name} to restart and catch up`);
+  }
+  return stop(restart, `${name} did not come back within ${seconds(view.deadAfterMs)}`);
+}
+
+function stop({ pending }: Restart, reason: string): Plan {
+  return step(`stop the restart: ${reason}`, undefined, {
+    restart: { state: "stopped", pending, reason },
+  });
+}
+
+/** Undefined if no restart is running. */
+export function nextRestart(view: FleetView): Plan | undefined {
+  const { restart } = view.record;
+  if (restart?.state !== "running") return undefined;
+  const unhealthy = view.members.filter((member) => !isHealthy(member));
+  const dead = unhealthy.filter((member) => isDead(member, view));
+  if (dead.length > 0)
+    return stop(restart, `${namesOf(dead)} is down, and no standby can replace it`);
+  if (unhealthy.length > 0) {
+    return blocked(
+      "quorum",
+      `the restart waits until ${namesOf(unhealthy)} is healthy or replaced`,
+    );
+  }
+  const reportOf = ({ boot }: HostRun): HostReport | undefined =>
+    view.hosts.find((host) => host.boot === boot);
+  const memberOf = (run: HostRun): MemberView | undefined =>
+    view.members.find(({ agent }) => agent?.boot === run.boot);
+  const rank = (run: HostRun): number => {
+    const member = memberOf(run);
+    return member === undefined ? 0 : 1 + Number(member.isLeader);
+  };
+  // A host that has restarted since the command, or is down, starts the installed version anyway.
+  const [current, ...pending] = restart.pending
+    .filter((run) => reportOf(run) !== undefined)
+    .sort((a, b) => rank(a) - rank(b));
+  if (current === undefined) {
+    return step("all hosts have restarted", undefined, { restart: { state: "done", pending: [] } });
+  }
+  const successor = votersOf(view).find(({ isLeader }) => !isLeader);
+  if (memberOf(current)?.isLeader === true && successor !== undefined) {
+    const text = `transfer the leadership to ${successor.name} before ${current.name} restarts`;
+    return step(text, { kind: "transfer", id: successor.id });
+  }
+  return step(`restart ${current.name}`, undefined, { restart: { ...restart, pending, current } });
+}

@@ -1,0 +1,49 @@
+/** What the planner answers: one step to take, or the rule that forbids every step. */
+import type { FleetRecord } from "../record.ts";
+
+export type Action =
+  | { readonly kind: "add"; readonly peerUrls: readonly string[] }
+  | { readonly kind: "update"; readonly id: string; readonly peerUrls: readonly string[] }
+  | { readonly kind: "promote" | "remove" | "transfer" | "clear-alarm"; readonly id: string };
+
+/** The leader commits `changes` and `text` to the record first, and then takes the action. */
+export interface Step {
+  readonly state: "acting";
+  readonly text: string;
+  readonly changes?: Partial<FleetRecord>;
+  readonly action?: Action;
+  /** Bookkeeping, which is not listed among the events. */
+  readonly isQuiet?: true;
+}
+
+/** docs/operating/fleet.md explains each. */
+export type Rule =
+  | "bootstrap"
+  | "quorum"
+  | "no-agent"
+  | "repair"
+  | "catching-up"
+  | "dead-after"
+  | "no-standby"
+  | "address-in-use"
+  | "restarting";
+
+export interface Blocked {
+  readonly state: "blocked";
+  readonly rule: Rule;
+  readonly text: string;
+}
+
+export type Plan = Step | Blocked | { readonly state: "converged"; readonly text: string };
+
+export function step(text: string, action?: Action, changes?: Partial<FleetRecord>): Step {
+  return { state: "acting", text, ...(action && { action }), ...(changes && { changes }) };
+}
+
+export function blocked(rule: Rule, text: string): Blocked {
+  return { state: "blocked", rule, text };
+}
+
+export function seconds(ms: number): string {
+  return `${Math.ceil(ms / 1000)}s`;
+}

@@ -1,0 +1,112 @@
+/** Joins the member list, the fleet record and the hosts' reports into the planner's input. */
+import { type ClusterRef, type FleetRecord, isSameCluster } from "../record.ts";
+import { compareText, type HostReport, type MemberRow, sharesUrl } from "../report.ts";
+
+/** What Raft knows about a member. Only the leader knows it first-hand. */
+export interface Progress {
+  /** It has taken part in Raft within the last election timeout. */
+  readonly isActive: boolean;
+  readonly isCaughtUp: boolean;
+  /** For how long it has been inactive while the cluster had a leader. */
+  readonly downMs: number;
+}
+
+export interface MemberView extends MemberRow, Progress {
+  readonly isLeader: boolean;
+  /** Undefined if no agent has ever reported this member. */
+  readonly hostId: string | undefined;
+  readonly zone: string;
+  /** The report of the agent that runs it now. */
+  readonly agent: HostReport | undefined;
+  /** Its host is up and does not have its data, so it cannot come back. */
+  readonly isLost: boolean;
+  readonly isDrained: boolean;
+}
+
+export interface Observation {
+  readonly cluster: ClusterRef;
+  readonly leader: string | undefined;
+  readonly record: FleetRecord;
+  readonly members: readonly MemberRow[];
+  /** All hosts that respond, this one included. */
+  readonly hosts: readonly HostReport[];
+  readonly progress: (id: string, agent: HostReport | undefined) => Progress;
+  /** Ids with a TIME_TRAVEL alarm, which a member's own rollback recovery sets while it works. */
+  readonly repairing: readonly string[];
+  readonly deadAfterMs: number;
+  /** Since this host saw the record name the host that is restarting now. */
+  readonly restartWaitedMs: number;
+}
+
+export interface FleetView extends Omit<Observation, "progress"> {
+  readonly members: readonly MemberView[];
+  /** The responding hosts of this cluster. */
+  readonly hosts: readonly HostReport[];
+  /** Those of them that could take a member, at most one for each host id. */
+  readonly standbys: readonly HostReport[];
+}
+
+export function viewOf(observation: Observation): FleetView {
+  const { cluster, record } = observation;
+  const hosts = observation.hosts
+    .filter((host) => isSameCluster(host.cluster, cluster))
+    .sort((a, b) => compareText(a.id, b.id) || compareText(a.peerUrls.join(), b.peerUrls.join()));
+  const members = observation.members.map((row) => memberView(row, hosts, observation));
+  const isFree = (host: HostReport): boolean =>
+    !host.hasData &&
+    !record.drained.includes(host.id) &&
+    !members.some((member) => isPlaceOf(member, host));
+  const standbys = hosts.filter(isFree).filter((host, at, all) => all[at - 1]?.id !== host.id);
+  return { ...observation, hosts, members, standbys };
+}
+
+/** The member runs, or used to run, on this host or at its address. */
+export function isPlaceOf(
+  member: Pick<MemberView, "hostId" | "peerUrls">,
+  host: HostReport,
+): boolean {
+  return member.hostId === host.id || sharesUrl(member.peerUrls, host.peerUrls);
+}
+
+function memberView(
+  row: MemberRow,
+  hosts: readonly HostReport[],
+  { record, leader, progress }: Observation,
+): MemberView {
+  const agent = hosts.find(({ member }) => member?.id === row.id);
+  const placement = record.placements.find(({ memberId }) => memberId === row.id);
+  const isNew = row.isLearner && row.name === "";
+  const starting = isNew ? hosts.find((host) => sharesUrl(host.peerUrls, row.peerUrls)) : undefined;
+  const host = agent ?? starting;
+  const hostId = host?.id ?? placement?.host;
+  const { isActive, isCaughtUp, downMs } = progress(row.id, agent);
+  const isEmptied = (other: HostReport): boolean =>
+    !other.hasData &&
+    isPlaceOf({ hostId, peerUrls: row.peerUrls }, other) &&
+    !(isNew && other === starting && other.ticket === record.invited?.ticket);
+  return {
+    ...row,
+    name: host?.name ?? placement?.name ?? (row.name || row.id),
+    isActive,
+    isCaughtUp,
+    downMs,
+    isLeader: row.id === leader,
+    hostId,
+    zone: host?.zone ?? placement?.zone ?? "",
+    agent,
+    isLost: agent === undefined && !isActive && hosts.some(isEmptied),
+    isDrained: hostId !== undefined && record.drained.includes(hostId),
+  };
+}
+
+export function votersOf({ members }: FleetView): MemberView[] {
+  return members.filter(({ isLearner }) => !isLearner);
+}
+
+export function isHealthy({ isActive, isCaughtUp }: MemberView): boolean {
+  return isActive && isCaughtUp;
+}
+
+export function isDead({ isActive, downMs }: MemberView, { deadAfterMs }: FleetView): boolean {
+  return !isActive && downMs >= deadAfterMs;
+}

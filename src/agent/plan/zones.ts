@@ -1,0 +1,38 @@
+/** Which standby gets a member and which voter goes, so that voters spread over zones. Pure. */
+import { compareText, type HostReport } from "../report.ts";
+import { isHealthy, type MemberView } from "./view.ts";
+
+function countIn(zone: string, voters: readonly MemberView[]): number {
+  return voters.filter((voter) => voter.zone === zone).length;
+}
+
+/** Moving a voter from the fullest zone to `zone` would spread them more evenly. */
+export function improvesSpread(zone: string, voters: readonly MemberView[]): boolean {
+  return voters.some((voter) => countIn(voter.zone, voters) >= countIn(zone, voters) + 2);
+}
+
+/** From the zone with the fewest voters that stay; among those, the zone of one that leaves. */
+export function bestStandby(
+  standbys: readonly HostReport[],
+  voters: { readonly staying: readonly MemberView[]; readonly leaving: readonly MemberView[] },
+  failedHost: string | undefined,
+): HostReport | undefined {
+  const { staying, leaving } = voters;
+  return standbys.toSorted(
+    (a, b) =>
+      Number(a.id === failedHost) - Number(b.id === failedHost) ||
+      countIn(a.zone, staying) - countIn(b.zone, staying) ||
+      countIn(b.zone, leaving) - countIn(a.zone, leaving),
+  )[0];
+}
+
+/** An unhealthy voter before a healthy one, then from the fullest zone, and the leader last. */
+export function surplusVoter(voters: readonly MemberView[]): MemberView | undefined {
+  return voters.toSorted(
+    (a, b) =>
+      Number(isHealthy(a)) - Number(isHealthy(b)) ||
+      countIn(b.zone, voters) - countIn(a.zone, voters) ||
+      Number(a.isLeader) - Number(b.isLeader) ||
+      compareText(b.name, a.name),
+  )[0];
+}

@@ -1,0 +1,73 @@
+/** What an agent needs from its process. src/server/agent/ and the simulator implement it. */
+import type { Clock, Disk, Entropy, Logger, Timers } from "../io/index.ts";
+import type { RaftMember, StartMode } from "../member/index.ts";
+import type { FleetCommand } from "./plan/commands.ts";
+import type { HostReport } from "./report.ts";
+import type { FleetStatus } from "./status.ts";
+
+export interface AgentSettings {
+  readonly hostId: string;
+  readonly name: string;
+  readonly zone: string;
+  readonly version: string;
+  readonly peerUrls: readonly string[];
+  readonly dataDirectory: string;
+  readonly walDirectory: string | undefined;
+  /** 0 if not given. */
+  readonly size: number;
+  readonly bootstrapExpect: number;
+  readonly deadAfterMs: number;
+  /** The agent's intervals and timeouts are multiples of it. */
+  readonly electionTimeoutMs: number;
+}
+
+export type Start =
+  | { readonly kind: "resume" | "bootstrap" }
+  | Extract<StartMode, { kind: "join" }>;
+
+/** A crash interrupted the member's first start before it had a log. */
+export class NothingToResume extends Error {
+  constructor() {
+    super("the data directory holds no log");
+    this.name = "NothingToResume";
+  }
+}
+
+export interface HostedMember {
+  readonly member: RaftMember;
+  /** "replaced": it has repaired itself and is to be started again. An error is fatal. */
+  readonly ended: Promise<"removed" | "replaced" | Error>;
+  close(): Promise<void>;
+}
+
+export interface MemberHost {
+  /** Rejects with NothingToResume, or with a fatal error. */
+  startMember(start: Start): Promise<HostedMember>;
+  /** No member runs for now. May be called repeatedly. */
+  standBy(): Promise<void>;
+  findBackups(): Promise<HostReport["backups"]>;
+  /** Closes the agent and starts the installed program in its place. */
+  restart(): void;
+  /** The process has to end. */
+  fail(error: Error): void;
+}
+
+/** Calls to the agent at a peer URL. Each has a time limit. */
+export interface FleetTransport {
+  report(url: string): Promise<HostReport>;
+  status(url: string): Promise<FleetStatus>;
+  command(url: string, command: FleetCommand): Promise<string>;
+}
+
+export interface AgentOptions {
+  readonly settings: AgentSettings;
+  readonly host: MemberHost;
+  readonly transport: FleetTransport;
+  /** What --join resolves to at present. */
+  readonly joinUrls: () => readonly string[];
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly entropy: Entropy;
+  readonly logger: Logger;
+}

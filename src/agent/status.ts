@@ -1,0 +1,155 @@
+/** The fleet as operators and orchestrators see it: the JSON of `GET /fleet/status`. Pure. */
+import { quorumSize } from "../base/index.ts";
+import { blocked, type Plan, type Rule } from "./plan/step.ts";
+import { type FleetView, isHealthy, type MemberView, votersOf } from "./plan/view.ts";
+import { type ClusterRef, type FleetEvent, isSameCluster, type Restart } from "./record.ts";
+import { compareText, type HostReport, sharesUrl } from "./report.ts";
+
+export interface HostStatus {
+  /** Empty for a member that has no agent. */
+  readonly id: string;
+  readonly name: string;
+  readonly zone: string;
+  /** Empty if its agent does not respond. */
+  readonly version: string;
+  readonly peerUrls: readonly string[];
+  /** "waiting": it belongs to no cluster yet. "foreign": it belongs to another one. */
+  readonly role: "leader" | "voter" | "learner" | "standby" | "waiting" | "foreign";
+  readonly health: "healthy" | "catching-up" | "down";
+  readonly memberId?: string | undefined;
+  /** Entries that it has applied fewer than the leader had when it reported. */
+  readonly lag?: number | undefined;
+  readonly isDrained: boolean;
+  readonly setAside: readonly string[];
+  readonly note?: string | undefined;
+}
+
+export interface FleetStatus {
+  readonly cluster?: ClusterRef | undefined;
+  readonly leader?: string | undefined;
+  readonly size: number;
+  readonly voters: number;
+  readonly healthyVoters: number;
+  readonly standbys: number;
+  /** How many more voters can fail at once before the quorum is lost. */
+  readonly failureTolerance: number;
+  readonly hosts: readonly HostStatus[];
+  readonly plan: { readonly state: Plan["state"]; readonly rule?: Rule; readonly text: string };
+  readonly restart?: Restart | undefined;
+  readonly events: readonly FleetEvent[];
+}
+
+export const NO_LEADER = blocked(
+  "quorum",
+  'the cluster has no leader; start its hosts or, if a majority is lost for good, run "holdfast disaster" on a surviving member',
+);
+
+/** `hosts` are all that respond, of whatever cluster. */
+export function statusOf(
+  view: FleetView,
+  plan: Plan,
+  hosts: readonly HostReport[],
+  lagOf: (agent: HostReport) => number | undefined,
+): FleetStatus {
+  const { cluster, record, members } = view;
+  const voters = votersOf(view);
+  const healthyVoters = voters.filter(isHealthy).length;
+  const isListed = (host: HostReport): boolean =>
+    members.some(
+      ({ agent, hostId, peerUrls }) =>
+        agent === host || (hostId === host.id && sharesUrl(peerUrls, host.peerUrls)),
+    );
+  const rows = [
+    ...members.map((member) => memberStatus(member, member.agent && lagOf(member.agent))),
+    ...hosts.filter((host) => !isListed(host)).map((host) => otherStatus(host, view)),
+  ];
+  return {
+    cluster,
+    leader: members.find(({ isLeader }) => isLeader)?.name,
+    size: record.size,
+    voters: voters.length,
+    healthyVoters,
+    standbys: view.standbys.length,
+    failureTolerance: Math.max(0, healthyVoters - quorumSize(voters.length)),
+    hosts: rows.sort((a, b) => compareText(a.name, b.name)),
+    plan: { state: plan.state, ...("rule" in plan && { rule: plan.rule }), text: plan.text },
+    restart: record.restart,
+    events: record.events,
+  };
+}
+
+/** When no member of this host's cluster responds, or it has no cluster yet. */
+export function statusWithoutMembers(self: HostReport, hosts: readonly HostReport[]): FleetStatus {
+  const { cluster, note = "starting" } = self;
+  const rows = hosts.map((host) => hostStatus(host, cluster));
+  return {
+    cluster,
+    size: 0,
+    voters: 0,
+    healthyVoters: 0,
+    standbys: rows.filter(({ role }) => role === "standby").length,
+    failureTolerance: 0,
+    hosts: rows.sort((a, b) => compareText(a.name, b.name)),
+    plan: blocked(cluster === undefined ? "bootstrap" : "quorum", note),
+    events: [],
+  };
+}
+
+function memberStatus(member: MemberView, lag: number | undefined): HostStatus {
+  const { agent, isLeader, isLearner, isActive, hostId } = member;
+  const follower = isLearner ? "learner" : "voter";
+  const running = member.isCaughtUp ? "healthy" : "catching-up";
+  return {
+    id: hostId ?? "",
+    name: member.name,
+    zone: member.zone,
+    version: agent?.version ?? "",
+    peerUrls: member.peerUrls,
+    role: isLeader ? "leader" : follower,
+    health: isActive ? running : "down",
+    memberId: member.id,
+    lag,
+    isDrained: member.isDrained,
+    setAside: agent?.setAside ?? [],
+    note: hostId === undefined && isActive ? "it has no agent" : undefined,
+  };
+}
+
+function otherStatus(host: HostReport, view: FleetView): HostStatus {
+  const status = hostStatus(host, view.cluster);
+  const isDrained = view.record.drained.includes(host.id);
+  const twin = view.hosts.find((other) => other !== host && other.id === host.id);
+  if (twin === undefined || view.standbys.includes(host)) return { ...status, isDrained };
+  const note = `it has the host id of ${twin.name}, and a host gets one member; set --host-id`;
+  return { ...status, isDrained, role: "waiting", note };
+}
+
+function hostStatus(host: HostReport, cluster: ClusterRef | undefined): HostStatus {
+  const { id, name, zone, version, peerUrls, setAside, note } = host;
+  const known = { id, name, zone, version, peerUrls, setAside, isDrained: false } as const;
+  if (host.cluster === undefined) return { ...known, role: "waiting", health: "healthy", note };
+  if (isSameCluster(host.cluster, cluster)) {
+    return { ...known, role: host.hasData ? "waiting" : "standby", health: "healthy" };
+  }
+  const foreign = `it belongs to cluster ${host.cluster.id}; stop it and move its data directory aside to let it join this one`;
+  return { ...known, role: "foreign", health: "healthy", note: foreign };
+}
+
+/** Why the host with this member must not stop now; undefined if it may. */
+export function stopObjection(
+  status: FleetStatus,
+  memberId: string | undefined,
+): string | undefined {
+  if (memberId === undefined) return undefined;
+  const own = status.hosts.find((host) => host.memberId === memberId);
+  if (status.leader === undefined) return "the cluster has no leader";
+  if (own === undefined || own.role === "learner") return undefined;
+  const restarting = status.restart?.current;
+  if (restarting !== undefined && restarting.host !== own.id) {
+    return `${restarting.name} is restarting`;
+  }
+  const others = status.healthyVoters - Number(own.health === "healthy");
+  const quorum = quorumSize(status.voters);
+  if (others >= quorum) return undefined;
+  return `${others} other voters are healthy, and the quorum is ${quorum}`;
+}

@@ -1,0 +1,69 @@
+/** The two calls that `ctl fleet` makes: a status page and a gRPC method, both with JSON bodies. */
+import { setTimeout as pause } from "node:timers/promises";
+import type { FleetCommand, FleetStatus } from "../../agent/index.ts";
+import { errorText } from "../../base/index.ts";
+import { CliError } from "../../cli/index.ts";
+import { endpointsOf, tlsOf } from "../../cli/connection/open-client.ts";
+import type { UnaryMethod } from "../../client/index.ts";
+import { Code } from "../../errors/index.ts";
+import type { Context } from "../context.ts";
+import { httpGet } from "../http-get.ts";
+
+const RETRY_MS = 200;
+const NO_AGENT = 'this server runs without an agent; start it as "holdfast agent"';
+
+const COMMAND: UnaryMethod<FleetCommand, { decision: string }> = {
+  path: "/holdfast.Fleet/Command",
+  // Every command states the wanted result, so repeating one is harmless.
+  repeat: "read",
+  encode: (command) => Buffer.from(JSON.stringify(command)),
+  decode: (bytes) => JSON.parse(bytes.toString()) as { decision: string },
+};
+
+/** Resolves when the leader has committed the command. */
+export async function sendCommand(context: Context, command: FleetCommand): Promise<void> {
+  const client = await context.client();
+  const endMs = performance.now() + context.timeoutMs;
+  for (;;) {
+    try {
+      await client.unary(COMMAND, command, { timeoutMs: context.timeoutMs });
+      return;
+    } catch (error) {
+      const { code } = error as { code?: unknown };
+      if (code === Code.UNIMPLEMENTED) throw new CliError(NO_AGENT);
+      if (code === Code.FAILED_PRECONDITION)
+        throw new CliError(errorText(error).replace(/^.*desc = /, ""));
+      if (code !== Code.UNAVAILABLE || performance.now() > endMs) throw error;
+    }
+    await pause(RETRY_MS);
+  }
+}
+
+/** From the first endpoint that knows a leader, or else from any that responds. */
+export async function readStatus(context: Context): Promise<FleetStatus> {
+  context.settle();
+  const endpoints = await endpointsOf(context.flags, context.io);
+  const tls = tlsOf(context.flags, endpoints);
+  const urls = endpoints.map((endpoint) =>
+    endpoint.includes("://") ? endpoint : `${tls === undefined ? "http" : "https"}://${endpoint}`,
+  );
+  const failures: string[] = [];
+  let leaderless: FleetStatus | undefined;
+  for (const url of urls) {
+    try {
+      const page = await httpGet(`${url.replace(/\/$/, "")}/fleet/status`, {
+        tls,
+        timeoutMs: context.timeoutMs,
+      });
+      if (page.status !== 200)
+        throw new Error(page.status === 404 ? NO_AGENT : `status ${page.status}`);
+      const status = JSON.parse(page.body) as FleetStatus;
+      if (status.leader !== undefined) return status;
+      leaderless ??= status;
+    } catch (error) {
+      failures.push(`${url}: ${errorText(error)}`);
+    }
+  }
+  if (leaderless !== undefined) return leaderless;
+  throw new CliError(`cannot get the fleet's status from ${failures.join("; ")}`);
+}

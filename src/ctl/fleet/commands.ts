@@ -1,0 +1,138 @@
+/** `ctl fleet`: shows and steers a cluster whose hosts run `holdfast agent`. */
+import { setTimeout as pause } from "node:timers/promises";
+import type { FleetStatus } from "../../agent/index.ts";
+import { errorText } from "../../base/index.ts";
+import { CliError, durationFlag, Exit, switchFlag, table } from "../../cli/index.ts";
+import type { Command } from "../command.ts";
+import type { Context } from "../context.ts";
+import { readStatus, sendCommand } from "./api.ts";
+import { HEADER, hostRow, planLine, planText, statusText } from "./print.ts";
+
+const POLL_MS = 250;
+
+const WAIT_FLAGS = [
+  switchFlag("no-wait", "return as soon as the leader has accepted the command"),
+  durationFlag("timeout", "10m", "how long to wait; the fleet goes on without this command"),
+];
+
+export const status: Command = {
+  usage: "[options]",
+  arity: [0, 0],
+  examples: [
+    { line: "etcdctl fleet status", says: "hosts, roles, versions and failure tolerance" },
+  ],
+  flags: [],
+  run: async (context) => {
+    const now = await readStatus(context);
+    context.print({
+      simple: () => statusText(now),
+      table: () => table(HEADER, now.hosts.map(hostRow)),
+      json: () => `${JSON.stringify(now)}\n`,
+    });
+  },
+};
+
+export const plan: Command = {
+  usage: "[options]",
+  arity: [0, 0],
+  examples: [{ line: "etcdctl fleet plan", says: "the next step, or the rule that blocks it" }],
+  flags: [],
+  run: async (context) => {
+    const now = await readStatus(context);
+    context.print({
+      simple: () => planText(now),
+      json: () => `${JSON.stringify({ ...now.plan, events: now.events })}\n`,
+    });
+  },
+};
+
+export const resize: Command = {
+  usage: "[options] <voters>",
+  arity: [1, 1],
+  examples: [
+    { line: "etcdctl fleet resize 5", says: "five voters, as soon as there are five hosts" },
+  ],
+  flags: WAIT_FLAGS,
+  run: async (context, [text = ""]) => {
+    if (!/^\d{1,9}$/.test(text))
+      throw new CliError(`"${text}" is not a number of voters`, Exit.BAD_ARGS);
+    const size = Number(text);
+    await sendCommand(context, { kind: "resize", size });
+    if (size % 2 === 0)
+      context.err(`Warning: ${size} voters survive no more failures than ${size - 1}\n`);
+    await follow(context, (now) => now.size === size && isSettled(now));
+  },
+};
+
+export const drain: Command = {
+  usage: "[options] <host>",
+  arity: [1, 1],
+  description:
+    "A standby takes the member's place first, if there is one. The host's data is kept.",
+  examples: [
+    { line: "etcdctl fleet drain db3", says: "move the member off db3" },
+    { line: "etcdctl fleet drain db3 --undo", says: "make db3 a standby again" },
+  ],
+  flags: [switchFlag("undo", "let the host have a member again"), ...WAIT_FLAGS],
+  run: async (context, [host = ""], flags) => {
+    const undo = flags.on("undo");
+    await sendCommand(context, { kind: "drain", host, undo });
+    await follow(context, (now) => {
+      const rows = now.hosts.filter(({ id, name }) => id === host || name === host);
+      if (undo) return isSettled(now) && rows.every(({ isDrained }) => !isDrained);
+      return rows.every(({ memberId }) => memberId === undefined);
+    });
+  },
+};
+
+export const restart: Command = {
+  usage: "[options]",
+  arity: [0, 0],
+  description:
+    "Each agent starts the program that is installed on its host: standbys first, then followers, then\n" +
+    "the leader. It stops, with exit code 1, if a host does not come back within --dead-after.",
+  examples: [{ line: "etcdctl fleet restart", says: "upgrade to the installed version" }],
+  flags: [switchFlag("cancel", "restart no further hosts"), ...WAIT_FLAGS],
+  run: async (context, _args, flags) => {
+    const cancel = flags.on("cancel");
+    await sendCommand(context, { kind: "restart", cancel });
+    if (cancel) return context.out("The restart was canceled.\n");
+    await follow(context, (now) => {
+      if (now.restart?.state !== "stopped") return now.restart?.state === "done";
+      throw new CliError(`the restart stopped: ${now.restart.reason}`);
+    });
+  },
+};
+
+/** Nothing more happens until another host arrives. */
+function isSettled({ plan: { state, rule } }: FleetStatus): boolean {
+  return state === "converged" || rule === "no-standby";
+}
+
+/** Prints the leader's decisions from the command's own on, until `isDone`. */
+async function follow(context: Context, isDone: (now: FleetStatus) => boolean): Promise<void> {
+  const { flags } = context;
+  if (flags.on("no-wait")) return context.out('Accepted; "fleet plan" shows the progress.\n');
+  const endMs = performance.now() + flags.durationMs("timeout");
+  let printed: Set<string> | undefined;
+  let last = "";
+  while (performance.now() < endMs) {
+    // The endpoint may be the host that is restarting.
+    const now = await readStatus(context).catch((error: unknown) => errorText(error));
+    last = typeof now === "string" ? now : planLine(now).trim();
+    if (typeof now !== "string" && now.leader !== undefined) {
+      const own = now.events.findLastIndex(({ text }) => COMMAND_EVENT.test(text));
+      printed ??= new Set(now.events.slice(0, Math.max(0, own)).map(({ at, text }) => at + text));
+      for (const { at, text } of now.events) {
+        if (!printed.has(at + text)) context.out(`${text}\n`);
+        printed.add(at + text);
+      }
+      if (isDone(now)) return context.out(planLine(now));
+    }
+    await pause(POLL_MS);
+  }
+  throw new CliError(`not finished within --timeout, and the fleet goes on. ${last}`);
+}
+
+/** The decisions that record an operator's command. */
+const COMMAND_EVENT = /^(set the size|drain |stop draining|restart all)/;

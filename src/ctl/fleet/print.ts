@@ -1,0 +1,46 @@
+/** The fleet's status as text. */
+import type { FleetStatus, HostStatus } from "../../agent/index.ts";
+import { columns } from "../../cli/index.ts";
+
+export const HEADER = ["HOST", "ZONE", "ROLE", "HEALTH", "VERSION", "LAG", "MEMBER", "PEER URLS"];
+const EVENTS_SHOWN = 10;
+
+export function hostRow(host: HostStatus): string[] {
+  const { name, zone, role, health, version, lag, memberId, peerUrls, isDrained } = host;
+  const drained = memberId === undefined ? "drained" : `${role} (draining)`;
+  const cells = [name, zone, isDrained ? drained : role, health, version, lag, memberId, peerUrls];
+  return cells.map((cell) => String(cell ?? "") || "-");
+}
+
+function plural(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+export function planLine({ plan }: FleetStatus): string {
+  const label = { converged: "Converged", acting: "Next", blocked: `Blocked (${plan.rule})` };
+  return `${label[plan.state]}: ${plan.text}\n`;
+}
+
+export function statusText(status: FleetStatus): string {
+  const { hosts, size, voters, healthyVoters, standbys, failureTolerance, restart } = status;
+  const notes = hosts.flatMap(({ name, note, setAside }) => [
+    ...(note === undefined || note === status.plan.text ? [] : [`${name}: ${note}\n`]),
+    ...setAside.map((path) => `${name} keeps old data in ${path}\n`),
+  ]);
+  const summary =
+    `Size ${size}: ${healthyVoters} of ${plural(voters, "voter")} healthy, ${plural(standbys, "standby")}. ` +
+    `The cluster can take ${plural(failureTolerance, "failure")}.\n`;
+  return [
+    columns([HEADER, ...hosts.map(hostRow)]),
+    "\n",
+    voters === 0 ? "" : summary,
+    planLine(status),
+    restart?.state === "stopped" ? `The last restart stopped: ${restart.reason}\n` : "",
+    ...notes,
+  ].join("");
+}
+
+export function planText(status: FleetStatus): string {
+  const events = status.events.slice(-EVENTS_SHOWN).map(({ at, text }) => `  ${at}  ${text}\n`);
+  return planLine(status) + (events.length === 0 ? "" : `\nRecent decisions:\n${events.join("")}`);
+}

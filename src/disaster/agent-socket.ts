@@ -1,0 +1,97 @@
+/**
+ * How `holdfast disaster` talks to a running agent: one JSON line each way, on a unix socket in the
+ * data directory. Whoever can open it could also recover the files directly.
+ */
+import { chmodSync, closeSync, existsSync, openSync, rmSync } from "node:fs";
+import { connect, createServer, type Socket } from "node:net";
+import { text } from "node:stream/consumers";
+import type { DisasterCheck } from "../agent/index.ts";
+import { errorText } from "../base/index.ts";
+
+/** The agent's default --data-dir. */
+export const AGENT_DATA_DIRECTORY = "/var/lib/holdfast";
+
+const SOCKET = "agent.sock";
+/** The kernel takes 107 bytes. */
+const PATH_BYTES_MAX = 100;
+
+export interface AgentHandlers {
+  check(): DisasterCheck;
+  /** Resolves with the report when the recovered member serves. */
+  recover(): Promise<string>;
+}
+
+/** Calls `use` with the socket's path, which leads through /proc if the plain one is too long. */
+async function withPath<T>(directory: string, use: (path: string) => Promise<T>): Promise<T> {
+  const path = `${directory}/${SOCKET}`;
+  if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return use(path);
+  const descriptor = openSync(directory, "r");
+  try {
+    return await use(`/proc/self/fd/${descriptor}/${SOCKET}`);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** The caller holds the directory's lock. */
+export async function serveAgentSocket(
+  directory: string,
+  handlers: AgentHandlers,
+): Promise<{ close(): void }> {
+  let isRecovering = false;
+  const answer = async (request: string): Promise<DisasterCheck> => {
+    if (isRecovering) return { text: "", refusal: "a recovery is already running" };
+    const check = handlers.check();
+    if (request !== "recover" || check.refusal !== undefined) return check;
+    isRecovering = true;
+    try {
+      return { text: await handlers.recover() };
+    } catch (error) {
+      return { text: "", refusal: errorText(error) };
+    } finally {
+      isRecovering = false;
+    }
+  };
+  const server = createServer((socket) => {
+    socket.on("error", () => socket.destroy());
+    socket.once("data", (line) => {
+      void answer(line.toString().trim()).then((reply) => socket.end(`${JSON.stringify(reply)}\n`));
+    });
+  });
+  const remove = (): void => rmSync(`${directory}/${SOCKET}`, { force: true });
+  remove();
+  await withPath(
+    directory,
+    (path) => new Promise<void>((done, fail) => server.on("error", fail).listen(path, done)),
+  );
+  chmodSync(`${directory}/${SOCKET}`, 0o600);
+  return {
+    close: () => {
+      server.close();
+      remove();
+    },
+  };
+}
+
+/** Undefined if no agent runs on the directory. */
+export async function askAgent(
+  directory: string,
+  request: "check" | "recover",
+): Promise<DisasterCheck | undefined> {
+  if (!existsSync(`${directory}/${SOCKET}`)) return undefined;
+  const socket = await withPath(directory, dial);
+  if (socket === undefined) return undefined;
+  socket.write(`${request}\n`);
+  const reply = await text(socket);
+  if (reply === "") throw new Error("the agent stopped before it answered; start it and try again");
+  return JSON.parse(reply) as DisasterCheck;
+}
+
+function dial(path: string): Promise<Socket | undefined> {
+  return new Promise((done, fail) => {
+    const socket = connect(path, () => done(socket));
+    socket.once("error", (error: NodeJS.ErrnoException) =>
+      error.code === "ECONNREFUSED" ? done(undefined) : fail(error),
+    );
+  });
+}

@@ -1,0 +1,50 @@
+/** `holdfast disaster` on a host whose agent is running: the command's side and the agent's. */
+import { hostDisk } from "../host/index.ts";
+import { askAgent } from "./agent-socket.ts";
+import { recover } from "./recover.ts";
+import { recoveredText } from "./report.ts";
+import { type Place, readSurvivor } from "./survivor.ts";
+import { isIntact, judge } from "./verdict.ts";
+
+export interface Dialog {
+  stdout(text: string): void;
+  /** Resolves to true if the operator agrees. */
+  confirm(question: string): Promise<boolean>;
+}
+
+/** Returns whether the cluster was recovered, or undefined if no agent runs on the directory. */
+export async function recoverThroughAgent(
+  directory: string,
+  dialog: Dialog,
+): Promise<boolean | undefined> {
+  const check = await askAgent(directory, "check");
+  if (check === undefined) return undefined;
+  if (check.refusal !== undefined) throw new Error(check.refusal);
+  dialog.stdout(`${check.text}\n`);
+  if (!(await dialog.confirm("Rebuild the cluster from this host's data?"))) {
+    dialog.stdout("Nothing was changed. To recover without being asked, add --yes.\n");
+    return false;
+  }
+  const result = await askAgent(directory, "recover");
+  if (result === undefined || result.refusal !== undefined) {
+    throw new Error(result?.refusal ?? "the agent has stopped; start it and try again");
+  }
+  dialog.stdout(
+    `${result.text}\nThe service is back. New and returning hosts join by themselves, and keep their old data\n` +
+      'aside. "holdfast ctl fleet status" shows them.\n',
+  );
+  return true;
+}
+
+/** The agent holds the lock and has stopped its member. Returns the report. */
+export async function recoverStopped(place: Place): Promise<string> {
+  const survivor = await readSurvivor(place);
+  const { chosen, refusals } = judge([survivor], undefined);
+  if (chosen === undefined || refusals.length > 0) {
+    throw new Error([...survivor.faults, ...refusals].join("; "));
+  }
+  await recover(chosen, { disk: hostDisk, onStep: () => undefined });
+  const recovered = await readSurvivor(place);
+  if (isIntact(recovered)) return recoveredText(recovered);
+  throw new Error(`the recovered data failed verification: ${recovered.faults.join("; ")}`);
+}

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { readCommandLine } from "../config/command-line.ts";
+import { resolveConfig } from "../config/server-config.ts";
+import { agentSettingsOf, withAgentDefaults } from "./agent-flags.ts";
+import type { Dns } from "./join-addresses.ts";
+
+const DNS: Dns = {
+  addresses: async (name) => (name === "known" ? ["127.0.0.1"] : Promise.reject(new Error(name))),
+  services: async () => [{ name: "known", port: 2380 }],
+};
+
+async function configOf(line: string) {
+  const { settings } = readCommandLine(line.split(" "));
+  return resolveConfig(await withAgentDefaults(settings, DNS)).config;
+}
+
+test("agent flags: the URLs follow from the address that leads to --join", async () => {
+  for (const join of ["127.0.0.1", "unknown,known", "srv+any"]) {
+    const config = await configOf(`--join ${join} --peer-auto-tls`);
+    assert.deepEqual(config.advertisePeerUrls, ["https://127.0.0.1:2380"]);
+    assert.deepEqual(config.listenClientUrls, ["http://127.0.0.1:2379"]);
+    assert.equal(config.dataDirectory, "/var/lib/holdfast");
+  }
+});
+
+test("agent flags: URLs that are given stay", async () => {
+  const config = await configOf(
+    "--initial-advertise-peer-urls http://db1:9 --listen-peer-urls http://0.0.0.0:8",
+  );
+  assert.deepEqual(
+    [config.advertisePeerUrls, config.listenPeerUrls],
+    [["http://db1:9"], ["http://0.0.0.0:8"]],
+  );
+  assert.deepEqual(config.advertiseClientUrls, ["http://db1:2379"]);
+});
+
+test("agent flags: what cannot work is refused, with the flag to change", async () => {
+  for (const [line, message] of [
+    ["--size 3", /--join is not set; set --advertise-address/],
+    ["--join unknown", /no entry of --join resolves/],
+    ["--join known --size 10", /--size must be at most 9/],
+    ["--join known --dead-after 1s", /--dead-after must be at least twice/],
+    ["--join known --force-new-cluster", /holdfast disaster/],
+    ["--advertise-address 0.0.0.0", /cannot reach the peer URL/],
+  ] as const) {
+    await assert.rejects(configOf(line).then(agentSettingsOf), { message }, line);
+  }
+});

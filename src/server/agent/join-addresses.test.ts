@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Logger } from "../../io/index.ts";
+import { type Dns, JoinAddresses, parseJoinEntry } from "./join-addresses.ts";
+
+const OWN = { scheme: "https", port: 2380 };
+
+test("--join: URLs, addresses, names with several addresses and SRV records; DNS may fail", async () => {
+  let isDown = false;
+  const known =
+    <T>(records: Record<string, T>) =>
+    async (name: string): Promise<T> =>
+      (isDown ? undefined : records[name]) ?? Promise.reject(new Error(`no ${name}`));
+  const dns: Dns = {
+    addresses: known({ one: ["10.0.0.1"], many: ["10.0.0.2", "fd00::2"] }),
+    services: known({ "_peer._tcp.test": [{ name: "a.test.", port: 7 }] }),
+  };
+  const warnings: string[] = [];
+  const logger = { warn: (text: string) => void warnings.push(text) } as unknown as Logger;
+  const texts = [
+    "http://10.0.0.9:80/",
+    "::1",
+    "[::1]:9",
+    "one",
+    "many:1",
+    "srv+_peer._tcp.test",
+    "unix://a:1",
+    "gone",
+  ];
+  const join = new JoinAddresses(
+    texts.map((text) => parseJoinEntry(text, OWN)),
+    dns,
+    logger,
+  );
+  const expected = [
+    ...["http://10.0.0.9:80", "https://10.0.0.2:1", "https://[::1]:2380", "https://[::1]:9"],
+    ...[
+      "https://[fd00::2]:1",
+      "https://a.test:7",
+      "https://many:1",
+      "https://one:2380",
+      "unix://a:1",
+    ],
+  ];
+  await join.refresh();
+  await join.refresh();
+  assert.deepEqual(join.urls.sort(), expected);
+  assert.equal(warnings.length, 1);
+  isDown = true;
+  await join.refresh();
+  assert.deepEqual(join.urls.sort(), expected);
+});
+
+test("--join: a malformed entry is named", () => {
+  for (const text of [
+    "m1=http://a:1",
+    "ftp://a",
+    "a:99999",
+    "a:0",
+    "a b",
+    "srv+a:1",
+    "http://a/path",
+  ]) {
+    assert.throws(() => parseJoinEntry(text, OWN), { message: /^--join: cannot read/ }, text);
+  }
+});

@@ -1,0 +1,134 @@
+/** Runs the agent's member in this process, or holds the client ports while the host stands by. */
+import {
+  type Agent,
+  clientRoutes,
+  fleetMethods,
+  fleetMetrics,
+  type HostedMember,
+  type MemberHost,
+  NothingToResume,
+  peerRoutes,
+  standbyRoutes,
+  type Start,
+} from "../../agent/index.ts";
+import { hasBackups } from "../../backup/index.ts";
+import { isRestoreUnfinished } from "../../datadir/index.ts";
+import { hostDisk, systemEntropy } from "../../host/index.ts";
+import type { HttpStreamHandler, Logger } from "../../io/index.ts";
+import type { StartMode } from "../../member/index.ts";
+import type { ServerConfig } from "../config/config.ts";
+import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
+import type { PeerPorts } from "../listeners/peer-ports.ts";
+import { MemberRemoved, MemberReplaced, startOnce } from "../startup/start-member.ts";
+
+export interface ProcessHostOptions {
+  readonly config: ServerConfig;
+  readonly logger: Logger;
+  readonly peerPorts: PeerPorts;
+  /** Exists by the time that any method is called. */
+  readonly agent: () => Agent;
+  readonly onServing: () => void;
+  readonly restart: () => void;
+  readonly fail: (error: Error) => void;
+}
+
+const NO_MEMBER: HttpStreamHandler = (_request, response) =>
+  response.send(503, { "content-type": "text/plain" }, "503 no member runs on this host\n");
+
+export class ProcessHost implements MemberHost {
+  readonly restart: () => void;
+  readonly fail: (error: Error) => void;
+  readonly #options: ProcessHostOptions;
+  #standbyPorts: ClientPorts | undefined;
+  #serving: Promise<void> = Promise.resolve();
+
+  constructor(options: ProcessHostOptions) {
+    this.#options = options;
+    this.restart = options.restart;
+    this.fail = options.fail;
+  }
+
+  /** Resolves when the member that was started last answers clients. */
+  get serving(): Promise<void> {
+    return this.#serving;
+  }
+
+  /** From here on other agents are answered, and Raft peers by `member`. */
+  answerPeers(member: HttpStreamHandler = NO_MEMBER): void {
+    const { peerPorts, agent } = this.#options;
+    peerPorts.open(peerRoutes(agent(), member));
+  }
+
+  async startMember(start: Start): Promise<HostedMember> {
+    const { logger, peerPorts, onServing } = this.#options;
+    const agent = this.#options.agent();
+    await this.releaseClientPorts();
+    const config = await this.#configFor(start);
+    // The agent's listener outlives the member, which closes its own outgoing connections only.
+    const http = peerPorts.openClient();
+    const running = await startOnce(config, logger, {
+      peerPorts: {
+        ...peerPorts,
+        http,
+        open: (handle) => this.answerPeers(handle),
+        close: async () => {
+          this.answerPeers();
+          http.close();
+        },
+      },
+      beginning: async () => startModeOf(start, config),
+      routes: (next) => clientRoutes(agent, next),
+      methods: fleetMethods(agent),
+      metrics: fleetMetrics(agent),
+    });
+    this.#serving = running.serving.then(onServing);
+    const ended = running.failed.then((error) => {
+      if (error instanceof MemberRemoved) return "removed";
+      return error instanceof MemberReplaced ? "replaced" : error;
+    });
+    return { member: running.member, ended, close: () => running.close() };
+  }
+
+  /** Only a bootstrap may restore from --initial-restore-from, or finish doing so. */
+  async #configFor(start: Start): Promise<ServerConfig> {
+    const { config } = this.#options;
+    const isNew =
+      start.kind === "bootstrap" || (await isRestoreUnfinished(hostDisk, config.dataDirectory));
+    return {
+      ...config,
+      initialCluster: [{ name: config.name, peerUrls: config.advertisePeerUrls }],
+      initialClusterState: isNew ? "new" : "existing",
+      // Two bootstraps at one address must not give the same cluster id.
+      clusterToken: systemEntropy.bytes(8).toString("hex"),
+    };
+  }
+
+  async standBy(): Promise<void> {
+    if (this.#standbyPorts !== undefined) return;
+    const { config, logger, agent } = this.#options;
+    this.#standbyPorts = await bindClientPorts(config, logger);
+    for (const door of [this.#standbyPorts.door, this.#standbyPorts.metricsDoor]) {
+      door.answer(standbyRoutes(agent()));
+      // A gRPC client then tries its next endpoint.
+      door.open((connection) => connection.destroy());
+    }
+  }
+
+  async releaseClientPorts(): Promise<void> {
+    await this.#standbyPorts?.close();
+    this.#standbyPorts = undefined;
+  }
+
+  async findBackups(): Promise<"none" | "found" | "restorable"> {
+    const { flags } = this.#options.config;
+    const has = async (location: string) =>
+      location !== "" && (await hasBackups(hostDisk, location));
+    if (await has(flags["initial-restore-from"])) return "restorable";
+    return (await has(flags["backup-location"])) ? "found" : "none";
+  }
+}
+
+function startModeOf(start: Start, { initialCluster }: ServerConfig): StartMode {
+  if (start.kind === "resume") throw new NothingToResume();
+  return start.kind === "join" ? start : { kind: "found", founders: initialCluster };
+}

@@ -1,0 +1,108 @@
+/** Puts `holdfast agent` together. It holds the data directory and the peer ports until it ends. */
+import { accessSync, constants } from "node:fs";
+import { Agent, checkDisaster, httpTransport } from "../../agent/index.ts";
+import { pathsOf, resumeConversion } from "../../datadir/index.ts";
+import { finishRecovery, recoverStopped, serveAgentSocket } from "../../disaster/index.ts";
+import {
+  explainFileError,
+  hostDisk,
+  lockMemberDirectories,
+  makeMemberDirectories,
+  systemClock,
+  systemEntropy,
+  systemTimers,
+} from "../../host/index.ts";
+import type { Logger } from "../../io/index.ts";
+import type { ServerConfig } from "../config/config.ts";
+import { bindPeerPorts } from "../listeners/peer-ports.ts";
+import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
+import { JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
+import { ProcessHost } from "./process-host.ts";
+
+const DNS_PERIOD_MS = 5_000;
+
+export interface RunningAgent {
+  /** Resolves when a member first answers clients. */
+  readonly serving: Promise<void>;
+  /** Resolves when the process is to restart, or has to end. It is to be closed then. */
+  readonly ended: Promise<"restart" | Error>;
+  close(): Promise<void>;
+}
+
+/** If it rejects, the process has to end. */
+export async function startAgent(config: ServerConfig, parent: Logger): Promise<RunningAgent> {
+  const logger = parent.child("agent");
+  const settings = agentSettingsOf(config);
+  const join = new JoinAddresses(joinEntriesOf(config), SYSTEM_DNS, logger);
+  const { dataDirectory: directory, walDirectory, hostId, zone, peerUrls } = settings;
+  logger.info("starting the agent", { "host-id": hostId, zone, "peer-urls": peerUrls });
+  await makeMemberDirectories(config);
+  const lock = await lockMemberDirectories(config);
+  // Until these are finished, the directory could be taken for an empty one.
+  await finishRecovery(hostDisk, directory);
+  await resumeConversion({ disk: hostDisk, paths: pathsOf(directory, walDirectory) });
+  const peerPorts = await bindPeerPorts(config, parent);
+  const serving = Promise.withResolvers<void>();
+  const ended = Promise.withResolvers<"restart" | Error>();
+  const host = new ProcessHost({
+    config,
+    logger: parent,
+    peerPorts,
+    agent: () => agent,
+    onServing: serving.resolve,
+    restart: () => ended.resolve("restart"),
+    fail: (error) => ended.resolve(explainFileError(error, directory)),
+  });
+  const agent: Agent = new Agent({
+    settings,
+    host,
+    transport: httpTransport(peerPorts.http, settings),
+    joinUrls: () => join.urls,
+    disk: hostDisk,
+    clock: systemClock,
+    timers: systemTimers,
+    entropy: systemEntropy,
+    logger,
+  });
+  host.answerPeers();
+  await join.refresh();
+  const dns = systemTimers.every(DNS_PERIOD_MS, () => void join.refresh());
+  await agent.start();
+  const socket = await serveAgentSocket(directory, {
+    check: () => checkDisaster(agent.hosts()),
+    recover: async () => {
+      logger.warn("recovering the cluster from this host's data, as the operator asked");
+      const text = await agent.withMemberStopped(() => recoverStopped({ directory, walDirectory }));
+      await host.serving;
+      return text;
+    },
+  });
+  return {
+    serving: serving.promise,
+    ended: ended.promise,
+    close: async () => {
+      dns.cancel();
+      socket.close();
+      await agent.close();
+      await host.releaseClientPorts();
+      await peerPorts.close();
+      await lock.release();
+    },
+  };
+}
+
+/**
+ * Replaces this process with the installed program, under the same process id. bin/holdfast names
+ * itself as it was called, so a link that now leads to another version is followed.
+ */
+export function execInstalled(): never {
+  const launcher = process.env["HOLDFAST_LAUNCHER"];
+  const words = launcher
+    ? [launcher, ...process.argv.slice(2)]
+    : [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  const [program = ""] = words;
+  accessSync(program, constants.X_OK);
+  if (process.execve === undefined)
+    throw new Error("this platform cannot restart a process in place");
+  return process.execve(program, words, process.env);
+}

@@ -1,0 +1,34 @@
+/** The flags that only `holdfast agent` takes. */
+import type { FlagSpecs } from "./spec.ts";
+
+export const AGENT_FLAGS = {
+  join: {
+    kind: "list",
+    help: "Where to find the other hosts: peer URLs, host names or addresses with an optional port, or srv+NAME for DNS SRV records. Some may be down, or be this host.",
+  },
+  size: {
+    kind: "uint",
+    default: "0",
+    help: "Number of voters; further hosts stand by. It is stored in the cluster at the first start, and `holdfast ctl fleet resize` changes it. 0 means 3, or --bootstrap-expect or the present number of voters if that is more.",
+  },
+  "bootstrap-expect": {
+    kind: "uint",
+    default: "0",
+    help: "Create the cluster once this many empty hosts with this flag see each other and no reachable host belongs to a cluster. Use more than half of the hosts. 0 means only join.",
+  },
+  "host-id": {
+    kind: "string",
+    help: "Identifies the machine; it gets at most one member. The default is /etc/machine-id, or else the host name.",
+  },
+  zone: { kind: "string", help: "Failure domain of this host. Voters are spread over zones." },
+  "dead-after": {
+    kind: "duration",
+    default: "60s",
+    help: "Time after which a voter that is down is replaced.",
+    positive: true,
+  },
+  "advertise-address": {
+    kind: "string",
+    help: "Address or name of this host, for the URL flags that are not set (ports 2379 and 2380). The default is the local address that leads to --join.",
+  },
+} as const satisfies FlagSpecs;

@@ -1,0 +1,77 @@
+/** Who may join and steer a fleet, and when it refuses to bootstrap. */
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { AuthClient } from "../harness/auth.ts";
+import { ctl } from "../harness/ctl.ts";
+import { Pki } from "../harness/pki.ts";
+import { poll } from "../harness/process.ts";
+import { Fleet } from "./harness.ts";
+
+function peerTls(trusted: Pki, issuer: Pki, name: string): string[] {
+  const { certFile, keyFile } = issuer.issue(name);
+  return [
+    ...[`--peer-cert-file=${certFile}`, `--peer-key-file=${keyFile}`],
+    ...[`--peer-trusted-ca-file=${trusted.caFile}`, "--peer-client-cert-auth"],
+  ];
+}
+
+test("fleet: works with authentication and peer TLS, and keeps an untrusted host out", async (t) => {
+  const fleet = await Fleet.create(t, 3, ["--size=3", "--bcrypt-cost=4"]);
+  fleet.peerScheme = "https";
+  const pki = new Pki();
+  const first = fleet
+    .host(1)
+    .start({ flags: ["--bootstrap-expect=1", ...peerTls(pki, pki, "h1")] });
+  await fleet.settled(1);
+  const auth = new AuthClient(first.url.replace("http://", ""));
+  t.after(() => auth.close());
+  await auth.enable();
+
+  const stranger = fleet.host(3).start({ flags: peerTls(pki, new Pki(), "h3") });
+  fleet.host(2).start({ flags: peerTls(pki, pki, "h2") });
+  await stranger.server?.says(/no cluster found at --join/);
+  const status = await fleet.settled(2);
+  assert.deepEqual(
+    status.hosts.map(({ name }) => name),
+    ["h1", "h2"],
+  );
+
+  // Through the follower, which forwards the command to the leader.
+  const endpoint = `--endpoints=${fleet.host(status.leader === "h1" ? 2 : 1).url}`;
+  const anonymous = await ctl([endpoint, "fleet", "resize", "5"]);
+  assert.notEqual(anonymous.code, 0);
+  assert.match(anonymous.stderr, /user name is empty/);
+  const root = [endpoint, "--user=root:root-secret"];
+  const resized = await ctl([...root, "fleet", "resize", "5"]);
+  assert.match(resized.stdout, /2 of 5 voters/, resized.stderr);
+  const keys = await ctl([...root, "get", "", "--from-key", "-w", "json"]);
+  assert.match(keys.stdout, /"revision":1,/, "the fleet wrote no key");
+});
+
+test("fleet: does not create an empty cluster beside backups, and restores them if told to", async (t) => {
+  const fleet = await Fleet.create(t, 1, ["--bootstrap-expect=1"]);
+  const location = join(fleet.directory, "backups");
+  const flags = [`--backup-location=${location}`, "--backup-log-period=100ms"];
+  const host = fleet.host(1).start({ flags });
+  await fleet.settled(1);
+  using client = fleet.client();
+  await client.kv.put("kept", "1");
+  await poll("a backup", () =>
+    readdirSync(location, { recursive: true }).some((name) => /\.db$/.test(`${name}`)),
+  );
+  await host.server?.stop();
+  await host.destroy();
+
+  host.start({ flags });
+  const { plan } = await fleet.until("it refuses", (status) =>
+    /found backups/.test(status.plan.text),
+  );
+  assert.equal(plan.rule, "bootstrap");
+  await host.kill();
+  host.start({ flags: [...flags, `--initial-restore-from=${location}`] });
+  await fleet.settled(1);
+  using reader = fleet.client();
+  assert.equal((await reader.kv.get("kept")).count, 1);
+});

@@ -1,0 +1,86 @@
+/** A cluster started with etcd's flags becomes a fleet, member by member and under load. */
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { ctl } from "../harness/ctl.ts";
+import { holdfastCommand, poll, ROOT, temporaryDirectory } from "../harness/process.ts";
+import { Fleet, type Host, Load, withRole } from "./harness.ts";
+
+const RELEASE = "6ad8924";
+
+function skipRelease(): string | false {
+  if (process.env["LONG_SUITE"] !== "1") return "part of the long suite";
+  const { status } = spawnSync("git", ["cat-file", "-e", `${RELEASE}^{commit}`], { cwd: ROOT });
+  return status === 0 ? false : `this checkout does not have commit ${RELEASE}`;
+}
+
+function checkOutRelease(): string {
+  const directory = temporaryDirectory("release");
+  const archive = execFileSync("git", ["archive", RELEASE, "src", "package.json"], {
+    cwd: ROOT,
+    maxBuffer: 2 ** 28,
+  });
+  execFileSync("tar", ["-x", "-C", directory], { input: archive });
+  symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
+  return directory;
+}
+
+function ready(host: Host): Promise<void> {
+  return poll(
+    `${host.name} is ready`,
+    async () => (await host.page("/readyz")).status === 200,
+    120_000,
+  );
+}
+
+async function adopt(t: TestContext, checkout: string | undefined): Promise<void> {
+  const fleet = await Fleet.create(t, 4, []);
+  const members = fleet.hosts.slice(0, 3);
+  const flags = [`--initial-cluster=${members.map(({ name, peerUrl }) => `${name}=${peerUrl}`)}`];
+  const { program, args } = holdfastCommand(checkout);
+  const asServer = { command: [program, ...args, ...fleet.flags], flags };
+  for (const host of members) host.start(asServer);
+  await Promise.all(members.map(ready));
+  const load = new Load(t, fleet, "load");
+  using client = fleet.client();
+  const ids = async () => (await client.cluster.memberList()).members.map(({ id }) => id);
+  const before = await ids();
+
+  for (const host of members) {
+    await host.server?.stop();
+    await ready(host.start({ flags }));
+    if (host !== members[0]) continue;
+    fleet.host(4).start();
+    await fleet.until("it waits for the other agents", ({ plan }) => plan.rule === "no-agent");
+  }
+  const status = await fleet.settled(3, 1);
+  assert.deepEqual(await ids(), before);
+  assert.deepEqual(withRole(status, "standby"), ["h4"]);
+
+  // One member goes back, and applies entries that carry the fleet record.
+  const follower = fleet.host(withRole(status, "voter")[0]);
+  await follower.server?.stop();
+  await ready(follower.start(asServer));
+  const leader = `--endpoints=${fleet.host(status.leader).url}`;
+  assert.equal((await ctl([leader, "fleet", "drain", "h4"])).code, 0);
+  t.diagnostic(await load.verify());
+  await poll("all members have the same digest", async () => {
+    const pages = await Promise.all(
+      members.map(({ url }) => fetch(`${url}/care`).then((page) => page.json())),
+    );
+    const cares = pages as { digest: { value: string }; log: unknown[] }[];
+    assert.deepEqual(
+      cares.flatMap(({ log }) => log),
+      [],
+    );
+    return new Set(cares.map(({ digest }) => digest.value)).size === 1;
+  });
+}
+
+test("fleet: adopts a cluster that was started with etcd's flags", (t) => adopt(t, undefined));
+
+test("fleet: upgrades and adopts a cluster of the released version", { skip: skipRelease() }, (t) =>
+  adopt(t, checkOutRelease()),
+);

@@ -1,0 +1,268 @@
+/**
+ * A seeded run of a fleet under faults. Hosts crash, return, move, lose their disk or die for good,
+ * the network splits, and an operator resizes, drains and restarts. Faults that destroy data are
+ * only injected where a cluster can survive them; crashes and partitions come at any time.
+ */
+import assert from "node:assert/strict";
+import type { FleetCommand, FleetStatus } from "../../src/agent/index.ts";
+import { quorumSize } from "../../src/base/index.ts";
+import { Cluster } from "../cluster/harness.ts";
+import { SimulatedHost, type World } from "./sim-host.ts";
+
+const SAMPLE_MS = 100;
+const FAULTS_MS = 40_000;
+const SETTLE_MS_MAX = 120_000;
+/** A leader takes a member for healthy for up to an election timeout after it died. */
+const NOTICE_MS = 1_500;
+
+interface Row {
+  readonly id: string;
+  readonly isLearner: boolean;
+}
+
+export class SimulatedFleet implements World {
+  readonly cluster: Cluster;
+  readonly hosts: SimulatedHost[] = [];
+  readonly settings: World["settings"];
+  readonly joinUrls: readonly string[];
+  /** How often each fault was injected. */
+  readonly faults = new Map<string, number>();
+  readonly #gone = new Set<SimulatedHost>();
+  /** Hosts that do not know their cluster yet, or no longer. */
+  readonly #unaware = new Set<SimulatedHost>();
+  /** The id of the member whose data each host holds. */
+  readonly #data = new Map<SimulatedHost, string>();
+  readonly #clusters = new Set<string>();
+  readonly #acknowledged: string[] = [];
+  #cut = new Set<string>();
+  #config: { applied: number; rows: readonly Row[] } = { applied: 0, rows: [] };
+  #size: number;
+  /** The smallest size that was ever asked for, or 0 once a host was drained. */
+  #sizeMin: number;
+  #writes = 0;
+
+  constructor(seed: number) {
+    this.cluster = new Cluster({
+      seed,
+      size: 0,
+      diskDelayMaxMs: 0,
+      settings: { heartbeatMs: 200, logSegmentBytes: 64 * 1024 },
+    });
+    const { prng } = this.cluster;
+    const count = 3 + prng.below(4);
+    const zones = 1 + prng.below(3);
+    this.#size = count >= 5 && prng.below(2) === 0 ? 5 : 3;
+    this.#sizeMin = this.#size;
+    this.settings = { size: this.#size, bootstrapExpect: quorumSize(count), deadAfterMs: 5_000 };
+    for (let at = 1; at <= count; at += 1) {
+      const host = new SimulatedHost(this, `h${at}`, `z${prng.below(zones)}`);
+      this.hosts.push(host);
+      this.#unaware.add(host);
+    }
+    this.joinUrls = this.hosts.flatMap(({ node }) => node.peerUrls);
+  }
+
+  canReach(from: string, to: string): boolean {
+    return this.#cut.has(from) === this.#cut.has(to);
+  }
+
+  breach(text: string): void {
+    this.cluster.invariants.breaches.push(text);
+  }
+
+  async run(): Promise<void> {
+    const { cluster } = this;
+    // Half of the runs have faults during the bootstrap.
+    const isCalm = cluster.prng.below(2) === 0;
+    for (const host of this.hosts) if (isCalm || cluster.prng.below(4) > 0) host.start();
+    await this.#pass(isCalm ? 8_000 : 0);
+    const endMs = cluster.nowMs + FAULTS_MS;
+    while (cluster.nowMs < endMs) {
+      await this.#inject();
+      await this.#pass(cluster.prng.below(cluster.prng.below(3) === 0 ? 7_000 : 1_500));
+    }
+    this.#partition([]);
+    const alive = this.hosts.filter((host) => !this.#gone.has(host));
+    for (const host of alive) host.start();
+    await this.#settle(alive);
+    for (const key of this.#acknowledged) {
+      assert.equal(cluster.read(await cluster.untilLeader(), key), key, `lost the write of ${key}`);
+    }
+  }
+
+  async #settle(alive: readonly SimulatedHost[]): Promise<void> {
+    const endMs = this.cluster.nowMs + SETTLE_MS_MAX;
+    for (;;) {
+      await this.#pass(1_000, false);
+      const status = this.#leader()?.agent?.localStatus();
+      const drained = status?.hosts.find(({ isDrained }) => isDrained);
+      if (drained !== undefined) this.#command({ kind: "drain", host: drained.id, undo: true });
+      else if (status !== undefined && isSettled(status, alive.length)) return;
+      if (this.cluster.nowMs < endMs) continue;
+      const views = alive.map(
+        ({ name, agent }) => `${name}: ${JSON.stringify(agent?.localStatus().plan)}`,
+      );
+      assert.fail(`did not converge\n${views.join("\n")}\n${JSON.stringify(status?.hosts)}`);
+    }
+  }
+
+  #leader(): SimulatedHost | undefined {
+    const node = this.cluster.leader();
+    return this.hosts.find((host) => host.node === node);
+  }
+
+  async #pass(ms: number, isWriting = true): Promise<void> {
+    for (let left = ms; left > 0; left -= SAMPLE_MS) {
+      await this.cluster.run(Math.min(left, SAMPLE_MS));
+      this.#check();
+      if (isWriting && this.cluster.prng.below(5) === 0) this.#write();
+    }
+  }
+
+  #write(): void {
+    const { live, prng } = this.cluster;
+    const node = live[prng.below(Math.max(1, live.length))];
+    if (node === undefined) return;
+    this.#writes += 1;
+    const key = `k${this.#writes}`;
+    const outcome = Promise.allSettled([this.cluster.putOn(node, key, key)]);
+    void outcome.then(([{ status }]) => status === "fulfilled" && this.#acknowledged.push(key));
+  }
+
+  #check(): void {
+    for (const host of this.hosts) {
+      const report = host.agent?.report();
+      if (report === undefined) continue;
+      const { cluster, member, hasData } = report;
+      if (cluster !== undefined) this.#unaware.delete(host);
+      if (!hasData) this.#data.delete(host);
+      if (member === undefined) continue;
+      this.#data.set(host, member.id);
+      if (cluster?.incarnation !== undefined)
+        this.#clusters.add(`${cluster.id}/${cluster.incarnation}`);
+      if (member.applied > this.#config.applied) this.#adopt(member.applied, member.members);
+    }
+    assert.ok(this.#clusters.size <= 1, `two clusters: ${[...this.#clusters]}`);
+    const voters = this.#voters();
+    assert.ok(voters.length === 0 || this.#hasQuorum(voters), `too few of ${voters} have data`);
+  }
+
+  /** Samples are closer together than the steps that bring a host in. */
+  #adopt(applied: number, rows: readonly Row[]): void {
+    assert.ok(rows.filter(({ isLearner }) => isLearner).length <= 1, "two learners at once");
+    const known = new Set(this.#config.rows.map(({ id }) => id));
+    const unannounced = rows.filter(({ id, isLearner }) => !isLearner && !known.has(id));
+    assert.ok(known.size === 0 || unannounced.length === 0, "a voter was never a learner");
+    this.#config = { applied, rows };
+  }
+
+  #voters(): string[] {
+    return this.#config.rows.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
+  }
+
+  #hasQuorum(voters: readonly string[], without?: SimulatedHost): boolean {
+    const held = [...this.#data].filter(([host]) => host !== without).map(([, id]) => id);
+    return voters.filter((id) => held.includes(id)).length >= quorumSize(voters.length);
+  }
+
+  /** The present voters survive it, and so do those of any change that may be under way. */
+  #mayLose(host: SimulatedHost): boolean {
+    if (this.#unaware.size + 1 >= this.settings.bootstrapExpect) return false;
+    const voters = this.#voters();
+    const all = this.#config.rows.map(({ id }) => id);
+    const mayShrink = all.length > Math.min(3, this.#sizeMin);
+    const smaller = mayShrink ? voters.map((id) => voters.filter((other) => other !== id)) : [];
+    return [voters, all, ...smaller].every((ids) => this.#hasQuorum(ids, host));
+  }
+
+  #partition(side: readonly string[]): void {
+    const { network } = this.cluster;
+    this.#cut = new Set(side);
+    network.heal();
+    network.partition([
+      side,
+      this.hosts.map(({ name }) => name).filter((name) => !side.includes(name)),
+    ]);
+  }
+
+  #command(command: FleetCommand): void {
+    const sent = this.#leader()?.agent?.command(command, true);
+    void Promise.allSettled([sent]).then(([{ status }]) =>
+      this.cluster.note(`${command.kind} ${status}`),
+    );
+  }
+
+  async #inject(): Promise<void> {
+    const { prng } = this.cluster;
+    const alive = this.hosts.filter((host) => !this.#gone.has(host));
+    const host =
+      (prng.below(3) === 0 && this.#leader()) || (alive[prng.below(alive.length)] as SimulatedHost);
+    const kind = FAULTS[prng.below(FAULTS.length)] as Fault;
+    if ((kind === "wipe" || kind === "lose") && !this.#mayLose(host)) return;
+    // Its former address would be all that a wiped or new host knows of it.
+    if (kind === "move" && this.#unaware.has(host)) return;
+    this.cluster.note(`fault: ${kind} ${host.name}`);
+    this.faults.set(kind, (this.faults.get(kind) ?? 0) + 1);
+    switch (kind) {
+      case "crash":
+        return host.crash();
+      case "return":
+        return alive
+          .filter(({ isUp }) => !isUp)
+          .forEach((down) => prng.below(3) > 0 && down.start());
+      case "blackout":
+        for (const each of alive) each.crash();
+        await this.#pass(prng.below(8_000));
+        return alive.forEach((each) => each.start());
+      case "move":
+        host.crash();
+        host.move();
+        return host.start();
+      case "wipe":
+      case "lose":
+        return this.#destroy(host, kind);
+      case "partition":
+        return this.#partition(
+          alive.filter((each) => each === host || prng.below(3) === 0).map(({ name }) => name),
+        );
+      case "heal":
+        return this.#partition([]);
+      case "resize":
+        this.#size = 1 + prng.below(5);
+        this.#sizeMin = Math.min(this.#sizeMin, this.#size);
+        return this.#command({ kind: "resize", size: this.#size });
+      case "drain":
+        this.#sizeMin = 0;
+        return this.#command({ kind: "drain", host: host.name, undo: false });
+      case "restart":
+        return this.#command({ kind: "restart", cancel: false });
+    }
+  }
+
+  async #destroy(host: SimulatedHost, kind: "wipe" | "lose"): Promise<void> {
+    host.crash();
+    host.wipe();
+    this.#data.delete(host);
+    if (kind === "lose") this.#gone.add(host);
+    else {
+      this.#unaware.add(host);
+      host.start();
+    }
+    await this.#pass(NOTICE_MS);
+  }
+}
+
+export const FAULTS = [
+  ...(["crash", "crash", "return", "return", "return", "blackout", "move"] as const),
+  ...(["wipe", "wipe", "wipe", "lose", "partition", "partition", "heal", "heal"] as const),
+  ...(["resize", "drain", "restart"] as const),
+] as const;
+type Fault = (typeof FAULTS)[number];
+
+function isSettled(
+  { plan, size, voters, healthyVoters, standbys }: FleetStatus,
+  hosts: number,
+): boolean {
+  if (hosts < size) return plan.rule === "no-standby" && healthyVoters === hosts;
+  return plan.state === "converged" && voters === size && standbys === hosts - size;
+}

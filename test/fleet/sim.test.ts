@@ -1,0 +1,15 @@
+/** The seeds run in a process of their own, where promises cost less than under the test runner. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { run } from "../harness/process.ts";
+import { FAULTS } from "./sim-world.ts";
+
+const SEEDS = process.env["LONG_SUITE"] === "1" ? 1_000 : 20;
+
+test("fleet simulation: one cluster, one change at a time, a quorum with data, and convergence", async () => {
+  const args = [join(import.meta.dirname, "sim-main.ts"), "1", String(SEEDS)];
+  const { code, stdout, stderr } = await run(process.execPath, args, { deadlineMs: 5_000_000 });
+  assert.equal(code, 0, stderr);
+  assert.deepEqual(Object.keys(JSON.parse(stdout)).sort(), [...new Set(FAULTS)].sort());
+});
