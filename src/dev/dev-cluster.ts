@@ -8,6 +8,8 @@ import { type MemberStatus, StatusClient } from "./member-status.ts";
 import { readDevOptions } from "./options.ts";
 import { keepPlan, makePlan, type Plan, PlanError } from "./plan.ts";
 import { leaderOf, type Row, Screen } from "./screen.ts";
+import type { FleetStatus } from "../agent/index.ts";
+import { askFleet, isSettled, newDecisions } from "./fleet-status.ts";
 
 const LOOK_PERIOD_MS = 500;
 /** A cluster that has not found a leader by then is told so, once. */
@@ -44,6 +46,7 @@ class DevCluster {
   readonly #statuses = new Map<string, MemberStatus | undefined>();
   readonly #stopped = Promise.withResolvers<number>();
   readonly #hasKeys = process.stdin.isTTY === true && process.stdout.isTTY === true;
+  #fleet: FleetStatus | undefined;
   #killing: NodeJS.Timeout | undefined;
   #isReady = false;
   #isStopping = false;
@@ -62,7 +65,9 @@ class DevCluster {
   async run(): Promise<number> {
     const { directory, isTemporary, members } = this.#plan;
     const kept = isTemporary ? "removed on exit" : "kept";
-    this.#screen.say(`starting ${members.length} members; data and logs in ${directory} (${kept})`);
+    this.#screen.say(
+      `starting ${members.length} ${this.#plan.isFleet ? "hosts" : "members"}; data and logs in ${directory} (${kept})`,
+    );
     const stop = (): void => this.#stop(0);
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);
     this.#readKeys();
@@ -97,9 +102,15 @@ class DevCluster {
           this.#statuses.set(member.name, status);
         }),
       );
+      if (this.#plan.isFleet) await this.#lookAtFleet();
       if (this.#isStopping) return;
       const rows = this.#rows();
-      const areAllUp = rows.every(({ status }) => status !== undefined && status.leader !== 0n);
+      const isBuilt = !this.#plan.isFleet || isSettled(this.#fleet);
+      const areAllUp =
+        isBuilt &&
+        rows.every(
+          ({ status, isStandby }) => isStandby || (status !== undefined && status.leader !== 0n),
+        );
       if (!this.#isReady && areAllUp) this.#tellReady();
       if (!this.#isReady && !isSlowTold && performance.now() > giveUpAtMs) {
         isSlowTold = true;
@@ -113,12 +124,21 @@ class DevCluster {
     }
   }
 
+  async #lookAtFleet(): Promise<void> {
+    const running = this.#members.filter(({ state }) => state === "running");
+    const fleet = await askFleet(running.map(({ plan }) => plan.clientPort));
+    if (fleet === undefined) return;
+    for (const text of newDecisions(this.#fleet, fleet)) this.#screen.say(`fleet: ${text}`);
+    this.#fleet = fleet;
+  }
+
   #rows(): Row[] {
     return this.#members.map((member) => ({
       name: member.name,
       pid: member.pid,
       clientPort: member.plan.clientPort,
       state: member.state,
+      isStandby: this.#fleet?.hosts.find(({ name }) => name === member.name)?.role === "standby",
       status: member.state === "running" ? this.#statuses.get(member.name) : undefined,
     }));
   }
@@ -134,7 +154,8 @@ class DevCluster {
     const pids = this.#members.map(({ name, pid }) => `${name} ${pid}`).join(", ");
     this.#screen.say(
       `ready; pids: ${pids}\n\n  export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=${this.#plan.endpoints}\n` +
-        "  etcdctl put greeting hello\n",
+        "  etcdctl put greeting hello\n" +
+        (this.#plan.isFleet ? "  holdfast ctl fleet status\n" : ""),
     );
     // Before, a slow machine would never have all members up at once.
     if (this.#killLeaderEveryMs === 0) return;

@@ -11,6 +11,8 @@ import {
 export interface DevOptions {
   /** Undefined: as the data directory says, or 3. */
   readonly members: number | undefined;
+  /** The members are agents' hosts; undefined: as the data directory says, or not. */
+  readonly fleet?: { readonly size: number | undefined } | undefined;
   /** Undefined: a temporary one, removed at the end. */
   readonly dataDirectory: string | undefined;
   /** Undefined: as the data directory says, or 2379. Two ports a member from here on. */
@@ -46,6 +48,10 @@ export async function readDevOptions(
           says: "five members with persistent data; the same command restarts them",
         },
         {
+          line: "holdfast dev --hosts 4 --size 3",
+          says: "a fleet of three voters and a standby, which replaces a member that you kill",
+        },
+        {
           line: "holdfast dev --kill-leader-every 10",
           says: "kill the leader with SIGKILL every ten seconds, and restart it",
         },
@@ -56,6 +62,11 @@ export async function readDevOptions(
       ],
       flags: [
         { ...textFlag("members", "", "number of members (default 3)"), valueName: "count" },
+        { ...textFlag("hosts", "", "run a fleet of this many agents"), valueName: "count" },
+        {
+          ...textFlag("size", "", "number of voters of the fleet (default 3)"),
+          valueName: "count",
+        },
         pathFlag("data-dir", "", "where to keep the data (default a temporary directory)"),
         {
           ...textFlag(
@@ -72,7 +83,7 @@ export async function readDevOptions(
       ],
       run: async (_invocation, memberFlags, flags) => {
         options = {
-          members: readInteger(flags, "members", MEMBERS_MAX),
+          ...readCounts(flags),
           dataDirectory: flags.isGiven("data-dir") ? flags.text("data-dir") : undefined,
           basePort: readInteger(flags, "base-port", BASE_PORT_MAX),
           killLeaderEveryMs: readSeconds(flags, "kill-leader-every") * 1000,
@@ -84,6 +95,18 @@ export async function readDevOptions(
     io,
   );
   return options ?? exitCode;
+}
+
+function readCounts(flags: Flags): Pick<DevOptions, "members" | "fleet"> {
+  const members = readInteger(flags, "members", MEMBERS_MAX);
+  const hosts = readInteger(flags, "hosts", MEMBERS_MAX);
+  const size = readInteger(flags, "size", MEMBERS_MAX);
+  if (hosts === undefined) {
+    if (size !== undefined) throw new FlagError("--size needs --hosts");
+    return { members };
+  }
+  if (members !== undefined) throw new FlagError("give --members or --hosts, not both");
+  return { members: hosts, fleet: { size } };
 }
 
 function readInteger(flags: Flags, name: string, max: number): number | undefined {

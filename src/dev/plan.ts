@@ -9,6 +9,8 @@ import type { DevOptions } from "./options.ts";
 
 const MEMBERS_DEFAULT = 3;
 const BASE_PORT_DEFAULT = 2379;
+/** Short enough to watch a replacement. */
+const DEAD_AFTER = "5s";
 const MEMORY = "dev.json";
 
 export interface PlannedMember {
@@ -24,6 +26,8 @@ export interface PlannedMember {
 export interface Plan {
   readonly directory: string;
   readonly isTemporary: boolean;
+  /** Its members are hosts that run the agent. */
+  readonly isFleet: boolean;
   readonly basePort: number;
   readonly members: readonly PlannedMember[];
   /** For etcdctl: "127.0.0.1:2379,127.0.0.1:2381,..". */
@@ -39,6 +43,7 @@ export class PlanError extends Error {
 }
 
 interface Shape {
+  readonly isFleet?: true;
   readonly members: number;
   readonly basePort: number;
 }
@@ -50,6 +55,7 @@ export function makePlan(options: DevOptions): Plan {
     ? mkdtempSync(join(tmpdir(), "holdfast-dev-"))
     : resolve(options.dataDirectory as string);
   const shape = shapeOf(options, directory);
+  const isFleet = options.fleet !== undefined || shape.isFleet === true;
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
   } catch (error) {
@@ -63,24 +69,37 @@ export function makePlan(options: DevOptions): Plan {
   const cluster = places.map(({ name, peerPort }) => `${name}=${urlOf(peerPort)}`).join(",");
   const members = places.map((place): PlannedMember => {
     const dataDirectory = join(directory, place.name);
+    const agent = [
+      ...[
+        "agent",
+        "--host-id",
+        place.name,
+        "--size",
+        String(options.fleet?.size ?? MEMBERS_DEFAULT),
+      ],
+      ...["--join", places.map(({ peerPort }) => urlOf(peerPort)).join(",")],
+      ...["--bootstrap-expect", String(shape.members), "--dead-after", DEAD_AFTER],
+    ];
+    const founding = ["--initial-cluster", cluster, "--initial-cluster-token", "holdfast-dev"];
     const flags = [
+      ...(isFleet ? agent : []),
       ...["--name", place.name, "--data-dir", dataDirectory],
       ...["--listen-client-urls", urlOf(place.clientPort)],
       ...["--advertise-client-urls", urlOf(place.clientPort)],
       ...["--listen-peer-urls", urlOf(place.peerPort)],
       ...["--initial-advertise-peer-urls", urlOf(place.peerPort)],
-      ...["--initial-cluster", cluster, "--initial-cluster-token", "holdfast-dev"],
+      ...(isFleet ? [] : founding),
       ...options.memberFlags,
     ];
     return { ...place, dataDirectory, logFile: `${dataDirectory}.log`, flags };
   });
   const endpoints = members.map(({ clientPort }) => `127.0.0.1:${clientPort}`).join(",");
-  return { directory, isTemporary, members, endpoints, basePort: shape.basePort };
+  return { directory, isTemporary, isFleet, members, endpoints, basePort: shape.basePort };
 }
 
 /** From now on the directory belongs to members with these ports. Throws PlanError. */
-export function keepPlan({ directory, members, basePort }: Plan): void {
-  const shape: Shape = { members: members.length, basePort };
+export function keepPlan({ directory, members, basePort, isFleet }: Plan): void {
+  const shape: Shape = { members: members.length, basePort, ...(isFleet && { isFleet }) };
   try {
     writeFileSync(join(directory, MEMORY), `${JSON.stringify(shape)}\n`);
   } catch (error) {
@@ -114,9 +133,13 @@ function shapeOf({ members, basePort }: DevOptions, directory: string): Shape {
 
 function readShape(path: string): Shape {
   try {
-    const { members, basePort } = JSON.parse(readFileSync(path, "utf8")) as Partial<Shape>;
+    const { members, basePort, isFleet } = JSON.parse(readFileSync(path, "utf8")) as Partial<Shape>;
     if (Number.isInteger(members) && Number.isInteger(basePort)) {
-      return { members: members as number, basePort: basePort as number };
+      return {
+        members: members as number,
+        basePort: basePort as number,
+        ...(isFleet && { isFleet }),
+      };
     }
   } catch {
     // Told below.

@@ -9,6 +9,8 @@ export interface Row {
   readonly clientPort: number;
   readonly state: ChildState;
   readonly status: MemberStatus | undefined;
+  /** A host of a fleet that has no member. */
+  readonly isStandby?: boolean;
 }
 
 export interface Output {
@@ -26,9 +28,9 @@ const RED = "31";
 const DIM = "2";
 
 /** "leader", "follower", .. : what is known of it now. */
-export function roleOf({ state, status }: Row): string {
+export function roleOf({ state, status, isStandby }: Row): string {
   if (state !== "running") return state;
-  if (status === undefined) return "no answer";
+  if (status === undefined) return isStandby ? "standby" : "no answer";
   if (status.isLearner) return "learner";
   if (status.leader === 0n) return "no leader";
   return status.leader === status.id ? "leader" : "follower";
@@ -134,5 +136,5 @@ function wordsOf(role: string): string {
 function colourOf(role: string): string {
   if (role === "leader") return `${BOLD};${GREEN}`;
   if (role === "down") return RED;
-  return role === "follower" || role === "learner" ? "" : YELLOW;
+  return ["follower", "learner", "standby"].includes(role) ? "" : YELLOW;
 }

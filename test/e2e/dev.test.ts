@@ -80,6 +80,18 @@ describe("holdfast dev", () => {
     assert.equal(existsSync(directory), false);
   });
 
+  test("--hosts 4 --size 3: the standby replaces a killed voter", async () => {
+    const child = dev("--hosts", "4", "--size", "3", "--base-port", String(await basePort(8)));
+    await child.until((text) => /^ready; pids: /m.test(text), 4 * START_MS_MAX);
+    // The host with the lowest id creates the cluster, so it votes.
+    process.kill((await ready(child)).get("m1") ?? assert.fail("no m1"), "SIGKILL");
+    await child.until(
+      (text) => /^fleet: remove m1[^]*^fleet: promote m\d/m.test(text),
+      4 * START_MS_MAX,
+    );
+    assert.equal(await child.end("SIGTERM"), 0);
+  });
+
   test("a given directory is kept, and the same command starts the same cluster again", async () => {
     const directory = join(temporaryDirectory("dev"), "cluster");
     const port = await basePort(2);

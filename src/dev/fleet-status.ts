@@ -1,0 +1,27 @@
+/** What `holdfast dev --hosts` reads from its agents. */
+import type { FleetStatus } from "../agent/index.ts";
+
+const ANSWER_MS_MAX = 800;
+
+/** From the first of the client ports whose agent knows a leader; undefined if none does. */
+export async function askFleet(ports: readonly number[]): Promise<FleetStatus | undefined> {
+  const ask = async (port: number): Promise<FleetStatus> => {
+    const signal = AbortSignal.timeout(ANSWER_MS_MAX);
+    const page = await fetch(`http://127.0.0.1:${port}/fleet/status`, { signal });
+    return (await page.json()) as FleetStatus;
+  };
+  const answers = await Promise.allSettled(ports.map(ask));
+  const statuses = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
+  return statuses.find(({ leader }) => leader !== undefined);
+}
+
+/** It has all the voters that its hosts allow. */
+export function isSettled(fleet: FleetStatus | undefined): boolean {
+  return fleet?.plan.state === "converged" || fleet?.plan.rule === "no-standby";
+}
+
+/** The decisions since `before`; none at the first look. */
+export function newDecisions(before: FleetStatus | undefined, now: FleetStatus): string[] {
+  const known = new Set((before ?? now).events.map(({ at, text }) => at + text));
+  return now.events.filter(({ at, text }) => !known.has(at + text)).map(({ text }) => text);
+}
