@@ -12,6 +12,11 @@ import {
   readEnvironment,
   type Settings,
 } from "../src/server/config/command-line.ts";
+import {
+  agentSettingsOf,
+  joinEntriesOf,
+  withAgentDefaults,
+} from "../src/server/agent/agent-flags.ts";
 import { FLAGS } from "../src/server/config/flag-table.ts";
 import { resolveConfig } from "../src/server/config/server-config.ts";
 import { ROOT, run, temporaryDirectory } from "./harness/process.ts";
@@ -76,7 +81,7 @@ test("deploy: every --flag and ETCD_ variable in deploy/ exists, and does someth
     if (path !== MANIFEST) continue;
     for (const [, name = ""] of text.matchAll(/^\s+- --([a-z-]+)=/gm)) named.push([path, name]);
   }
-  assert.ok(named.length > 35, String(named.length));
+  assert.ok(named.length > 30, String(named.length));
   for (const [path, name] of named) assert.ok(working.has(name), `${path}: ${name}`);
 });
 
@@ -90,22 +95,29 @@ function checkWarnings(warnings: readonly string[]): void {
   );
 }
 
-test("deploy: the unit's environment is a configuration that is taken without a warning", () => {
+test("deploy: the unit's environment is a configuration that is taken without a warning", async () => {
   const lines = textOf("deploy/systemd/holdfast.env").match(/^[A-Z_]+=.*$/gm) ?? [];
   const env = Object.fromEntries(lines.map((line) => line.split(/=(.*)/s).slice(0, 2)));
   const settings: Settings = new Map();
   readEnvironment(env, settings, (message, key) => assert.fail(`${message}: ${key}`));
-  const { config, warnings } = resolveConfig(settings);
+  settings.set("advertise-address", "10.0.0.4");
+  const { config, warnings } = resolveConfig(await withAgentDefaults(settings));
   checkWarnings(warnings);
-  assert.equal(config.name, "m1");
-  assert.equal(config.initialCluster.length, 3);
+  assert.deepEqual(config.listenClientUrls, ["https://10.0.0.4:2379", "https://127.0.0.1:2379"]);
+  assert.deepEqual(agentSettingsOf(config).peerUrls, ["https://10.0.0.4:2380"]);
+  assert.deepEqual(joinEntriesOf(config)[0], {
+    kind: "host",
+    scheme: "https",
+    host: "10.0.0.1",
+    port: 2380,
+  });
 });
 
 test("deploy: the unit is one that systemd takes", async (t) => {
   const directory = temporaryDirectory("unit");
   const path = join(directory, "holdfast.service");
   const text = textOf(UNIT);
-  assert.match(text, /^ExecStart=\/opt\/holdfast\/bin\/holdfast$/m);
+  assert.match(text, /^ExecStart=\/opt\/holdfast\/bin\/holdfast agent$/m);
   assert.match(text, /^Type=notify\nNotifyAccess=all$/m);
   assert.match(text, /^Restart=on-failure$/m);
   writeFileSync(path, text.replace(/^ExecStart=.*$/m, "ExecStart=/bin/true"));
@@ -115,7 +127,7 @@ test("deploy: the unit is one that systemd takes", async (t) => {
   assert.equal(code, 0);
 });
 
-test("deploy: the StatefulSet's arguments are a configuration that is taken without a warning", () => {
+test("deploy: the StatefulSet's arguments are a configuration that is taken without a warning", async () => {
   const [set] = ofKind("StatefulSet");
   const pod = set?.spec.template?.spec as Pod;
   const [container] = pod.containers;
@@ -138,18 +150,22 @@ test("deploy: the StatefulSet's arguments are a configuration that is taken with
   const image = [...textOf(DOCKERFILE).matchAll(/^ENV (\w+)=(.*)$/gm)].map((found) =>
     found.slice(1),
   );
-  const { settings } = readCommandLine(container.args.map(expand));
+  const [verb, ...args] = container.args.map(expand);
+  assert.equal(verb, "agent");
+  const { settings } = readCommandLine(args);
   readEnvironment(Object.fromEntries(image), settings, (text, key) =>
     assert.fail(`${text}: ${key}`),
   );
-  const { config, warnings } = resolveConfig(settings);
+  const { config, warnings } = resolveConfig(await withAgentDefaults(settings));
   checkWarnings(warnings);
-  assert.deepEqual(
-    config.initialCluster.map(({ name }) => name),
-    Array.from({ length: set?.spec.replicas ?? 0 }, (_, at) => `${set?.metadata.name}-${at}`),
-  );
-  const [own] = config.initialCluster.filter(({ name }) => name === "holdfast-1");
-  assert.deepEqual(own?.peerUrls, [
+  assert.equal(config.flags["bootstrap-expect"], set?.spec.replicas);
+  assert.deepEqual(config.listenPeerUrls, ["https://0.0.0.0:2380"]);
+  assert.deepEqual(joinEntriesOf(config)[0], {
+    kind: "srv",
+    scheme: "https",
+    host: "_peer._tcp.holdfast-peers.prod.svc.cluster.local",
+  });
+  assert.deepEqual(agentSettingsOf(config).peerUrls, [
     "https://holdfast-1.holdfast-peers.prod.svc.cluster.local:2380",
   ]);
 });

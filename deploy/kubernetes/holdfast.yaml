@@ -1,4 +1,4 @@
-# Three members of a Holdfast cluster, one on a node.
+# A Holdfast fleet with one voter per pod and one pod per node. It scales by `replicas`.
 #
 # Before: an image (../container/Dockerfile), and two secrets of kind kubernetes.io/tls with ca.crt
 # beside tls.crt and tls.key:
@@ -10,9 +10,9 @@
 #
 # Then: kubectl apply -f holdfast.yaml
 #
-# A member keeps its data in a volume of its own, through restarts, upgrades and moves to another
-# node. A volume that is lost for good is not mended by the StatefulSet: an empty directory refuses
-# to start as a member that its cluster knows. See docs/operating/cluster.md.
+# A pod whose volume is lost joins again by itself. To scale down, remove fewer than half of the pods
+# at a time; their members are removed after --dead-after. To go below three, see
+# docs/operating/fleet.md.
 ---
 apiVersion: v1
 kind: Service
@@ -50,7 +50,7 @@ kind: PodDisruptionBudget
 metadata:
   name: holdfast
 spec:
-  # Of three, one: drains of nodes wait until the member before is ready again.
+  # A node drain waits until the previous pod is ready again.
   maxUnavailable: 1
   selector:
     matchLabels:
@@ -111,18 +111,19 @@ spec:
             - name: PEERS
               value: holdfast-peers.$(POD_NAMESPACE).svc.cluster.local
           args:
+            - agent
             - --name=$(POD_NAME)
+            # The identity follows the volume, not the node.
+            - --host-id=$(POD_NAME)
+            - --advertise-address=$(POD_NAME).$(PEERS)
+            - --join=srv+_peer._tcp.$(PEERS)
+            # The most voters, so that every replica up to seven votes. A standby is never ready, and
+            # would hold up rolling updates.
+            - --size=7
+            # The first value of `replicas`. It has no effect once the cluster exists.
+            - --bootstrap-expect=3
             - --data-dir=/var/lib/holdfast/data
-            - --listen-client-urls=https://0.0.0.0:2379
-            - --advertise-client-urls=https://$(POD_NAME).$(PEERS):2379
-            - --listen-peer-urls=https://0.0.0.0:2380
-            - --initial-advertise-peer-urls=https://$(POD_NAME).$(PEERS):2380
             - --listen-metrics-urls=http://0.0.0.0:2381
-            # These three count at a member's first start alone. Once the cluster runs, set the state to
-            # "existing": a volume that comes back empty then never begins a cluster of its own.
-            - --initial-cluster=holdfast-0=https://holdfast-0.$(PEERS):2380,holdfast-1=https://holdfast-1.$(PEERS):2380,holdfast-2=https://holdfast-2.$(PEERS):2380
-            - --initial-cluster-state=new
-            - --initial-cluster-token=holdfast-1
             - --cert-file=/tls/server/tls.crt
             - --key-file=/tls/server/tls.key
             - --trusted-ca-file=/tls/server/ca.crt

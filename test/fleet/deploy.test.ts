@@ -1,0 +1,202 @@
+/** deploy/ against the programs that read it. Those that are not installed are skipped. */
+import assert from "node:assert/strict";
+import { spawn, spawnSync } from "node:child_process";
+import { generateKeyPairSync } from "node:crypto";
+import { readFileSync, writeFileSync } from "node:fs";
+import { request } from "node:https";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import { parse, parseAllDocuments, stringify } from "yaml";
+import { agentSettingsOf, withAgentDefaults } from "../../src/server/agent/agent-flags.ts";
+import { readCommandLine, readEnvironment } from "../../src/server/config/command-line.ts";
+import { resolveConfig } from "../../src/server/config/server-config.ts";
+import { Pki } from "../harness/pki.ts";
+import { freePort } from "../harness/ports.ts";
+import { poll, ROOT, run, temporaryDirectory } from "../harness/process.ts";
+import { Fleet } from "./harness.ts";
+
+const ALERTS = join(ROOT, "deploy/monitoring/alerts.yaml");
+
+function skipWithout(program: string, source: string): string | false {
+  if (process.env["LONG_SUITE"] !== "1") return "part of the long suite";
+  return spawnSync(program, ["--version"]).status === 0 ? false : `needs ${program} (${source})`;
+}
+
+function read(path: string): string {
+  return readFileSync(join(ROOT, "deploy", path), "utf8");
+}
+
+function dashboardQueries(): string[] {
+  const { panels } = JSON.parse(read("monitoring/dashboard.json")) as {
+    panels: { targets: { expr: string }[] }[];
+  };
+  return panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
+}
+
+test("deploy: the alerts and the dashboard use only documented metrics", () => {
+  const reference = readFileSync(join(ROOT, "docs/reference/metrics.md"), "utf8");
+  const queries = [read("monitoring/alerts.yaml"), ...dashboardQueries()].join("\n");
+  const names = queries.match(/\b(?:etcd|holdfast|grpc_server|process)_[a-z_]+\b/g) ?? [];
+  assert.ok(names.length > 30);
+  const unknown = names.filter(
+    (name) => !new RegExp(`\\b${name.replace(/_bucket$/, "")}\\b`).test(reference),
+  );
+  assert.deepEqual(unknown, []);
+});
+
+test("deploy: the compose file gives every service a valid command and a host id of its own", async () => {
+  type Service = { command: string[]; environment: Record<string, string> };
+  const { services } = parse(read("compose/compose.yaml"), { merge: true }) as {
+    services: Record<string, Service>;
+  };
+  const ids: string[] = [];
+  for (const { command, environment } of Object.values(services)) {
+    const { settings } = readCommandLine([...command.slice(1), "--advertise-address=127.0.0.1"]);
+    readEnvironment(environment, settings, (message) => assert.fail(message));
+    const { config } = resolveConfig(await withAgentDefaults(settings));
+    assert.deepEqual(config.flags.join, Object.keys(services));
+    ids.push(agentSettingsOf(config).hostId);
+  }
+  assert.deepEqual(ids, Object.keys(services));
+});
+
+const skipPromtool = skipWithout("promtool", "Debian's prometheus package");
+
+test("deploy: promtool accepts the alerts and the dashboard's queries", {
+  skip: skipPromtool,
+}, async () => {
+  const directory = temporaryDirectory("promtool");
+  const write = (name: string, content: object): string => {
+    writeFileSync(join(directory, name), stringify(content));
+    return join(directory, name);
+  };
+  const rules = dashboardQueries().map((query, at) => ({
+    record: `panel${at}`,
+    expr: query.replaceAll("$__rate_interval", "5m"),
+  }));
+  const checked = await run("promtool", [
+    "check",
+    "rules",
+    ALERTS,
+    write("panels.yaml", { groups: [{ name: "panels", rules }] }),
+  ]);
+  assert.equal(checked.code, 0, checked.stdout + checked.stderr);
+
+  // A voter goes down in minute 10. Only the leader's view raises alerts.
+  const series = (instance: string, values: Record<string, string>) =>
+    Object.entries(values).map(([name, steps]) => ({
+      series: `${name}{job="a",instance="${instance}"}`,
+      values: steps,
+    }));
+  const fleet = {
+    holdfast_fleet_size: "3x30",
+    holdfast_fleet_voters: "3x30",
+    holdfast_fleet_healthy_voters: "3x9 2x20",
+    holdfast_fleet_failure_tolerance: "1x9 0x20",
+  };
+  const firing = (time: string, count: number) => ({
+    expr: 'count(ALERTS{alertstate="firing"}) or vector(0)',
+    eval_time: time,
+    exp_samples: [{ labels: "{}", value: count }],
+  });
+  const scenario = {
+    interval: "1m",
+    input_series: [
+      ...series("h1", { ...fleet, etcd_server_is_leader: "1x30" }),
+      ...series("h2", { ...fleet, etcd_server_is_leader: "0x30" }),
+    ],
+    promql_expr_test: [firing("12m", 0), firing("20m", 2)],
+  };
+  const tested = await run("promtool", [
+    "test",
+    "rules",
+    write("test.yaml", { rule_files: [ALERTS], tests: [scenario] }),
+  ]);
+  assert.equal(tested.code, 0, tested.stdout + tested.stderr);
+});
+
+const skipKube = skipWithout("kube-apiserver", "conda-forge's kubernetes-server");
+
+test("deploy: a kube-apiserver that stores its data in a fleet accepts the manifest", {
+  skip: skipKube,
+}, async (t) => {
+  const fleet = await Fleet.create(t, 1, ["--bootstrap-expect=1"]);
+  const store = fleet.host(1).start();
+  await fleet.settled(1);
+  const pki = new Pki();
+  const { certFile, keyFile } = pki.issue("apiserver");
+  const [accountKey, tokens] = [
+    join(fleet.directory, "account.key"),
+    join(fleet.directory, "tokens"),
+  ];
+  const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
+  writeFileSync(accountKey, privateKey.export({ type: "pkcs1", format: "pem" }));
+  writeFileSync(tokens, "secret,admin,1,system:masters\n");
+  const port = await freePort();
+  const server = spawn(
+    "kube-apiserver",
+    [
+      ...[`--etcd-servers=${store.url}`, "--bind-address=127.0.0.1", `--secure-port=${port}`],
+      ...["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"],
+      ...[
+        `--tls-cert-file=${certFile}`,
+        `--tls-private-key-file=${keyFile}`,
+        `--token-auth-file=${tokens}`,
+      ],
+      ...[
+        `--service-account-key-file=${accountKey}`,
+        `--service-account-signing-key-file=${accountKey}`,
+      ],
+      ...["--service-account-issuer=https://localhost", "--service-cluster-ip-range=10.96.0.0/24"],
+    ],
+    { stdio: "ignore" },
+  );
+  t.after(() => void server.kill("SIGKILL"));
+  const call = (path: string, body?: unknown) =>
+    new Promise<{ status: number; body: string; warning?: unknown }>((resolve) => {
+      const headers = { authorization: "Bearer secret", "content-type": "application/json" };
+      const options = {
+        method: body === undefined ? "GET" : "POST",
+        headers,
+        ca: readFileSync(pki.caFile),
+      };
+      request(`https://127.0.0.1:${port}${path}`, options, (response) => {
+        const {
+          statusCode: status = 0,
+          headers: { warning },
+        } = response;
+        void text(response).then((answer) => resolve({ status, body: answer, warning }));
+      })
+        .on("error", (error) => resolve({ status: 0, body: error.message }))
+        .end(JSON.stringify(body));
+    });
+  await poll(
+    "kube-apiserver is ready",
+    async () => (await call("/readyz")).status === 200,
+    180_000,
+  );
+  // Pod security warnings then show what the strictest profile would reject.
+  const labels = { "pod-security.kubernetes.io/warn": "restricted" };
+  assert.equal(
+    (await call("/api/v1/namespaces", { metadata: { name: "prod", labels } })).status,
+    201,
+  );
+
+  const objects = parseAllDocuments(read("kubernetes/holdfast.yaml"), { version: "1.1" }).map(
+    (document) => document.toJS() as { apiVersion: string; kind: string; spec: object },
+  );
+  const create = (object: (typeof objects)[number]) => {
+    const group = object.apiVersion === "v1" ? "api/v1" : `apis/${object.apiVersion}`;
+    return call(
+      `/${group}/namespaces/prod/${object.kind.toLowerCase()}s?fieldValidation=Strict`,
+      object,
+    );
+  };
+  for (const object of objects) {
+    assert.equal((await create({ ...object, spec: { ...object.spec, typo: 1 } })).status, 400);
+    const { status, body, warning } = await create(object);
+    assert.deepEqual([status, warning], [201, undefined], body);
+  }
+  assert.equal(objects.length, 4);
+});
