@@ -52,6 +52,12 @@ const MEMBER_STATES = {
       `${choice(a, b)}; ${choice(b, a)} (their data is moved aside, not deleted)`,
     );
   },
+  stranded: ({ name, incarnation }: Facts<{ incarnation: string }>) =>
+    error(
+      `it holds the first writes of a newly bootstrapped cluster, but its peers are of incarnation ${incarnation}`,
+      REDUNDANCY,
+      `restart ${name} with --join-incarnation=${incarnation} (its data is moved aside, not deleted)`,
+    ),
   "rolled-back": ({ evidence }: Facts<{ evidence: string }>) =>
     warning(
       `disk rollback or WAL loss detected (${evidence}); it is being replaced from the others`,

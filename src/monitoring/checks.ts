@@ -43,7 +43,7 @@ function timeTravel({ member }: Probe): string | undefined {
 }
 
 function incarnation({ member }: Probe): string | undefined {
-  return findingsText(member, ["incarnation-conflict"]);
+  return findingsText(member, ["incarnation-conflict", "stranded"]);
 }
 
 /** The member's blocking findings among `states`, on one line. */

@@ -3,10 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { simulateDiskLoss } from "./disk-loss.ts";
 
-const SEEDS = Number(process.env["SIM_SEEDS"] ?? 8);
+const SEEDS = Number(process.env["SIM_SEEDS"] ?? 6);
 const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
 
-for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
+/**
+ * 105: a new cluster's leader was told of its id's removal from the old one, and exited.
+ * 236: a survivor's forwarded write was applied in the new cluster.
+ */
+const REGRESSIONS = [105, 236];
+
+for (const seed of [...REGRESSIONS, ...Array.from({ length: SEEDS }, (_, at) => FIRST + at)]) {
   test(`sim: disks are wiped, seed ${seed} → data is given up only on command`, async (t) => {
     const { story, failure } = await simulateDiskLoss(seed);
     t.diagnostic(story);

@@ -195,14 +195,17 @@ class DiskLossRun {
       (a, b) => b.running.currentRevision - a.running.currentRevision,
     );
     if (newest !== undefined) return [[newest, { acceptsRollback: true }]];
-    const empties = saying("empty-no-quorum").flatMap((node): [ClusterNode, StartOptions][] => {
-      const text = node.running
-        .findings()
-        .map(({ action }) => action)
-        .join();
-      const joinIncarnation = /--join-incarnation=(\w+)/.exec(text)?.[1];
-      return joinIncarnation === undefined ? [] : [[node, { joinIncarnation }]];
-    });
+    const empties = [...saying("empty-no-quorum"), ...saying("stranded")].flatMap(
+      (node): [ClusterNode, StartOptions][] => {
+        const text = node.running
+          .findings()
+          .filter(({ state }) => state !== "incarnation-conflict")
+          .map(({ action }) => action)
+          .join();
+        const joinIncarnation = /--join-incarnation=(\w+)/.exec(text)?.[1];
+        return joinIncarnation === undefined ? [] : [[node, { joinIncarnation }]];
+      },
+    );
     if (empties.length > 0) return empties;
     return saying("rollback-check-pending").map((node) => [node, { detects: true }]);
   }

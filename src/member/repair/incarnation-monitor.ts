@@ -64,8 +64,8 @@ export class IncarnationMonitor {
   #surveyAtMs = Number.NEGATIVE_INFINITY;
   #isSurveying = false;
   #afterSurvey: (() => void) | undefined;
-  /** This member has no data, and a peer lists its URLs under another id, or is about to. */
-  #isListedAnew = false;
+  /** Another incarnation that lists this member's URLs under another id, or is about to. */
+  #listedAnewBy: string | undefined;
   #isDone = false;
 
   constructor(options: IncarnationMonitorOptions) {
@@ -88,7 +88,7 @@ export class IncarnationMonitor {
     const { filter, own, driver } = this.#options;
     // A joining member meets the incarnation of its leader before it has applied it.
     const isJoining = own() === undefined && driver.leader !== NONE;
-    if (isJoining || (filter.others.length === 0 && !this.#isListedAnew)) {
+    if (isJoining || (filter.others.length === 0 && this.#listedAnewBy === undefined)) {
       this.#foreign = [];
       return;
     }
@@ -97,11 +97,12 @@ export class IncarnationMonitor {
   }
 
   /**
-   * A peer says that this member's id was removed. Calls `removed`, unless the member has no data
-   * and the cluster lists its peer URLs under a newer id, which it then takes.
+   * A peer says that this member's id was removed. Calls `removed`, unless that happened in an
+   * incarnation which this member does not hold, and which lists its peer URLs under a newer id.
    */
   checkRemoval(removed: () => void): void {
-    if (this.#options.own() !== undefined || !this.#isEmpty()) return removed();
+    const { own, filter } = this.#options;
+    if (own() !== undefined && filter.others.length === 0) return removed();
     if (this.#isSurveying) this.#afterSurvey = removed;
     else this.#startSurvey(removed);
   }
@@ -114,7 +115,7 @@ export class IncarnationMonitor {
       .catch((error: unknown) => logger.warn("cannot rejoin yet", { error: errorText(error) }))
       .finally(() => {
         this.#isSurveying = false;
-        if (!this.#isListedAnew && !this.#isDone) this.#afterSurvey?.();
+        if (this.#listedAnewBy === undefined && !this.#isDone) this.#afterSurvey?.();
       });
   }
 
@@ -130,13 +131,10 @@ export class IncarnationMonitor {
     const isForeign = ({ incarnation }: PeerReport): boolean =>
       incarnation !== undefined && incarnation !== own();
     this.#foreign = reports.filter(isForeign);
-    this.#isListedAnew =
-      own() === undefined &&
-      this.#isEmpty() &&
-      reports.some((one) => {
-        const row = rowAt(one, discovery.peerUrls);
-        return row === undefined ? one.replacing.length > 0 : row.id !== self;
-      });
+    this.#listedAnewBy = this.#foreign.find((one) => {
+      const row = rowAt(one, discovery.peerUrls);
+      return row === undefined ? one.replacing.length > 0 : row.id !== self;
+    })?.incarnation;
     const candidates = own() === undefined ? reports : this.#foreign;
     await this.#rejoinIfEmpty(candidates, discovery.peerUrls);
   }
@@ -171,6 +169,14 @@ export class IncarnationMonitor {
       incarnation: report.incarnation,
     });
     this.#options.onReplaced();
+  }
+
+  /** The incarnation that waits for this member, which has data but no incarnation of its own. */
+  get strandedFrom(): string | undefined {
+    const { own, driver, isBeingReplaced } = this.#options;
+    if (this.#listedAnewBy === undefined || own() !== undefined || isBeingReplaced())
+      return undefined;
+    return driver.leader !== NONE || this.#isEmpty() ? undefined : this.#listedAnewBy;
   }
 
   /** One for each other incarnation that responded to the last survey. */

@@ -13,7 +13,7 @@ import type { MemberFinding } from "../types.ts";
 export interface SelfDiagnosisOptions {
   readonly name: string;
   readonly state: CurrentState<"backend" | "machine" | "store">;
-  readonly incarnations: Pick<IncarnationMonitor, "conflicts">;
+  readonly incarnations: Pick<IncarnationMonitor, "conflicts" | "strandedFrom">;
   readonly filter: Pick<IncarnationFilter, "of" | "others">;
   readonly rollback: Pick<
     RollbackRecovery,
@@ -65,7 +65,9 @@ export class SelfDiagnosis {
   }
 
   #lostData(): Finding | undefined {
-    const { name, rollback, state, filter } = this.#options;
+    const { name, rollback, state, filter, incarnations } = this.#options;
+    const incarnation = incarnations.strandedFrom;
+    if (incarnation !== undefined) return diagnose("stranded", { name, incarnation });
     const evidence = rollback.quarantine;
     if (evidence === undefined) return undefined;
     if (rollback.blockage === "duplicate") return diagnose("duplicate-member", { name });
