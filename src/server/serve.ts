@@ -137,7 +137,11 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
   }
   // As etcd: nothing has failed, and a restart would change nothing.
   logger.warn("server error", { error: failure.message });
-  logger.warn("data-dir used by this member must be removed", { "data-dir": config.dataDirectory });
+  logger.warn(
+    "this member was removed; keep its data-dir until the remaining cluster is known to have all " +
+      "data (after --force-new-cluster on another member, it may hold the only copy of recent writes)",
+    { "data-dir": config.dataDirectory },
+  );
   end(member, logger);
 }
 

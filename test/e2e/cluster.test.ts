@@ -181,7 +181,7 @@ describe("cluster of processes", () => {
     assert.deepEqual(await server.exited, { code: 0, signal: null }, server.tail());
     for (const line of [
       "the member has been permanently removed from the cluster",
-      "data-dir used by this member must be removed",
+      "keep its data-dir until the remaining cluster is known to have all",
     ]) {
       assert.ok(server.log.includes(line), line);
     }
