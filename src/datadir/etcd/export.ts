@@ -150,7 +150,13 @@ function warningsOf(backend: Backend, minorVersion: number | undefined): string[
     warnings.push("authentication was suspended by a restore, and etcd will enforce it");
   }
   if (!hasV2Api(minorVersion) && new V2Store(backend).isActive) {
-    warnings.push("this etcd has no v2 API; the v2 keys stay in the store for Holdfast alone");
+    warnings.push(
+      "the v2 API was in use, and this etcd has none: it ignores the v2 keys and would crash on a " +
+        "v2 write or expiry, so stop all Holdfast members before starting it",
+    );
+  }
+  if (minorVersion === 4 && backend.storedRows("members") > 1) {
+    warnings.push("etcd 3.4 crashes beside Holdfast members, so stop them all before starting it");
   }
   return warnings;
 }
