@@ -5,7 +5,7 @@ import { openDataDirectory, openImage } from "../../datadir/index.ts";
 import { systemClock as clock, systemTimers as timers } from "../../host/index.ts";
 import type { SnapshotArrival, SnapshotImage } from "../../io/index.ts";
 import { SimulatedDisk } from "../../testing/index.ts";
-import { emptyConfState, emptyRaftMessage, MessageType } from "../../wire/index.ts";
+import { emptyConfState, emptyRaftMessage, type Message, MessageType } from "../../wire/index.ts";
 import { Snapshots, type SnapshotsOptions } from "./snapshots.ts";
 
 const APPLIED = { index: 5, term: 2 };
@@ -26,6 +26,7 @@ class FileBackend extends MemoryBackend {
 function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true) {
   const told = Promise.withResolvers<boolean>();
   const images: ((image: SnapshotImage) => void)[] = [];
+  const messages: Message[] = [];
   const member = {
     state: {
       current: {
@@ -40,7 +41,10 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
     driver: { snapshotSent: (_to: bigint, isFailure: boolean) => told.resolve(isFailure) },
     network: {
       takesStores: () => takesStores,
-      sendSnapshot: (_message: unknown, image: SnapshotImage) => images.shift()?.(image),
+      sendSnapshot: (message: Message, image: SnapshotImage) => {
+        messages.push(message);
+        images.shift()?.(image);
+      },
     },
   };
   const logger = { error: () => undefined };
@@ -66,7 +70,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
     snapshots.send({ ...emptyRaftMessage(), to: 7n });
     return Promise.race([sent, told.promise.then(() => "refused")]);
   };
-  return { snapshots, next, second, isFailure: told.promise };
+  return { snapshots, next, second, messages, isFailure: told.promise };
 }
 
 test("snapshots: the others have another state than this member's → it gives that to nobody", async () => {
@@ -94,6 +98,25 @@ test("snapshots: one is on its way to a member → no other is opened for it (RA
   const { next, second } = sending(new FileBackend(), true);
   await next();
   assert.equal(await second(), "refused");
+});
+
+test("snapshots: a bbolt file → its message has the membership as etcd's v2 store", async () => {
+  const backend = new MemoryBackend();
+  backend.put("members", Buffer.from("a"), Buffer.from('{"id":10,"peerURLs":["http://a:1"]}'));
+  const { next, messages } = sending(backend, false);
+  await next();
+  assert.match(
+    String(messages[0]?.snapshot?.data),
+    /"\/0\/members\/a\/raftAttributes".*http:\/\/a:1/,
+  );
+});
+
+test("snapshots: the membership changes while the file is made → it fails, to be sent again", async () => {
+  const backend = new MemoryBackend();
+  const { snapshots, isFailure } = sending(backend, false);
+  snapshots.send({ ...emptyRaftMessage(), to: 7n });
+  backend.put("members_removed", Buffer.from("b"), Buffer.from("removed"));
+  assert.equal(await isFailure, true);
 });
 
 test("snapshots: a member that takes none, or a store that is no file → bbolt (PE-04)", async () => {
