@@ -7,6 +7,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
+  copyFileSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -98,7 +99,9 @@ export function filesBelow(directory, root = ROOT) {
 /** Changes when a source, the compiler or its options change. */
 function buildStamp() {
   const hash = createHash("sha256");
-  const sources = filesBelow("src").filter((path) => /(?<!\.(test|bench|child))\.ts$/.test(path));
+  const sources = filesBelow("src").filter((path) =>
+    /(?<!\.(test|bench|child))\.(tsx?|css|html|svg)$/.test(path),
+  );
   const makers = ["tools/setup.mjs", "tsconfig.json", "tsconfig.build.json", "package-lock.json"];
   for (const path of [...sources, ...makers]) {
     const stat = statSync(join(ROOT, path));
@@ -130,6 +133,24 @@ function bundle(directory) {
   return result.status === 0;
 }
 
+/** Libraries in the console's bundle, whose licenses must ship with it. */
+const CONSOLE_LIBRARIES = ["preact", "uplot", "diff"];
+
+/** Writes the files that the console serves to a browser into `console-assets/`. */
+function bundleConsole(directory) {
+  const from = join(ROOT, "src", "console", "browser");
+  const to = join(directory, "console-assets");
+  const flags = ["--bundle", "--minify", "--format=esm", "--log-level=warning", `--outdir=${to}`];
+  const files = [join(from, "main.tsx"), join(from, "main.css")];
+  const result = spawnSync(bin("esbuild"), [...files, ...flags], { stdio: ["ignore", 2, 2] });
+  if (result.status !== 0) return false;
+  for (const name of ["index.html", "icon.svg"]) copyFileSync(join(from, name), join(to, name));
+  for (const name of CONSOLE_LIBRARIES) {
+    copyFileSync(join(ROOT, "node_modules", name, "LICENSE"), join(to, `LICENSE.${name}`));
+  }
+  return true;
+}
+
 /**
  * Builds dist/ when it is stale; false when the compiler refuses. The result is built aside and
  * moved into place, so that a failed build leaves the last good one, and a removed source leaves
@@ -144,7 +165,7 @@ export function build() {
   try {
     const flags = ["-p", join(ROOT, "tsconfig.build.json"), "--outDir", aside];
     const result = spawnSync(bin("tsc"), flags, { cwd: ROOT, stdio: ["ignore", 2, 2] });
-    if (result.status !== 0 || !bundle(aside)) {
+    if (result.status !== 0 || !bundle(aside) || !bundleConsole(aside)) {
       say("the build failed; the compiler's lines are above");
       return false;
     }

@@ -48,10 +48,11 @@ function parse() {
   }
 }
 
-/** The three checks, each by its own program; all run, so that one run shows everything. */
+/** The checks, each by its own program; all run, so that one run shows everything. */
 function check() {
   const checks = [
     ["types", bin("tsc"), ["-p", "tsconfig.check.json"]],
+    ["browser types", bin("tsc"), ["-p", "src/console/browser"]],
     ["lint", bin("oxlint"), ["--type-aware", "--quiet"]],
     ["format", bin("biome"), ["format", "."]],
   ];

@@ -1,0 +1,199 @@
+/**
+ * The messages between the browser and the console's server: `POST /api/<call>`, JSON both ways.
+ * This file imports nothing, because both sides compile it.
+ */
+
+/** A key or prefix with one character for each byte, so that binary keys survive JSON. */
+export type Key = string;
+
+export type AuthMode = "none" | "token" | "cluster";
+export type ValueFormat = "text" | "json" | "yaml" | "protobuf" | "hex";
+
+export interface Failure {
+  readonly kind: "login" | "denied" | "compacted" | "conflict" | "invalid" | "unavailable";
+  readonly message: string;
+}
+
+export interface MemberView {
+  readonly id: string;
+  readonly name: string;
+  readonly role: string;
+  readonly version: string | undefined;
+  readonly zone: string | undefined;
+  readonly lagEntries: number | undefined;
+  readonly dbBytes: number | undefined;
+  readonly quotaBytes: number | undefined;
+  readonly alarms: readonly string[];
+  readonly certificateExpiresMs: number | undefined;
+}
+
+export interface Sample {
+  readonly atMs: number;
+  readonly readsPerSecond: number | null;
+  readonly writesPerSecond: number | null;
+  /** The 99th percentile of the slowest member. */
+  readonly fsyncMs: number | null;
+  readonly commitMs: number | null;
+}
+
+export interface ClusterView {
+  readonly atMs: number;
+  readonly tone: "good" | "warning" | "error";
+  readonly summary: string;
+  readonly findings: readonly {
+    readonly severity: "error" | "warning";
+    readonly member?: string;
+    readonly problem: string;
+    readonly risk: string;
+    readonly action: string;
+  }[];
+  readonly members: readonly MemberView[];
+  readonly alarms: readonly string[];
+  readonly revision: number | undefined;
+  readonly keys: number | undefined;
+  /** 0: there is none. Undefined: the servers do not report backups. */
+  readonly backupAtMs: number | undefined;
+  readonly samples: readonly Sample[];
+}
+
+export interface TimelineEvent {
+  readonly at: string;
+  readonly kind: "election" | "membership" | "availability" | "alarm" | "integrity" | "fleet";
+  readonly text: string;
+  readonly detail?: string;
+}
+
+export interface FleetView {
+  readonly size: number;
+  readonly healthyVoters: number;
+  readonly standbys: number;
+  readonly plan: { readonly state: string; readonly text: string };
+  readonly hosts: readonly {
+    readonly name: string;
+    readonly zone: string;
+    readonly version: string;
+    readonly role: string;
+    readonly health: string;
+    readonly memberId?: string;
+    readonly lag?: number;
+    readonly isDrained: boolean;
+    readonly note?: string;
+  }[];
+  readonly restart?: {
+    readonly state: string;
+    readonly pending: readonly unknown[];
+    readonly reason?: string;
+  };
+  readonly events: readonly { readonly at: string; readonly text: string }[];
+}
+
+export interface KeyVersion {
+  readonly modRevision: number;
+  readonly createRevision: number;
+  readonly version: number;
+  readonly lease: string | undefined;
+  readonly bytes: number;
+  /** Undefined while the value is masked. */
+  readonly text: string | undefined;
+}
+
+export interface KeyView {
+  /** Newest first; empty if the key does not exist. */
+  readonly versions: readonly KeyVersion[];
+  /** Why the list of versions ends. */
+  readonly end: "created" | "compacted" | "more";
+  readonly format: ValueFormat;
+  readonly formats: readonly ValueFormat[];
+  readonly isSecret: boolean;
+  /** The first version's value, if a text area can hold it without changing it. */
+  readonly editable: string | undefined;
+  /** At the latest revision; 0 if the key does not exist there. */
+  readonly latestModRevision: number;
+}
+
+export interface PrefixUsage {
+  readonly prefix: Key;
+  keys: number;
+  bytes: number;
+  writes: number;
+}
+
+export interface LeasesView {
+  readonly total: number;
+  readonly pageSize: number;
+  readonly leases: readonly {
+    readonly id: string;
+    readonly ttlSeconds: number;
+    readonly grantedSeconds: number;
+    /** Undefined: this user may not read its keys. */
+    readonly keyCount: number | undefined;
+    readonly keys: readonly Key[];
+  }[];
+  readonly locks: readonly { name: Key; holder: Key; lease: string; waiters: number }[];
+}
+
+export interface GuardsView {
+  readonly guards: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly key: string;
+    readonly state: string;
+    readonly revision: number | undefined;
+    readonly maxStaleMs: number | undefined;
+    readonly isBehind: boolean;
+  }[];
+  readonly switchover: { revision: number; confirmed: number; total: number } | undefined;
+}
+
+export interface SubnetsView {
+  readonly prefix: string;
+  readonly config: { network: string; backend: string; capacity: number } | null;
+  readonly configError: string | null;
+  readonly graceSeconds: number | null;
+  readonly leases: readonly {
+    readonly subnet: string;
+    readonly ipv6Subnet: string | null;
+    readonly publicIP: string;
+    readonly backend: string | null;
+    readonly ttlSeconds: number | null;
+    readonly restored: boolean;
+    readonly overlaps: readonly string[];
+  }[];
+  readonly malformed: readonly { readonly key: string; readonly error: string }[];
+}
+
+type Empty = Record<string, never>;
+
+/** Each call's request and response. A revision of 0 means the latest. */
+export interface Calls {
+  login: [{ name: string; secret: string }, { session: string }];
+  logout: [Empty, Empty];
+  session: [Empty, { auth: AuthMode; allowsWrites: boolean; hasFleet: boolean }];
+  cluster: [Empty, ClusterView];
+  events: [Empty, { sinceMs: number; events: readonly TimelineEvent[] }];
+  fleet: [Empty, { fleet: FleetView | undefined }];
+  list: [
+    { prefix: Key; from: Key; limit: number; revision: number },
+    { entries: readonly { path: Key; isDirectory: boolean }[]; next: Key | undefined },
+  ];
+  count: [{ prefixes: readonly Key[]; revision: number }, { counts: number[]; revision: number }];
+  /** Responds once a key under the prefix has changed after `after`, or after a while. */
+  changes: [{ prefix: Key; after: number }, { revision: number; hasChanged: boolean }];
+  key: [{ key: Key; revision: number; format: string; reveal: boolean }, KeyView];
+  usage: [
+    { prefix: Key; from: Key; revision: number },
+    { groups: PrefixUsage[]; next: Key | undefined; revision: number; remaining: number },
+  ];
+  leases: [{ page: number }, LeasesView];
+  guards: [{ prefix: string }, GuardsView];
+  subnets: [{ prefix: string }, SubnetsView];
+  put: [{ key: Key; value: string; modRevision: number }, Empty];
+  revert: [{ key: Key; toRevision: number; modRevision: number }, Empty];
+  /** Fails if a key to be deleted was written after `revision`. */
+  delete: [{ key: Key; isPrefix: boolean; revision: number }, Empty];
+  moveLeader: [{ id: string }, Empty];
+}
+
+export type CallName = keyof Calls;
+export type RequestOf<Name extends CallName> = Calls[Name][0];
+export type ResponseOf<Name extends CallName> = Calls[Name][1];

@@ -1,0 +1,28 @@
+/** The files that the browser loads, as tools/setup.mjs bundles them from browser/. */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { Refusal } from "./request.ts";
+
+/** The same path from src/console/, dist/console/ and dist/program/. */
+const DIRECTORY = join(import.meta.dirname, "..", "..", "dist", "console-assets");
+
+const FILES: ReadonlyMap<string, string> = new Map([
+  ["/main.js", "text/javascript; charset=utf-8"],
+  ["/main.css", "text/css; charset=utf-8"],
+  ["/icon.svg", "image/svg+xml"],
+]);
+
+/** Any other path is a view, which the page itself finds from its URL. */
+export async function assetAt(path: string): Promise<{ type: string; body: Buffer }> {
+  const type = FILES.get(path);
+  const file = join(DIRECTORY, type === undefined ? "index.html" : path);
+  try {
+    return { type: type ?? "text/html; charset=utf-8", body: await readFile(file) };
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    throw new Refusal(
+      "unavailable",
+      `The console's files cannot be read (${code}). Run npm run build.`,
+    );
+  }
+}

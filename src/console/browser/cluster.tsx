@@ -1,0 +1,152 @@
+/** The cluster view: health, what to do about it, members and charts. */
+import { useState } from "preact/hooks";
+import type { ClusterView, MemberView } from "../api.ts";
+import { Chart } from "./chart.tsx";
+import { call, useCall } from "./client.tsx";
+import { bytesText, durationText, numberText } from "./format.tsx";
+import { Await, Badge, Card, Confirm, Prose, Table, type Tone, type ViewProps } from "./parts.tsx";
+
+const CERTIFICATE_WARNING_SECONDS = 30 * 86_400;
+const ROLE_TONES: Readonly<Record<string, Tone>> = {
+  leader: "accent",
+  follower: "plain",
+  learner: "plain",
+  silent: "error",
+};
+
+export function Cluster({ allowsWrites }: ViewProps) {
+  const loaded = useCall("cluster", {}, { everyMs: 2_000 });
+  return (
+    <Await loaded={loaded}>
+      {(cluster) => (
+        <>
+          <p class={`summary ${cluster.tone}`} role="status">
+            {cluster.summary}
+          </p>
+          {cluster.findings.map(({ severity, member, problem, risk, action }) => (
+            <div class={`notice ${severity}`}>
+              <strong>
+                <Prose text={member === undefined ? problem : `${member}: ${problem}`} />
+              </strong>
+              <p>
+                Risk: <Prose text={risk} />
+              </p>
+              <p>
+                Next: <Prose text={action} />
+              </p>
+            </div>
+          ))}
+          <Figures cluster={cluster} />
+          <Members members={cluster.members} allowsWrites={allowsWrites} />
+          <div class="pair">
+            <Chart
+              title="Operations per second"
+              samples={cluster.samples}
+              lines={[
+                ["Reads", "readsPerSecond"],
+                ["Writes", "writesPerSecond"],
+              ]}
+            />
+            <Chart
+              title="Disk latency, p99 in ms"
+              samples={cluster.samples}
+              lines={[
+                ["WAL fsync", "fsyncMs"],
+                ["Commit", "commitMs"],
+              ]}
+            />
+          </div>
+        </>
+      )}
+    </Await>
+  );
+}
+
+function Figures({ cluster }: { cluster: ClusterView }) {
+  const { atMs, keys, revision, alarms, backupAtMs, members } = cluster;
+  const figures: [string, string, Tone?][] = [
+    ["Keys", numberText(keys)],
+    ["Revision", numberText(revision)],
+    ["Alarms", alarms.join(", ") || "None", alarms.length > 0 ? "error" : "plain"],
+  ];
+  if (backupAtMs !== undefined) {
+    const age = `${durationText((atMs - backupAtMs) / 1000)} ago`;
+    figures.push(["Last verified backup", backupAtMs === 0 ? "None" : age]);
+  }
+  const expiries = members.flatMap(({ certificateExpiresMs }) => certificateExpiresMs ?? []);
+  if (expiries.length > 0) {
+    const seconds = (Math.min(...expiries) - atMs) / 1000;
+    const text = seconds > 0 ? `in ${durationText(seconds)}` : "Expired";
+    const tone = seconds < CERTIFICATE_WARNING_SECONDS ? "error" : "plain";
+    figures.push(["First certificate expiry", text, tone]);
+  }
+  return (
+    <dl class="figures">
+      {figures.map(([name, value, tone]) => (
+        <div class="card">
+          <dt>{name}</dt>
+          <dd class={tone === "error" ? "error" : ""}>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+function Members(props: { members: readonly MemberView[]; allowsWrites: boolean }) {
+  const { members, allowsWrites } = props;
+  const [target, setTarget] = useState<MemberView>();
+  const hasZones = members.some(({ zone }) => zone !== undefined);
+  const head = ["Name", "Role", "Lag", "Version", ...(hasZones ? ["Zone"] : []), "Database size"];
+  const rows = members
+    .toSorted((a, b) => a.name.localeCompare(b.name))
+    .map((member) => [
+      <strong title={`ID ${member.id}`}>{member.name}</strong>,
+      <>
+        <Badge tone={ROLE_TONES[member.role] ?? "warning"}>
+          {member.role === "silent" ? "down" : member.role}
+        </Badge>
+        {member.alarms.map((alarm) => (
+          <Badge tone="error">{alarm}</Badge>
+        ))}
+      </>,
+      numberText(member.lagEntries),
+      member.version,
+      ...(hasZones ? [member.zone] : []),
+      <Size member={member} />,
+      ...(allowsWrites
+        ? [
+            member.role === "follower" && (
+              <button type="button" class="small" onClick={() => setTarget(member)}>
+                Make leader
+              </button>
+            ),
+          ]
+        : []),
+    ]);
+  return (
+    <Card title="Members">
+      <Table label="Members" head={allowsWrites ? [...head, "Actions"] : head} rows={rows} />
+      {target && (
+        <Confirm
+          title={`Make ${target.name} the leader?`}
+          verb="Move leader"
+          action={() => call("moveLeader", { id: target.id })}
+          onClose={() => setTarget(undefined)}
+        >
+          <p>Writes pause briefly while leadership is transferred.</p>
+        </Confirm>
+      )}
+    </Card>
+  );
+}
+
+function Size({ member: { name, dbBytes, quotaBytes } }: { member: MemberView }) {
+  if (dbBytes === undefined) return <>–</>;
+  if (!quotaBytes) return <>{bytesText(dbBytes)}</>;
+  return (
+    <>
+      <progress value={dbBytes} max={quotaBytes} aria-label={`Quota used by ${name}`} />
+      {bytesText(dbBytes)} <span class="muted">of {bytesText(quotaBytes)}</span>
+    </>
+  );
+}

@@ -1,0 +1,104 @@
+/** One level of the key tree. Only the pages near the viewport exist, however long the level is. */
+import { useEffect, useState } from "preact/hooks";
+import type { Key } from "../api.ts";
+import { useCall } from "./client.tsx";
+import { directoryOf, keyText, plural } from "./format.tsx";
+import { Empty, Problem } from "./parts.tsx";
+import { Link, urlOf } from "./router.tsx";
+
+const PAGE_ROWS = 100;
+/** The height of `.row` in main.css. */
+const ROW_PIXELS = 32;
+const PAGE_PIXELS = PAGE_ROWS * ROW_PIXELS;
+
+interface ListProps {
+  readonly prefix: Key;
+  readonly revision: number;
+  readonly selected: Key | undefined;
+  readonly tick: number;
+}
+
+export function KeyList(props: ListProps) {
+  // Where each page that has been reached starts.
+  const [starts, setStarts] = useState<readonly Key[]>([""]);
+  const [middle, setMiddle] = useState(0);
+  const first = Math.max(0, Math.min(middle, starts.length - 1) - 1);
+  const setNext = (page: number, next: Key | undefined) =>
+    setStarts((old) => {
+      if (old[page + 1] === next || page >= old.length) return old;
+      return next === undefined ? old.slice(0, page + 1) : old.toSpliced(page + 1, 1, next);
+    });
+  const shown = starts.slice(first, middle + 2);
+  const below = starts.length - first - shown.length;
+  return (
+    <nav
+      class="rows"
+      aria-label="Keys"
+      onKeyDown={moveFocus}
+      onScroll={({ currentTarget }) => setMiddle(Math.floor(currentTarget.scrollTop / PAGE_PIXELS))}
+    >
+      <div style={{ height: `${first * PAGE_PIXELS}px` }} />
+      {shown.map((from, at) => (
+        <Page
+          key={first + at}
+          {...props}
+          from={from}
+          onNext={(next) => setNext(first + at, next)}
+        />
+      ))}
+      <div style={{ height: `${below * PAGE_PIXELS}px` }} />
+    </nav>
+  );
+}
+
+function moveFocus(event: KeyboardEvent): void {
+  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  if (step === undefined) return;
+  event.preventDefault();
+  const rows = [...(event.currentTarget as HTMLElement).querySelectorAll("a")];
+  rows[rows.indexOf(event.target as HTMLAnchorElement) + step]?.focus();
+}
+
+function Page(props: ListProps & { from: Key; onNext(next: Key | undefined): void }) {
+  const { prefix, revision, selected, tick, from } = props;
+  const { data, error } = useCall("list", { prefix, from, revision, limit: PAGE_ROWS }, { tick });
+  const prefixes = data?.entries.filter((one) => one.isDirectory).map(({ path }) => path) ?? [];
+  const counted = useCall("count", prefixes.length > 0 ? { prefixes, revision } : undefined, {
+    tick,
+  });
+  useEffect(() => data && props.onNext(data.next), [data]);
+  if (data === undefined) {
+    return (
+      <div style={{ height: from === "" ? "auto" : `${PAGE_PIXELS}px` }}>
+        {error ? <Problem error={error} /> : <p class="empty">Loading…</p>}
+      </div>
+    );
+  }
+  if (data.entries.length === 0 && from === "") {
+    return prefix === "" ? (
+      <Empty title="The store is empty" text="Add a key with `holdfast ctl put greeting hello`." />
+    ) : (
+      <Empty title="No keys" text="No key begins with this prefix." />
+    );
+  }
+  const parent = directoryOf(prefix);
+  return (
+    <div>
+      {data.entries.map(({ path, isDirectory }) => {
+        const count = isDirectory ? counted.data?.counts[prefixes.indexOf(path)] : undefined;
+        const place = isDirectory ? { prefix: path } : { prefix, key: path };
+        return (
+          <Link
+            key={path}
+            class={isDirectory ? "row directory" : "row"}
+            aria-current={!isDirectory && path === selected}
+            to={urlOf("/keys", { ...place, rev: revision })}
+          >
+            <span>{keyText(path.slice(parent.length) || path)}</span>
+            {count !== undefined && <small>{plural(count, "key")}</small>}
+          </Link>
+        );
+      })}
+    </div>
+  );
+}

@@ -1,0 +1,66 @@
+/** The table of API calls. */
+import type { CallName, ResponseOf } from "./api.ts";
+import { countKeys, listKeys, measureUsage, readKey, waitForChange } from "./keys.ts";
+import { type Fields, Refusal } from "./request.ts";
+import type { Auth, Connection, Sessions } from "./sessions.ts";
+import { readGuards, readLeases, readSubnets } from "./tables.ts";
+import { deleteKeys, moveLeader, putKey, revertKey } from "./writes.ts";
+
+export interface Call extends Connection {
+  readonly fields: Fields;
+  /** Aborted when the browser goes away. */
+  readonly signal: AbortSignal;
+  readonly sessions: Sessions;
+  readonly session: string;
+  readonly auth: Auth;
+  readonly allowsWrites: boolean;
+}
+
+type Handlers = {
+  readonly [Name in Exclude<CallName, "login">]: (call: Call) => Promise<ResponseOf<Name>>;
+};
+
+function write(change: typeof putKey) {
+  return async ({ client, fields, allowsWrites }: Call) => {
+    if (!allowsWrites) {
+      throw new Refusal("denied", "The console is read-only. Start it with --allow-writes.");
+    }
+    await change(client, fields);
+    return {};
+  };
+}
+
+const HANDLERS: Handlers = {
+  logout: ({ sessions, session }) => {
+    sessions.logout(session);
+    return Promise.resolve({});
+  },
+  session: async ({ auth, allowsWrites, monitor }) => {
+    // Not awaited: a member that does not respond must not delay the page.
+    void monitor.refresh(10_000);
+    return { auth: auth.mode, allowsWrites, hasFleet: monitor.fleet !== undefined };
+  },
+  cluster: ({ monitor }) => monitor.cluster(),
+  events: async ({ monitor }) => {
+    await monitor.refresh();
+    return { sinceMs: monitor.sinceMs, events: monitor.timeline.events };
+  },
+  fleet: ({ monitor }) => monitor.cluster().then(() => ({ fleet: monitor.fleet })),
+  list: ({ client, fields }) => listKeys(client, fields),
+  count: ({ client, fields }) => countKeys(client, fields),
+  changes: ({ client, fields, signal }) => waitForChange(client, fields, signal),
+  key: ({ client, fields }) => readKey(client, fields),
+  usage: ({ client, fields }) => measureUsage(client, fields),
+  leases: ({ client, fields }) => readLeases(client, fields),
+  guards: ({ client, fields }) => readGuards(client, fields),
+  subnets: ({ client, fields }) => readSubnets(client, fields),
+  put: write(putKey),
+  revert: write(revertKey),
+  delete: write(deleteKeys),
+  moveLeader: write(moveLeader),
+};
+
+export function dispatch(name: string, call: Call): Promise<object> {
+  if (!Object.hasOwn(HANDLERS, name)) throw new Refusal("invalid", "There is no such API call.");
+  return HANDLERS[name as keyof Handlers](call);
+}

@@ -1,0 +1,90 @@
+/** Turns the assessment that `holdfast health` makes into the cluster page. Pure. */
+import type { Assessment, Look, MemberLook, MetricsPage } from "../health/index.ts";
+import type { ClusterView, FleetView, Sample } from "./api.ts";
+
+export interface Observation {
+  readonly atMs: number;
+  readonly look: Look;
+  readonly assessment: Assessment;
+}
+
+export type ClusterState = Omit<ClusterView, "samples">;
+
+export function clusterStateOf(seen: Observation, fleet: FleetView | undefined): ClusterState {
+  const { atMs, look, assessment } = seen;
+  const { rows, findings, isHealthy, spare, leader } = assessment;
+  const metric = (name: string) => largest(look.members.map((one) => one.metrics?.value(name)));
+  const isDown = spare < 0 || leader === undefined;
+  const hasError = findings.some(({ severity }) => severity === "error");
+  const isGood = isHealthy && findings.length === 0;
+  return {
+    atMs,
+    tone: isDown || hasError ? "error" : isGood ? "good" : "warning",
+    summary: summaryOf(assessment),
+    findings,
+    members: rows.map(({ id, name, role, version, lagEntries, dbBytes, alarms }, at) => {
+      const { status, metrics } = look.members[at] as MemberLook;
+      const expiries = metrics?.values("holdfast_tls_certificate_expiry_seconds") ?? [];
+      const known = expiries.filter((seconds) => seconds > 0);
+      return {
+        ...{ id, name, role, version, lagEntries, dbBytes, alarms },
+        zone: fleet?.hosts.find(({ memberId }) => memberId === id)?.zone || undefined,
+        quotaBytes: status?.dbSizeQuotaBytes || metrics?.value("etcd_server_quota_backend_bytes"),
+        certificateExpiresMs: known.length === 0 ? undefined : Math.min(...known) * 1000,
+      };
+    }),
+    alarms: [...new Set(look.alarms.map(({ alarm }) => alarm.toUpperCase()))],
+    revision: largest(look.members.map(({ status }) => status?.header.revision)),
+    keys: metric("etcd_debugging_mvcc_keys_total"),
+    backupAtMs: milliseconds(metric("holdfast_backup_last_image_timestamp_seconds")),
+  };
+}
+
+function summaryOf({ verdict, spare, voters, answeringVoters, leader }: Assessment): string {
+  const responding = `${answeringVoters} of ${voters} voting members respond`;
+  if (verdict === "unknown") return "The members cannot be queried, so their health is unknown.";
+  if (spare < 0) return `The cluster has lost its quorum: ${responding}.`;
+  if (leader === undefined) return `The cluster has no leader: ${responding}.`;
+  const failures = spare === 1 ? "1 member failure" : `${spare} member failures`;
+  const tolerance = spare === 0 ? "cannot tolerate a member failure" : `can tolerate ${failures}`;
+  return `The cluster is ${verdict} and ${tolerance}.`;
+}
+
+/** Rates and latencies between two observations, from the members that responded to both. */
+export function sampleOf(now: Observation, before: Observation): Sample {
+  const pairs = now.look.members.flatMap(({ member, metrics }) => {
+    const earlier = before.look.members.find((one) => one.member.id === member.id)?.metrics;
+    return metrics === undefined || earlier === undefined ? [] : [{ metrics, earlier }];
+  });
+  const seconds = (now.atMs - before.atMs) / 1000;
+  const rates = (...names: string[]): number[] => {
+    const sum = (page: MetricsPage) => total(names.map((name) => page.value(name) ?? 0));
+    // A restart resets the counters.
+    return pairs.map(({ metrics, earlier }) => Math.max(0, sum(metrics) - sum(earlier)) / seconds);
+  };
+  const p99 = (name: string): number | null => {
+    const all = pairs.map(({ metrics, earlier }) => metrics.quantile(name, 0.99, earlier));
+    return milliseconds(largest(all)) ?? null;
+  };
+  return {
+    atMs: now.atMs,
+    // One member serves a read; every member applies a write.
+    readsPerSecond: pairs.length === 0 ? null : total(rates("etcd_mvcc_range_total")),
+    writesPerSecond: largest(rates("etcd_mvcc_put_total", "etcd_mvcc_delete_total")) ?? null,
+    fsyncMs: p99("etcd_disk_wal_fsync_duration_seconds"),
+    commitMs: p99("etcd_disk_backend_commit_duration_seconds"),
+  };
+}
+
+function total(numbers: readonly number[]): number {
+  return numbers.reduce((sum, one) => sum + one, 0);
+}
+
+function largest(numbers: readonly (number | undefined)[]): number | undefined {
+  const known = numbers.filter((one) => one !== undefined);
+  return known.length === 0 ? undefined : Math.max(...known);
+}
+
+function milliseconds(seconds: number | undefined): number | undefined {
+  return seconds === undefined ? undefined : seconds * 1000;
+}

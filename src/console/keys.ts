@@ -1,0 +1,172 @@
+/** Reads the key tree, a key's history, and the space that prefixes take. */
+import { type Client, type GetOptions, isRefusal, type KeyValue } from "../client/index.ts";
+import { endOf, type KeyReader, Level } from "../ctl/inspect.ts";
+import type { KeyView, PrefixUsage, ResponseOf } from "./api.ts";
+import { type Fields, Refusal } from "./request.ts";
+import { editableText, formatsOf, isSecret, render } from "./values.ts";
+
+const SEPARATOR = Buffer.from("/");
+const ZERO = Buffer.of(0);
+const ENTRIES_MAX = 500;
+const VERSIONS_MAX = 20;
+const CHANGE_WAIT_MS = 20_000;
+const USAGE_STEP_MS = 500;
+const USAGE_PAGE = { keysMin: 16, keysMax: 2_000, bytes: 4 * 1024 * 1024 };
+
+/** Keys in [from, to). An empty `to` is the end of all keys. */
+function range(client: Client, from: Buffer, to: Buffer, options: GetOptions) {
+  const span = to.length === 0 ? { fromKey: true } : { rangeEnd: to };
+  return client.kv.get(from.length === 0 ? ZERO : from, { ...span, ...options });
+}
+
+function startOf(fields: Fields, prefix: Buffer): Buffer {
+  const from = fields.key("from");
+  return Buffer.compare(from, prefix) > 0 ? from : prefix;
+}
+
+/** One page of the keys and directories that begin with a prefix. */
+export async function listKeys(client: Client, fields: Fields): Promise<ResponseOf<"list">> {
+  const prefix = fields.key("prefix");
+  const limit = Math.min(fields.count("limit"), ENTRIES_MAX);
+  let revision = fields.count("revision");
+  const reader: KeyReader = {
+    page: async (from, to, keys) => {
+      const page = await range(client, from, to, { keysOnly: true, limit: keys, revision });
+      revision ||= page.header.revision;
+      return { keys: page.kvs.map(({ key }) => key), hasMore: page.more };
+    },
+    count: async (from, to) => (await range(client, from, to, { countOnly: true, revision })).count,
+  };
+  const level = new Level(reader, SEPARATOR, prefix, startOf(fields, prefix));
+  const entries = [];
+  while (entries.length <= limit && !level.isOver) {
+    for (const { path, isDirectory } of await level.more()) {
+      entries.push({ path: path.toString("latin1"), isDirectory });
+    }
+  }
+  return { entries: entries.slice(0, limit), next: entries[limit]?.path };
+}
+
+export async function countKeys(client: Client, fields: Fields): Promise<ResponseOf<"count">> {
+  let revision = fields.count("revision");
+  const counts = [];
+  // One at a time: counting takes the server time in proportion to the keys.
+  for (const prefix of fields.keys("prefixes", ENTRIES_MAX)) {
+    const found = await range(client, prefix, endOf(prefix), { countOnly: true, revision });
+    revision ||= found.header.revision;
+    counts.push(found.count);
+  }
+  return { counts, revision };
+}
+
+export async function waitForChange(
+  client: Client,
+  fields: Fields,
+  signal: AbortSignal,
+): Promise<ResponseOf<"changes">> {
+  const prefix = fields.key("prefix");
+  const after = fields.count("after");
+  const key = prefix.length === 0 ? ZERO : prefix;
+  const { revision } = (await client.kv.get(key, { countOnly: true })).header;
+  // A lower revision than the browser has seen means that the cluster was restored.
+  if (after === 0 || revision < after) return { revision, hasChanged: true };
+  const span = prefix.length === 0 ? { fromKey: true } : { prefix: true };
+  const watch = client.watch(key, { ...span, startRevision: after + 1, signal });
+  const timer = setTimeout(() => watch.cancel(), CHANGE_WAIT_MS);
+  try {
+    for await (const { events } of watch) {
+      const last = events.at(-1)?.kv.modRevision;
+      if (last !== undefined) return { revision: Math.max(last, revision), hasChanged: true };
+    }
+    return { revision, hasChanged: false };
+  } catch (error) {
+    if (isRefusal(error, "Compacted")) return { revision, hasChanged: true };
+    throw error;
+  } finally {
+    clearTimeout(timer);
+    watch.cancel();
+  }
+}
+
+export async function readKey(client: Client, fields: Fields): Promise<KeyView> {
+  const key = fields.key("key");
+  if (key.length === 0) throw new Refusal("invalid", "The key must not be empty.");
+  const revision = fields.count("revision");
+  const [first] = (await client.kv.get(key, { revision })).kvs;
+  const [latest] = revision === 0 ? [first] : (await client.kv.get(key, { keysOnly: true })).kvs;
+  const { versions, end } = await historyOf(client, first);
+  const formats = formatsOf(first?.value ?? Buffer.alloc(0));
+  const format = formats.find((one) => one === fields.text("format")) ?? formats[0];
+  const hasSecret = versions.some(({ value }) => isSecret(key, value));
+  const isMasked = hasSecret && !fields.flag("reveal");
+  return {
+    versions: versions.map(({ modRevision, createRevision, version, lease, value }) => ({
+      modRevision,
+      createRevision,
+      version,
+      lease: lease === 0n ? undefined : lease.toString(16),
+      bytes: value.length,
+      text: isMasked ? undefined : render(value, format),
+    })),
+    end,
+    format,
+    formats,
+    isSecret: hasSecret,
+    editable: isMasked || first === undefined ? undefined : editableText(first.value),
+    latestModRevision: latest?.modRevision ?? 0,
+  };
+}
+
+/** Each version is the key as of the revision before the next one was written. */
+async function historyOf(
+  client: Client,
+  newest: KeyValue | undefined,
+): Promise<{ versions: KeyValue[]; end: KeyView["end"] }> {
+  const versions: KeyValue[] = [];
+  for (let kv = newest; kv !== undefined; ) {
+    versions.push(kv);
+    if (kv.modRevision === kv.createRevision) break;
+    if (versions.length === VERSIONS_MAX) return { versions, end: "more" };
+    try {
+      [kv] = (await client.kv.get(kv.key, { revision: kv.modRevision - 1 })).kvs;
+    } catch (error) {
+      if (isRefusal(error, "Compacted")) return { versions, end: "compacted" };
+      throw error;
+    }
+  }
+  return { versions, end: "created" };
+}
+
+/** One step of a scan that sums up each directory. The browser asks for the next step. */
+export async function measureUsage(client: Client, fields: Fields): Promise<ResponseOf<"usage">> {
+  const prefix = fields.key("prefix");
+  let from = startOf(fields, prefix);
+  let revision = fields.count("revision");
+  let limit = USAGE_PAGE.keysMin;
+  const groups = new Map<string, PrefixUsage>();
+  const untilMs = performance.now() + USAGE_STEP_MS;
+  for (;;) {
+    const page = await range(client, from, endOf(prefix), { limit, revision });
+    revision ||= page.header.revision;
+    let pageBytes = 1;
+    for (const { key, value, version } of page.kvs) {
+      // A leading slash does not make a directory of its own.
+      const at = key.indexOf(SEPARATOR, Math.max(prefix.length, 1));
+      const name = key.toString("latin1", 0, at === -1 ? prefix.length : at + 1);
+      const group = groups.get(name) ?? { prefix: name, keys: 0, bytes: 0, writes: 0 };
+      groups.set(name, group);
+      group.keys += 1;
+      group.bytes += key.length + value.length;
+      group.writes += version;
+      pageBytes += key.length + value.length;
+    }
+    from = Buffer.concat([page.kvs.at(-1)?.key ?? from, ZERO]);
+    if (!page.more || performance.now() > untilMs) {
+      const next = page.more ? from.toString("latin1") : undefined;
+      const remaining = page.count - page.kvs.length;
+      return { groups: [...groups.values()], next, revision, remaining };
+    }
+    const fitting = Math.ceil((limit * USAGE_PAGE.bytes) / pageBytes);
+    limit = Math.min(fitting, limit * 4, USAGE_PAGE.keysMax);
+  }
+}

@@ -1,0 +1,119 @@
+/** Observes the cluster in the background, so that charts and events have a past. */
+import type { Client, TlsOptions } from "../client/index.ts";
+import { httpGet } from "../ctl/inspect.ts";
+import { type Asker, assess, listByFirst, lookAt, tlsHintOf } from "../health/index.ts";
+import type { ClusterView, FleetView, Sample } from "./api.ts";
+import { type ClusterState, clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
+import { Refusal } from "./request.ts";
+import { Timeline } from "./timeline.ts";
+
+const PERIOD_MS = 2_000;
+/** While no page is open. */
+const IDLE_PERIOD_MS = 15_000;
+const MEMBER_TIMEOUT_MS = 4_000;
+const CHART_MS = 10 * 60_000;
+/** Verdicts are worded as by this minor version of etcdctl. */
+const ETCDCTL_MINOR = 7;
+
+export class Monitor {
+  readonly timeline = new Timeline();
+  readonly sinceMs = Date.now();
+  /** Undefined if the members run without agents. */
+  fleet: FleetView | undefined;
+  readonly #client: Client;
+  readonly #tls: TlsOptions | undefined;
+  readonly #closed = new AbortController();
+  readonly #timer = setInterval(() => void this.refresh(IDLE_PERIOD_MS), IDLE_PERIOD_MS / 3);
+  #samples: Sample[] = [];
+  #last: Observation | undefined;
+  #state: ClusterState | Refusal = new Refusal("unavailable", "The console is starting.");
+  #refreshing: Promise<void> | undefined;
+  #refreshedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(client: Client, tls: TlsOptions | undefined) {
+    this.#client = client;
+    this.#tls = tls;
+  }
+
+  /** Observes the cluster unless that was done within `ageMsMax`. Never rejects. */
+  async refresh(ageMsMax = PERIOD_MS): Promise<void> {
+    if (performance.now() - this.#refreshedAtMs < ageMsMax) return;
+    this.#refreshing ??= this.#observe()
+      .catch(({ message }: Error) => {
+        const remedy = "Check that the members are running, and the console's --endpoints.";
+        this.#state = new Refusal("unavailable", `${message}${tlsHintOf(message)}. ${remedy}`);
+      })
+      .finally(() => {
+        this.#refreshing = undefined;
+        this.#refreshedAtMs = performance.now();
+      });
+    await this.#refreshing;
+  }
+
+  async cluster(): Promise<ClusterView> {
+    await this.refresh();
+    if (this.#state instanceof Refusal) throw this.#state;
+    return { ...this.#state, samples: this.#samples };
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    this.#closed.abort();
+  }
+
+  async #observe(): Promise<void> {
+    const carePages = new Map<string, string>();
+    const atMs = Date.now();
+    const look = await lookAt(this.#asker(carePages), this.#client.endpoints);
+    const before = this.#last;
+    const now = { atMs, look, assessment: assess(look, ETCDCTL_MINOR, before?.look) };
+    for (const { member } of look.members) {
+      const page = member.clientUrls.map((url) => carePages.get(`${url}/care`)).find(Boolean);
+      if (page !== undefined) this.timeline.addRepairs(page, member.name);
+    }
+    this.timeline.observe(now, before);
+    await this.#readFleet(now);
+    if (before !== undefined) {
+      const recent = this.#samples.filter((sample) => sample.atMs > atMs - CHART_MS);
+      this.#samples = [...recent, sampleOf(now, before)];
+    }
+    this.#last = now;
+    this.#state = clusterStateOf(now, this.fleet);
+  }
+
+  /** Any agent responds with the leader's view. Without agents the page does not exist. */
+  async #readFleet({ look }: Observation): Promise<void> {
+    const running = look.members.filter(({ status, report }) => (status ?? report) !== undefined);
+    const pages = running.map(async ({ member }) => {
+      const { status, body } = await this.#get(`${member.clientUrls[0]}/fleet/status`);
+      return status === 200 ? (JSON.parse(body) as FleetView) : undefined;
+    });
+    this.fleet = (await Promise.allSettled(pages))
+      .map((page) => (page.status === "fulfilled" ? page.value : undefined))
+      .find((fleet) => Array.isArray(fleet?.hosts) && Array.isArray(fleet.events));
+    if (this.fleet !== undefined) this.timeline.addFleet(this.fleet);
+  }
+
+  #get(url: string) {
+    const signal = AbortSignal.any([this.#closed.signal]);
+    return httpGet(url, { tls: this.#tls, timeoutMs: MEMBER_TIMEOUT_MS, signal });
+  }
+
+  #asker(carePages: Map<string, string>): Asker {
+    const client = this.#client;
+    const options = { timeoutMs: MEMBER_TIMEOUT_MS, failFast: true };
+    return {
+      minor: ETCDCTL_MINOR,
+      list: () => listByFirst(client, MEMBER_TIMEOUT_MS),
+      get: async (url) => {
+        const { body } = await this.#get(url);
+        if (url.endsWith("/care")) carePages.set(url, body);
+        return body;
+      },
+      status: (endpoint) => client.at(endpoint).status(options),
+      alarms: async (endpoint) => {
+        return (await client.maintenance.alarms("none", { ...options, endpoint })).alarms;
+      },
+    };
+  }
+}

@@ -1,0 +1,37 @@
+/** Keeps other web sites from using the console through a visitor's browser. */
+import type { IncomingHttpHeaders } from "node:http";
+import { isIP } from "node:net";
+import { Refusal } from "./request.ts";
+
+export const SECURITY_HEADERS = {
+  "content-security-policy":
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
+    "require-trusted-types-for 'script'",
+  "cross-origin-opener-policy": "same-origin",
+  "cross-origin-resource-policy": "same-origin",
+  "referrer-policy": "same-origin",
+  "x-content-type-options": "nosniff",
+  "cache-control": "no-store",
+};
+
+export function isLoopback(host: string): boolean {
+  return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
+}
+
+/**
+ * Refuses names that someone else's DNS could point at the console (DNS rebinding). The port is not
+ * checked, so that a tunnel may use another.
+ */
+export function checkHost({ host = "" }: IncomingHttpHeaders, names: readonly string[]): void {
+  const name = URL.parse(`http://${host}`)?.hostname.replace(/^\[|\]$/g, "") ?? "";
+  if (name === "localhost" || isIP(name) !== 0 || names.includes(name)) return;
+  const remedy = "Use its IP address, or add the name to --allowed-hosts.";
+  throw new Refusal("denied", `The console is not served under this host name. ${remedy}`);
+}
+
+/** Browsers send Origin with every POST, and pages cannot forge it. */
+export function checkOrigin({ host, origin }: IncomingHttpHeaders): void {
+  if (origin === `http://${host}` || origin === `https://${host}`) return;
+  throw new Refusal("denied", "The Origin header does not match the Host header.");
+}

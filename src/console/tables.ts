@@ -1,0 +1,83 @@
+/** Reads leases and locks, guards, and subnets. */
+import type { Client } from "../client/index.ts";
+import type { GuardsView, LeasesView, SubnetsView } from "./api.ts";
+import { type Fields, isDenied } from "./request.ts";
+
+const PAGE_LEASES = 100;
+const KEYS_SHOWN = 3;
+
+export async function readLeases(client: Client, fields: Fields): Promise<LeasesView> {
+  const ids = (await client.lease.leases()).leases.toSorted((a, b) => (a < b ? -1 : 1));
+  const start = fields.count("page") * PAGE_LEASES;
+  const lockNames = new Set<string>();
+  const rows = ids.slice(start, start + PAGE_LEASES).map(async (lease) => {
+    const { ttlSeconds, grantedTtlSeconds, keys } = await timeToLive(client, lease);
+    const id = lease.toString(16);
+    const names = keys?.map((key) => key.toString("latin1")) ?? [];
+    // Locks and elections keep one key for each contender: <name>/<lease in hexadecimal>.
+    for (const name of names) {
+      if (name.endsWith(`/${id}`)) lockNames.add(name.slice(0, -id.length - 1));
+    }
+    const shown = { keyCount: keys?.length, keys: names.slice(0, KEYS_SHOWN) };
+    return { id, ttlSeconds, grantedSeconds: grantedTtlSeconds, ...shown };
+  });
+  const leases = (await Promise.all(rows)).filter(({ ttlSeconds }) => ttlSeconds >= 0);
+  const { REGISTRY_PREFIX_DEFAULT } = await import("../client/guard/index.ts");
+  const names = [...lockNames].filter((name) => !name.startsWith(REGISTRY_PREFIX_DEFAULT));
+  const locks = await Promise.all(names.sort().map((name) => readLock(client, name)));
+  return { total: ids.length, pageSize: PAGE_LEASES, leases, locks: locks.flat() };
+}
+
+async function timeToLive(client: Client, lease: bigint) {
+  try {
+    return await client.lease.timeToLive(lease, { keys: true });
+  } catch (error) {
+    if (!isDenied(error)) throw error;
+    return { ...(await client.lease.timeToLive(lease)), keys: undefined };
+  }
+}
+
+/** The oldest key holds the lock. Empty if it has just been released. */
+async function readLock(client: Client, name: string): Promise<LeasesView["locks"]> {
+  const { kvs, count } = await client.kv.get(Buffer.from(`${name}/`, "latin1"), {
+    prefix: true,
+    keysOnly: true,
+    sortTarget: "create",
+    sortOrder: "ascend",
+    limit: 1,
+  });
+  return kvs.map(({ key }) => {
+    const holder = key.toString("latin1");
+    return { name, holder, lease: holder.slice(name.length + 1), waiters: count - 1 };
+  });
+}
+
+export async function readGuards(client: Client, fields: Fields): Promise<GuardsView> {
+  const { isBehind, readRegistry } = await import("../guard/index.ts");
+  const registryPrefix = fields.text("prefix") || undefined;
+  const { guards, switchover } = await readRegistry(client, { registryPrefix });
+  const rows = guards.map((guard) => {
+    const { id, registration: found } = guard;
+    return {
+      id,
+      name: found?.name ?? id,
+      key: found === undefined ? "" : `${found.key}${found.isPrefix ? "*" : ""}`,
+      state: found?.state ?? "invalid registration",
+      revision: found?.revision,
+      maxStaleMs: found?.maxStaleMs,
+      isBehind: switchover !== undefined && isBehind(guard, switchover),
+    };
+  });
+  if (switchover === undefined) return { guards: rows, switchover };
+  // The guards that a switchover concerns are those that would be behind an unreachable revision.
+  const unreachable = { ...switchover, revision: Number.POSITIVE_INFINITY };
+  const total = guards.filter((guard) => isBehind(guard, unreachable)).length;
+  const confirmed = total - rows.filter((row) => row.isBehind).length;
+  return { guards: rows, switchover: { revision: switchover.revision, confirmed, total } };
+}
+
+export async function readSubnets(client: Client, fields: Fields): Promise<SubnetsView> {
+  const { DEFAULT_PREFIX, readNetwork } = await import("../subnet/index.ts");
+  const prefix = fields.text("prefix") || DEFAULT_PREFIX;
+  return { prefix, ...(await readNetwork(client, prefix)) };
+}

@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Observation } from "./cluster-view.ts";
+import { Timeline } from "./timeline.ts";
+
+function observation(atMs: number, roles: Record<string, string>, alarms: string[] = []) {
+  const rows = Object.entries(roles).map(([id, role]) => ({ id, name: id, role, term: 2, alarms }));
+  return { atMs, assessment: { rows } } as unknown as Observation;
+}
+
+test("timeline: membership changes and alarms are found between observations", () => {
+  const timeline = new Timeline();
+  const before = observation(1, { a: "leader", b: "learner", c: "follower" });
+  timeline.observe(before, undefined);
+  timeline.observe(observation(2, { a: "leader", b: "follower", d: "learner" }), before);
+  timeline.observe(observation(3, { a: "leader" }, ["CORRUPT"]), observation(2, { a: "leader" }));
+  assert.deepEqual(
+    timeline.events.map(({ text }) => text),
+    [
+      "a raised the alarm CORRUPT",
+      "d was added to the cluster",
+      "b was promoted to a voting member",
+      "c was removed from the cluster",
+      "a is the leader in term 2",
+    ],
+  );
+});
+
+test("timeline: a repair that a member reports twice is listed once", () => {
+  const timeline = new Timeline();
+  const row = { at: "2025-01-01T00:00:00Z", kind: "scrub", found: "bad page", why: "w", done: "d" };
+  for (const page of [{ log: [row] }, { log: [row] }, {}])
+    timeline.addRepairs(JSON.stringify(page), "a");
+  assert.deepEqual(
+    timeline.events.map(({ text }) => text),
+    ["a, scrub: bad page"],
+  );
+});

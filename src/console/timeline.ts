@@ -1,0 +1,82 @@
+/** Collects events: those that members and agents record, and changes between two observations. */
+import { careRows } from "../ctl/inspect.ts";
+import type { MemberRow } from "../health/index.ts";
+import type { FleetView, TimelineEvent } from "./api.ts";
+import type { Observation } from "./cluster-view.ts";
+
+const EVENTS_MAX = 500;
+
+export class Timeline {
+  /** By their JSON, because members report the same events again and again. */
+  readonly #events = new Map<string, TimelineEvent>();
+  #term = 0;
+
+  /** Newest first. */
+  get events(): TimelineEvent[] {
+    return [...this.#events.values()]
+      .reverse()
+      .sort((a, b) => Date.parse(b.at) - Date.parse(a.at))
+      .slice(0, EVENTS_MAX);
+  }
+
+  addRepairs(carePage: string, name: string): void {
+    for (const { at, kind, found, why, done } of careRows(carePage, name) ?? []) {
+      const detail = `Reason: ${why}. Action: ${done}.`;
+      this.#add({ at, kind: "integrity", text: `${name}, ${kind}: ${found}`, detail });
+    }
+  }
+
+  addFleet({ events }: FleetView): void {
+    for (const { at, text } of events) this.#add({ at, kind: "fleet", text });
+  }
+
+  observe(now: Observation, before: Observation | undefined): void {
+    const at = new Date(now.atMs).toISOString();
+    const { rows } = now.assessment;
+    const earlier = before?.assessment.rows ?? rows;
+    for (const { id, name } of earlier) {
+      if (rows.some((row) => row.id === id)) continue;
+      this.#add({ at, kind: "membership", text: `${name} was removed from the cluster` });
+    }
+    for (const row of rows) {
+      const was = earlier.find(({ id }) => id === row.id);
+      for (const [kind, text] of changesOf(row, was)) this.#add({ at, kind, text });
+    }
+    const leaders = rows.filter(({ role }) => role === "leader");
+    const { name, term = 0 } = leaders.sort((a, b) => (b.term ?? 0) - (a.term ?? 0))[0] ?? {};
+    if (name === undefined || term === this.#term) return;
+    const verb = this.#term === 0 ? "is the leader" : "was elected leader";
+    this.#add({ at, kind: "election", text: `${name} ${verb} in term ${term}` });
+    this.#term = term;
+  }
+
+  #add(event: TimelineEvent): void {
+    this.#events.set(JSON.stringify(event), event);
+    if (this.#events.size <= 2 * EVENTS_MAX) return;
+    const kept = this.events.reverse();
+    this.#events.clear();
+    for (const one of kept) this.#events.set(JSON.stringify(one), one);
+  }
+}
+
+function* changesOf(
+  { name, role, alarms }: MemberRow,
+  was: MemberRow | undefined,
+): Generator<[TimelineEvent["kind"], string]> {
+  if (was === undefined) return yield ["membership", `${name} was added to the cluster`];
+  if (was.role === "learner" && (role === "follower" || role === "leader")) {
+    yield ["membership", `${name} was promoted to a voting member`];
+  }
+  if ((role === "silent") !== (was.role === "silent")) {
+    yield [
+      "availability",
+      `${name} ${role === "silent" ? "stopped responding" : "responds again"}`,
+    ];
+  }
+  for (const alarm of new Set(alarms)) {
+    if (!was.alarms.includes(alarm)) yield ["alarm", `${name} raised the alarm ${alarm}`];
+  }
+  for (const alarm of new Set(was.alarms)) {
+    if (!alarms.includes(alarm)) yield ["alarm", `${name} no longer reports the alarm ${alarm}`];
+  }
+}

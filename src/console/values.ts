@@ -1,0 +1,84 @@
+/** Decodes values for display, and recognizes secrets. */
+import { parseDocument, stringify } from "yaml";
+import {
+  hexDump,
+  kubernetesObject,
+  plain,
+  prettyJson,
+  prettyProtobuf,
+  readableText,
+} from "../ctl/inspect.ts";
+import type { ValueFormat } from "./api.ts";
+
+const SHOWN_CHARACTERS_MAX = 200_000;
+/** Parsing YAML is slow, and blocks every other request. */
+const YAML_BYTES_MAX = 64 * 1024;
+
+const SECRET_WORD = "secret|passw(?:or)?d|token|credential|(?:private|api|access)[-_]?key";
+const SECRET_KEY = new RegExp(`${SECRET_WORD}|\\.key$`, "i");
+const SECRET_VALUE = new RegExp(
+  `PRIVATE KEY-----|(?:${SECRET_WORD})s?["']?\\s{0,8}[:=]|://[^\\s/:@]{0,99}:[^\\s/@]{1,199}@`,
+  "i",
+);
+
+/** A guess from the key's name and the value's content. */
+export function isSecret(key: Buffer, value: Buffer): boolean {
+  return (
+    SECRET_KEY.test(key.toString("latin1")) ||
+    kubernetesObject(value)?.kind === "Secret" ||
+    SECRET_VALUE.test(value.toString("latin1"))
+  );
+}
+
+/** The formats that fit a value, the best first. */
+export function formatsOf(value: Buffer): [ValueFormat, ...ValueFormat[]] {
+  const text = readableText(value);
+  if (text === undefined) return asProtobuf(value) === undefined ? ["hex"] : ["protobuf", "hex"];
+  const isJson = /^\s*[[{]/.test(text) && prettyJson(text, plain) !== undefined;
+  const isYaml = parseYaml(text) !== undefined;
+  if (isJson) return isYaml ? ["json", "yaml", "text", "hex"] : ["json", "text", "hex"];
+  return isYaml ? ["text", "yaml", "hex"] : ["text", "hex"];
+}
+
+/** A value that does not fit the format is shown as text, or else in hexadecimal. */
+export function render(value: Buffer, format: ValueFormat): string {
+  const whole = decode(value, format) ?? readableText(value) ?? hexDump(value);
+  const hidden = whole.length - SHOWN_CHARACTERS_MAX;
+  if (hidden <= 0) return whole;
+  return `${whole.slice(0, SHOWN_CHARACTERS_MAX)}\n... and ${hidden} characters more`;
+}
+
+/** Browsers turn a carriage return in a text area into a line feed. */
+export function editableText(value: Buffer): string | undefined {
+  return value.includes("\r") ? undefined : readableText(value);
+}
+
+function decode(value: Buffer, format: ValueFormat): string | undefined {
+  if (format === "hex") return hexDump(value);
+  if (format === "protobuf") return asProtobuf(value);
+  const text = readableText(value);
+  if (text === undefined || format === "text") return text;
+  if (format === "json") return prettyJson(text, plain);
+  const data = parseYaml(text);
+  return data === undefined ? undefined : stringify(data);
+}
+
+function asProtobuf(value: Buffer): string | undefined {
+  const object = kubernetesObject(value);
+  if (object === undefined) return prettyProtobuf(value, plain);
+  const fields = prettyProtobuf(object.raw, plain) ?? hexDump(object.raw);
+  return `Kubernetes ${object.apiVersion} ${object.kind}\n${fields}`;
+}
+
+/** Undefined unless the text is a YAML map or list, which JSON objects and arrays are too. */
+function parseYaml(text: string): object | undefined {
+  if (text.length > YAML_BYTES_MAX) return undefined;
+  try {
+    const document = parseDocument(text, { intAsBigInt: true });
+    const data: unknown = document.errors.length > 0 ? null : document.toJS({ mapAsMap: true });
+    return typeof data === "object" && data !== null ? data : undefined;
+  } catch {
+    // Too many aliases, or nested too deeply: it is shown as text.
+    return undefined;
+  }
+}

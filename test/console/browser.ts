@@ -1,0 +1,72 @@
+/** Debian's Chromium, and the checks that every view must pass. */
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import axe from "axe-core";
+import { type Browser, chromium, type Page } from "playwright-core";
+import { type Client, connect } from "../../src/client/index.ts";
+import { type ConsoleOptions, startConsole } from "../../src/console/index.ts";
+
+export const WAIT_MS = 20_000;
+export const WIDE = { width: 1200, height: 720 };
+const NARROW = { width: 390, height: 800 };
+
+const CHROMIUM = (process.env.PATH ?? "")
+  .split(delimiter)
+  .map((directory) => join(directory, "chromium"))
+  .find((path) => existsSync(path));
+
+export const SKIP = CHROMIUM === undefined && "chromium is not on PATH (apt-get install chromium)";
+
+export function launch(): Promise<Browser> {
+  return chromium.launch({
+    executablePath: CHROMIUM as string,
+    args: [
+      "--disable-background-networking",
+      "--disable-component-update",
+      "--disable-sync",
+      "--no-first-run",
+      "--disable-gpu",
+      "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+    ],
+  });
+}
+
+export function clientOf(
+  endpoints: readonly string[],
+  user?: { name: string; password: string },
+): Client {
+  return connect({ endpoints, user, timeoutMs: WAIT_MS });
+}
+
+export function consoleOf(endpoints: readonly string[], more: Partial<ConsoleOptions> = {}) {
+  return startConsole({
+    host: "127.0.0.1",
+    port: 0,
+    allowsWrites: false,
+    auth: { mode: "none" },
+    connect: (user) => Promise.resolve(clientOf(endpoints, user)),
+    ...more,
+  });
+}
+
+/** Fails on serious findings of axe. With SCREENSHOTS=<directory> it also saves four pictures. */
+export async function inspect(page: Page, name: string): Promise<void> {
+  if ((await page.evaluate("typeof axe")) === "undefined") await page.evaluate(axe.source);
+  const { violations } = await page.evaluate<axe.AxeResults>(
+    'axe.run({ resultTypes: ["violations"] })',
+  );
+  const serious = violations
+    .filter(({ impact }) => impact === "serious" || impact === "critical")
+    .map(({ id, nodes }) => `${name}: ${id}: ${nodes[0]?.html}`);
+  assert.deepEqual(serious, []);
+  const directory = process.env.SCREENSHOTS;
+  if (directory === undefined) return;
+  for (const [size, viewport] of Object.entries({ narrow: NARROW, wide: WIDE })) {
+    await page.setViewportSize(viewport);
+    for (const colorScheme of ["dark", "light"] as const) {
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: join(directory, `${name}-${size}-${colorScheme}.png`) });
+    }
+  }
+}
