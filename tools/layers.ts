@@ -72,11 +72,25 @@ export const MODULES: Readonly<Record<string, Module>> = {
   agent: { layer: 7, friends: ["monitoring", "peer"], never: ["wal", "backend", "snapshot"] },
   server: {
     layer: 8,
-    friends: ["ctl", "dev", "disaster", "guard", "subnet", "utl"],
+    friends: ["console", "ctl", "dev", "disaster", "guard", "subnet", "utl"],
     usesNode: true,
     touchesWorld: true,
   },
-  dev: { layer: 8, only: ["agent", "base", "wire", "cli"], usesNode: true, touchesWorld: true },
+  dev: {
+    layer: 8,
+    friends: ["console"],
+    only: ["agent", "base", "wire", "cli", "client", "console"],
+    usesNode: true,
+    touchesWorld: true,
+  },
+  // Its browser/ folder has a tsconfig.json of its own, and imports only api.ts from the rest.
+  console: {
+    layer: 8,
+    friends: ["ctl", "guard", "subnet"],
+    only: ["cli", "client", "ctl", "guard", "health", "subnet"],
+    usesNode: true,
+    touchesWorld: true,
+  },
   ctl: {
     layer: 8,
     only: ["agent", "health", "base", "errors", "wire", "cli", "client", "host"],
@@ -110,7 +124,9 @@ export const HOST_USERS: readonly string[] = [
 ];
 
 /** npm packages that more than one module may import. */
-export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {};
+export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {
+  yaml: ["console", "server"],
+};
 
 /**
  * entry point beside a module's index.ts, for programs that need a small part of a large module.
@@ -121,6 +137,7 @@ export const EXTRA_ENTRY_POINTS: readonly string[] = [
   "src/client/guard/index.ts",
   "src/cli/connection/open-client.ts",
   "src/monitoring/exposition.ts",
+  "src/ctl/inspect.ts",
 ];
 
 /** Files of `src/` that nobody needs to import, since something outside starts there. */
@@ -153,6 +170,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/server/process/stop-signals.ts": "src/server/program.test.ts sends them",
   "src/guard/process/watchdog.ts": "test/guard/run.test.ts runs it",
   "src/dev/fleet-status.ts": "test/e2e/dev.test.ts runs it",
+  "src/dev/dev-console.ts": "test/e2e/dev.test.ts runs it",
   "src/dev/dev-cluster.ts": "test/e2e/dev.test.ts runs it",
   "src/server/embed.ts": "test/package.test.ts embeds a member",
   "src/server/config/help.ts": "test/e2e/lifecycle.test.ts asks for it",
@@ -173,6 +191,7 @@ export const SUITES: Readonly<Record<string, string>> = {
   rpc: "test/service/",
   monitoring: "test/service/",
   v2http: "test/service/",
+  console: "test/console/",
   guard: "test/guard/",
   subnet: "test/subnet/",
   agent: "test/fleet/",

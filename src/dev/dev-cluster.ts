@@ -3,6 +3,7 @@ import { rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { processIo } from "../cli/index.ts";
 import { ChildMember } from "./child-member.ts";
+import { startDevConsole } from "./dev-console.ts";
 import { KEYS_HELP, KeyReader, type Command } from "./keys.ts";
 import { type MemberStatus, StatusClient } from "./member-status.ts";
 import { readDevOptions } from "./options.ts";
@@ -48,6 +49,7 @@ class DevCluster {
   readonly #hasKeys = process.stdin.isTTY === true && process.stdout.isTTY === true;
   #fleet: FleetStatus | undefined;
   #killing: NodeJS.Timeout | undefined;
+  #consoleUrl = "";
   #isReady = false;
   #isStopping = false;
 
@@ -63,6 +65,8 @@ class DevCluster {
   }
 
   async run(): Promise<number> {
+    const webConsole = await startDevConsole(this.#plan);
+    this.#consoleUrl = webConsole.url;
     const { directory, isTemporary, members } = this.#plan;
     const kept = isTemporary ? "removed on exit" : "kept";
     this.#screen.say(
@@ -77,6 +81,7 @@ class DevCluster {
     clearInterval(this.#killing);
     this.#releaseKeys();
     await looking;
+    await webConsole.close();
     for (const client of this.#clients.values()) client.close();
     await Promise.all(this.#members.map((member) => member.stop()));
     remove(this.#plan);
@@ -155,7 +160,8 @@ class DevCluster {
     this.#screen.say(
       `ready; pids: ${pids}\n\n  export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=${this.#plan.endpoints}\n` +
         "  etcdctl put greeting hello\n" +
-        (this.#plan.isFleet ? "  holdfast ctl fleet status\n" : ""),
+        (this.#plan.isFleet ? "  holdfast ctl fleet status\n" : "") +
+        `\n  console: ${this.#consoleUrl}\n`,
     );
     // Before, a slow machine would never have all members up at once.
     if (this.#killLeaderEveryMs === 0) return;

@@ -17,6 +17,7 @@ const stdio = async () => (await import("../cli/index.ts")).processIo();
 
 const PROGRAMS: Readonly<Record<Verb, Program>> = {
   agent: (parts) => runServer(parts, true).then(() => 0),
+  console: async (parts) => (await import("../console/index.ts")).runConsole(parts, await stdio()),
   ctl: async (parts) => (await import("../ctl/index.ts")).runCtl(parts, await stdio()),
   dev: async (parts) => (await import("../dev/index.ts")).runDev(parts),
   disaster: async (parts) => {

@@ -64,6 +64,10 @@ describe("holdfast dev", () => {
     assert.deepEqual([...pids.keys()], ["m1", "m2", "m3"]);
     const directory = /data and logs in (\S+) \(removed on exit\)/.exec(child.stdout)?.[1] ?? "";
     assert.deepEqual(readdirSync(directory).sort().slice(0, 3), ["dev.json", "m1", "m1.log"]);
+    const consoleUrl = /console: (\S+)/.exec(child.stdout)?.[1] ?? "";
+    const request = { method: "POST", headers: { origin: consoleUrl }, body: "{}" };
+    const session = await (await fetch(`${consoleUrl}/api/session`, request)).text();
+    assert.match(session, /"allowsWrites":true/);
     const endpoints = /ETCDCTL_ENDPOINTS=(\S+)/.exec(child.stdout)?.[1] ?? "";
     await child.until((text) => /^m\d leads: term \d+/m.test(text), START_MS_MAX);
     const leader = /^(m\d) leads/m.exec(child.stdout)?.[1] ?? "";

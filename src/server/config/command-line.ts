@@ -10,9 +10,19 @@ export type Settings = Map<string, string>;
 const ETCD_VERBS: ReadonlySet<string> = new Set(["gateway", "grpc-proxy"]);
 
 /** The other programs of the family: each is named by the first word alone. */
-export type Verb = "agent" | "ctl" | "dev" | "disaster" | "guard" | "health" | "subnet" | "utl";
+export type Verb =
+  | "agent"
+  | "console"
+  | "ctl"
+  | "dev"
+  | "disaster"
+  | "guard"
+  | "health"
+  | "subnet"
+  | "utl";
 const VERBS: ReadonlySet<string> = new Set<Verb>([
   "agent",
+  "console",
   "ctl",
   "dev",
   "disaster",

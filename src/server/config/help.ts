@@ -31,6 +31,9 @@ export const USAGE = `Usage:
   holdfast guard
     Run a command only while its configuration is fresh, and switch over safely.
 
+  holdfast console
+    Browse the cluster, its keys and their history in a web browser.
+
   holdfast subnet
     Run a flannel-compatible container network. A link named flanneld runs its agent.
 

@@ -1,0 +1,30 @@
+/** The console of `holdfast dev`, which runs in its process. */
+import { connect } from "../client/index.ts";
+import { type RunningConsole, startConsole } from "../console/index.ts";
+import type { Plan } from "./plan.ts";
+
+const DEFAULT_BASE_PORT = 2379;
+const CONSOLE_PORT = 2390;
+
+/** Beside a cluster on the default ports it tries the console's default port, otherwise any. */
+export async function startDevConsole({
+  basePort,
+  members,
+  endpoints,
+}: Plan): Promise<RunningConsole> {
+  const startOn = (port: number) =>
+    startConsole({
+      host: "127.0.0.1",
+      port,
+      allowsWrites: true,
+      auth: { mode: "none" },
+      connect: () =>
+        Promise.resolve(connect({ endpoints: endpoints.split(","), timeoutMs: 5_000 })),
+    });
+  const isLeftFree = members.every(({ peerPort }) => peerPort < CONSOLE_PORT);
+  if (basePort !== DEFAULT_BASE_PORT || !isLeftFree) return startOn(0);
+  return await startOn(CONSOLE_PORT).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "EADDRINUSE") throw error;
+    return startOn(0);
+  });
+}
