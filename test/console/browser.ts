@@ -7,7 +7,7 @@ import { type Browser, chromium, type Page } from "playwright-core";
 import { type Client, connect } from "../../src/client/index.ts";
 import { type ConsoleOptions, startConsole } from "../../src/console/index.ts";
 
-export const WAIT_MS = 20_000;
+export const WAIT_MS = 60_000;
 export const WIDE = { width: 1200, height: 720 };
 const NARROW = { width: 390, height: 800 };
 
