@@ -57,8 +57,7 @@ async function imageAt(path: string): Promise<void> {
   }
   backend.put("members", Buffer.from("5"), Buffer.from('{"id":5,"peerURLs":["http://h:1"]}'));
   backend.put("members_removed", Buffer.from("6"), Buffer.from("removed"));
-  backend.put("cluster", Buffer.from("clusterVersion"), Buffer.from("3.5.0"));
-  backend.put("meta", Buffer.from("storageVersion"), Buffer.from("3.6.0"));
+  backend.put("cluster", Buffer.from("clusterVersion"), Buffer.from("3.6.0"));
   backend.setApplied({ index: 999, term: 44 });
   await backend.commit();
   const image = await imageOfView(backend.openReadView(), () => Promise.resolve());
