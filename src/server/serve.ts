@@ -23,6 +23,8 @@ import { AGENT_FLAGS } from "./config/flags/agent.ts";
 
 /** From the first signal to the end, whatever hangs (FR-13). */
 const STOP_MS_MAX = 4_500;
+/** What is left of five seconds after that. */
+const LAST_EXIT_SECONDS = 0.4;
 
 interface Plan {
   readonly config: ServerConfig;
@@ -147,7 +149,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
 
 /** Closes the member and ends the process with 0, whatever hangs. */
 function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
-  setTimeout(() => endProcess(0), STOP_MS_MAX);
+  setTimeout(() => endProcess(0, LAST_EXIT_SECONDS), STOP_MS_MAX);
   void member
     .close()
     .then(async () => {

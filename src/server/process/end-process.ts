@@ -5,19 +5,19 @@
  */
 import { spawn } from "node:child_process";
 
-/** An exit takes a few milliseconds. */
-const EXIT_SECONDS_MAX = 0.4;
+/** An exit takes a few milliseconds, but on a starved machine it must still keep its code. */
+const EXIT_SECONDS_MAX = 3;
 
 /** Kills its parent, if that is still the process that started it. */
-const HELPER = `sleep ${EXIT_SECONDS_MAX}
+const HELPER = `sleep "$2"
 read -r pid name state parent rest < /proc/$$/stat
 [ "$parent" = "$1" ] && kill -9 "$1"`;
 
-/** With `code`, or by SIGKILL if that does not come about within half a second. */
-export function endProcess(code: number): never {
+/** Exits with `code`, or by SIGKILL if the exit takes longer than `secondsMax`. */
+export function endProcess(code: number, secondsMax = EXIT_SECONDS_MAX): never {
   try {
     const pid = String(process.pid);
-    const helper = spawn("/bin/sh", ["-c", HELPER, "sh", pid], {
+    const helper = spawn("/bin/sh", ["-c", HELPER, "sh", pid, String(secondsMax)], {
       cwd: "/",
       detached: true,
       stdio: "ignore",
