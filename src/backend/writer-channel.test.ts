@@ -14,7 +14,10 @@ test("writer: it has failed, is ending, has ended → nobody waits for a reply i
   };
   assert.match(await ask(), /meta page/);
   const [, late] = await Promise.all([channel.close(), ask()]);
-  assert.deepEqual([late, await ask()], ["writer thread ended", "writer thread ended"]);
+  assert.deepEqual(
+    [late, await ask()],
+    ["the store's writer thread exited", "the store's writer thread exited"],
+  );
 });
 
 test("writer: the disk cannot read what is to be verified → damage", async (t) => {

@@ -42,7 +42,7 @@ test("stream: sends both ways, half-closes, ends plainly or with the server's re
   stream.halfClose();
   assert.equal((await world.end(stream.next())).done, true);
   assert.equal(isHalfClosed, true);
-  await assert.rejects(stream.send({ kind: "progress" }), /over/);
+  await assert.rejects(stream.send({ kind: "progress" }), /has ended/);
 
   const second = await world.end(world.client.stream(STREAMS.watch));
   const { code, message } = errors.NoLeader;

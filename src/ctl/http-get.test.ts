@@ -27,7 +27,7 @@ async function serving(t: TestContext, answer: string | undefined): Promise<stri
 test("http get: any status → the page", async (t) => {
   const url = await serving(t, "HTTP/1.1 503 No\r\ncontent-length: 2\r\n\r\nno");
   const page = await httpGet(url, { tls: undefined, timeoutMs: GENEROUS_MS });
-  assert.deepEqual(page, { status: 503, body: "no" });
+  assert.deepEqual(page, { status: 503, headers: { "content-length": "2" }, body: "no" });
 });
 
 test("http get: accepted and never answered → an error at the bound, no wait", async (t) => {
@@ -68,5 +68,6 @@ test("http get: unix:// → the page of the server at that socket", async (t) =>
   const server = createHttpServer((request, response) => response.end(request.url)).listen(path);
   t.after(() => server.close());
   await once(server, "listening");
-  assert.deepEqual(await httpGet(`unix://${path}/care`, options), { status: 200, body: "/care" });
+  const { status, body } = await httpGet(`unix://${path}/care`, options);
+  assert.deepEqual({ status, body }, { status: 200, body: "/care" });
 });

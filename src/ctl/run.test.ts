@@ -160,6 +160,6 @@ test("CT dead endpoints: commands that ask all at once → why none answers", as
   ]) {
     const { code, stderr } = await run(["--endpoints=127.0.0.1:1,127.0.0.1:2", ...words]);
     assert.equal(code, 1);
-    assert.match(stderr, /^Error: no endpoint answers: .*:1: ECONNREFUSED.*:2: ECONNREFUSED/m);
+    assert.match(stderr, /^Error: no endpoint responds: .*:1: ECONNREFUSED.*:2: ECONNREFUSED/m);
   }
 });

@@ -231,7 +231,10 @@ async function killEverywhere(t: { after(run: () => void): void }, options: Memb
     const isReady = existsSync(`${copy}/disaster.ready`);
     if (isReady) {
       refused += 1;
-      await assert.rejects(openDataDirectory(hostDisk, copy, place.walDirectory), /not finished/);
+      await assert.rejects(
+        openDataDirectory(hostDisk, copy, place.walDirectory),
+        /was interrupted; finish it first/,
+      );
     } else {
       // As before, or as after: never a directory that looks like a new member's.
       await intact(place);

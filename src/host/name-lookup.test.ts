@@ -80,7 +80,7 @@ test("connect: tries to reach a name that nobody answers for → one look-up of 
     const given = new AbortController();
     const dialling = connect("http://nobody-answers.test:1", { signal: given.signal });
     given.abort();
-    await assert.rejects(dialling, /given up/);
+    await assert.rejects(dialling, /aborted/);
   }
   assert.equal(lookup.mock.callCount(), 1);
 });
