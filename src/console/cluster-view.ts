@@ -16,12 +16,14 @@ export function clusterStateOf(seen: Observation, fleet: FleetView | undefined):
   const metric = (name: string) => largest(look.members.map((one) => one.metrics?.value(name)));
   const isDown = spare < 0 || leader === undefined;
   const hasError = findings.some(({ severity }) => severity === "error");
+  const isHoldfast = look.members.some(({ report }) => report !== undefined);
   const isGood = isHealthy && findings.length === 0;
   return {
     atMs,
     tone: isDown || hasError ? "error" : isGood ? "good" : "warning",
     summary: summaryOf(assessment),
-    findings,
+    // Errors come before warnings.
+    findings: findings.toSorted((a, b) => a.severity.localeCompare(b.severity)),
     members: rows.map(({ id, name, role, version, lagEntries, dbBytes, alarms }, at) => {
       const { status, metrics } = look.members[at] as MemberLook;
       const expiries = metrics?.values("holdfast_tls_certificate_expiry_seconds") ?? [];
@@ -36,7 +38,9 @@ export function clusterStateOf(seen: Observation, fleet: FleetView | undefined):
     alarms: [...new Set(look.alarms.map(({ alarm }) => alarm.toUpperCase()))],
     revision: largest(look.members.map(({ status }) => status?.header.revision)),
     keys: metric("etcd_debugging_mvcc_keys_total"),
-    backupAtMs: milliseconds(metric("holdfast_backup_last_image_timestamp_seconds")),
+    backupAtMs:
+      milliseconds(metric("holdfast_backup_last_image_timestamp_seconds")) ??
+      (isHoldfast ? 0 : undefined),
   };
 }
 
@@ -47,7 +51,8 @@ function summaryOf({ verdict, spare, voters, answeringVoters, leader }: Assessme
   if (leader === undefined) return `The cluster has no leader: ${responding}.`;
   const failures = spare === 1 ? "1 member failure" : `${spare} member failures`;
   const tolerance = spare === 0 ? "cannot tolerate a member failure" : `can tolerate ${failures}`;
-  return `The cluster is ${verdict} and ${tolerance}.`;
+  const link = spare === 0 && verdict === "healthy" ? "but" : "and";
+  return `The cluster is ${verdict} ${link} ${tolerance}.`;
 }
 
 /** Rates and latencies between two observations, from the members that responded to both. */

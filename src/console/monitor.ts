@@ -1,10 +1,10 @@
 /** Observes the cluster in the background, so that charts and events have a past. */
-import type { Client, TlsOptions } from "../client/index.ts";
+import { type Client, isRefusal, type TlsOptions } from "../client/index.ts";
 import { httpGet } from "../ctl/inspect.ts";
 import { type Asker, assess, listByFirst, lookAt, tlsHintOf } from "../health/index.ts";
 import type { ClusterView, FleetView, Sample } from "./api.ts";
 import { type ClusterState, clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
-import { Refusal } from "./request.ts";
+import { isDenied, Refusal, refusalOf } from "./request.ts";
 import { Timeline } from "./timeline.ts";
 
 const PERIOD_MS = 2_000;
@@ -39,9 +39,11 @@ export class Monitor {
   async refresh(ageMsMax = PERIOD_MS): Promise<void> {
     if (performance.now() - this.#refreshedAtMs < ageMsMax) return;
     this.#refreshing ??= this.#observe()
-      .catch(({ message }: Error) => {
+      .catch((error: Error) => {
+        const { message } = error;
         const remedy = "Check that the members are running, and the console's --endpoints.";
-        this.#state = new Refusal("unavailable", `${message}${tlsHintOf(message)}. ${remedy}`);
+        const text = `${message}${tlsHintOf(message)}. ${remedy}`;
+        this.#state = error instanceof Refusal ? error : new Refusal("unavailable", text);
       })
       .finally(() => {
         this.#refreshing = undefined;
@@ -64,7 +66,14 @@ export class Monitor {
   async #observe(): Promise<void> {
     const carePages = new Map<string, string>();
     const atMs = Date.now();
-    const look = await lookAt(this.#asker(carePages), this.#client.endpoints);
+    const failures: unknown[] = [];
+    const look = await lookAt(this.#asker(carePages, failures), this.#client.endpoints).finally(
+      () => {
+        // Members that refuse the console's credentials would otherwise look as if they were down.
+        const refused = failures.find(isAboutCredentials);
+        if (refused !== undefined) throw refusalOf(refused);
+      },
+    );
     const before = this.#last;
     const now = { atMs, look, assessment: assess(look, ETCDCTL_MINOR, before?.look) };
     for (const { member } of look.members) {
@@ -99,21 +108,29 @@ export class Monitor {
     return httpGet(url, { tls: this.#tls, timeoutMs: MEMBER_TIMEOUT_MS, signal });
   }
 
-  #asker(carePages: Map<string, string>): Asker {
+  #asker(carePages: Map<string, string>, failures: unknown[]): Asker {
+    const record = (error: unknown): never => {
+      failures.push(...(error instanceof AggregateError ? error.errors : [error]));
+      throw error;
+    };
     const client = this.#client;
     const options = { timeoutMs: MEMBER_TIMEOUT_MS, failFast: true };
     return {
       minor: ETCDCTL_MINOR,
-      list: () => listByFirst(client, MEMBER_TIMEOUT_MS),
+      list: () => listByFirst(client, MEMBER_TIMEOUT_MS).catch(record),
       get: async (url) => {
         const { body } = await this.#get(url);
         if (url.endsWith("/care")) carePages.set(url, body);
         return body;
       },
-      status: (endpoint) => client.at(endpoint).status(options),
+      status: (endpoint) => client.at(endpoint).status(options).catch(record),
       alarms: async (endpoint) => {
         return (await client.maintenance.alarms("none", { ...options, endpoint })).alarms;
       },
     };
   }
+}
+
+function isAboutCredentials(error: unknown): boolean {
+  return isDenied(error) || isRefusal(error, "UserEmpty") || isRefusal(error, "AuthFailed");
 }

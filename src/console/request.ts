@@ -35,6 +35,9 @@ export function refusalOf(error: unknown): Refusal {
     const remedy = "Start the console with --user or --auth cluster.";
     return new Refusal("denied", `The cluster has authentication enabled. ${remedy}`);
   }
+  if (isRefusal(error, "AuthFailed")) {
+    return new Refusal("denied", "The cluster does not accept the user name or password.");
+  }
   if (isDenied(error)) {
     const remedy = "Search for a prefix that your roles cover, or ask for a role that covers this.";
     return new Refusal("denied", `Your user does not have this permission. ${remedy}`);

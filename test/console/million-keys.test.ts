@@ -22,8 +22,8 @@ test("console: a million keys scroll in constant memory", { skip }, async (t) =>
   const page = await browser.newPage({ viewport: WIDE });
   page.setDefaultTimeout(WAIT_MS);
   await page.goto(`${running.url}/keys?prefix=big/`);
-  const shownAt = 'document.querySelector(".row") && performance.now()';
-  const firstMs = Number(await (await page.waitForFunction(shownAt)).jsonValue());
+  await page.waitForSelector(".row");
+  const firstMs = await page.evaluate<number>("performance.now()");
   await page.getByText("1,000,000 keys").waitFor();
   const tools = await page.context().newCDPSession(page);
   const heapAfter = async (from: number, to: number): Promise<number> => {

@@ -172,7 +172,7 @@ describe("console", { skip: SKIP }, () => {
 
   test("usage sums up each prefix", async () => {
     await follow("Usage");
-    await see(/^jobs\/\s*600\s*6 kB\s*600$/, "table");
+    await see(/^jobs\/\s*600\s*5\.9 KiB\s*600$/, "table");
     await inspect(page, "usage");
   });
 
@@ -275,6 +275,9 @@ describe("console", { skip: SKIP }, () => {
     await login("ann-secret");
     await see("Your user does not have this permission");
     await inspect(page, "denied");
+    await follow("Cluster");
+    await see("The cluster is degraded");
+    await follow("Keys");
     await page.getByLabel("Prefix").first().fill("app/");
     await press("Search");
     await follow("config");
@@ -282,5 +285,10 @@ describe("console", { skip: SKIP }, () => {
     assert.equal(await page.getByRole("button", { name: "Edit" }).count(), 0);
     await press("Log out");
     await see("Log in to Holdfast");
+  });
+
+  test("a console without credentials says so instead of reporting members as down", async () => {
+    await page.goto(url);
+    await see("Start the console with --user or --auth cluster");
   });
 });

@@ -29,7 +29,12 @@ function optionsOf(lines: readonly Line[], width: number): uPlot.Options {
     legend: { show: false },
     cursor: { show: false },
     scales: {
-      x: { range: (_, min, max) => [Math.min(min, max - SECONDS_SHOWN_MIN), max] },
+      x: {
+        range: ({ data: [times] }) => {
+          const last = times[times.length - 1] ?? Date.now() / 1000;
+          return [Math.min(times[0] ?? last, last - SECONDS_SHOWN_MIN), last];
+        },
+      },
       y: { range: (_, __, max) => [0, Math.max(max * 1.15, 1)] },
     },
     axes: [

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import type { ClusterView, MemberView } from "../api.ts";
 import { Chart } from "./chart.tsx";
 import { call, useCall } from "./client.tsx";
-import { bytesText, durationText, numberText } from "./format.tsx";
+import { bytesText, capitalized, durationText, numberText } from "./format.tsx";
 import { Await, Badge, Card, Confirm, Prose, Table, type Tone, type ViewProps } from "./parts.tsx";
 
 const CERTIFICATE_WARNING_SECONDS = 30 * 86_400;
@@ -26,7 +26,9 @@ export function Cluster({ allowsWrites }: ViewProps) {
           {cluster.findings.map(({ severity, member, problem, risk, action }) => (
             <div class={`notice ${severity}`}>
               <strong>
-                <Prose text={member === undefined ? problem : `${member}: ${problem}`} />
+                <Prose
+                  text={member === undefined ? capitalized(problem) : `${member}: ${problem}`}
+                />
               </strong>
               <p>
                 Risk: <Prose text={risk} />

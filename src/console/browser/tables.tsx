@@ -1,7 +1,15 @@
 /** The views of leases and locks, guards, subnets and the fleet. */
 import type { FleetView, Key, LeasesView, SubnetsView } from "../api.ts";
 import { useCall } from "./client.tsx";
-import { directoryOf, durationText, keyOf, keyText, numberText, plural } from "./format.tsx";
+import {
+  capitalized,
+  directoryOf,
+  durationText,
+  keyOf,
+  keyText,
+  numberText,
+  plural,
+} from "./format.tsx";
 import { Await, Badge, Card, Empty, Form, Prose, Table, type ViewProps } from "./parts.tsx";
 import { Link, navigate, urlOf } from "./router.tsx";
 
@@ -227,7 +235,7 @@ function Hosts({ size, healthyVoters, standbys, plan, restart, hosts }: FleetVie
   return (
     <>
       <p class={`notice ${tone}`} role="status">
-        <strong>{plan.state}</strong>
+        <strong>{capitalized(plan.state)}</strong>
         <Prose text={plan.text} />
       </p>
       {restart && restart.state !== "done" && (

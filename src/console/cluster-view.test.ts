@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MetricsPage } from "../health/index.ts";
+import { clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
+
+/** One member for each metrics page. */
+function observation(atMs: number, ...pages: string[]): Observation {
+  const members = pages.map((page, id) => ({ member: { id }, metrics: new MetricsPage(page) }));
+  const rows = pages.map((_, id) => ({ id: String(id) }));
+  const assessment = { rows, findings: [], spare: -1, voters: 3, answeringVoters: 1 };
+  return { atMs, look: { members, alarms: [] }, assessment } as unknown as Observation;
+}
+
+test("cluster view: reads add up, writes count once, and a restart is no negative rate", () => {
+  const page = (reads: number, puts: number) =>
+    `etcd_mvcc_range_total ${reads}\netcd_mvcc_put_total ${puts}`;
+  const before = observation(0, page(0, 10), page(0, 10), page(99, 10));
+  const { readsPerSecond, writesPerSecond } = sampleOf(
+    observation(2_000, page(4, 30), page(2, 30), page(0, 0)),
+    before,
+  );
+  assert.deepEqual([readsPerSecond, writesPerSecond], [3, 10]);
+});
+
+test("cluster view: a lost quorum, the newest backup and the first certificate to expire", () => {
+  const backup = "holdfast_backup_last_image_timestamp_seconds";
+  const expiry = "holdfast_tls_certificate_expiry_seconds";
+  const seen = observation(
+    0,
+    `${backup} 5\n${expiry}{a="1"} 90\n${expiry}{a="2"} 70`,
+    `${backup} 8`,
+  );
+  const { summary, tone, backupAtMs, members } = clusterStateOf(seen, undefined);
+  assert.equal(summary, "The cluster has lost its quorum: 1 of 3 voting members respond.");
+  assert.deepEqual([tone, backupAtMs], ["error", 8_000]);
+  assert.deepEqual(
+    members.map((one) => one.certificateExpiresMs),
+    [70_000, undefined],
+  );
+});
