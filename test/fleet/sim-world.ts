@@ -24,7 +24,6 @@ export class SimulatedFleet implements World {
   readonly cluster: Cluster;
   readonly hosts: SimulatedHost[] = [];
   readonly settings: World["settings"];
-  readonly joinUrls: readonly string[];
   /** How often each fault was injected. */
   readonly faults = new Map<string, number>();
   readonly #gone = new Set<SimulatedHost>();
@@ -59,7 +58,11 @@ export class SimulatedFleet implements World {
       this.hosts.push(host);
       this.#unaware.add(host);
     }
-    this.joinUrls = this.hosts.flatMap(({ node }) => node.peerUrls);
+  }
+
+  /** As from DNS names that follow the hosts. */
+  get joinUrls(): readonly string[] {
+    return this.hosts.flatMap(({ node }) => node.peerUrls);
   }
 
   canReach(from: string, to: string): boolean {
@@ -199,8 +202,6 @@ export class SimulatedFleet implements World {
       (prng.below(3) === 0 && this.#leader()) || (alive[prng.below(alive.length)] as SimulatedHost);
     const kind = FAULTS[prng.below(FAULTS.length)] as Fault;
     if ((kind === "wipe" || kind === "lose") && !this.#mayLose(host)) return;
-    // Its former address would be all that a wiped or new host knows of it.
-    if (kind === "move" && this.#unaware.has(host)) return;
     this.cluster.note(`fault: ${kind} ${host.name}`);
     this.faults.set(kind, (this.faults.get(kind) ?? 0) + 1);
     switch (kind) {
