@@ -173,7 +173,11 @@ function identify(options: RestoreOptions): {
 /** Rejects with DataDirectoryError, in etcdutl's words, when either directory holds anything. */
 export async function checkRestorePlace(place: RestorePlace): Promise<void> {
   const { disk, dataDirectory, walDirectory } = place;
-  if (!(await isVacant(disk, dataDirectory, [RESTORE_SCRATCH]))) {
+  // An agent restores into the directory in which it runs, beside data that it has moved aside.
+  const hasAgent = await disk.exists(`${dataDirectory}/agent.sock`);
+  const names = hasAgent ? await disk.list(dataDirectory) : [];
+  const agents = names.filter((name) => /^agent\.|\.quarantine-/.test(name));
+  if (!(await isVacant(disk, dataDirectory, [RESTORE_SCRATCH, ...agents]))) {
     throw new DataDirectoryError(`data-dir "${dataDirectory}" not empty or could not be read`);
   }
   if (walDirectory !== undefined && !(await isVacant(disk, walDirectory))) {

@@ -67,7 +67,6 @@ export async function startAgent(config: ServerConfig, parent: Logger): Promise<
   host.answerPeers();
   await join.refresh();
   const dns = systemTimers.every(DNS_PERIOD_MS, () => void join.refresh());
-  await agent.start();
   const socket = await serveAgentSocket(directory, {
     check: () => checkDisaster(agent.hosts()),
     recover: async () => {
@@ -77,6 +76,7 @@ export async function startAgent(config: ServerConfig, parent: Logger): Promise<
       return text;
     },
   });
+  await agent.start();
   return {
     serving: serving.promise,
     ended: ended.promise,
