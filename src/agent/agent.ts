@@ -107,6 +107,7 @@ export class Agent {
       pledge: this.#state.pledge?.ticket,
       backups: this.#backups,
       neighbors: others.flatMap((other) => other.peerUrls.slice(0, 1)),
+      servers: this.#neighbors.servers(),
       setAside: this.#setAside,
       note: this.#note,
     };

@@ -56,6 +56,10 @@ export class LocalMember {
     return id === this.id ? 0 : this.#member.parts.rollback.detector.silentMs(parseId(id));
   }
 
+  isConnected(id: string): boolean {
+    return this.#member.parts.network.connectedSinceMs(parseId(id)) !== undefined;
+  }
+
   /** On the leader: the last index that the member has stored. */
   match(id: string): number {
     return this.#member.parts.driver.progressOf(parseId(id))?.match ?? 0;

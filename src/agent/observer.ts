@@ -110,15 +110,19 @@ export class Observer {
     const nowMs = clock.monotonicMs();
     const downMs = nowMs - (this.#seen.get(id)?.downFromMs ?? nowMs);
     const report = agent?.member;
+    // Of a member that never had an agent, only Raft tells anything.
+    const isManaged = source.record?.placements.some(({ memberId }) => memberId === id) === true;
     if (local?.leaderTerm === undefined) {
+      if (agent === undefined && !isManaged) {
+        const isUp = id === source.leader || local?.isConnected(id) === true;
+        return { isActive: isUp, isCaughtUp: isUp, downMs };
+      }
       const isActive = report !== undefined && report.leader === source.leader;
       return { isActive, isCaughtUp: report?.isServing === true, downMs };
     }
     const isActive = local.silentMs(id) <= electionTimeoutMs;
     const lagMs = LAG_TIMEOUTS * electionTimeoutMs;
     const hasLog = local.match(id) >= (this.#committedAt(nowMs - lagMs) ?? 0);
-    // Of a member without an agent, only Raft tells anything.
-    const isManaged = source.record?.placements.some(({ memberId }) => memberId === id) === true;
     if (agent === undefined) return { isActive, isCaughtUp: hasLog && !isManaged, downMs };
     const floor = this.#committedAt((askedMs(agent) ?? nowMs) - lagMs) ?? 0;
     const hasApplied = report?.isServing === true && report.applied >= floor;

@@ -4,7 +4,7 @@ import type { HttpClient, HttpStreamHandler, HttpStreamRequest } from "../io/ind
 import { readAll } from "../peer/index.ts";
 import type { Agent } from "./agent.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
-import type { AgentSettings, FleetTransport } from "./ports.ts";
+import { type AgentSettings, type FleetTransport, NotAnAgent } from "./ports.ts";
 import { HOST_REPORT } from "./report.ts";
 import { parseAs } from "./shape.ts";
 import type { FleetStatus } from "./status.ts";
@@ -58,7 +58,7 @@ export function httpTransport(
     const json = (await readAll(response.body, BODY_BYTES_MAX, timeoutMs)).toString();
     if (response.status === 200) return json;
     if (response.status === REFUSED) throw new FleetRefusal(String(JSON.parse(json)));
-    if (response.status === 404) throw new Error("the server there runs without an agent");
+    if (response.status === 404 || body === undefined) throw new NotAnAgent(response.status);
     throw new Error(`status ${response.status}: ${json.trim().slice(0, 200)}`);
   };
   return {

@@ -52,6 +52,14 @@ export interface MemberHost {
   fail(error: Error): void;
 }
 
+/** Something answers at a peer URL, and is no agent: etcd, or a member that was not adopted yet. */
+export class NotAnAgent extends Error {
+  constructor(status: number) {
+    super(`the server there runs without an agent (status ${status})`);
+    this.name = "NotAnAgent";
+  }
+}
+
 /** Calls to the agent at a peer URL. Each has a time limit. */
 export interface FleetTransport {
   report(url: string): Promise<HostReport>;

@@ -55,6 +55,8 @@ export interface HostReport {
   readonly backups: "none" | "found" | "restorable";
   /** A peer URL of each host that it reaches. */
   readonly neighbors: readonly string[];
+  /** Peer URLs at which it found a member without an agent. */
+  readonly servers: readonly string[];
   /** Directories with data that it has moved aside. */
   readonly setAside: readonly string[];
   /** What it is waiting for, if it is neither a member nor a standby. */
@@ -98,6 +100,7 @@ export const HOST_REPORT = object<HostReport>({
   pledge: optional(text),
   backups: oneOf("none", "found", "restorable"),
   neighbors: list(text),
+  servers: list(text),
   setAside: list(text),
   note: optional(text),
 });

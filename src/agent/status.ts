@@ -131,6 +131,14 @@ function hostStatus(host: HostReport, cluster: ClusterRef | undefined): HostStat
   if (isSameCluster(host.cluster, cluster)) {
     return { ...known, role: host.hasData ? "waiting" : "standby", health: "healthy" };
   }
+  if (cluster === undefined) {
+    return {
+      ...known,
+      role: "waiting",
+      health: "healthy",
+      note: `it belongs to cluster ${host.cluster.id}`,
+    };
+  }
   const foreign = `it belongs to cluster ${host.cluster.id}; stop it and move its data directory aside to let it join this one`;
   return { ...known, role: "foreign", health: "healthy", note: foreign };
 }

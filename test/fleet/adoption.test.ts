@@ -48,11 +48,15 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
   const ids = async () => (await client.cluster.memberList()).members.map(({ id }) => id);
   const before = await ids();
 
+  // Its flags would let it bootstrap alone.
+  await fleet
+    .host(4)
+    .start({ flags: ["--bootstrap-expect=1"] })
+    .server?.says(/a cluster runs without agents/);
   for (const host of members) {
     await host.server?.stop();
     await ready(host.start({ flags }));
     if (host !== members[0]) continue;
-    fleet.host(4).start();
     await fleet.until("it waits for the other agents", ({ plan }) => plan.rule === "no-agent");
   }
   const status = await fleet.settled(3, 1);

@@ -29,10 +29,24 @@ test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under lo
 
   for (const number of [2, 3]) fleet.host(number).start();
   assert.equal((await fleet.settled(3)).failureTolerance, 1);
-  for (const number of [4, 5]) fleet.host(number).start();
+  // These two are removed first and join again later, beside the WAL that they moved aside.
+  const late = [fleet.host(4), fleet.host(5)];
+  const startLate = () =>
+    late.map((host) => host.start({ flags: [`--wal-dir=${host.directory}-wal`] }));
+  startLate();
   assert.equal((await fleet.settled(5)).failureTolerance, 2);
   assert.equal((await first.page("/fleet/safe-to-stop")).status, 200);
   assert.match((await first.page("/metrics")).body, /^holdfast_fleet_size 5$/m);
+
+  await Promise.all(late.map((host) => host.kill()));
+  await fleet.until(
+    "two voters are down",
+    ({ healthyVoters, leader }) => healthyVoters === 3 && leader !== undefined,
+  );
+  using client = fleet.client();
+  await client.kv.put("with two of five down", "1");
+  startLate();
+  await fleet.settled(5);
 
   assert.match(
     await fleetCtl(fleet, "resize", "3"),
@@ -48,7 +62,7 @@ test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under lo
     [200, 503, 200],
   );
   const [kept = ""] = three.hosts.find(({ name }) => name === standby.name)?.setAside ?? [];
-  assert.ok(existsSync(`${kept}/wal`), kept);
+  assert.ok(existsSync(`${kept}/store`), kept);
   assert.match(
     await fleetCtl(fleet, "status"),
     /3 of 3 voters healthy, 2 standbys. The cluster can take 1 failure\./,

@@ -30,6 +30,12 @@ export function decideBootstrap(
   others: readonly HostReport[],
   pledge: Pledge | undefined,
 ): BootstrapDecision {
+  const servers = [...new Set([self, ...others].flatMap((host) => host.servers))].sort();
+  if (servers.length > 0) {
+    return wait(
+      `a cluster runs without agents at ${servers.join(", ")}; restart those members as "holdfast agent"`,
+    );
+  }
   const settled = others.filter(({ hasData, cluster }) => hasData || cluster !== undefined);
   if (settled.length > 0)
     return wait(`waiting for the cluster of ${namesOf(settled)} to have a leader`);

@@ -3,8 +3,9 @@
  * host counts only if this one reaches it and trusts its certificate. A caller names its own URL,
  * which is how a new host becomes known.
  */
-import { errorText } from "../../base/index.ts";
+import { toError } from "../../base/index.ts";
 import type { Clock, Logger } from "../../io/index.ts";
+import { NotAnAgent } from "../ports.ts";
 import type { HostReport } from "../report.ts";
 
 /** URLs that are polled besides --join and the members'. Beyond: new ones wait for a free place. */
@@ -30,7 +31,7 @@ export class Neighbors {
   /** By the host's first peer URL; one host may respond at several. */
   readonly #reports = new Map<string, { readonly report: HostReport; readonly askedMs: number }>();
   readonly #fetching = new Map<string, Promise<void>>();
-  readonly #failures = new Map<string, string>();
+  readonly #failures = new Map<string, Error>();
 
   constructor(options: NeighborsOptions) {
     this.#options = options;
@@ -67,6 +68,11 @@ export class Neighbors {
     return [...this.#reports.values()].map(({ report }) => report);
   }
 
+  /** The URLs at which a server without an agent answered the last request. */
+  servers(): string[] {
+    return [...this.#failures].flatMap(([url, error]) => (error instanceof NotAnAgent ? url : []));
+  }
+
   /** When the report was requested, on the monotonic clock. Undefined for this host's own. */
   askedMs({ peerUrls: [key = ""] }: HostReport): number | undefined {
     return this.#reports.get(key)?.askedMs;
@@ -92,9 +98,10 @@ export class Neighbors {
       this.#failures.delete(url);
       this.#keep(url, report, askedMs);
     } catch (error) {
-      const text = errorText(error);
-      if (this.#failures.get(url) !== text) logger.warn("cannot reach agent", { url, error: text });
-      this.#failures.set(url, text);
+      const failure = toError(error);
+      const isNew = this.#failures.get(url)?.message !== failure.message;
+      if (isNew) logger.warn("cannot reach agent", { url, error: failure.message });
+      this.#failures.set(url, failure);
     }
   }
 

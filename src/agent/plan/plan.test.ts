@@ -20,6 +20,7 @@ function host(name: string, more: Partial<HostReport> = {}): HostReport {
     bootstrapExpect: 0,
     backups: "none",
     neighbors: [],
+    servers: [],
     setAside: [],
     ...more,
   };
@@ -149,7 +150,12 @@ test("bootstrap: needs enough pledges, and no sign of a cluster", () => {
     kindFor([empty("b", { pledge: "ticket-a" }), empty("c", { id: "b", pledge: "ticket-a" })]),
     "wait",
   );
-  for (const sign of [{ hasData: true }, { cluster: CLUSTER }, { backups: "found" }] as const) {
+  for (const sign of [
+    { hasData: true },
+    { cluster: CLUSTER },
+    { backups: "found" },
+    { servers: ["http://e:2380"] },
+  ] as const) {
     assert.equal(kindFor([...pledged, host("d", sign)]), "wait");
   }
   assert.equal(kindFor([empty("a"), empty("c")], empty("b")), "pledge");
