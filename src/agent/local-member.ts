@@ -14,8 +14,8 @@ export function parseId(hex: string): bigint {
 export class LocalMember {
   readonly id: string;
   readonly #member: RaftMember;
-  /** URLs that the member dials instead of those in its member list. */
-  readonly #redirected = new Map<string, readonly string[]>();
+  /** By member id: its listed and its actual URLs when the connection was last pointed there. */
+  readonly #redirected = new Map<string, string>();
   #isPublished = false;
   #parsed: { row: string | undefined; record: FleetRecord } | undefined;
 
@@ -101,11 +101,17 @@ export class LocalMember {
   followAddresses(others: readonly HostReport[]): void {
     const rows = this.#rows();
     for (const { cluster, member, peerUrls } of others) {
-      const row = rows.find(({ id }) => id === member?.id && id !== this.id);
-      if (row === undefined || !isSameCluster(cluster, this.cluster)) continue;
-      if (hasSameUrls(peerUrls, this.#redirected.get(row.id) ?? row.peerUrls)) continue;
-      this.#redirected.set(row.id, peerUrls);
-      this.#member.parts.network.update(parseId(row.id), peerUrls);
+      if (member === undefined || member.id === this.id) continue;
+      const row = rows.find(({ id }) => id === member.id);
+      // A joining member has no list yet, and the URLs that it was given may be out of date.
+      if (!isSameCluster(cluster, this.cluster) || (row === undefined && this.#isPublished))
+        continue;
+      const isMoved = !hasSameUrls(peerUrls, row?.peerUrls ?? []);
+      const state = JSON.stringify([row?.peerUrls, peerUrls]);
+      const last = this.#redirected.get(member.id);
+      if (state === last || (last === undefined && !isMoved)) continue;
+      this.#redirected.set(member.id, state);
+      this.#member.parts.network.update(parseId(member.id), peerUrls);
     }
   }
 
