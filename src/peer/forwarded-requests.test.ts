@@ -181,7 +181,7 @@ test("members and versions: a joiner's questions → the cluster as one of them 
   const startMs = performance.now();
   await assert.rejects(
     fetchCluster({ http, timeoutMs: 100 }, [b.url]),
-    /cannot fetch the members of the cluster: .*no answer within 100 ms/,
+    /cannot fetch the members of the cluster: .*no response within 100 ms/,
   );
   assert.ok(performance.now() - startMs < 900);
 });

@@ -260,18 +260,24 @@ test("program: a failed start is one line: of the log, or plain where the log do
   const bad = ["--data-dir", MAIN, "--log-level", "error"];
   const logged = new Program(t, bad);
   assert.equal(await logged.exit(), 1);
-  assert.match(logged.output, /^\{"level":"error",.*"error":"data directory .*"\}\n$/);
+  assert.match(
+    logged.output,
+    /^\{"level":"error",.*"error":"cannot create data directory .*"\}\n$/,
+  );
   const file = join(directory, "log");
   const apart = new Program(t, [...bad, "--log-outputs", file]);
   assert.equal(await apart.exit(), 1);
-  assert.match(apart.output, /^holdfast: data directory .*\n$/);
+  assert.match(apart.output, /^holdfast: cannot create data directory .*\n$/);
   assert.match(readFileSync(file, "utf8"), /^\{"level":"error",.*\}\n$/);
   const shown = join(directory, "shown");
   const command = ["script", "-qec", `${process.execPath} ${MAIN} ${bad.join(" ")}`, shown];
   if (spawnSync("script", ["--version"]).status !== 0) return;
   const terminal = new Program(t, [], { command });
   assert.equal(await terminal.exit(), 1);
-  assert.match(terminal.output, /^\{"level":"error",.*"error":"data directory .*"\}\r\n$/);
+  assert.match(
+    terminal.output,
+    /^\{"level":"error",.*"error":"cannot create data directory .*"\}\r\n$/,
+  );
 });
 
 test("program: port 0 → the real port is advertised", async (t) => {

@@ -50,7 +50,7 @@ test("gateway: a WebSocket carries a stream both ways, and a unary call (GW-13)"
   await once(new WebSocket(`ws://${server.address}/version`), "error");
 });
 
-test("gateway: a watch over HTTP/2 gets events, and ends with its stream", async (t) => {
+test("gateway: a watch over HTTP/2 gets events, and ends with its stream (WA-17)", async (t) => {
   const session = connect(server.url);
   t.after(() => session.destroy());
   const stream = session.request({ ":method": "POST", ":path": "/v3/watch" }).end(watchOf("h2"));

@@ -51,7 +51,7 @@ function attach(response: HttpResponse, hasRoom: boolean) {
 
 const bodyOf = (response: HttpResponse) => JSON.parse(response.body.toString());
 
-test("v2: keys survive a crash, and expire on a member without --enable-v2 too", async () => {
+test("v2: keys survive a crash, and expire on a member without --enable-v2 too (DV-11)", async () => {
   const service = await Service.open();
   const before = apiOf(service);
   await ask(service, before, "PUT", "/kept?value=1");

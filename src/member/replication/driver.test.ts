@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "../../testing/index.ts";
 import {
+  emptyPutRequest,
+  marshalRaftRequest,
   emptyConfState,
   emptyRaftMessage,
   type Entry,
@@ -62,7 +64,7 @@ function setUp(isStateVoid = false) {
   } as unknown as DriverOptions);
   driver.attach({
     applier: {
-      applyRequest: () => assert.fail("there are no requests"),
+      applyRequest: () => ({ kind: "leaseCheckpoint" }),
       pass: () => undefined,
       lastWork: 0,
       applyConfChange: ({ index }: Entry) => void changed.push(index),
@@ -179,7 +181,9 @@ test("driver: more waits for a follower's slow disk than may → appends are los
 test("driver: nothing can be applied → a follower takes so much of the log, and more when it can", async () => {
   const { driver, store, receive, run } = setUp();
   store.isApplyHeld = true;
-  const data = Buffer.alloc(MEMORY_BYTES / 4);
+  const put = { ...emptyPutRequest(), key: "k", value: Buffer.alloc(MEMORY_BYTES / 4) };
+  const header = { memberPrefix: 9, sequence: 1, username: "", authRevision: 0 };
+  const data = marshalRaftRequest({ header, operation: { kind: "put", put } });
   const append = (index: number): void => {
     const entry = { type: EntryType.NORMAL, term: 1, index, data };
     receive({
