@@ -219,7 +219,7 @@ export class Agent {
 
   async #act(): Promise<void> {
     if (this.#isClosed) return;
-    if (this.#running?.end === "removed") return this.#leave("removed");
+    if (this.#running?.end === "removed") await this.#leave("removed");
     if (this.#running?.end === "replaced") await this.#stopMember();
     const isUndecided = !this.#hasData && this.#state.cluster === undefined;
     if (isUndecided) this.#backups = await this.#options.host.findBackups();

@@ -54,6 +54,7 @@ test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under lo
   );
   const three = await fleet.settled(3, 2);
   const standby = fleet.host(withRole(three, "standby")[0]);
+  await poll("the standby listens", async () => (await standby.page("/livez")).status === 200);
   const pages = await Promise.all(
     ["/livez", "/readyz", "/fleet/safe-to-stop"].map((path) => standby.page(path)),
   );
