@@ -3,8 +3,8 @@
  *
  * Whatever an entry holds, each member does the same with it: validation that a healthy proposer
  * did before is repeated here as far as an effect depends on it, and what cannot be applied is
- * refused with the same error everywhere. Nothing here throws for an entry's content; what the
- * backend throws (a record that fails its checksum) ends the member.
+ * refused with the same error everywhere. An entry that this version does not understand never gets
+ * here (decode-entry.ts). What the backend throws, such as a checksum failure, stops the member.
  *
  * Covers AP-01 to AP-08.
  */

@@ -3,9 +3,8 @@
  *
  * etcd writes the fields in order of their numbers, so an operation below 100 stands before the
  * header and one above it behind. A request has one operation; where a hostile log holds several,
- * the last one counts. What this version does not know is named, and never lost from sight: it
- * is the same refusal on every member. Fields beside a known operation are room for additions and
- * are passed over.
+ * the last one counts. An operation that this version does not know decodes as "unknown", which
+ * stops the member. Fields beside a known operation are ignored, so they can carry additions.
  */
 import { assert, ByteReader, type ByteWriter, MalformedError } from "../base/index.ts";
 import { encodeAlarmRequest, readAlarmRequest } from "./alarm.ts";

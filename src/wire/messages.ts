@@ -229,7 +229,7 @@ export type RaftOperation =
   | { kind: "v2"; request: V2Request }
   /** A v2 request that an etcd member wrote. It has no effect here: its store is not imported. */
   | { kind: "v2FromEtcd"; isWrite: boolean }
-  /** An operation that this version does not know; applied as a refusal, the same everywhere. */
+  /** An operation that this version does not know; see apply/decode-entry.ts. */
   | { kind: "unknown"; tag: number };
 
 /** A write of the v2 API. Times are milliseconds since the Unix epoch, and 0 means none. */

@@ -49,7 +49,7 @@ async function show(context: Context, flags: Flags, asker: Asker): Promise<void>
       if (!(await isPausedFor(flags.durationMs("interval"), stop.signal))) return;
       const now = await seen(asker).catch((error: unknown) => {
         if (!isLive) throw error;
-        context.out("\x1b[H\x1b[Jno endpoint answers\n");
+        context.out("\x1b[H\x1b[Jno endpoint responds\n");
       });
       if (now === undefined) continue;
       const page = topPage({
