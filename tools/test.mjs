@@ -54,6 +54,7 @@ function check() {
     ["types", bin("tsc"), ["-p", "tsconfig.check.json"]],
     ["browser types", bin("tsc"), ["-p", "src/console/browser"]],
     ["lint", bin("oxlint"), ["--type-aware", "--quiet"]],
+    ["unused exports", bin("knip"), ["--no-progress"]],
     ["format", bin("biome"), ["format", "."]],
   ];
   const failed = [];
@@ -64,7 +65,7 @@ function check() {
     failed.push(name);
   }
   if (failed.length > 0) say(`checks failed: ${failed.join(", ")}`);
-  else say("types, lint and format are in order");
+  else say("types, lint, exports and format are in order");
   return failed.length === 0;
 }
 

@@ -1,22 +1,19 @@
-export { costOfOperation, costOfPut, costOfTxn, deletesMany } from "./cost.ts";
+export { costOfOperation, deletesMany } from "./cost.ts";
 export {
   ALREADY_APPLIED,
   CLUSTER_INCARNATION,
   createMachine,
-  type MachineParts,
 } from "./machine.ts";
 export { decodeMemberRecord, encodeMemberRecord } from "./member-table.ts";
 export {
   executeRange,
-  hasKnownSort,
   hasRevisionFilter,
   isWanted,
-  type RangeView,
   withoutValue,
 } from "./range.ts";
 export { Ranking } from "./ranking.ts";
 export { isReadOnlyTxn, type ReadTxnOutcome, startReadTxn } from "./read-txn.ts";
 export { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 export type * from "./types.ts";
-export { decodeConfStateRow, encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
+export { encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
 export { decodeEntry } from "./decode-entry.ts";

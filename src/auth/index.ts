@@ -1,6 +1,6 @@
-export { Authorizer, type LeaseKeys } from "./authorizer.ts";
+export { Authorizer } from "./authorizer.ts";
 export { applyAuthRequest, needsRoot } from "./changes.ts";
 export { migrateAuthMode, readAuthMode, writeAuthMode } from "./enforcement.ts";
 export { type AuthReader, AuthStore, wirePermissions } from "./store.ts";
-export { type Access, ANONYMOUS, type Caller, PermissionType, ROOT } from "./types.ts";
+export { ANONYMOUS, type Caller, PermissionType, ROOT } from "./types.ts";
 export { bcryptHasher, PASSWORD_BYTES_MAX } from "./bcrypt.ts";

@@ -6,7 +6,7 @@ export {
   isStoreDamage,
 } from "./errors.ts";
 export { imageOfView } from "./image.ts";
-export { type LmdbBackendOptions, openLmdbBackend } from "./lmdb-backend.ts";
+export { openLmdbBackend } from "./lmdb-backend.ts";
 export { MemoryBackend, type MemoryBackendOptions, MemoryMedium } from "./memory-backend.ts";
 export { newestSequence, openStoreReadOnly, storeFileOf } from "./read-only-backend.ts";
 export * from "./types.ts";

@@ -18,8 +18,3 @@ export class AssertionError extends Error {
 export function assert(condition: boolean, message: string, context?: unknown): asserts condition {
   if (!condition) throw new AssertionError(message, context);
 }
-
-/** Closes a switch over a union: the compiler proves that no case is left. */
-export function unreachable(value: never): never {
-  throw new AssertionError("unreachable value", value);
-}

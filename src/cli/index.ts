@@ -20,7 +20,7 @@ export {
 } from "./go-values.ts";
 export { flagList, groupHelp } from "./help.ts";
 export { formatInitialCluster, parseInitialCluster, parsePeerUrls } from "./initial-cluster.ts";
-export type { Child, ChildEnd, CliIo, CliOutput } from "./io.ts";
+export type { Child, CliIo, CliOutput } from "./io.ts";
 export { parseFlags } from "./parse-posix.ts";
 export { processIo, startChild } from "./process-io.ts";
 export type { Command, Entry, Invocation, Program } from "./program.ts";

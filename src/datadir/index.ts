@@ -12,9 +12,8 @@ export {
   RECOVERY_READY,
   RESTORE_SCRATCH,
 } from "./data-directory.ts";
-export { type KnownPeers, readPeers, writePeers } from "./peers-file.ts";
+export { readPeers, writePeers } from "./peers-file.ts";
 export { setLogAside, setStoreAside } from "./set-aside.ts";
-export { SnapshotRefused } from "./errors.ts";
 export { deriveClusterId, deriveMemberId, formatId } from "./ids.ts";
 export { readWatermarks, writeWatermarks } from "./watermarks-file.ts";
 export {
@@ -32,23 +31,16 @@ export {
   resumeRejoin,
   writeRejoin,
 } from "./rejoin.ts";
-export { type ImageOptions, openImage } from "./image.ts";
+export { openImage } from "./image.ts";
 export {
-  importedPoint,
   importStore,
-  type ImportOptions,
   requireSpaceForStore,
 } from "./import-store.ts";
 export {
   finishInstall,
-  type FinishOptions,
-  type InstallOutcome,
-  type InstallPlace,
   installStore,
 } from "./install-store.ts";
 export {
-  type Arrival,
-  ArrivalRefused,
   SnapshotInbox,
   type SnapshotName,
 } from "./snapshot-inbox.ts";
@@ -60,10 +52,10 @@ export {
   type RestoreOptions,
   restoreSnapshot,
 } from "./restore.ts";
-export { openStoreImage, type StoreImageOptions } from "./store-image.ts";
-export { takeStore, type TakeStoreOptions } from "./take-store.ts";
-export { type ForcedLog, forceSingle, type ForceSingleOptions } from "./force-single.ts";
-export { changeMembers, type MemberRows, Replay, requestOf } from "./replay.ts";
+export { openStoreImage } from "./store-image.ts";
+export { takeStore } from "./take-store.ts";
+export { forceSingle } from "./force-single.ts";
+export { changeMembers, Replay, requestOf } from "./replay.ts";
 export { isOutsideWal } from "./vacancy.ts";
 export { readWhole, writeWhole } from "./whole-file.ts";
 export { settleCompat } from "./etcd/compat-file.ts";

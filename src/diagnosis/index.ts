@@ -1,2 +1,2 @@
-export { type Finding, findingText, parseFindings, type Severity } from "./finding.ts";
+export { type Finding, findingText, parseFindings } from "./finding.ts";
 export { diagnose, type IncarnationSide, type StateName } from "./states.ts";

@@ -6,7 +6,8 @@ import { connectionPair, ManualTime, type PairedConnection, rawFrame } from "../
 import { type CallOptions, ClientGroup, type ClientOptions, type GrpcClient } from "./client.ts";
 import type { ClientCall } from "./client-call.ts";
 import { FlushQueue } from "./flush-queue.ts";
-import { GrpcServer, type GrpcServerOptions } from "./server.ts";
+import { GrpcServer } from "./server.ts";
+import type { GrpcServerOptions } from "./server-options.ts";
 import type { Method, MethodTable, ServerStream } from "./types.ts";
 
 const QUIET: Logger = {

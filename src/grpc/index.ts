@@ -1,12 +1,10 @@
-export { FlushQueue } from "./flush-queue.ts";
-export { KEEPALIVE_DEFAULT, type KeepaliveOptions } from "./keepalive.ts";
-export { GRPC_LIMITS_DEFAULT, type GrpcLimits } from "./limits.ts";
+export { GRPC_LIMITS_DEFAULT } from "./limits.ts";
 export { type Caller, LocalCall, type LocalReceiver, wholeMessages } from "./local-call.ts";
-export { decodeBinary, encodeBinary, INCARNATION_FIELD } from "./metadata.ts";
+export { INCARNATION_FIELD } from "./metadata.ts";
 export { MethodStats, ServerStats } from "./method-stats.ts";
 export { GrpcServer } from "./server.ts";
 export { parseTimeout } from "./status.ts";
 export type * from "./types.ts";
-export { type CallOptions, ClientGroup, type ClientOptions, type GrpcClient } from "./client.ts";
+export { ClientGroup, type ClientOptions, type GrpcClient } from "./client.ts";
 export type { ClientCall, UnaryDone } from "./client-call.ts";
 export type { CallEnded, GrpcServerOptions } from "./server-options.ts";

@@ -10,10 +10,10 @@ export { systemDigests } from "./digests.ts";
 export { hostDisk, withoutSync } from "./disk.ts";
 export { lockEtcdWal } from "./etcd-lock.ts";
 export { explainFileError } from "./file-error.ts";
-export { failureOf, HostError } from "./host-error.ts";
+export { failureOf } from "./host-error.ts";
 export { type HttpClientOptions, openHttpClient } from "./http-stream-client.ts";
 export { listen, type ListenOptions } from "./listen.ts";
-export { boundHost, type ListenAddress, parseListenUrl } from "./listen-url.ts";
+export { boundHost, parseListenUrl } from "./listen-url.ts";
 export { type HostLogger, LOG_LEVELS, type LogOptions, openLog } from "./log.ts";
 export {
   checkMemberAccess,
@@ -23,6 +23,6 @@ export {
 } from "./member-directories.ts";
 export { isMountPoint } from "./mounts.ts";
 export { giveOwner } from "./owner.ts";
-export { type CertificateFiles, keepSelfSigned, makeSelfSigned } from "./self-signed.ts";
+export { keepSelfSigned, makeSelfSigned } from "./self-signed.ts";
 export { TlsMaterial, type TlsOptions } from "./tls-material.ts";
 export { JWT_METHODS, type JwtOptions, openJwtSigner } from "./jwt.ts";

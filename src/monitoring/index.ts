@@ -1,3 +1,3 @@
-export { counter, gauge, type Metric, type MetricSource, type Sample } from "./exposition.ts";
+export { counter, gauge, type MetricSource } from "./exposition.ts";
 export { peerMetrics } from "./peer-metrics.ts";
-export { type Gateway, type GatewayOptions, openGateway } from "./routes.ts";
+export { openGateway } from "./routes.ts";

@@ -1,2 +1,1 @@
-export type { RpcOptions } from "./context.ts";
 export { openRpc, type Rpc } from "./services.ts";

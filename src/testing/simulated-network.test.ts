@@ -14,8 +14,9 @@ import type {
 } from "../io/index.ts";
 import { emptyRaftMessage, type Message, MessageType } from "../wire/index.ts";
 import { ManualTime } from "./manual-time.ts";
-import { type LinkConditions, SimulatedNetwork } from "./simulated-network.ts";
+import { SimulatedNetwork } from "./simulated-network.ts";
 import { SimulatedProcess } from "./simulated-process.ts";
+import type { LinkConditions } from "./network-fabric.ts";
 
 /** A member that only takes notes. */
 class Station implements PeerHandler {

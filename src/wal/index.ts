@@ -1,11 +1,11 @@
-export { WalCorrupt, WalFailed, type WalFault } from "./errors.ts";
+export { WalCorrupt } from "./errors.ts";
 export { brokenPath, type CreateWalOptions, createWal, resumeWal } from "./open.ts";
 export { type PieceHead, PieceReader, PieceWriter } from "./piece.ts";
-export { type LogPoint, readSnapshots, readWal, WalReader, type WalTail } from "./reader.ts";
+export { type LogPoint, readSnapshots, readWal, WalReader } from "./reader.ts";
 export { type GrowingLog, RangeReader } from "./range-reader.ts";
 export type { WalMetadata, WalSnapshot } from "./record.ts";
-export { listSegments, type Segment, SEGMENT_BYTES, walExists } from "./segment.ts";
-export { verifyLog, type VerifyLogOptions } from "./verify.ts";
+export { listSegments, SEGMENT_BYTES, walExists } from "./segment.ts";
+export { verifyLog } from "./verify.ts";
 export { TermRuns } from "./term-runs.ts";
-export { Wal, WalMetrics, type WalOptions, type WalPosition } from "./wal.ts";
+export { Wal, type WalOptions } from "./wal.ts";
 export { encodeLog, type EtcdLog, type LogContent, readEtcdLog } from "./etcd-log.ts";

@@ -1,14 +1,12 @@
 export * from "./alarm.ts";
 export { decodeMessage, encodeMessage } from "./cold.ts";
 export * from "./cold-schemas.ts";
-export type { Fields, MessageInit, MessageShape, Schema } from "./schema.ts";
+export type { Fields, MessageShape, Schema } from "./schema.ts";
 export {
   decodeHeader,
   decodeHeaderOf,
   encodeHeader,
   encodeHeaderField,
-  encodeInnerHeaderField,
-  sizeHeader,
   sizeHeaderField,
 } from "./header.ts";
 export {
@@ -28,7 +26,6 @@ export {
   keyValueVersion,
   marshalKeyValue,
   borrowKeyValue,
-  sizeKeyValue,
 } from "./key-value.ts";
 export {
   decodeCompactionRequest,
@@ -47,7 +44,6 @@ export {
   encodePutRequest,
   encodePutResponse,
   encodeRangeRequest,
-  sizePutRequest,
 } from "./kv.ts";
 export {
   decodeLeaseGrantRequest,
@@ -98,13 +94,10 @@ export {
   encodeRangeTail,
   sizeFramedPair,
   sizeFramedPairs,
-  sizeRangeResponse,
-  sizeRangeTail,
 } from "./range-response.ts";
 export {
   decodeTxnRequest,
   decodeTxnResponse,
-  emptyTxnRequest,
   encodeTxnRequest,
   encodeTxnResponse,
   sizeTxnResponseBody,
@@ -117,8 +110,6 @@ export {
   encodeWatchRequest,
   encodeWatchResponse,
   encodeWatchResponseHead,
-  sizeEventField,
-  sizeWatchResponseHead,
 } from "./watch.ts";
 export {
   decodeStateDigest,

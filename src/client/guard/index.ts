@@ -1,6 +1,6 @@
 /** What `holdfast guard` shares with `client.guard`. Not part of the package's public API. */
 export { SeenHistory } from "../history.ts";
-export { coversKey, sameValues, validateConditions } from "./conditions.ts";
+export { coversKey, sameValues } from "./conditions.ts";
 export { isDefinite, MAX_STALE_MS_MIN } from "./guard.ts";
 export { type Beat, parseBeat } from "./heartbeat.ts";
 export { describeFailure, GuardMonitor } from "./monitor.ts";

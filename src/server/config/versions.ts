@@ -15,11 +15,6 @@ export function serverVersionOf(minor: number): string {
   return `3.${minor}.${PATCH_OF[minor] ?? 0}`;
 }
 
-/** "3.7.0". */
-export function clusterVersionOf(minor: number): string {
-  return `3.${minor}.0`;
-}
-
 /** Y of the value 3.Y that `--compat` has. Throws ConfigError for a version that is not known. */
 export function minorVersionOf(name: string | undefined): number {
   if (name === undefined || name === "") return MINOR_VERSION_DEFAULT;
