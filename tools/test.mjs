@@ -86,6 +86,8 @@ const built = setUp();
 
 // Each file has a process of its own, and many start servers: what one has compiled serves others.
 const env = { NODE_COMPILE_CACHE: join(ROOT, ".cache", "compiled"), ...process.env };
+// Tests start the program that ships, which also takes half the CPU time to start.
+if (built) env.HOLDFAST_UNDER_TEST ??= join(ROOT, "dist", "program", "main.js");
 if (values.long) for (const [name, value] of Object.entries(LONG)) env[name] ??= value;
 if (values.seed !== undefined) env.SEED = values.seed;
 else if (values.long) env.SEED ??= String(randomInt(2 ** 31));

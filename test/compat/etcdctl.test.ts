@@ -316,7 +316,8 @@ describe("etcdctl", { skip }, () => {
       const columns = text.trim().split(", ");
       // Version to its minor; sizes, terms and indexes are each server's own.
       columns[2] = (columns[2] ?? "").split(".").slice(0, 2).join(".");
-      return columns.map((column, i) => ([3, 6, 7, 8].includes(i) ? "N" : column));
+      const own = COMPARED_SERIES === "3.4" ? [3, 6, 7, 8] : [4, 5, 6, 10, 11, 12];
+      return columns.map((column, i) => (own.includes(i) ? "N" : column));
     });
     assert.deepEqual(status.slice(0, 3), ["ENDPOINT", "MEMBER", COMPARED_SERIES]);
     await told(async (where) => {

@@ -8,7 +8,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { ByteReader, MalformedError } from "../../src/base/index.ts";
+import { ByteReader } from "../../src/base/index.ts";
 import { hostDisk } from "../../src/host/index.ts";
 import { readWal } from "../../src/wal/index.ts";
 import {
@@ -189,7 +189,7 @@ test("etcd 3.4's log: requests of its v2 store → what a member says of itself,
   for (const { data } of others) {
     // What /health asks.
     if (data.includes("QGET")) {
-      assert.throws(() => decodeRaftRequest(data), MalformedError);
+      assert.equal(decodeRaftRequest(data).operation.kind, "v2");
       found.add("QGET");
       continue;
     }

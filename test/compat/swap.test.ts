@@ -99,7 +99,7 @@ for (const series of SWAPPED_SERIES) {
     await Promise.all(renewals.map((one) => one.until((got) => got.length > 0, PATIENCE_MS)));
     for (const renewal of renewals) renewal.cancel();
     assert.ok(renewals.every(({ received }) => received[0]?.ttl === 600n));
-    assert.doesNotMatch(leader.server.log, /refused connections/);
+    assert.doesNotMatch(leader.server.log, /rejected connections/);
     assert.equal((await http(`${leader.peerUrl}/version`)).status, 200);
   });
 

@@ -114,7 +114,7 @@ test("descriptors: idle clients take all that they may → the metrics and peer 
   // The member resets those that it has no room for, and all of them when it is killed.
   for (const socket of idle) socket.on("error", () => socket.destroy());
   await Promise.all(idle.map((socket) => once(socket, "connect")));
-  await server.says(/refused connections/);
+  await server.says(/rejected connections/);
   for (const url of [`${metricsUrl}/livez`, `${metricsUrl}/metrics`, `${peerUrl}/version`]) {
     await poll(url, async () => (await http(url).catch(() => undefined))?.status === 200);
   }

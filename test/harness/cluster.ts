@@ -419,8 +419,12 @@ export class Cluster {
 
   async moveLeader(target: ClusterMember): Promise<void> {
     const targetId = await target.id();
-    const leader = await this.leader();
-    await leader.client.must(METHODS.moveLeader, { targetId });
+    // Raft gives a transfer up when the target does not campaign, as one that just started may not.
+    await this.#reconfigure(`move the leader to ${target.name}`, async () => {
+      const { client } = await this.leader();
+      const answer = await client.call(METHODS.moveLeader, { targetId }, { deadlineMs: 3_000 });
+      return answer.ok ? answer.value : answer.refusal.message;
+    });
   }
 
   /** Kills what runs and removes every directory. */
