@@ -28,7 +28,8 @@ const LONG = {
   LONG_SUITE: "1",
 };
 const COMPARED_WITH_34 = /^test\/compat\/(ctl|etcdctl|differential|hashkv|membership|restore)/;
-const CONCURRENCY = "2";
+/** One more than CI has cores, since tests with real processes wait much of the time. */
+const CONCURRENCY = "3";
 /** A file that takes longer hangs. */
 const FILE_MINUTES_MAX = { short: 10, long: 90 };
 

@@ -189,7 +189,7 @@ test("etcd 3.4's log: requests of its v2 store → what a member says of itself,
   for (const { data } of others) {
     // What /health asks.
     if (data.includes("QGET")) {
-      assert.equal(decodeRaftRequest(data).operation.kind, "v2");
+      assert.equal(decodeRaftRequest(data).operation.kind, "v2FromEtcd");
       found.add("QGET");
       continue;
     }
