@@ -66,7 +66,7 @@ test("limits page: requests → the values in the code", () => {
     "Pending writes per member": [PROPOSALS_MAX],
     "Pending linearizable reads": [READS_WAITING_MAX],
     "Request time": [timeoutMs(0), timeoutMs(1) - timeoutMs(0)],
-    "Plain HTTP/2 request body": [GRPC.httpBodyBytesMax, 413],
+    "HTTP request body ([more](http-api.md#limits))": [GRPC.httpBodyBytesMax, 413],
     "Store size": [QUOTA_BYTES_DEFAULT],
   });
 });

@@ -3,11 +3,11 @@
  * took the member's messages, and in one of three runs the cluster removed the one that was well.
  */
 import assert from "node:assert/strict";
-import { cpSync, rmSync } from "node:fs";
+import { cpSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { METHODS } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
-import { start } from "../harness/process.ts";
+import { poll, start } from "../harness/process.ts";
 
 test("cluster: a copy of a member that runs is started elsewhere → it ends, and says why", async () => {
   const cluster = await Cluster.start("holdfast", { members: 3 });
@@ -16,7 +16,12 @@ test("cluster: a copy of a member that runs is started elsewhere → it ends, an
     assert.ok(follower);
     const id = await follower.id();
     const copied = `${follower.dataDirectory}-copy`;
+    // Frozen, as for a volume snapshot: a running member renames files under the copy.
+    follower.pause();
+    const stateOf = () => readFileSync(`/proc/${follower.server.pid}/status`, "utf8");
+    await poll("the member to freeze", () => /^State:\s+T/m.test(stateOf()));
     cpSync(follower.dataDirectory, copied, { recursive: true });
+    follower.resume();
     try {
       const options = { dataDirectory: copied, isReadyAwaited: false, flags: ["--name", "other"] };
       const copy = await start("holdfast", options);
