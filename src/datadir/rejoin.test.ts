@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
-import { type Rejoin, removeRejoin, resumeRejoin, writeRejoin } from "./rejoin.ts";
+import { asideLabel, type Rejoin, removeRejoin, resumeRejoin, writeRejoin } from "./rejoin.ts";
 
 function rejoin(label: string): Rejoin {
   const row = {
@@ -70,5 +70,21 @@ test("rejoin: again and again → the newest three of the old data are kept", as
 test("rejoin: a note that cannot be read → refused, and said what to do", async () => {
   const disk = await newDisk();
   disk.place("/d/rejoin.json", Buffer.from("{"));
-  await assert.rejects(resumeRejoin(disk, "/d", undefined), /rejoin.json cannot be read .*remove/);
+  await assert.rejects(
+    resumeRejoin(disk, "/d", undefined),
+    /rejoin.json cannot be read .*move the data directory aside/,
+  );
+});
+
+test("rejoin: data of another incarnation → kept, however often the member rejoins", async () => {
+  const disk = await newDisk();
+  const oldest = asideLabel(0, "incarnation-00000000000000aa");
+  const later = [1, 2, 3, 4].map((second) => asideLabel(second * 1_000, "time-travel"));
+  for (const label of [oldest, ...later]) {
+    await disk.makeDirectory("/d/member");
+    await writeRejoin(disk, "/d", rejoin(label));
+    await resumeRejoin(disk, "/d", "/w");
+  }
+  assert.ok(await disk.exists(`/d/member.quarantine-${oldest}/epoch`));
+  assert.ok(await disk.exists(`/w/0.wal.quarantine-${oldest}`));
 });

@@ -10,7 +10,7 @@ import {
 } from "../wire/index.ts";
 import { IncarnationFilter } from "./incarnation-filter.ts";
 
-const { APP, APP_RESP, HEARTBEAT, HELLO, VOTE } = MessageType;
+const { APP, APP_RESP, HEARTBEAT, HELLO, PROP, VOTE } = MessageType;
 const [OLD, NEW] = ["00000000000000aa", "00000000000000bb"];
 
 function member(incarnation?: string, unapplied: Entry[] = []) {
@@ -64,4 +64,17 @@ test("incarnations: applied before the leader's next heartbeat → its appends a
   state.incarnation = OLD;
   assert.equal(filter.takes(message(APP, leader)), true);
   assert.equal(filter.takes(message(HEARTBEAT, leader)), true);
+});
+
+// A survivor still took a wiped member for its leader, and forwarded a write to the new cluster.
+test("incarnations: none applied here → a forwarded write only from one that is in this log", () => {
+  const survivor = member(OLD);
+  for (const [log, isTaken] of [
+    [[], false],
+    [[proposal(OLD)], true],
+  ] as const) {
+    const { filter } = member(undefined, [...log]);
+    filter.takes(message(HELLO, survivor));
+    assert.equal(filter.takes(message(PROP, survivor)), isTaken);
+  }
 });

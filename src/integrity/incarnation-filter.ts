@@ -16,7 +16,7 @@ import { type Entry, type Message, MessageType } from "../wire/index.ts";
 import { MEMBERS_MAX } from "./watermarks.ts";
 
 const { APP, HEARTBEAT, HELLO, HELLO_RESP, PRE_VOTE, PRE_VOTE_RESP } = MessageType;
-const { SNAP, TIMEOUT_NOW, VOTE, VOTE_RESP } = MessageType;
+const { PROP, READ_INDEX, READ_INDEX_RESP, SNAP, TIMEOUT_NOW, VOTE, VOTE_RESP } = MessageType;
 
 const CLAIMING: ReadonlySet<number> = new Set([
   HELLO,
@@ -28,7 +28,17 @@ const CLAIMING: ReadonlySet<number> = new Set([
   PRE_VOTE_RESP,
 ]);
 /** Messages by which the sender leads the receiver, or asks to. */
-const LEADING: ReadonlySet<number> = new Set([APP, SNAP, HEARTBEAT, VOTE, PRE_VOTE, TIMEOUT_NOW]);
+const LEADING: ReadonlySet<number> = new Set([
+  APP,
+  SNAP,
+  HEARTBEAT,
+  VOTE,
+  PRE_VOTE,
+  TIMEOUT_NOW,
+  READ_INDEX_RESP,
+]);
+/** Client requests that a follower forwards to the member that it takes for its leader. */
+const FORWARDED: ReadonlySet<number> = new Set([PROP, READ_INDEX]);
 const APPLIED = "=";
 const UNDECIDED = "?";
 /** Each leader proposes one, until one is committed. Beyond: the oldest are forgotten. */
@@ -83,7 +93,8 @@ export class IncarnationFilter {
     const own = this.#appliedClaim();
     if (own === undefined) {
       if (type === APP) this.#learnProposals(message, claim);
-      return true;
+      const theirs = FORWARDED.has(type) ? this.of(from) : undefined;
+      return theirs === undefined || this.#proposed.includes(theirs);
     }
     if (claim === undefined || claim === own) return true;
     if (claim.startsWith(APPLIED)) return false;
