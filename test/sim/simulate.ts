@@ -81,7 +81,10 @@ async function run(
   await traffic.settle();
   traffic.check(schedule.compacted);
   await cluster.sameHash();
-  const astray = cluster.nodes.find((node) => node.isAstray);
+  // A wrong member that an operator removed has exited, and serves nothing.
+  const astray = cluster.nodes.find(
+    (node) => node.isAstray && (node.isRunning || !node.wasRemoved),
+  );
   if (astray !== undefined) {
     throw new CheckFailed("wrong states are found", `${astray.host} serves from a wrong state`);
   }
