@@ -1,6 +1,6 @@
 /** Who may join and steer a fleet, and when it refuses to bootstrap. */
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { AuthClient } from "../harness/auth.ts";
@@ -58,8 +58,11 @@ test("fleet: does not create an empty cluster beside backups, and restores them 
   await fleet.settled(1);
   using client = fleet.client();
   await client.kv.put("kept", "1");
-  await poll("a backup", () =>
-    readdirSync(location, { recursive: true }).some((name) => /\.db$/.test(`${name}`)),
+  await poll(
+    "a backup",
+    () =>
+      existsSync(location) &&
+      readdirSync(location, { recursive: true }).some((name) => /\.db$/.test(`${name}`)),
   );
   await host.server?.stop();
   await host.destroy();
