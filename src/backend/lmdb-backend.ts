@@ -8,7 +8,7 @@
  */
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { assert, AssertionError } from "../base/index.ts";
+import { assert, AssertionError, errorText } from "../base/index.ts";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import { giveBack } from "./give-back.ts";
 import { openEnvironment } from "./lmdb-env.ts";
@@ -500,7 +500,7 @@ function namedError(table: Table, error: unknown, file: string): unknown {
     );
   }
   if (error instanceof AssertionError) return error;
-  return new DamagedTable(table, error instanceof Error ? error.message : String(error), error);
+  return new DamagedTable(table, errorText(error), error);
 }
 
 function bigEndian(value: number): Buffer {

@@ -7,6 +7,7 @@
  */
 import { existsSync } from "node:fs";
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
+import { toError } from "../base/index.ts";
 import { type BboltPlan, BboltPlanner, BboltWriter } from "../snapshot/index.ts";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
 import { BUCKETS, IMAGE_PIECE_BYTES } from "./image.ts";
@@ -216,7 +217,7 @@ function faultOf(error: unknown): ThreadFault {
   if (error instanceof DamagedTable) {
     return { name: error.name, message: error.message, table: error.table };
   }
-  const { name, message } = error instanceof Error ? error : new Error(String(error));
+  const { name, message } = toError(error);
   return { name, message };
 }
 

@@ -9,6 +9,7 @@ import { chmodSync, closeSync, fsyncSync, openSync, renameSync, rmSync, statfsSy
 import { dirname } from "node:path";
 import { getSystemErrorName } from "node:util";
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
+import { errorText } from "../base/index.ts";
 import { hasCommitRecord, verifyEnvironment, writeCommitRecord } from "./commit-record.ts";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
 import { environmentSize, FILE_MODE, isFreelistEmpty, openEnvironment } from "./lmdb-env.ts";
@@ -239,7 +240,7 @@ async function serve(request: WriterRequest): Promise<void> {
     reply({ kind: "done", size });
   } catch (error) {
     const code = errorCode(error);
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = errorText(error);
     const message = code === "ENOSPC" ? `no space left on device (${dirname(path)})` : reason;
     const failure = { kind: "failed", code, message } as const;
     // A copy that did not come about leaves the store as it was.

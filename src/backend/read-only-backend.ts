@@ -6,7 +6,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { getSystemErrorName } from "node:util";
-import { assert } from "../base/index.ts";
+import { assert, errorText } from "../base/index.ts";
 import { verifyEnvironment } from "./commit-record.ts";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import {
@@ -172,7 +172,7 @@ class ReadOnlyBackend implements Backend {
     } catch (error) {
       if (error instanceof CorruptRecord) throw error.inFile(this.#path);
       if (error instanceof DamagedTable) throw error;
-      throw new DamagedTable(table, error instanceof Error ? error.message : String(error), error);
+      throw new DamagedTable(table, errorText(error), error);
     }
   }
 }

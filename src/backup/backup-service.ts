@@ -6,6 +6,7 @@
  * All of it is reading, from the side: nothing in the member waits for a backup, and no failure
  * here is the member's. What fails is told in the log and in the measures, and tried again.
  */
+import { errorText } from "../base/index.ts";
 import { parentOf } from "../datadir/index.ts";
 import type { SnapshotImage, Timer } from "../io/index.ts";
 import { readChain } from "./chain.ts";
@@ -150,7 +151,7 @@ export class BackupService {
     this.#isCollectFailing = true;
     logger.error("cannot archive the WAL; retrying every 15 s", {
       location: settings.location,
-      error: messageOf(error),
+      error: errorText(error),
     });
   }
 
@@ -277,7 +278,7 @@ export class BackupService {
       if (this.#retries > 0) nextMs = Math.min(nextMs, RETRY_MS);
       logger.error("cannot back up the store", {
         directory,
-        error: messageOf(error),
+        error: errorText(error),
         "next-attempt-ms": nextMs,
       });
     } finally {
@@ -394,7 +395,7 @@ export class BackupService {
     for (const name of names) {
       const path = `${directory}/${name}`;
       await disk.remove(path).catch((error: unknown) => {
-        failure ??= { path, error: messageOf(error) };
+        failure ??= { path, error: errorText(error) };
       });
     }
     if (failure !== undefined) {
@@ -407,8 +408,4 @@ export class BackupService {
       chain.images.length + chain.pieces.length - left.images.length - left.pieces.length;
     if (count > 0) logger.info("removed old backups", { directory, count, oldest: names[0] });
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { errorText } from "../base/index.ts";
 import type { OpenFile } from "../io/index.ts";
 import { FileImageReader, type ImageFacts } from "./image-reader.ts";
 import { BYTES_PER_SECOND_MAX } from "./limits.ts";
@@ -74,7 +75,7 @@ async function answer(request: ReaderRequest): Promise<ReaderReply> {
     const { revision, compactRevision } = request;
     return { kind: "hash", hash: await reader.hash(revision, compactRevision) };
   } catch (error) {
-    return { kind: "failed", message: error instanceof Error ? error.message : String(error) };
+    return { kind: "failed", message: errorText(error) };
   }
 }
 

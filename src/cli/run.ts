@@ -1,4 +1,5 @@
 /** Runs a program: selects the command, parses its flags, and turns errors into exit codes. */
+import { errorText } from "../base/index.ts";
 import { applyEnvironment } from "./environment.ts";
 import { CliError, CliExit, Exit } from "./exit.ts";
 import { argumentsOf, findCommand, type Found } from "./find-command.ts";
@@ -43,7 +44,7 @@ export async function runProgram<Io extends CliOutput>(
     return Exit.SUCCESS;
   } catch (error) {
     if (error instanceof CliExit) return error.exitCode;
-    io.stderr(`Error: ${error instanceof Error ? error.message : String(error)}\n`);
+    io.stderr(`Error: ${errorText(error)}\n`);
     if (error instanceof FlagError) return usageExitCodeOf(program);
     return error instanceof CliError ? error.exitCode : Exit.ERROR;
   }

@@ -3,6 +3,7 @@
  * with growing rests. A connection counts only when the server's HTTP/2 settings have come, so a
  * host that accepts and says nothing is a failed one.
  */
+import { errorText } from "../base/index.ts";
 import type { ClientGroup, GrpcClient } from "../grpc/index.ts";
 import type { Clock, Connection, Timer, Timers } from "../io/index.ts";
 import {
@@ -125,7 +126,7 @@ export class Link {
     });
     open(this.endpoint, connectTimeoutMs, attempt.signal).then(
       (connection) => this.#opened(attempt, connection),
-      (error: unknown) => this.#fail(attempt, textOf(error)),
+      (error: unknown) => this.#fail(attempt, errorText(error)),
     );
   }
 
@@ -215,10 +216,6 @@ export class Link {
       this.#connect();
     });
   }
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 /** `:scheme` and `:authority` of requests to an endpoint. */

@@ -9,6 +9,7 @@
  */
 import type { AppliedPoint, Backend } from "../backend/index.ts";
 import { META_DIGEST, STORE_FILE_NAME, TABLES } from "../backend/index.ts";
+import { errorText } from "../base/index.ts";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "../mvcc/index.ts";
 import type { Disk, OpenFile } from "../io/index.ts";
 import { decodeStateDigest, type StateDigest } from "../wire/index.ts";
@@ -71,7 +72,7 @@ async function openTaken({ openBackend, directory, imagePath }: TakeStoreOptions
   try {
     return await openBackend(directory);
   } catch (error) {
-    throw new SnapshotRefused(imagePath, error instanceof Error ? error.message : String(error));
+    throw new SnapshotRefused(imagePath, errorText(error));
   }
 }
 

@@ -1,7 +1,8 @@
 /** What an operator is shown of the survivors. Pure: text from facts. */
+import { quorumSize } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
 import type { Survivor } from "./survivor.ts";
-import { type IntactSurvivor, isIntact, majorityOf, nameOf, type Verdict } from "./verdict.ts";
+import { type IntactSurvivor, isIntact, nameOf, type Verdict } from "./verdict.ts";
 
 export function survivorText(survivor: Survivor): string {
   const { directory, walDirectory, log, store, members, faults } = survivor;
@@ -78,7 +79,7 @@ function missingLines({
 }): string[] {
   const { log } = chosen;
   const lost = missing.lost.length === 0 ? "none" : missing.lost.join(", ");
-  const isMajority = missing.lost.length >= majorityOf(missing.voters);
+  const isMajority = missing.lost.length >= quorumSize(missing.voters);
   const lines = missing.mayBeMissing
     ? [
         `every acknowledged write after index ${log.lastIndex}: ${missing.lost.length} of ` +

@@ -10,6 +10,7 @@
  * of the survivors has it, and the most advanced of them has all of them.
  */
 import type { MemberRecord } from "../apply/index.ts";
+import { quorumSize } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
 import type { LogFacts, StoreFacts, Survivor } from "./survivor.ts";
 
@@ -80,7 +81,7 @@ export function judge(
     };
   }
   const missing = missingFrom(chosen, intact);
-  const majority = majorityOf(missing.voters);
+  const majority = quorumSize(missing.voters);
   if (missing.present >= majority) refusals.push(noNeed(missing));
   return { chosen, refusals, warnings: warningsOf(chosen, survivors, accused), missing };
 }
@@ -115,10 +116,6 @@ function compareProgress(a: LogFacts, b: LogFacts): number {
   return a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex;
 }
 
-export function majorityOf(voters: number): number {
-  return Math.floor(voters / 2) + 1;
-}
-
 function missingFrom(chosen: IntactSurvivor, intact: readonly IntactSurvivor[]): Missing {
   const voters = chosen.members.filter(({ isLearner }) => !isLearner);
   const whole = intact.filter(({ care }) => care.quarantine === undefined);
@@ -131,7 +128,7 @@ function missingFrom(chosen: IntactSurvivor, intact: readonly IntactSurvivor[]):
     voters: voters.length,
     present: voters.length - lost.length,
     lost: lost.map(nameOf).sort(),
-    mayBeMissing: lost.length >= majorityOf(voters.length) || known > 0 || isBehind,
+    mayBeMissing: lost.length >= quorumSize(voters.length) || known > 0 || isBehind,
     known,
     unconfirmed: chosen.log.lastIndex - chosen.log.commit,
   };

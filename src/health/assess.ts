@@ -1,4 +1,5 @@
 /** What a look at a cluster means: a row for each member, and what is wrong. */
+import { quorumSize } from "../base/index.ts";
 import { type Finding, findingText } from "../diagnosis/index.ts";
 import { clusterFindings, memberFindings } from "./findings.ts";
 import type { Look, MemberLook } from "./look.ts";
@@ -33,7 +34,7 @@ export function assess(look: Look, minor: number, before?: Look): Assessment {
   const count = (...roles: Role[]) => voting.filter(({ role }) => roles.includes(role)).length;
   const led = count("leader", "follower", "learner");
   const unknownVoters = count("unknown");
-  const needed = Math.floor(voting.length / 2) + 1;
+  const needed = quorumSize(voting.length);
   // Without a leader, a voter counts only while no majority follows one: else it is cut off.
   const counting = led + unknownVoters + (led + unknownVoters < needed ? count("no leader") : 0);
   const spare = counting - needed;

@@ -8,6 +8,7 @@
  *
  * See docs/design/integrity.md.
  */
+import { quorumSize } from "../base/index.ts";
 import { MessageType, readStamp, type StateDigest } from "../wire/index.ts";
 import { Comparison } from "./comparison.ts";
 import type { DivergenceRange } from "./divergence.ts";
@@ -157,7 +158,7 @@ export class Consistency {
     const agreeing = others.filter(
       (voter) => voter.id === id || this.#comparison.agreedAt(voter.id) >= index,
     );
-    const quorum = Math.floor(voters.length / 2) + 1;
+    const quorum = quorumSize(voters.length);
     return agreeing.length >= Math.min(quorum, others.length);
   }
 

@@ -3,6 +3,7 @@
  * that survives restarts: `care.jsonl`, one JSON object per line, oldest first. The file is
  * rewritten when it has grown to twice the rows that are kept.
  */
+import { errorText } from "../base/index.ts";
 import { readWhole, writeWhole } from "../datadir/index.ts";
 import type { Clock, Disk, Logger } from "../io/index.ts";
 
@@ -150,7 +151,7 @@ export class EventLog {
         else await this.#append(this.#file, rows);
       } catch (error) {
         this.#file = undefined;
-        const text = error instanceof Error ? error.message : String(error);
+        const text = errorText(error);
         this.#options.logger.warn("cannot write the integrity event log (care.jsonl)", {
           error: text,
         });

@@ -14,7 +14,7 @@
  *
  * Peers that never show a life are etcd's: nothing is asked of them.
  */
-import { compareShort } from "../base/index.ts";
+import { compareShort, quorumSize } from "../base/index.ts";
 import {
   decodePeerNote,
   emptyRaftMessage,
@@ -210,7 +210,7 @@ export class RollbackDetector {
   #isCovered({ term, lastTerm, lastIndex }: Position): boolean {
     const voters = this.#options.others().filter(({ isVoter }) => isVoter);
     const compared = voters.flatMap(({ id }) => this.#compared.get(id) ?? []);
-    const quorum = Math.floor((voters.length + 1) / 2) + 1;
+    const quorum = quorumSize(voters.length + 1);
     if (compared.length < voters.length + 1 - quorum + 1) return false;
     return compared.every((theirs) => {
       if (theirs.term >= term) return false;

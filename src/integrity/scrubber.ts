@@ -5,6 +5,7 @@
  * A pass begins a while after the start and then once an hour; a small store takes seconds of it.
  */
 import type { Backend } from "../backend/index.ts";
+import { toError } from "../base/index.ts";
 import type { Clock, Disk, Timer, Timers } from "../io/index.ts";
 import { type GrowingLog, verifyLog } from "../wal/index.ts";
 import { isDamage } from "./damage.ts";
@@ -104,7 +105,7 @@ export class Scrubber {
     } catch (error) {
       if (error instanceof Stopped) return true;
       if (SHORTAGES.has((error as { code?: unknown }).code)) return false;
-      onLogDamage(error instanceof Error ? error : new Error(String(error)));
+      onLogDamage(toError(error));
       return false;
     }
   }

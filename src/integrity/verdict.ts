@@ -5,6 +5,7 @@
  * member agrees with: the leader, who compares, or not. Those that do not are compared with each
  * other at an index that two of them reported.
  */
+import { quorumSize } from "../base/index.ts";
 import type { StateDigest } from "../wire/index.ts";
 import { sameDigest } from "./state-chain.ts";
 
@@ -35,7 +36,7 @@ export function verdictOf(others: readonly Standing[], isVoter: boolean): Verdic
   const wrong = others.filter(({ agrees }) => agrees === false);
   if (wrong.length === 0) return { kind: "alike" };
   const voters = others.filter((other) => other.isVoter);
-  const quorum = Math.floor((voters.length + (isVoter ? 1 : 0)) / 2) + 1;
+  const quorum = quorumSize(voters.length + (isVoter ? 1 : 0));
   const withUs = voters.filter(({ agrees }) => agrees === true).length + (isVoter ? 1 : 0);
   if (withUs >= quorum) return { kind: "others", wrong: wrong.map(({ id }) => id) };
   const against = largestGroup(voters.filter(({ agrees }) => agrees === false));

@@ -1,4 +1,5 @@
 /** What the health pages ask of a member, each answer bounded in time. */
+import { errorText } from "../base/index.ts";
 import { errors } from "../errors/index.ts";
 import type { Member } from "../member/index.ts";
 import type { Timers } from "../io/index.ts";
@@ -29,7 +30,7 @@ export function serializableRead(probe: Probe): string | undefined {
     });
     return "code" in response ? response.message : undefined;
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return errorText(error);
   }
 }
 

@@ -13,7 +13,7 @@
  * Invariant: the entry in `local` becomes durable with, or after, all revisions in the file.
  */
 import type { Backend } from "../backend/index.ts";
-import { ByteWriter, crc32c } from "../base/index.ts";
+import { ByteWriter, crc32c, errorText } from "../base/index.ts";
 import type { Disk, OpenFile } from "../io/index.ts";
 import { IndexDecoder, IndexEncoder } from "./index-codec.ts";
 import { KeyIndex } from "./key-index.ts";
@@ -91,7 +91,7 @@ export class CheckpointFile {
       this.#file = record.file;
       return { index, revision: record.revision };
     } catch (error) {
-      return error instanceof Error ? error.message : String(error);
+      return errorText(error);
     }
   }
 

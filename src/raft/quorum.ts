@@ -2,6 +2,7 @@
  * Majorities, and the joint majorities that a configuration change passes through: what needs a
  * quorum needs one of each half (thesis 4.3).
  */
+import { quorumSize } from "../base/index.ts";
 
 /** Who knows what each voter has acknowledged: the tracker, or a round of reads. */
 export interface Acknowledged {
@@ -36,7 +37,7 @@ export function majorityCommitted(voters: ReadonlySet<bigint>, by: Acknowledged)
     filled += 1;
   }
   // Ascending: the voters from this place on are a majority.
-  return scratch[count - (Math.floor(count / 2) + 1)] as number;
+  return scratch[count - quorumSize(count)] as number;
 }
 
 /** The highest index that both halves have acknowledged. */
@@ -51,7 +52,7 @@ export function majorityVote(
   votes: ReadonlyMap<bigint, boolean>,
 ): VoteResult {
   if (voters.size === 0) return "won";
-  const needed = Math.floor(voters.size / 2) + 1;
+  const needed = quorumSize(voters.size);
   let granted = 0;
   let missing = 0;
   for (const id of voters) {

@@ -1,4 +1,5 @@
 /** The members of the present configuration: their progress, their votes, who was heard. */
+import { quorumSize } from "../base/index.ts";
 import { type Config, confStateOf, EMPTY_CONFIG, isVoter, memberIds } from "./conf-change.ts";
 import { Progress } from "./progress.ts";
 import { type Acknowledged, jointCommitted, jointVote, type VoteResult } from "./quorum.ts";
@@ -66,7 +67,7 @@ export class Tracker implements Acknowledged {
   /** So many voters are a quorum, whichever they are. */
   get quorumSize(): number {
     const { incoming, outgoing } = this.config;
-    return outgoing.size > 0 ? incoming.size + outgoing.size : Math.floor(incoming.size / 2) + 1;
+    return outgoing.size > 0 ? incoming.size + outgoing.size : quorumSize(incoming.size);
   }
 
   /** Whether one voter is the whole quorum. */

@@ -2,6 +2,7 @@
 import { PermissionType, ROOT, wirePermissions } from "../auth/index.ts";
 import { errors } from "../errors/index.ts";
 import type { Method, ServerStream } from "../grpc/index.ts";
+import { promised } from "../member/index.ts";
 import {
   type AuthRequest,
   type AuthRequestType,
@@ -84,7 +85,7 @@ async function change(
 ): Promise<void> {
   const { member, access } = context;
   // The apply checks this too. Checking here keeps strangers out of bcrypt's queue and the log.
-  await new Promise<void>((done, refused) => member.readIndex({ done, refused }));
+  await promised<void>((waiter) => member.readIndex(waiter));
   deny(member.auth.authorizer.checkRoot(access.callerOf(call)));
   const isNew = request.type === "userAdd" || request.type === "roleAdd";
   if (isNew && Buffer.byteLength(request.name) > NAME_BYTES_MAX) throw errors.InvalidAuthMgmt;

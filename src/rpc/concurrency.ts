@@ -1,5 +1,5 @@
 /** v3lockpb.Lock and v3electionpb.Election, built from KV, Lease and Watch calls as the caller. */
-import { bytesFromLatin1 } from "../base/index.ts";
+import { bytesFromLatin1, errorText } from "../base/index.ts";
 import { Code, EtcdError } from "../errors/index.ts";
 import type { Method, MethodTable, ServerStream } from "../grpc/index.ts";
 import {
@@ -106,7 +106,7 @@ async function leavingOnFailure<T>(
     await leave(client, place).catch((cause: unknown) =>
       context.logger.warn("could not delete a waiter's key; it stays until its lease ends", {
         key: place.key,
-        error: cause instanceof Error ? cause.message : String(cause),
+        error: errorText(cause),
       }),
     );
     throw error;

@@ -4,6 +4,7 @@
  * be read shows the usage and ends with 2.
  */
 import { readFileSync } from "node:fs";
+import { errorText } from "../base/index.ts";
 import { failureOf, type HostLogger, openLog, systemTimers } from "../host/index.ts";
 import type { Logger } from "../io/index.ts";
 import { readCommandLine, readEnvironment, type Settings } from "./config/command-line.ts";
@@ -166,7 +167,7 @@ function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
 
 /** Logs the error and exits. If the log does not go to stderr, one plain line goes there too. */
 async function giveUp(logger: HostLogger, what: string, error: unknown): Promise<never> {
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = errorText(error);
   const isExpected = error instanceof Error && EXPECTED.has(error.name);
   logger.error(what, { error: reason, ...(isExpected ? {} : { stack: (error as Error).stack }) });
   await logger.flush();

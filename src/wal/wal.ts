@@ -14,7 +14,7 @@
  * Errors: the first failed write is final. The batch and every later call reject with WalFailed;
  *   nothing is tried again, because what a failed sync left behind cannot be known.
  */
-import { assert, Counter, exponentialBounds, Histogram } from "../base/index.ts";
+import { assert, Counter, errorText, exponentialBounds, Histogram } from "../base/index.ts";
 import type { Clock, Disk, OpenFile } from "../io/index.ts";
 import type { Entry, HardState } from "../wire/index.ts";
 import { RecordBuffer } from "./encoder.ts";
@@ -444,7 +444,7 @@ export class Wal {
 
   /** Final: the batch that failed and the one being filled are refused, and all that follow. */
   #fail(cause: unknown, batch: Batch | undefined): void {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = errorText(cause);
     this.#failure ??= new WalFailed(
       `cannot write the write-ahead log in ${this.#directory}: ${reason}; ` +
         "unacknowledged writes may be lost; fix the disk and restart this member",

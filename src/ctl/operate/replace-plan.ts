@@ -1,7 +1,8 @@
 /** How far the replacing of a member has come, told by what the cluster says. Pure. */
+import { quorumSize } from "../../base/index.ts";
 import type { ClusterMember } from "../../client/index.ts";
 import { CliError } from "../../cli/index.ts";
-import { type ClusterView, isServing, type MemberView, quorumOf, votersOf } from "./view.ts";
+import { type ClusterView, isServing, type MemberView, votersOf } from "./view.ts";
 
 /** What the cluster no longer tells once the old member is removed. */
 export interface ReplaceNotes {
@@ -62,7 +63,7 @@ export function quorumTrouble(view: ClusterView, old: MemberView): string | unde
   const voters = votersOf(view);
   const others = voters.filter((one) => one !== old);
   const serving = others.filter((one) => isServing(view, one));
-  const needed = old.member.isLearner ? quorumOf(voters.length) : wantedOf(voters.length);
+  const needed = old.member.isLearner ? quorumSize(voters.length) : wantedOf(voters.length);
   if (serving.length >= needed) return undefined;
   const silent = others.filter((one) => !serving.includes(one)).map(({ name }) => name);
   const missing = silent.length === 0 ? "" : `; missing: ${silent.join(", ")}`;
@@ -74,7 +75,7 @@ export function quorumTrouble(view: ClusterView, old: MemberView): string | unde
 
 /** To remove one that votes: a majority with it, which is one without it too. */
 function wantedOf(voters: number): number {
-  return Math.max(quorumOf(voters), quorumOf(voters - 1));
+  return Math.max(quorumSize(voters), quorumSize(voters - 1));
 }
 
 /** The variables that the new member's process is started with. */

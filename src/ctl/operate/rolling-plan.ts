@@ -6,8 +6,9 @@
  * own clock, so clocks need not agree. When the notes are lost, members are restarted once more;
  * none is ever left out.
  */
+import { quorumSize } from "../../base/index.ts";
 import { CliError } from "../../cli/index.ts";
-import { type ClusterView, isServing, lagOf, type MemberView, quorumOf, votersOf } from "./view.ts";
+import { type ClusterView, isServing, lagOf, type MemberView, votersOf } from "./view.ts";
 
 export interface RollingNotes {
   readonly cluster: string;
@@ -85,7 +86,7 @@ export function troubleOfOthers(
 /** Throws CliError when the voters without `turn` are no majority. */
 export function checkMajority(view: ClusterView, turn: MemberView): void {
   const voters = votersOf(view).length;
-  if (turn.member.isLearner || voters - 1 >= quorumOf(voters)) return;
+  if (turn.member.isLearner || voters - 1 >= quorumSize(voters)) return;
   throw new CliError(
     `with ${voters} ${voters === 1 ? "voter" : "voters"} the cluster loses quorum while one restarts, ` +
       "and the service stops; restart by hand, or add members first",

@@ -66,10 +66,6 @@ export function votersOf({ members }: ClusterView): readonly MemberView[] {
   return members.filter(({ member }) => !member.isLearner);
 }
 
-export function quorumOf(voters: number): number {
-  return Math.floor(voters / 2) + 1;
-}
-
 /** Entries that the leader has committed and the member has not applied. */
 export function lagOf({ committed }: ClusterView, { status }: MemberView): number {
   return Math.max(0, committed - (status?.raftAppliedIndex ?? 0));

@@ -7,6 +7,7 @@
  * way, and a while after, nothing is let go of, or the follower would need the next one at once.
  */
 import type { AppliedPoint } from "../../backend/index.ts";
+import { toError } from "../../base/index.ts";
 import type { Logger, Timer, Timers } from "../../io/index.ts";
 import type { WalSnapshot } from "../../wal/index.ts";
 import type { ConfState } from "../../wire/index.ts";
@@ -133,7 +134,7 @@ export class LogReleaser {
       },
       (error: unknown) => {
         this.#running = undefined;
-        this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
+        this.#options.onFatal(toError(error));
       },
     );
     this.#running = running;

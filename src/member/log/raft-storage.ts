@@ -11,7 +11,7 @@
  * Entries up to `applied` may leave memory: those are committed and durable, so the write-ahead log
  * has them, and nothing will replace them. What is not applied never leaves and is never `pending`.
  */
-import { assert } from "../../base/index.ts";
+import { assert, toError } from "../../base/index.ts";
 import type { Storage } from "../../raft/index.ts";
 import type { LogPoint, TermRuns } from "../../wal/index.ts";
 import {
@@ -318,7 +318,7 @@ export class RaftStorage implements Storage {
     } catch (error) {
       // Released while it was read: the file may be gone, and nobody needs it.
       if (lo < this.firstIndex()) return undefined;
-      return error instanceof Error ? error : new Error(String(error));
+      return toError(error);
     }
   }
 

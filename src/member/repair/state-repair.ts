@@ -8,6 +8,7 @@
  *
  * Its WAL and votes remain valid throughout, so it keeps taking part in Raft.
  */
+import { errorText } from "../../base/index.ts";
 import {
   Consistency,
   type DivergenceRange,
@@ -227,7 +228,7 @@ export class StateRepair {
       });
       logger.info("wrote a divergence report", { path });
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error);
+      const text = errorText(error);
       logger.warn("cannot write the divergence report", { error: text });
     }
   }

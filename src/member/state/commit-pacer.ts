@@ -10,7 +10,7 @@ import {
   shouldCommit,
 } from "../../backend/index.ts";
 import type { Clock, Timer, Timers } from "../../io/index.ts";
-import { Histogram, exponentialBounds } from "../../base/index.ts";
+import { exponentialBounds, Histogram, toError } from "../../base/index.ts";
 
 export interface CommitPacerOptions {
   readonly backend: Backend;
@@ -96,7 +96,7 @@ export class CommitPacer {
       (error: unknown) => {
         this.#running = undefined;
         this.#isClosed = true;
-        this.#onFatal(error instanceof Error ? error : new Error(String(error)));
+        this.#onFatal(toError(error));
       },
     );
     this.#running = run;

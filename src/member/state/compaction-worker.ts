@@ -3,6 +3,7 @@
  * stands in the way of a write (CP-04). Goes on at once after a restart that interrupted it.
  */
 import { type Backend, PAGE_BYTES } from "../../backend/index.ts";
+import { toError } from "../../base/index.ts";
 import type { Store } from "../../mvcc/index.ts";
 import type { Timer, Timers } from "../../io/index.ts";
 
@@ -65,7 +66,7 @@ export class CompactionWorker {
       this.#options.store.compactStep(this.#options.stepRecords);
     } catch (error) {
       this.close();
-      this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
+      this.#options.onFatal(toError(error));
       return;
     }
     if (!this.#options.store.isCompacting) this.#options.onFinished();

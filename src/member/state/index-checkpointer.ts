@@ -2,6 +2,7 @@
  * Keeps the checkpoint of the key index fresh, so that the next start need not read every record:
  * looked at every few seconds and written when a restart would have much to read.
  */
+import { errorText } from "../../base/index.ts";
 import type { CheckpointingStore } from "../../mvcc/index.ts";
 import type { Clock, Logger, Timer, Timers } from "../../io/index.ts";
 import { dutyCycle } from "./duty-cycle.ts";
@@ -76,7 +77,7 @@ export class IndexCheckpointer {
       await store.checkpoint(occasion === "routine" ? dutyCycle(clock, timers) : undefined);
     } catch (error) {
       this.#options.logger.warn("failed to write the key index checkpoint", {
-        error: error instanceof Error ? error.message : String(error),
+        error: errorText(error),
       });
     }
   }

@@ -2,7 +2,8 @@
  * The subnet agent. One loop talks to the store and one to the kernel, so that a store that hangs
  * never delays a repair. Stopping it changes nothing in either, so traffic keeps flowing.
  */
-import { attempt, FormatError, messageOf } from "../format/json-fields.ts";
+import { errorText } from "../../base/index.ts";
+import { attempt, FormatError } from "../format/json-fields.ts";
 import { leaseKey, type Subnets } from "../format/lease.ts";
 import type { NetworkConfig } from "../format/network-config.ts";
 import { parseSubnetFile } from "../format/subnet-file.ts";
@@ -154,7 +155,7 @@ export class Agent {
       if (!(error instanceof StoreError)) throw error;
       registry.disconnect();
       if (!problems.has("store-unavailable") && !this.#isStopped) {
-        problems.set("store-unavailable", `${messageOf(error)}; keeping the routes and retrying`);
+        problems.set("store-unavailable", `${errorText(error)}; keeping the routes and retrying`);
       }
       // Without the store, the host carries on with what it remembers.
       isUsable = true;

@@ -1,6 +1,7 @@
 /** The watchdog's basic check: containers must be in the subnet that subnet.env names. */
+import { errorText } from "../../base/index.ts";
 import { type Cidr, contains, parseAddress } from "../format/address.ts";
-import { attempt, FormatError, JsonFields, messageOf, required } from "../format/json-fields.ts";
+import { attempt, FormatError, JsonFields, required } from "../format/json-fields.ts";
 import type { Subnets } from "../format/lease.ts";
 import { parseSubnetFile } from "../format/subnet-file.ts";
 import { hasPorts, isSubnetInUse } from "../kernel/containers.ts";
@@ -59,7 +60,7 @@ export class HostCheck {
     } catch (error) {
       // The file is rewritten in place, so one bad read may only have caught its writer halfway.
       this.#metadataFailures += 1;
-      if (this.#metadataFailures > 1) this.#metadataError = `${metadataFile}: ${messageOf(error)}`;
+      if (this.#metadataFailures > 1) this.#metadataError = `${metadataFile}: ${errorText(error)}`;
     }
   }
 
@@ -97,7 +98,7 @@ export class HostCheck {
   async #readSubnetFile(): Promise<Subnets | string> {
     const text = await this.#files
       .read(this.#options.subnetFile)
-      .catch((error: unknown) => new FormatError(messageOf(error)));
+      .catch((error: unknown) => new FormatError(errorText(error)));
     if (text === undefined) return "no such file or directory";
     const subnets = typeof text === "string" ? attempt(() => parseSubnetFile(text)) : text;
     return subnets instanceof FormatError ? subnets.message : subnets;

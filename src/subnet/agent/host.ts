@@ -1,6 +1,6 @@
 /** Keeps this host's devices, routes, firewall rules and subnet.env in line with the leases. */
+import { errorText } from "../../base/index.ts";
 import { parseMac } from "../format/address.ts";
-import { messageOf } from "../format/json-fields.ts";
 import { formatLease, type Lease, leaseKey, type Owner, type Subnets } from "../format/lease.ts";
 import type { NetworkConfig } from "../format/network-config.ts";
 import { formatSubnetFile } from "../format/subnet-file.ts";
@@ -208,7 +208,7 @@ export class Host {
       }
       this.isReady = true;
     } catch (error) {
-      this.#problems.set("subnet-file", `cannot write ${path}: ${messageOf(error)}`);
+      this.#problems.set("subnet-file", `cannot write ${path}: ${errorText(error)}`);
     }
   }
 

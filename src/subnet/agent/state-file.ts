@@ -1,5 +1,6 @@
 /** Loads the agent's state and decides when to write it. */
-import { attempt, FormatError, messageOf } from "../format/json-fields.ts";
+import { errorText } from "../../base/index.ts";
+import { attempt, FormatError } from "../format/json-fields.ts";
 import type { HostPorts } from "./ports.ts";
 import type { Problems } from "./problems.ts";
 import { type Claim, formatState, parseState, type State } from "./state.ts";
@@ -52,7 +53,7 @@ export class StateFile {
       this.#written = now;
       this.#problems.set("state-file", undefined);
     } catch (error) {
-      this.#problems.set("state-file", `cannot write ${this.#path}: ${messageOf(error)}`);
+      this.#problems.set("state-file", `cannot write ${this.#path}: ${errorText(error)}`);
     }
   }
 }

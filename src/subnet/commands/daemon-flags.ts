@@ -1,5 +1,6 @@
 /** The flags of the agent and of the watchdog, and the options that they come to. */
 import { join } from "node:path";
+import { errorText } from "../../base/index.ts";
 import {
   countFlag,
   durationFlag,
@@ -13,7 +14,6 @@ import {
 } from "../../cli/index.ts";
 import type { AgentOptions } from "../agent/agent.ts";
 import { type Family, parseAddress, parseHostAddress } from "../format/address.ts";
-import { messageOf } from "../format/json-fields.ts";
 import type { UnderlayOptions } from "../kernel/underlay.ts";
 import { namespaceOf } from "../store/etcd-store.ts";
 import { STORE_FLAGS } from "./store-flags.ts";
@@ -130,7 +130,7 @@ function underlayOf(flags: Flags): UnderlayOptions {
     try {
       return new RegExp(source);
     } catch (error) {
-      throw new FlagError(`--iface-regex: ${messageOf(error)}`);
+      throw new FlagError(`--iface-regex: ${errorText(error)}`);
     }
   });
   return {

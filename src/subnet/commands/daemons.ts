@@ -1,5 +1,6 @@
 /** `holdfast subnet agent` and `holdfast subnet watchdog`: the logic, wired to the real machine. */
 import { mkdir } from "node:fs/promises";
+import { errorText } from "../../base/index.ts";
 import { CliError, type Flags } from "../../cli/index.ts";
 import {
   holdingTimers,
@@ -13,7 +14,6 @@ import { HostCheck } from "../agent/host-check.ts";
 import { Loop } from "../agent/loop.ts";
 import type { HostPorts } from "../agent/ports.ts";
 import { Problems } from "../agent/problems.ts";
-import { messageOf } from "../format/json-fields.ts";
 import { LinuxKernel } from "../kernel/iproute.ts";
 import type { SubnetCommand, SubnetProcess } from "./context.ts";
 import {
@@ -120,7 +120,7 @@ async function lockStateDirectory(directory: string, stack: AsyncDisposableStack
     await mkdir(directory, { recursive: true });
     stack.adopt(await lockDirectory(directory), (lock) => lock.release());
   } catch (error) {
-    const reason = messageOf(error).replace("--data-dir", "--state-dir");
+    const reason = errorText(error).replace("--data-dir", "--state-dir");
     throw new CliError(`cannot use --state-dir ${directory}: ${reason}`, 1);
   }
 }

@@ -3,10 +3,10 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { isIPv6 } from "node:net";
+import { errorText } from "../../base/index.ts";
 import type { Logger } from "../../io/index.ts";
 import { exposition, gauge, type Metric } from "../../monitoring/exposition.ts";
 import { type Problems, REASONS } from "../agent/problems.ts";
-import { messageOf } from "../format/json-fields.ts";
 import type { Address } from "./daemon-flags.ts";
 
 /** More connections to a health endpoint are dropped. */
@@ -90,7 +90,7 @@ export async function serve(
   try {
     await once(server.listen(port, host), "listening");
   } catch (error) {
-    throw new Error(`cannot serve the health endpoint: ${messageOf(error)}`, { cause: error });
+    throw new Error(`cannot serve the health endpoint: ${errorText(error)}`, { cause: error });
   }
   return { [Symbol.dispose]: () => server.close().closeAllConnections() };
 }

@@ -1,4 +1,5 @@
 /** JSON objects read as Go reads them into a struct: names in any case, null for "not set". */
+import { errorText } from "../../base/index.ts";
 
 /** Input that does not have the required format. The message says what is wrong with it. */
 export class FormatError extends Error {}
@@ -22,7 +23,7 @@ export class JsonFields {
     try {
       value = JSON.parse(text);
     } catch (error) {
-      throw new FormatError(`${what} is not valid JSON: ${messageOf(error)}`);
+      throw new FormatError(`${what} is not valid JSON: ${errorText(error)}`);
     }
     return new JsonFields(value, what);
   }
@@ -84,8 +85,4 @@ export function attempt<T>(parse: () => T): T | FormatError {
     if (error instanceof FormatError) return error;
     throw error;
   }
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,8 +1,8 @@
 /** The Kernel on Linux, through iproute2's JSON output and batch mode. */
 import { writeFile } from "node:fs/promises";
+import { errorText } from "../../base/index.ts";
 import type { Logger } from "../../io/index.ts";
 import { parseAddress, parseCidr } from "../format/address.ts";
-import { messageOf } from "../format/json-fields.ts";
 import { Firewall } from "./firewall.ts";
 import {
   type Change,
@@ -158,7 +158,7 @@ async function query(program: string, options: string[], commands: string): Prom
   try {
     return output.split("\n").flatMap((text) => (text === "" ? [] : [JSON.parse(text) as unknown]));
   } catch (error) {
-    throw new KernelError(`${program} printed invalid JSON: ${messageOf(error)}`);
+    throw new KernelError(`${program} printed invalid JSON: ${errorText(error)}`);
   }
 }
 
@@ -169,7 +169,7 @@ async function ignoreRouterAdvertisements(device: string): Promise<void> {
   } catch (error) {
     // No IPv6, or a read-only /proc/sys as in a container: flanneld carries on too.
     const { code } = error as NodeJS.ErrnoException;
-    if (code !== "ENOENT" && code !== "EROFS") throw new KernelError(messageOf(error));
+    if (code !== "ENOENT" && code !== "EROFS") throw new KernelError(errorText(error));
   }
 }
 
@@ -218,8 +218,8 @@ export class LinuxKernel implements Kernel {
     for (const { program, text } of batches) {
       this.#log.debug("changing the kernel", { program, commands: text });
       await runTool(program, ["-force", "-batch", "-"], text).catch((error: unknown) => {
-        const failed = text.split("\n")[Number(/failed -:(\d+)/.exec(messageOf(error))?.[1]) - 1];
-        failures.push(messageOf(error) + (failed === undefined ? "" : ` (${failed})`));
+        const failed = text.split("\n")[Number(/failed -:(\d+)/.exec(errorText(error))?.[1]) - 1];
+        failures.push(errorText(error) + (failed === undefined ? "" : ` (${failed})`));
       });
     }
     for (const change of changes) {

@@ -1,4 +1,5 @@
 /** The Store on etcd's v3 API, through the client library. */
+import { errorText } from "../../base/index.ts";
 import {
   type Client,
   ClientError,
@@ -8,7 +9,6 @@ import {
   op,
 } from "../../client/index.ts";
 import { Code } from "../../errors/index.ts";
-import { messageOf } from "../format/json-fields.ts";
 import {
   type Entry,
   type Listing,
@@ -132,7 +132,7 @@ export class EtcdStore implements Store {
       }
     };
     deliver().catch((error: unknown) => {
-      if (!isCancelled) handler.ended(messageOf(error));
+      if (!isCancelled) handler.ended(errorText(error));
     });
     return {
       cancel: () => {
