@@ -63,6 +63,12 @@ test("args: --members 3 → the cases with three members; a named one runs anywa
   assert.deepEqual(names("c3-put-1"), ["c3-put-1"]);
 });
 
+test("args: --cases typical --tls → eight cases of three members, and no null server", () => {
+  const args = parseBenchArgs(["--cases", "typical", "--tls"]);
+  assert.equal(args.cases.filter((spec) => spec.members === 3).length, 8);
+  assert.deepEqual([args.usesTls, args.hasNullRun], [true, false]);
+});
+
 test("args: mistakes → one line that names the flag and what is wanted", () => {
   const refusals: [string[], RegExp][] = [
     [["--cases", "nothing"], /--cases: there is no case "nothing"; there are put-1, /],

@@ -1,7 +1,7 @@
 /** The command line of `npm run bench`. */
 import { parseArgs } from "node:util";
 import { etcdBinaries } from "../test/harness/etcd-binaries.ts";
-import { CASES, type CaseSpec } from "./cases.ts";
+import { CASES, type CaseSpec, TYPICAL_CASES } from "./cases.ts";
 
 export type TargetName = "etcd" | "holdfast";
 
@@ -15,6 +15,8 @@ export interface BenchArgs {
   readonly rate: number;
   /** Connections of a case at most. */
   readonly connectionsMax: number;
+  /** Mutual TLS for clients and peers. */
+  readonly usesTls: boolean;
   /** Whether the generator is run against a server that answers at once. */
   readonly hasNullRun: boolean;
   readonly jsonPath: string | undefined;
@@ -32,14 +34,15 @@ export interface BenchArgs {
 export class UsageError extends Error {}
 
 export const USAGE = `npm run bench -- [flags]
-  --cases A,B        these cases, or "all" (default: all); a name or the start of one
+  --cases A,B        these cases, by name or prefix, or the set "typical" or "all" (default: all)
   --members N        of "all" the cases with N members: 1 or 3 (default 1)
   --target T         holdfast, etcd or both (default both)
   --seconds N        measured window of a case (default 5)
-  --warmup N         seconds before it that do not count (default 3)
+  --warmup N         seconds before it that do not count (default 3); 5 times N with three members
   --rounds N         times that each case runs on each target, in turn (default 2)
   --rate N           requests per second at fixed times, instead of as fast as answers come
   --connections N    at most N connections, with all clients on them (default 100)
+  --tls              mutual TLS for clients and peers; implies --no-null
   --no-null          leave out the generator's own ceiling (its run against a null server)
   --json FILE        all figures of all rounds as JSON
   --from A,B         run nothing: the tables of figures that --json wrote, put together
@@ -61,6 +64,7 @@ const OPTIONS = {
   rounds: { type: "string", default: "2" },
   rate: { type: "string", default: "0" },
   connections: { type: "string", default: "100" },
+  tls: { type: "boolean", default: false },
   "no-null": { type: "boolean", default: false },
   json: { type: "string" },
   from: { type: "string" },
@@ -82,7 +86,8 @@ export function parseBenchArgs(args: readonly string[]): BenchArgs {
     rounds: wholeOf("--rounds", values.rounds, 1, 100),
     rate: numberOf("--rate", values.rate, 0, 10_000_000),
     connectionsMax: wholeOf("--connections", values.connections, 1, 10_000),
-    hasNullRun: !values["no-null"],
+    usesTls: values.tls,
+    hasNullRun: !values["no-null"] && !values.tls,
     jsonPath: values.json,
     fromPaths: values.from === undefined ? [] : values.from.split(","),
     writesResults: values.write,
@@ -104,7 +109,8 @@ function parse(args: readonly string[]) {
 /** In the order of CASES, each once. A name that no case has may be the start of several. */
 export function selectCases(list: string, members = 1): CaseSpec[] {
   const wanted = new Set<CaseSpec>();
-  for (const name of list.split(",").map((text) => text.trim())) {
+  const names = list.split(",").map((text) => text.trim());
+  for (const name of names.flatMap((each) => (each === "typical" ? TYPICAL_CASES : [each]))) {
     const exact = CASES.filter((spec) => spec.name === name);
     const found =
       name === "all"

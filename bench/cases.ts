@@ -8,6 +8,7 @@ export type OperationName =
   | "range"
   | "serializable-range"
   | "range-1000-keys"
+  | "page"
   | "mixed"
   | "compare-and-put"
   | "lease-keepalive";
@@ -21,6 +22,12 @@ interface CaseBase {
   readonly members?: number;
 }
 
+/** A fixed amount of work, in requests. */
+export interface RequestCounts {
+  readonly warmup: number;
+  readonly measured: number;
+}
+
 /** `clients` callers, each with one request under way, spread evenly over `connections`. */
 export interface RequestCase extends CaseBase {
   readonly kind: "requests";
@@ -29,6 +36,10 @@ export interface RequestCase extends CaseBase {
   readonly connections: number;
   /** Keys stored before the warm-up. */
   readonly preloadKeys: number;
+  /** Of puts and preloaded keys; VALUE_BYTES if left out. */
+  readonly valueBytes?: number;
+  /** Replaces `--warmup` and `--seconds`. */
+  readonly counts?: RequestCounts;
   /** With several members: clients on all of them, the leader first, or on one alone. */
   readonly spread?: "all" | "leader" | "follower";
 }
@@ -71,7 +82,20 @@ export interface CatchUpCase extends CaseBase {
   readonly valueBytes: number;
 }
 
+/** A cluster without clients. */
+export interface IdleCase extends CaseBase {
+  readonly kind: "idle";
+}
+
+/** The requests of a kube-apiserver, measured from the start of the members. */
+export interface KubeCase extends CaseBase {
+  readonly kind: "kube";
+  readonly objects: number;
+}
+
 export type CaseSpec =
+  | IdleCase
+  | KubeCase
   | RequestCase
   | WatchCase
   | RestartCase
@@ -85,6 +109,10 @@ export const WATCH_VALUE_BYTES = 32;
 /** Keys that point reads choose from. */
 export const READ_KEYS = 100_000;
 export const LARGE_RANGE_KEYS = 1_000;
+/** kube-apiserver's page size. */
+export const PAGE_KEYS = 500;
+/** A typical Kubernetes object. */
+const OBJECT_BYTES = 1_536;
 /** Beyond any case; the same for both servers. */
 export const QUOTA_BYTES = 8 * 1024 * 1024 * 1024;
 /** The generator alone must reach this many times the rate of the faster server. */
@@ -124,6 +152,33 @@ function clusterRequests(
 }
 
 const CLUSTER_CASES: readonly CaseSpec[] = [
+  {
+    kind: "kube",
+    name: "c3-kube",
+    title: "3 members: Kubernetes-shaped, 3000 objects",
+    members: 3,
+    objects: 3_000,
+  },
+  {
+    ...clusterRequests("c3-pages", "pages of 500 keys of 1.5 KB, 3 clients", "page", 3),
+    preloadKeys: 10_000,
+    valueBytes: OBJECT_BYTES,
+  },
+  {
+    ...clusterRequests("c3-cold-put", "first 5000 puts of 1.5 KB, 8 clients", "put", 8),
+    valueBytes: OBJECT_BYTES,
+    counts: { warmup: 0, measured: 5_000 },
+  },
+  { kind: "idle", name: "c3-idle", title: "3 members: idle", members: 3 },
+  {
+    ...clusterRequests("c3-large-put", "put of 100 KB, 8 clients", "put", 8),
+    valueBytes: 100 * 1_024,
+    counts: { warmup: 500, measured: 1_500 },
+  },
+  {
+    ...clusterRequests("c3-warm-put", "put of 1.5 KB, 8 clients", "put", 8),
+    valueBytes: OBJECT_BYTES,
+  },
   clusterRequests("c3-put-1", "put, 1 client", "put", 1),
   clusterRequests("c3-put-100", "put, 100 clients", "put", 100),
   clusterRequests("c3-put-1000", "put, 1000 clients", "put", 1000),
@@ -266,6 +321,18 @@ export const CASES: readonly CaseSpec[] = [
   ...CLUSTER_CASES,
 ];
 
+/** `--cases typical`: the loads of real deployments, and two at saturation. */
+export const TYPICAL_CASES: readonly string[] = [
+  "c3-kube",
+  "c3-pages",
+  "c3-cold-put",
+  "c3-idle",
+  "c3-large-put",
+  "c3-warm-put",
+  "c3-put-1000",
+  "c3-range-1000",
+];
+
 export interface MetricSpec {
   readonly id: MetricName;
   readonly title: string;
@@ -281,6 +348,9 @@ export type MetricName =
   | "p999"
   | "max"
   | "cpu"
+  | "totalCpu"
+  | "startCpu"
+  | "idleCpu"
   | "peakRss"
   | "generatorBusy"
   | "stolen"
@@ -314,6 +384,9 @@ export const METRICS: readonly MetricSpec[] = [
   { id: "p999", title: "p99.9", unit: "ms" },
   { id: "max", title: "slowest", unit: "ms" },
   { id: "cpu", title: "server CPU per request", unit: "us" },
+  { id: "totalCpu", title: "server CPU in all", unit: "ms" },
+  { id: "startCpu", title: "server CPU until all watches are open", unit: "ms" },
+  { id: "idleCpu", title: "server CPU per second", unit: "ms" },
   { id: "peakRss", title: "peak RSS", unit: "bytes" },
   { id: "generatorBusy", title: "generator's CPU share of a core", unit: "share" },
   { id: "stolen", title: "processors' time that the host took", unit: "share" },

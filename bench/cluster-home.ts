@@ -18,11 +18,19 @@ import {
 import { callOnce } from "./load/channel.ts";
 import { Http2Channel } from "./load/http2-channel.ts";
 import { awaitReady } from "./load/ready.ts";
-import { liveDirectories, type RunningServer, type ServerProgram, startServer } from "./targets.ts";
+import {
+  liveDirectories,
+  type RunningServer,
+  type ServerProgram,
+  startServer,
+  urlOf,
+} from "./targets.ts";
 
 const STATUS = "/etcdserverpb.Maintenance/Status";
 const MEMBER_ADD = "/etcdserverpb.Cluster/MemberAdd";
 const READY_SECONDS = 120;
+/** Rare enough that the attempts add little to the CPU time of a start. */
+const READY_RETRY_MS = 50;
 const STATUS_MS = 500;
 const LEADER_MS_MAX = 30_000;
 const RETRY_MS = 10;
@@ -60,7 +68,7 @@ export class BenchMember {
   }
 
   get peerUrl(): string {
-    return `http://127.0.0.1:${this.peerPort}`;
+    return urlOf(this.#program, this.peerPort);
   }
 
   get running(): RunningServer {
@@ -71,7 +79,7 @@ export class BenchMember {
   /** Starts the process and returns at once. */
   launch(): RunningServer {
     this.#starts += 1;
-    const client = `http://127.0.0.1:${this.clientPort}`;
+    const client = urlOf(this.#program, this.clientPort);
     const args = [
       ...this.#program.args,
       `--name=${this.name}`,
@@ -92,7 +100,7 @@ export class BenchMember {
   async ready(): Promise<void> {
     const { port, startedNs, ended } = this.running;
     const started = String(startedNs);
-    const job = { kind: "await-ready", port, startedNs: started } as const;
+    const job = { kind: "await-ready", port, startedNs: started, retryMs: READY_RETRY_MS } as const;
     await Promise.race([awaitReady({ ...job, timeoutSeconds: READY_SECONDS }), ended]);
   }
 
@@ -164,7 +172,7 @@ export class ClusterHome {
     const home = new ClusterHome(program, directory, flags);
     const places = [];
     for (let index = 0; index < count; index += 1) places.push(await home.#place());
-    const initial = places.map((place) => [place.name, urlOf(place.peerPort)] as const);
+    const initial = places.map((place) => [place.name, urlOf(program, place.peerPort)] as const);
     for (const place of places) home.#members.push(home.#make(place, initial, "new"));
     return home;
   }
@@ -239,7 +247,7 @@ export class ClusterHome {
   /** A learner with an empty disk, not yet started, and not among `members`. */
   async learner(): Promise<BenchMember> {
     const place = await this.#place();
-    const url = urlOf(place.peerPort);
+    const url = urlOf(this.#program, place.peerPort);
     const members = await (await this.leader()).addLearner(url);
     const initial = members.map(([name, peerUrl]) => [name === "" ? place.name : name, peerUrl]);
     return this.#make(place, initial as [string, string][], "existing");
@@ -254,10 +262,6 @@ export class ClusterHome {
     });
     liveDirectories.delete(this.#directory);
   }
-}
-
-function urlOf(port: number): string {
-  return `http://127.0.0.1:${port}`;
 }
 
 export function pause(ms: number): Promise<void> {

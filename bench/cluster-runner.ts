@@ -4,6 +4,7 @@ import type {
   CatchUpCase,
   FailoverCase,
   Figures,
+  KubeCase,
   RequestCase,
   WatchCase,
 } from "./cases.ts";
@@ -11,7 +12,7 @@ import { VALUE_BYTES } from "./cases.ts";
 import { ClusterHome, pause } from "./cluster-home.ts";
 import { GeneratorProcess } from "./generator-process.ts";
 import type { Job } from "./load/jobs.ts";
-import { PeakWatch, readMemory } from "./process-stats.ts";
+import { PeakWatch, readMemory, sumCpuMicros } from "./process-stats.ts";
 import { median } from "./ratio.ts";
 import { type GapFigures, RetryingPuts } from "./retrying-puts.ts";
 import type { RunSettings } from "./runner.ts";
@@ -36,6 +37,8 @@ const CATCH_UP_FLAGS = ["--snapshot-count=1000"];
 const CATCH_UP_MS_MAX = 600_000;
 const STATUS_EVERY_MS = 20;
 const PEAK_WATCH_MS = 5;
+/** /proc counts CPU time in steps of 10 ms, and an idle member uses about one step a second. */
+const IDLE_WINDOW_FACTOR = 3;
 
 export async function runClusterCase(
   spec: CaseSpec,
@@ -53,6 +56,10 @@ export async function runClusterCase(
         return await bench.requests(spec);
       case "watch":
         return await bench.watch(spec);
+      case "idle":
+        return await bench.idle();
+      case "kube":
+        return await bench.kube(spec);
       case "failover":
         return await bench.failover(spec);
       case "catch-up":
@@ -89,7 +96,7 @@ class ClusterBench {
 
   async requests(spec: RequestCase): Promise<Figures> {
     if (spec.preloadKeys > 0) {
-      await this.#preload(spec.preloadKeys, VALUE_BYTES);
+      await this.#preload(spec.preloadKeys, spec.valueBytes ?? VALUE_BYTES);
       await this.#home.restart();
     }
     const leader = await this.#home.leader();
@@ -106,12 +113,30 @@ class ClusterBench {
       clients: spec.clients,
       connections: spec.connections,
       preloadKeys: spec.preloadKeys,
+      valueBytes: spec.valueBytes,
+      counts: spec.counts,
       warmupSeconds: WARMUP_FACTOR * this.#settings.warmupSeconds,
       seconds: this.#settings.seconds,
       rate: this.#settings.rate,
       serverPids: this.#home.pids,
       seed: this.#settings.seed,
     });
+    return { ...figures, peakRss: this.#peakRss() };
+  }
+
+  async idle(): Promise<Figures> {
+    const { pids, ended } = this.#home;
+    const { seconds, warmupSeconds } = this.#settings;
+    await Promise.race([pause(WARMUP_FACTOR * warmupSeconds * 1000), ended]);
+    const [startedMs, before] = [performance.now(), sumCpuMicros(pids)];
+    await Promise.race([pause(IDLE_WINDOW_FACTOR * seconds * 1000), ended]);
+    const idleCpu = (sumCpuMicros(pids) - before) / (performance.now() - startedMs);
+    return { idleCpu, peakRss: this.#peakRss() };
+  }
+
+  async kube({ objects }: KubeCase): Promise<Figures> {
+    const { ports, pids } = this.#home;
+    const figures = await this.#ask({ kind: "kube", ports, objects, serverPids: pids });
     return { ...figures, peakRss: this.#peakRss() };
   }
 

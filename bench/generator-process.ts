@@ -2,6 +2,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Figures } from "./cases.ts";
+import { clientTlsFiles } from "./load/dial.ts";
 import type { Job, JobAnswer } from "./load/jobs.ts";
 
 const PROGRAM = fileURLToPath(new URL("./generator.ts", import.meta.url));
@@ -12,7 +13,9 @@ export class GeneratorProcess {
   #reject: (error: Error) => void = () => {};
 
   constructor() {
-    this.#child = fork(PROGRAM, [], { stdio: ["ignore", "inherit", "inherit", "ipc"] });
+    const tls = clientTlsFiles();
+    const args = tls === undefined ? [] : [JSON.stringify(tls)];
+    this.#child = fork(PROGRAM, args, { stdio: ["ignore", "inherit", "inherit", "ipc"] });
     this.#child.on("message", (answer: JobAnswer) => {
       if (answer.kind === "done") this.#resolve(answer.figures);
       else this.#reject(new Error(answer.message));

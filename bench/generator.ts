@@ -3,7 +3,9 @@
  * the bench's. Started by generator-process.ts, which sends it one job at a time.
  */
 import type { Figures } from "./cases.ts";
+import { type TlsFiles, useClientTls } from "./load/dial.ts";
 import type { Job, JobAnswer } from "./load/jobs.ts";
+import { runKube } from "./load/kube-run.ts";
 import { runLargeRead } from "./load/large-read.ts";
 import { preload } from "./load/preload.ts";
 import { awaitReady } from "./load/ready.ts";
@@ -20,6 +22,8 @@ function run(job: Job): Promise<Figures> {
       return runRequests(job);
     case "watch":
       return runWatch(job);
+    case "kube":
+      return runKube(job);
     case "large-read":
       return runLargeRead(job);
   }
@@ -33,6 +37,8 @@ async function answer(job: Job): Promise<JobAnswer> {
   }
 }
 
+const [tlsFiles] = process.argv.slice(2);
+if (tlsFiles !== undefined) useClientTls(JSON.parse(tlsFiles) as TlsFiles);
 process.on("message", (job: Job) => {
   // The bench may be gone by then; that is its way to end this process.
   void answer(job).then((message) => process.send?.(message, undefined, undefined, () => {}));

@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { type BenchArgs, parseBenchArgs, type TargetName, USAGE, UsageError } from "./args.ts";
 import { type CaseSpec, CASES } from "./cases.ts";
 import { runClusterCase } from "./cluster-runner.ts";
+import type { TlsFiles } from "./load/dial.ts";
 import { report, type Sample } from "./report.ts";
 import { collectFacts, resultsPage, type RunFacts } from "./results.ts";
 import { runCase, type RunSettings } from "./runner.ts";
@@ -19,6 +20,7 @@ import {
   nullProgram,
   type ServerProgram,
 } from "./targets.ts";
+import { setUpTls, withTls } from "./tls.ts";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const RESULTS = fileURLToPath(new URL("../.cache/bench/report.md", import.meta.url));
@@ -54,9 +56,11 @@ class Suite {
   failures = 0;
   readonly #args: BenchArgs;
   readonly #progress: Progress;
+  readonly #tls: TlsFiles | undefined;
 
   constructor(args: BenchArgs) {
     this.#args = args;
+    this.#tls = args.usesTls ? setUpTls() : undefined;
     const nulls = args.hasNullRun ? args.cases.filter(hasNullRun).length : 0;
     const runs = args.cases.length * args.rounds * args.targets.length;
     this.#progress = new Progress(runs + nulls);
@@ -84,7 +88,8 @@ class Suite {
       directory,
     };
     try {
-      const program = isNull ? nullProgram() : this.#program(target, spec, round);
+      const plain = isNull ? nullProgram() : this.#program(target, spec, round);
+      const program = this.#tls === undefined ? plain : withTls(plain, this.#tls);
       // The null server keeps nothing, so that one of it stands for any number of members.
       const runs = isNull || (spec.members ?? 1) === 1 ? runCase : runClusterCase;
       const figures = await runs(this.#limited(spec), program, settings);
@@ -112,8 +117,9 @@ class Suite {
   }
 }
 
+/** The null server's fixed responses fit the default value size only. */
 function hasNullRun(spec: CaseSpec): boolean {
-  return spec.kind === "requests" || spec.kind === "watch";
+  return (spec.kind === "requests" && spec.valueBytes === undefined) || spec.kind === "watch";
 }
 
 async function main(argv: readonly string[]): Promise<number> {
@@ -129,6 +135,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const { facts, samples, failures } =
     args.fromPaths.length > 0 ? readRuns(args.fromPaths) : await measure(args, argv);
   const tables = report(samples);
+  process.stdout.write(`${facts.command}\n`);
   process.stdout.write(`${facts.machine}; Node ${facts.node}; etcd ${facts.etcd}\n\n${tables}`);
   if (args.jsonPath !== undefined) {
     writeFileSync(args.jsonPath, `${JSON.stringify({ facts, samples }, null, 2)}\n`);

@@ -36,6 +36,15 @@ test("report: a goal that is missed and a generator that is too slow → both sa
   assert.match(text, /50,000 \| +20,000 \| +2\.50 x \| no/);
 });
 
+test("report: CPU time and peak RSS → one row with both ratios", () => {
+  const run = { caseName: "c3-kube", round: 1 };
+  const text = report([
+    { ...run, target: "etcd", figures: { totalCpu: 8_000, peakRss: 2 ** 26 } },
+    { ...run, target: "holdfast", figures: { totalCpu: 4_000, peakRss: 2 ** 27 } },
+  ]);
+  assert.match(text, /8000\.0 ms \| 4000\.0 ms \| 0\.500 x \| +64\.0 MB \| +128\.0 MB \| 2\.00 x/);
+});
+
 test("report: only etcd was measured → its figures, no ratios and no goals", () => {
   const text = report([sample("etcd", 1, 10_000)]);
   assert.match(text, /10,000 \/s/);

@@ -1,4 +1,4 @@
-/** Figures of all rounds put into Markdown: ratios first, then absolute figures, then the goals. */
+/** Figures of all rounds put into Markdown: CPU and memory, other ratios, goals, all figures. */
 import {
   type CaseSpec,
   CASES,
@@ -28,11 +28,12 @@ const RATIO_COLUMNS: readonly MetricName[] = [
   "cpu",
   "peakRss",
 ];
+const CPU_METRICS: readonly MetricName[] = ["cpu", "totalCpu", "startCpu", "idleCpu"];
 /** Said once, of the generator. */
 const OWN_METRICS: readonly MetricName[] = ["generatorBusy", "failed"];
 
 export function report(samples: readonly Sample[]): string {
-  const parts = [ratioTable(samples), goalTable(samples), figureTable(samples)];
+  const parts = [costTable(samples), ratioTable(samples), goalTable(samples), figureTable(samples)];
   parts.push(headroomTable(samples));
   return `${parts.filter((part) => part !== "").join("\n\n")}\n`;
 }
@@ -61,6 +62,31 @@ export function ratioOf(samples: readonly Sample[], caseName: string, metric: Me
     valuesOf(samples, caseName, "holdfast", metric),
     valuesOf(samples, caseName, "etcd", metric),
   );
+}
+
+/** The CPU time of all members together, and the peak RSS of the largest. */
+function costTable(samples: readonly Sample[]): string {
+  const rss = METRICS.find((metric) => metric.id === "peakRss") as MetricSpec;
+  const rows = specs(samples).flatMap((spec) =>
+    METRICS.filter((metric) => CPU_METRICS.includes(metric.id))
+      .filter((metric) => !Number.isNaN(ratioOf(samples, spec.name, metric.id)))
+      .map((metric) => [
+        spec.title,
+        titleOf(spec, metric),
+        ...comparison(samples, spec, metric),
+        ...(metric.id === "startCpu" ? ["", "", ""] : comparison(samples, spec, rss)),
+      ]),
+  );
+  const head = ["case", "figure", "etcd", "Holdfast", "ratio", "etcd RSS", "Holdfast RSS", "ratio"];
+  return rows.length === 0 ? "" : table(head, rows);
+}
+
+/** Three cells: etcd's figure, Holdfast's, and their ratio. */
+function comparison(samples: readonly Sample[], spec: CaseSpec, metric: MetricSpec): string[] {
+  const figures = (["etcd", "holdfast"] as const).map((target) =>
+    showFigure(median(valuesOf(samples, spec.name, target, metric.id)), metric),
+  );
+  return [...figures, showRatio(ratioOf(samples, spec.name, metric.id))];
 }
 
 function ratioTable(samples: readonly Sample[]): string {
@@ -104,12 +130,9 @@ function figureTable(samples: readonly Sample[]): string {
   for (const spec of specs(samples)) {
     for (const metric of METRICS) {
       if (OWN_METRICS.includes(metric.id) && !hasFailed(samples, spec.name, metric.id)) continue;
-      const etcd = median(valuesOf(samples, spec.name, "etcd", metric.id));
-      const holdfast = median(valuesOf(samples, spec.name, "holdfast", metric.id));
-      if (Number.isNaN(etcd) && Number.isNaN(holdfast)) continue;
-      const ratio = ratioOf(samples, spec.name, metric.id);
-      const cells = [showFigure(etcd, metric), showFigure(holdfast, metric), showRatio(ratio)];
-      rows.push([spec.title, titleOf(spec, metric), ...cells]);
+      const cells = comparison(samples, spec, metric);
+      if (cells.some((cell) => cell !== ""))
+        rows.push([spec.title, titleOf(spec, metric), ...cells]);
     }
   }
   return rows.length === 0 ? "" : table(["case", "figure", "etcd", "Holdfast", "ratio"], rows);

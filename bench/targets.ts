@@ -21,6 +21,12 @@ export interface ServerProgram {
   /** Without the flags that name addresses and directories. */
   readonly args: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
+  /** Of its client and peer URLs; "http" if left out. */
+  readonly scheme?: "https";
+}
+
+export function urlOf(program: ServerProgram, port: number): string {
+  return `${program.scheme ?? "http"}://127.0.0.1:${port}`;
 }
 
 /** Settings of the caller's shell must reach neither server. */
@@ -108,9 +114,10 @@ export class ServerHome {
     const peerPort = await freePort();
     this.#starts += 1;
     const logPath = join(this.#directory, `log-${this.#starts}`);
+    const [client, peer] = [urlOf(this.#program, clientPort), urlOf(this.#program, peerPort)];
     const running = startServer(
       this.#program,
-      [...this.#program.args, ...addressFlags(this.#directory, clientPort, peerPort)],
+      [...this.#program.args, ...addressFlags(this.#directory, client, peer)],
       clientPort,
       logPath,
     );
@@ -126,9 +133,7 @@ export class ServerHome {
   }
 }
 
-function addressFlags(directory: string, clientPort: number, peerPort: number): string[] {
-  const client = `http://127.0.0.1:${clientPort}`;
-  const peer = `http://127.0.0.1:${peerPort}`;
+function addressFlags(directory: string, client: string, peer: string): string[] {
   return [
     `--data-dir=${join(directory, "data")}`,
     `--listen-client-urls=${client}`,

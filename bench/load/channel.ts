@@ -28,6 +28,7 @@ export interface Channel {
 export const KV_PUT = "/etcdserverpb.KV/Put";
 export const KV_RANGE = "/etcdserverpb.KV/Range";
 export const KV_TXN = "/etcdserverpb.KV/Txn";
+export const KV_COMPACT = "/etcdserverpb.KV/Compact";
 export const WATCH = "/etcdserverpb.Watch/Watch";
 export const LEASE_GRANT = "/etcdserverpb.Lease/LeaseGrant";
 export const LEASE_KEEP_ALIVE = "/etcdserverpb.Lease/LeaseKeepAlive";

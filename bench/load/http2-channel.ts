@@ -1,9 +1,9 @@
 /**
- * A gRPC channel on src/http2's client side and a plain socket, made to cost the machine little: it
+ * A gRPC channel on src/http2's client side and a socket, made to cost the machine little: it
  * reads into one buffer for all connections, makes no promise and no closure per call, and answers
  * to one read leave in one write.
  */
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import {
   type HeaderBlock,
   HTTP2_LIMITS_DEFAULT,
@@ -14,6 +14,7 @@ import {
   type Stream,
 } from "../../src/http2/index.ts";
 import type { Caller, Channel, OpenStream } from "./channel.ts";
+import { clientTlsFiles, dial } from "./dial.ts";
 
 const PREFIX_BYTES = 5;
 const READ_BYTES = 256 * 1024;
@@ -98,26 +99,21 @@ export class Http2Channel implements Channel, Http2Events<Call> {
   static connect(port: number): Promise<Http2Channel> {
     return new Promise((resolve, reject) => {
       let channel: Http2Channel | undefined;
-      const socket = connect({
-        host: "127.0.0.1",
-        port,
-        noDelay: true,
-        onread: {
-          buffer: readBuffer,
-          callback(count) {
-            channel?.receive(count);
-            return true;
-          },
+      const onread = {
+        buffer: readBuffer,
+        callback(count: number) {
+          channel?.receive(count);
+          return true;
         },
-      });
-      socket.once("error", reject);
-      socket.once("connect", () => {
+      };
+      const socket = dial(port, onread, () => {
         socket.off("error", reject);
         channel = new Http2Channel(socket, `127.0.0.1:${port}`, () => {
           if (channel !== undefined) resolve(channel);
         });
         socket.once("close", () => reject(new Error("the connection was closed at once")));
       });
+      socket.once("error", reject);
     });
   }
 
@@ -161,7 +157,8 @@ export class Http2Channel implements Channel, Http2Events<Call> {
   }
 
   #makeHeaders(path: string): PreparedHeaders {
-    const list = [":method", "POST", ":scheme", "http", ":path", path];
+    const scheme = clientTlsFiles() === undefined ? "http" : "https";
+    const list = [":method", "POST", ":scheme", scheme, ":path", path];
     list.push(":authority", this.#authority, "content-type", "application/grpc");
     list.push("user-agent", "holdfast-bench", "te", "trailers");
     return new PreparedHeaders(list);

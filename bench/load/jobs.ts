@@ -1,5 +1,5 @@
 /** What the bench asks of a generator process, one job at a time. All of it can be sent as JSON. */
-import type { Figures, OperationName } from "../cases.ts";
+import type { Figures, OperationName, RequestCounts } from "../cases.ts";
 
 interface JobBase {
   readonly port: number;
@@ -13,6 +13,8 @@ export interface AwaitReadyJob extends JobBase {
   /** `process.hrtime.bigint()` of any process on this machine, in decimal. */
   readonly startedNs: string;
   readonly timeoutSeconds: number;
+  /** The pause between attempts, each of which costs the server a connection. */
+  readonly retryMs?: number;
 }
 
 /** Stores `keys` keys by transactions of many puts; figure `loadSeconds`. */
@@ -32,6 +34,8 @@ export interface RequestsJob extends JobBase {
   readonly clients: number;
   readonly connections: number;
   readonly preloadKeys: number;
+  readonly valueBytes?: number | undefined;
+  readonly counts?: RequestCounts | undefined;
   readonly warmupSeconds: number;
   readonly seconds: number;
   readonly rate: number;
@@ -58,7 +62,15 @@ export interface LargeReadJob extends JobBase {
   readonly seconds: number;
 }
 
-export type Job = AwaitReadyJob | PreloadJob | RequestsJob | WatchJob | LargeReadJob;
+/** Creates, lists, updates and deletes `objects` objects as kube-apiserver would. */
+export interface KubeJob {
+  readonly kind: "kube";
+  readonly ports: readonly number[];
+  readonly objects: number;
+  readonly serverPids: readonly number[];
+}
+
+export type Job = AwaitReadyJob | PreloadJob | RequestsJob | WatchJob | LargeReadJob | KubeJob;
 
 export type JobAnswer =
   | { readonly kind: "done"; readonly figures: Figures }

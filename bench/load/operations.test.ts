@@ -5,10 +5,12 @@ import {
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
+  encodeRangeResponse,
   encodeTxnResponse,
   marshal,
+  marshalKeyValue,
 } from "../../src/wire/index.ts";
-import { LARGE_RANGE_KEYS, type OperationName, VALUE_BYTES } from "../cases.ts";
+import { LARGE_RANGE_KEYS, type OperationName, PAGE_KEYS, VALUE_BYTES } from "../cases.ts";
 import { orderedKey, scatteredKey } from "./keys.ts";
 import { makeOperation, type Operation } from "./operations.ts";
 
@@ -50,6 +52,24 @@ test("operations: range of 1 000 keys → both ends patched, 1 000 apart, within
     assert.equal(limit, 0);
   }
   assert.equal(operation.accepts(0, Buffer.alloc(0), 0, 1000), false);
+});
+
+test("operations: page → only the full page that was asked for is accepted", () => {
+  const operation = make("page");
+  const first = Buffer.from(decodeRangeRequest(next(operation)).key, "latin1").readUInt32BE(4);
+  const accepts = (from: number, length: number): boolean => {
+    const header = { clusterId: 1n, memberId: 2n, revision: 3, raftTerm: 2 };
+    const pair = { createRevision: 2, modRevision: 2, version: 1, lease: 0n };
+    const kvs = Array.from({ length }, (_, index) =>
+      marshalKeyValue({ ...pair, key: orderedKey(from + index), value: Buffer.alloc(VALUE_BYTES) }),
+    );
+    const page = { revision: 3, kvs, more: true, count: 2_000 - first };
+    const bytes = marshal((writer, range) => encodeRangeResponse(writer, header, range), page);
+    return operation.accepts(0, bytes, 0, bytes.length);
+  };
+  assert.equal(accepts(first, PAGE_KEYS), true);
+  assert.equal(accepts(first, PAGE_KEYS - 1), false);
+  assert.equal(accepts(first + 1, PAGE_KEYS), false);
 });
 
 test("operations: mixed → a tenth of puts, to keys that the ranges read", () => {

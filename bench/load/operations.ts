@@ -7,6 +7,9 @@ import { ByteWriter, type Prng } from "../../src/base/index.ts";
 import {
   CompareResult,
   CompareTarget,
+  decodeKeyValue,
+  decodePutResponse,
+  decodeRangeResponse,
   decodeTxnResponse,
   emptyPutRequest,
   emptyRangeRequest,
@@ -16,7 +19,7 @@ import {
   marshal,
   type TxnRequest,
 } from "../../src/wire/index.ts";
-import { LARGE_RANGE_KEYS, type OperationName, VALUE_BYTES } from "../cases.ts";
+import { LARGE_RANGE_KEYS, type OperationName, PAGE_KEYS, VALUE_BYTES } from "../cases.ts";
 import { KV_PUT, KV_RANGE, KV_TXN } from "./channel.ts";
 import { KEY_BYTES, orderedKey, writeOrderedKey, writeUint32 } from "./keys.ts";
 
@@ -38,16 +41,19 @@ export function makeOperation(
   prng: Prng,
   preloadKeys: number,
   clients: number,
+  valueBytes = VALUE_BYTES,
 ): Operation {
   switch (name) {
     case "put":
-      return new Put(prng, 0);
+      return new Put(prng, 0, valueBytes);
     case "range":
       return new PointRange(prng, preloadKeys, false);
     case "serializable-range":
       return new PointRange(prng, preloadKeys, true);
     case "range-1000-keys":
       return new LargeRange(prng, preloadKeys);
+    case "page":
+      return new Page(prng, preloadKeys, valueBytes);
     case "mixed":
       return new Mixed(prng, preloadKeys);
     case "compare-and-put":
@@ -63,8 +69,8 @@ class Put implements Operation {
   readonly #prng: Prng;
   readonly #keys: number;
 
-  constructor(prng: Prng, keys: number) {
-    const value = prng.bytes(VALUE_BYTES);
+  constructor(prng: Prng, keys: number, valueBytes: number) {
+    const value = prng.bytes(valueBytes);
     const request = { ...emptyPutRequest(), key: PLACEHOLDER, value };
     this.message = marshal(encodePutRequest, request);
     this.#keyOffset = this.message.indexOf(PLACEHOLDER, 0, "latin1");
@@ -81,8 +87,8 @@ class Put implements Operation {
     writeUint32(this.message, this.#keyOffset + 4, this.#prng.uint32());
   }
 
-  accepts(_client: number, _bytes: Buffer, lo: number, hi: number): boolean {
-    return hi - lo > 0;
+  accepts(_client: number, bytes: Buffer, lo: number, hi: number): boolean {
+    return decodePutResponse(bytes, lo, hi).revision > 1;
   }
 }
 
@@ -138,6 +144,43 @@ class LargeRange implements Operation {
   }
 }
 
+/** As in a paged list: from a random key to the end of the ordered ones, with a limit. */
+class Page implements Operation {
+  readonly path = KV_RANGE;
+  readonly message: Buffer;
+  readonly #keyOffset: number;
+  readonly #prng: Prng;
+  readonly #keys: number;
+  readonly #valueBytes: number;
+  /** For each client, the number of the first key that it asked for. */
+  readonly #firsts: number[] = [];
+
+  constructor(prng: Prng, keys: number, valueBytes: number) {
+    const range = { key: PLACEHOLDER, rangeEnd: orderedKey(keys), limit: PAGE_KEYS };
+    this.message = marshal(encodeRangeRequest, { ...emptyRangeRequest(), ...range });
+    this.#keyOffset = this.message.indexOf(PLACEHOLDER, 0, "latin1");
+    this.#prng = prng;
+    this.#keys = keys;
+    this.#valueBytes = valueBytes;
+  }
+
+  prepare(client: number): void {
+    const first = this.#prng.below(this.#keys - PAGE_KEYS);
+    this.#firsts[client] = first;
+    writeOrderedKey(this.message, this.#keyOffset, first);
+  }
+
+  accepts(client: number, bytes: Buffer, lo: number, hi: number): boolean {
+    const first = this.#firsts[client] as number;
+    const { kvs, more, count } = decodeRangeResponse(bytes, lo, hi);
+    if (kvs.length !== PAGE_KEYS || !more || count !== this.#keys - first) return false;
+    return [0, PAGE_KEYS - 1].every((position) => {
+      const { key, value } = decodeKeyValue(kvs[position] as Buffer);
+      return key === orderedKey(first + position) && value.length === this.#valueBytes;
+    });
+  }
+}
+
 class Mixed implements Operation {
   path = KV_RANGE;
   message: Uint8Array;
@@ -146,7 +189,7 @@ class Mixed implements Operation {
   readonly #prng: Prng;
 
   constructor(prng: Prng, keys: number) {
-    this.#put = new Put(prng, keys);
+    this.#put = new Put(prng, keys, VALUE_BYTES);
     this.#range = new PointRange(prng, keys, false);
     this.#prng = prng;
     this.message = this.#range.message;

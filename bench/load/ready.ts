@@ -20,7 +20,7 @@ export async function awaitReady(job: AwaitReadyJob): Promise<Figures> {
     if (performance.now() > deadlineMs) {
       throw new Error(`no linearizable range succeeded within ${job.timeoutSeconds} s`);
     }
-    await pause(RETRY_MS);
+    await pause(job.retryMs ?? RETRY_MS);
   }
 }
 

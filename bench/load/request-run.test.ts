@@ -49,6 +49,20 @@ test("request run: closed loop → each client has one request under way, never 
   assert.deepEqual(underWay, [0, 0, 0]);
 });
 
+test("request run: counts → they end the run, whatever the seconds say", async () => {
+  let sent = 0;
+  await run({
+    clients: 1,
+    seconds: 3_600,
+    counts: { warmup: 5, measured: 20 },
+    send(client, caller) {
+      sent += 1;
+      respondSoon(client, caller);
+    },
+  });
+  assert.equal(sent, 25);
+});
+
 test("request run: a stream → its message ends a request, without a status", async () => {
   const figures = await run({
     isStream: true,

@@ -8,7 +8,7 @@
  */
 import { LatencyHistogram } from "../histogram.ts";
 import { readStolenMs, sumCpuMicros } from "../process-stats.ts";
-import type { Figures } from "../cases.ts";
+import type { Figures, RequestCounts } from "../cases.ts";
 import type { Caller } from "./channel.ts";
 
 /** The steps of the fixed rate. */
@@ -28,6 +28,8 @@ export interface RunOptions {
   readonly isStream: boolean;
   readonly warmupSeconds: number;
   readonly seconds: number;
+  /** When given, these end the warm-up and the window instead of the clock. */
+  readonly counts?: RequestCounts | undefined;
   readonly rate: number;
   /** The servers' processes, for their CPU time. */
   readonly serverPids: readonly number[];
@@ -66,6 +68,7 @@ export class RequestRun {
   #reject: (error: Error) => void = () => {};
   #phase: "warm-up" | "window" | "drain" | "over" = "warm-up";
   #phaseEndsMs = 0;
+  #phaseResponses = 0;
   #windowStartedMs = 0;
   #serverCpuMicros = 0;
   #ownCpuMicros = 0;
@@ -94,6 +97,7 @@ export class RequestRun {
     const nowMs = performance.now();
     this.#originMs = nowMs;
     this.#phaseEndsMs = nowMs + this.#options.warmupSeconds * 1000;
+    if (this.#isPhaseOver(nowMs)) this.#endPhase(nowMs);
     const clients: Client[] = [];
     for (let index = 0; index < this.#options.clients; index += 1) {
       clients.push(new Client(index, this));
@@ -109,15 +113,22 @@ export class RequestRun {
     if (this.#phase === "over") return;
     const nowMs = performance.now();
     this.#underWay -= 1;
+    this.#phaseResponses += 1;
     if (!isGood) this.#count(text);
     else if (this.#phase === "window") this.#histogram.record(nowMs - client.startedMs);
-    if (nowMs >= this.#phaseEndsMs) this.#endPhase(nowMs);
+    if (this.#isPhaseOver(nowMs)) this.#endPhase(nowMs);
     if (this.#isEnding()) this.#drain();
     else if (this.#options.rate === 0) this.#send(client, nowMs);
     else {
       this.#idle.push(client);
       this.#sendDue(nowMs);
     }
+  }
+
+  #isPhaseOver(nowMs: number): boolean {
+    const { counts } = this.#options;
+    if (counts === undefined || this.#isEnding()) return nowMs >= this.#phaseEndsMs;
+    return this.#phaseResponses >= (this.#phase === "warm-up" ? counts.warmup : counts.measured);
   }
 
   #isEnding(): boolean {
@@ -148,12 +159,13 @@ export class RequestRun {
 
   #tick(): void {
     const nowMs = performance.now();
-    if (nowMs >= this.#phaseEndsMs) this.#endPhase(nowMs);
+    if (this.#isPhaseOver(nowMs)) this.#endPhase(nowMs);
     if (this.#phase === "drain") this.#drain();
     else if (this.#options.rate > 0) this.#sendDue(nowMs);
   }
 
   #endPhase(nowMs: number): void {
+    this.#phaseResponses = 0;
     if (this.#phase === "warm-up") {
       this.#phase = "window";
       this.#windowStartedMs = nowMs;

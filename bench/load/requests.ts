@@ -43,7 +43,13 @@ type Sending = Pick<RunOptions, "send" | "accepts">;
 function unaryCalls(job: RequestsJob, channels: readonly Channel[]): Sending {
   if (job.operation === "lease-keepalive") throw new Error("keepalives are streams");
   const prng = new Prng(job.seed);
-  const operation = makeOperation(job.operation, prng, job.preloadKeys, job.clients);
+  const operation = makeOperation(
+    job.operation,
+    prng,
+    job.preloadKeys,
+    job.clients,
+    job.valueBytes,
+  );
   return {
     send(client, caller) {
       operation.prepare(client);
