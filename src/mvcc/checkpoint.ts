@@ -17,7 +17,13 @@ import { ByteWriter, crc32c, errorText } from "../base/index.ts";
 import type { Disk, OpenFile } from "../io/index.ts";
 import { IndexDecoder, IndexEncoder } from "./index-codec.ts";
 import { KeyIndex } from "./key-index.ts";
-import { CHECKPOINT_ROOM_SHARE } from "./limits.ts";
+import {
+  CHECKPOINT_KEYS_SHARE,
+  CHECKPOINT_LAST_SHARE,
+  CHECKPOINT_PACE,
+  CHECKPOINT_REVISIONS_SHARE,
+  CHECKPOINT_ROOM_SHARE,
+} from "./limits.ts";
 
 /** Of the row in table `local` that names the valid file. */
 export const CHECKPOINT_KEY = Buffer.from("indexCheckpoint", "latin1");
@@ -46,6 +52,15 @@ export function checkpointName(number: number): string {
   return `index-${number}.ckpt`;
 }
 
+/** How many newer records justify writing an index of this size; `isLast` as in isCheckpointDue. */
+export function recordsUntilCheckpoint(
+  { keys, oldRevisions }: Pick<KeyIndex, "keys" | "oldRevisions">,
+  isLast: boolean,
+): number {
+  if (isLast) return keys * CHECKPOINT_LAST_SHARE;
+  return Math.min(keys * CHECKPOINT_KEYS_SHARE, (keys + oldRevisions) * CHECKPOINT_REVISIONS_SHARE);
+}
+
 export interface CheckpointPlace {
   readonly disk: Disk;
   /** Exists. Other files in it are left alone. */
@@ -64,6 +79,14 @@ interface CheckpointRecord {
 export interface LoadedIndex {
   readonly index: KeyIndex;
   readonly revision: number;
+}
+
+/** How a checkpoint shares the event loop with writes. */
+export interface Pacing {
+  /** Awaited after each slice. While behind its pace, a checkpoint yields only between blocks. */
+  rest(): Promise<void>;
+  /** Records written to the store since the checkpoint began. */
+  newRecords(): number;
 }
 
 export class CheckpointFile {
@@ -98,13 +121,12 @@ export class CheckpointFile {
   /**
    * Writes a new file; the one before is valid until this one is. No compaction may scrub until
    * this settles: the caller holds it. Rejects when the disk refuses, and leaves nothing there.
-   * `rest` comes after each slice.
    */
-  async write(index: KeyIndex, revision: number, rest = this.#yieldToLoop): Promise<void> {
+  async write(index: KeyIndex, revision: number, pacing: Pacing): Promise<void> {
     const name = await this.#unusedName();
     let record: CheckpointRecord;
     try {
-      record = { file: name, revision, ...(await this.#writeFile(name, index, rest)) };
+      record = { file: name, revision, ...(await this.#writeFile(name, index, pacing)) };
     } catch (error) {
       await this.removeOthers();
       throw error;
@@ -119,7 +141,7 @@ export class CheckpointFile {
   async #writeFile(
     name: string,
     index: KeyIndex,
-    rest: () => Promise<void>,
+    pacing: Pacing,
   ): Promise<{ sizeBytes: number; keys: number }> {
     const { disk, directory } = this.#place;
     const { freeBytes } = await disk.space(directory);
@@ -129,7 +151,7 @@ export class CheckpointFile {
     try {
       sizeBytes = await this.#writeBlocks(file, encoder, {
         bytesMax: freeBytes * CHECKPOINT_ROOM_SHARE,
-        rest,
+        pacing,
       });
     } finally {
       await file.close();
@@ -165,10 +187,11 @@ export class CheckpointFile {
   async #writeBlocks(
     file: OpenFile,
     encoder: IndexEncoder,
-    { bytesMax, rest }: { readonly bytesMax: number; readonly rest: () => Promise<void> },
+    { bytesMax, pacing }: { readonly bytesMax: number; readonly pacing: Pacing },
   ): Promise<number> {
     const writer = new ByteWriter(BLOCK_BYTES + BLOCK_BYTES / 4);
     let offset = 0;
+    let revisions = 0;
     let hasMore = true;
     while (hasMore) {
       writer.reset();
@@ -176,7 +199,8 @@ export class CheckpointFile {
       writer.fixed32(0);
       while (hasMore && writer.length < BLOCK_BYTES) {
         hasMore = encoder.write(writer, SLICE_REVISIONS);
-        await rest();
+        revisions += SLICE_REVISIONS;
+        if (revisions >= CHECKPOINT_PACE * pacing.newRecords()) await pacing.rest();
       }
       const block = writer.view();
       if (offset + block.length > bytesMax)

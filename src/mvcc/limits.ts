@@ -20,10 +20,17 @@ export const SLICE_KEYS = 5_000;
 /** Records since the last checkpoint below which no new one is due. */
 export const CHECKPOINT_RECORDS = 100_000;
 /**
- * Of the keys, how many such records make one due: a put pays for writing two keys of the index at
- * most. Less than all, which puts of new keys would never reach.
+ * A checkpoint is due when such records reach this share of the indexed revisions. It bounds what a
+ * start reads after a crash, and a put pays for writing ten revisions of the index.
  */
-export const CHECKPOINT_SHARE = 0.5;
+export const CHECKPOINT_REVISIONS_SHARE = 0.1;
+/** Or this share of the keys, which comes first in a store with a long history. */
+export const CHECKPOINT_KEYS_SHARE = 0.5;
+/**
+ * Revisions that a checkpoint writes for each new record before it rests. Without this pace, heavy
+ * writes would leave it far out of date by the time it is complete.
+ */
+export const CHECKPOINT_PACE = 20;
 /** Of the free room on the disk, what a checkpoint may take. Beyond: none is written. */
 export const CHECKPOINT_ROOM_SHARE = 0.5;
 /**

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { MemoryBackend, MemoryMedium } from "../backend/index.ts";
 import type { LogFields, Logger } from "../io/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
+import { recordsUntilCheckpoint } from "./checkpoint.ts";
 import { CHECKPOINT_RECORDS } from "./limits.ts";
 import { LostRecord } from "./records.ts";
 import { openStore, RecordsMissing } from "./restore.ts";
@@ -180,7 +181,7 @@ async function checkpointing() {
   return { disk, store, keys };
 }
 
-test("checkpoint: only new keys are put → the next is due when they have doubled (DB-01)", async () => {
+test("checkpoint: only new keys are put → the next is due long before they have doubled (DB-01)", async () => {
   // It took as many new records as there are keys, the new ones included. That was never, and a
   // start after a crash read all but the first hundred thousand.
   const { store, keys } = await checkpointing();
@@ -191,7 +192,26 @@ test("checkpoint: only new keys are put → the next is due when they have doubl
   await store.checkpoint();
   assert.equal(dueAfter("a"), true);
   await store.checkpoint();
-  assert.deepEqual([dueAfter("b"), dueAfter("c")], [false, true]);
+  assert.equal(store.isCheckpointDue(false), false);
+  assert.equal(dueAfter("b"), true);
+});
+
+test("checkpoint: a large index → due at a tenth of its revisions, or at half of its keys", () => {
+  const due = (oldRevisions: number, isLast: boolean): number =>
+    recordsUntilCheckpoint({ keys: 10e6, oldRevisions }, isLast);
+  assert.deepEqual([due(0, false), due(10e6, false), due(90e6, false)], [1e6, 2e6, 5e6]);
+  assert.equal(due(90e6, true), 1e6);
+});
+
+test("checkpoint: writes arrive whenever it rests → it is complete before they reach a tenth of the keys", async () => {
+  const { store, keys } = await checkpointing();
+  let written = 0;
+  await store.checkpoint(() => {
+    put(store, ...keys.slice(0, 100));
+    written += 100;
+    return Promise.resolve();
+  });
+  assert.ok(written > 0 && written < keys.length / 10, `${written} records`);
 });
 
 test("checkpoint: the disk has no room for it → nothing is left there, and it rests until more was written", async () => {

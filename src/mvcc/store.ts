@@ -7,17 +7,11 @@
 import { type Backend, BackendFailed } from "../backend/index.ts";
 import { assert, type Key } from "../base/index.ts";
 import type { EncodedKeyValue } from "../wire/index.ts";
-import type { CheckpointFile } from "./checkpoint.ts";
+import { type CheckpointFile, recordsUntilCheckpoint } from "./checkpoint.ts";
 import type { Compaction } from "./compaction.ts";
 import { hashRecords } from "./hash-kv.ts";
 import type { KeyIndex } from "./key-index.ts";
-import {
-  CHECKPOINT_LAST_SHARE,
-  CHECKPOINT_RECORDS,
-  CHECKPOINT_SHARE,
-  NEXT_CHANGE_KEYS,
-  SORTED_LEASE_KEYS_MAX,
-} from "./limits.ts";
+import { CHECKPOINT_RECORDS, NEXT_CHANGE_KEYS, SORTED_LEASE_KEYS_MAX } from "./limits.ts";
 import { isEmptySpan, refusalOf, spanOf, type Span } from "./range.ts";
 import { keyOnlyRecord, LoadedRecord, readRecord, recordSize, StoredRecord } from "./records.ts";
 import { StoreCursor } from "./range-cursor.ts";
@@ -260,12 +254,11 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
 
   isCheckpointDue(isLast: boolean): boolean {
     if (this.#checkpoint === undefined || this.isCompacting || this.#isCheckpointing) return false;
-    const share = isLast ? CHECKPOINT_LAST_SHARE : CHECKPOINT_SHARE;
     const least = isLast ? CHECKPOINT_RECORDS : Math.max(CHECKPOINT_RECORDS, this.#retryRecords);
-    return this.#tailRecords >= Math.max(least, this.index.keys * share);
+    return this.#tailRecords >= Math.max(least, recordsUntilCheckpoint(this.index, isLast));
   }
 
-  async checkpoint(rest?: () => Promise<void>): Promise<boolean> {
+  async checkpoint(rest = this.#yieldToLoop): Promise<boolean> {
     if (this.#checkpoint === undefined || this.isCompacting || this.#isCheckpointing) return false;
     if (this.#checkpoint.revision === this.currentRevision) return true;
     this.#isCheckpointing = true;
@@ -273,7 +266,8 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     const before = this.#tailRecords;
     this.#retryRecords = before + CHECKPOINT_RECORDS;
     try {
-      await this.#checkpoint.write(this.index, this.currentRevision, rest);
+      const newRecords = (): number => this.#tailRecords - before;
+      await this.#checkpoint.write(this.index, this.currentRevision, { rest, newRecords });
       this.#tailRecords -= before;
       this.#retryRecords = 0;
       return true;

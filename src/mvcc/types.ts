@@ -191,8 +191,9 @@ export interface CheckpointingStore extends Store {
   isCheckpointDue(isLast: boolean): boolean;
   /**
    * Writes the key index to its file, in slices, while the store goes on, so that the next start is
-   * quick; `rest` comes after each slice. False when it cannot be done now (a compaction runs) or
-   * at all. Rejects when the disk refuses; the checkpoint before stays valid then.
+   * quick; `rest` comes after each slice, unless writes are outrunning it. False when it cannot be
+   * done now (a compaction runs) or at all. Rejects when the disk refuses; the checkpoint before
+   * stays valid then.
    */
   checkpoint(rest?: () => Promise<void>): Promise<boolean>;
 }
