@@ -5,6 +5,7 @@
 
 export type OperationName =
   | "put"
+  | "update"
   | "range"
   | "serializable-range"
   | "range-1000-keys"

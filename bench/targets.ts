@@ -75,8 +75,8 @@ export interface RunningServer {
   readonly startedNs: bigint;
   /** Rejects with the end of the server's log when it ended by itself. */
   readonly ended: Promise<never>;
-  /** SIGTERM, and the end awaited. */
-  stop(): Promise<void>;
+  /** SIGTERM, then SIGKILL after `limitMs`, and the end awaited. */
+  stop(limitMs?: number): Promise<void>;
   /** SIGKILL, and the end awaited. */
   kill(): Promise<void>;
 }
@@ -174,9 +174,9 @@ export function startServer(
   });
   // Whoever waits for a figure races with this; nobody may be waiting when it happens.
   ended.catch(() => {});
-  const stop = async (): Promise<void> => {
+  const stop = async (limitMs = STOP_MS): Promise<void> => {
     isStopping = true;
-    await stopProcess(child, exited);
+    await stopProcess(child, exited, limitMs);
   };
   const kill = async (): Promise<void> => {
     isStopping = true;
@@ -186,9 +186,13 @@ export function startServer(
   return { pid: pid ?? 0, port, startedNs, ended, stop, kill };
 }
 
-async function stopProcess(child: ChildProcess, exited: Promise<unknown>): Promise<void> {
+async function stopProcess(
+  child: ChildProcess,
+  exited: Promise<unknown>,
+  limitMs: number,
+): Promise<void> {
   if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
-  const timer = setTimeout(() => child.kill("SIGKILL"), STOP_MS);
+  const timer = setTimeout(() => child.kill("SIGKILL"), limitMs);
   child.kill("SIGTERM");
   await exited;
   clearTimeout(timer);

@@ -22,7 +22,10 @@ export interface PreloadJob extends JobBase {
   readonly kind: "preload";
   readonly keys: number;
   readonly valueBytes: number;
-  readonly order: "ordered" | "scattered";
+  /** "shuffled": the ordered keys, written so that neighbors are far apart in the store. */
+  readonly order: "ordered" | "shuffled" | "scattered";
+  /** The number of the first key; 0 if left out. */
+  readonly firstKey?: number;
   readonly putsPerTxn?: number;
 }
 

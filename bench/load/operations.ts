@@ -46,6 +46,8 @@ export function makeOperation(
   switch (name) {
     case "put":
       return new Put(prng, 0, valueBytes);
+    case "update":
+      return new Put(prng, preloadKeys, valueBytes);
     case "range":
       return new PointRange(prng, preloadKeys, false);
     case "serializable-range":

@@ -18,6 +18,8 @@ const LOADERS_PER_CONNECTION = 4;
 const SEED = 1;
 /** Different values, so that a store that compresses or shares them would not be flattered. */
 const VALUES = 64;
+/** A prime above any number of keys, so that multiplying by it permutes their numbers. */
+const SHUFFLE = 2_654_435_761;
 
 export async function preload(job: PreloadJob): Promise<Figures> {
   const startedMs = performance.now();
@@ -63,13 +65,18 @@ class Load {
     });
   }
 
+  #keyOf(index: number): string {
+    const { order, keys, firstKey = 0 } = this.#job;
+    if (order === "scattered") return scatteredKey(firstKey + index);
+    return orderedKey(firstKey + (order === "ordered" ? index : (index * (SHUFFLE % keys)) % keys));
+  }
+
   #txn(): Buffer {
-    const keyOf = this.#job.order === "ordered" ? orderedKey : scatteredKey;
     const count = Math.min(this.#job.putsPerTxn ?? PUTS_PER_TXN, this.#job.keys - this.#next);
     const txn: TxnRequest = { compare: [], success: [], failure: [] };
     for (let position = 0; position < count; position += 1) {
       const put = this.#puts[position] as PutRequest;
-      put.key = keyOf(this.#next);
+      put.key = this.#keyOf(this.#next);
       put.value = this.#values[this.#next % VALUES] as Buffer;
       this.#next += 1;
       txn.success.push({ kind: "put", put });
