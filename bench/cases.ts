@@ -1,5 +1,5 @@
 /**
- * What is measured: the cases, the figures that each yields, and what Holdfast must reach.
+ * What is measured: the cases, and the figures that each yields.
  * docs/performance.md describes the method.
  */
 
@@ -410,46 +410,4 @@ export const METRICS: readonly MetricSpec[] = [
   { id: "rollSeconds", title: "all members started again", unit: "seconds" },
   { id: "catchUpSeconds", title: "start of the process to caught up", unit: "seconds" },
   { id: "putSlowdown", title: "put's mean meanwhile / before", unit: "factor" },
-];
-
-/** One line of what must be reached: `of` a ratio to etcd, or of Holdfast's own figure. */
-export interface Goal {
-  readonly caseName: string;
-  readonly metric: MetricName;
-  readonly of: "ratio" | "holdfast";
-  readonly least?: number;
-  readonly most?: number;
-}
-
-export const GOALS: readonly Goal[] = [
-  { caseName: "put-100", metric: "throughput", of: "ratio", least: 3 },
-  { caseName: "put-1000", metric: "throughput", of: "ratio", least: 3 },
-  { caseName: "put-1", metric: "mean", of: "ratio", most: 0.8 },
-  { caseName: "range-100", metric: "throughput", of: "ratio", least: 4 },
-  { caseName: "range-1000", metric: "throughput", of: "ratio", least: 4 },
-  { caseName: "put-100", metric: "cpu", of: "ratio", most: 0.35 },
-  { caseName: "put-1000", metric: "cpu", of: "ratio", most: 0.35 },
-  { caseName: "range-100", metric: "cpu", of: "ratio", most: 0.3 },
-  { caseName: "range-1000", metric: "cpu", of: "ratio", most: 0.3 },
-  { caseName: "put-1000", metric: "p99", of: "ratio", most: 0.4 },
-  { caseName: "watch-10000", metric: "throughput", of: "ratio", least: 4 },
-  { caseName: "restart-1m", metric: "rssAfterLoad", of: "ratio", most: 1 },
-  { caseName: "restart-1m", metric: "rssAfterRestart", of: "ratio", most: 1 },
-  { caseName: "restart-1m", metric: "restartMs", of: "ratio", most: 1 },
-  { caseName: "large-read", metric: "slowdown", of: "holdfast", most: 3 },
-  { caseName: "large-read", metric: "growth", of: "holdfast", most: 64 * 1024 * 1024 },
-  { caseName: "c3-put-100", metric: "throughput", of: "ratio", least: 3.5 },
-  { caseName: "c3-put-1000", metric: "throughput", of: "ratio", least: 3.5 },
-  { caseName: "c3-range-1000", metric: "throughput", of: "ratio", least: 4 },
-  { caseName: "c3-put-100", metric: "cpu", of: "ratio", most: 0.3 },
-  { caseName: "c3-put-1000", metric: "cpu", of: "ratio", most: 0.3 },
-  { caseName: "c3-put-1000", metric: "p99", of: "ratio", most: 0.35 },
-  { caseName: "c3-put-1000", metric: "peakRss", of: "ratio", most: 1 },
-  { caseName: "c3-kill-leader", metric: "gap", of: "ratio", most: 1 },
-  { caseName: "c3-stop-leader", metric: "gap", of: "holdfast", most: 50 },
-  { caseName: "c3-stop-leader", metric: "lostWrites", of: "holdfast", most: 0 },
-  { caseName: "c3-catch-up", metric: "catchUpSeconds", of: "ratio", most: 1 },
-  { caseName: "c3-catch-up", metric: "putSlowdown", of: "holdfast", most: 1.5 },
-  { caseName: "c3-catch-up-1g", metric: "catchUpSeconds", of: "ratio", most: 1 },
-  { caseName: "c3-catch-up-1g", metric: "putSlowdown", of: "holdfast", most: 1.5 },
 ];

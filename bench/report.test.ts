@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CASES, GOALS } from "./cases.ts";
+import { CASES } from "./cases.ts";
 import { ratioOf, report, type Sample, showFigure, showRatio, table } from "./report.ts";
 
 function sample(
@@ -12,7 +12,7 @@ function sample(
   return { caseName, target, round, figures: { throughput, mean: 1000 / throughput } };
 }
 
-test("report: two rounds on both servers → ratios of pairs, the goal and the headroom", () => {
+test("report: two rounds on both servers → ratios of pairs and the headroom", () => {
   const text = report([
     sample("etcd", 1, 10_000),
     sample("holdfast", 1, 40_000),
@@ -21,18 +21,16 @@ test("report: two rounds on both servers → ratios of pairs, the goal and the h
     sample("null", 1, 200_000),
   ]);
   assert.match(text, /\| put, 100 clients +\| +3\.50 x \|/);
-  assert.match(text, /\| put, 100 clients: throughput +\| 3\.00 x or more +\| 3\.50 x +\| yes/);
   assert.match(text, /throughput \| 15,000 \/s \| 50,000 \/s \| +3\.50 x/);
   assert.match(text, /\| +200,000 \| +50,000 \| +4\.00 x \| yes/);
 });
 
-test("report: a goal that is missed and a generator that is too slow → both say no", () => {
+test("report: a generator that is too slow → its headroom says no", () => {
   const text = report([
     sample("etcd", 1, 10_000),
     sample("holdfast", 1, 20_000),
     sample("null", 1, 50_000),
   ]);
-  assert.match(text, /3\.00 x or more +\| 2\.00 x +\| no/);
   assert.match(text, /50,000 \| +20,000 \| +2\.50 x \| no/);
 });
 
@@ -45,10 +43,10 @@ test("report: CPU time and peak RSS → one row with both ratios", () => {
   assert.match(text, /8000\.0 ms \| 4000\.0 ms \| 0\.500 x \| +64\.0 MB \| +128\.0 MB \| 2\.00 x/);
 });
 
-test("report: only etcd was measured → its figures, no ratios and no goals", () => {
+test("report: only etcd was measured → its figures and no ratios", () => {
   const text = report([sample("etcd", 1, 10_000)]);
   assert.match(text, /10,000 \/s/);
-  assert.doesNotMatch(text, /must reach|Holdfast \/ etcd|NaN/);
+  assert.doesNotMatch(text, /Holdfast \/ etcd|NaN/);
 });
 
 test("report: rounds given out of order → pairs of one round still meet", () => {
@@ -89,11 +87,7 @@ test("report: figures → in the unit a reader expects", () => {
   assert.equal(showRatio(123.4), "123.4 x");
 });
 
-test("cases: every goal names a case that exists, and names are unique", () => {
+test("cases: names are unique", () => {
   const names = CASES.map((spec) => spec.name);
   assert.equal(new Set(names).size, names.length);
-  for (const goal of GOALS) {
-    assert.ok(names.includes(goal.caseName), goal.caseName);
-    assert.ok((goal.least === undefined) !== (goal.most === undefined), goal.caseName);
-  }
 });

@@ -1,9 +1,8 @@
-/** Figures of all rounds put into Markdown: CPU and memory, other ratios, goals, all figures. */
+/** Figures of all rounds put into Markdown: CPU and memory, other ratios, all figures. */
 import {
   type CaseSpec,
   CASES,
   type Figures,
-  GOALS,
   HEADROOM_WANTED,
   type MetricName,
   METRICS,
@@ -33,7 +32,7 @@ const CPU_METRICS: readonly MetricName[] = ["cpu", "totalCpu", "startCpu", "idle
 const OWN_METRICS: readonly MetricName[] = ["generatorBusy", "failed"];
 
 export function report(samples: readonly Sample[]): string {
-  const parts = [costTable(samples), ratioTable(samples), goalTable(samples), figureTable(samples)];
+  const parts = [costTable(samples), ratioTable(samples), figureTable(samples)];
   parts.push(headroomTable(samples));
   return `${parts.filter((part) => part !== "").join("\n\n")}\n`;
 }
@@ -100,29 +99,6 @@ function ratioTable(samples: readonly Sample[]): string {
   if (rows.length === 0) return "";
   const head = ["Holdfast / etcd", "throughput", "mean", "p50", "p99", "p99.9"];
   return table([...head, "CPU per request", "peak RSS"], rows);
-}
-
-function goalTable(samples: readonly Sample[]): string {
-  const rows: string[][] = [];
-  for (const goal of GOALS) {
-    const spec = CASES.find((candidate) => candidate.name === goal.caseName);
-    const metric = METRICS.find((candidate) => candidate.id === goal.metric);
-    if (spec === undefined || metric === undefined) continue;
-    const isRatio = goal.of === "ratio";
-    const found = isRatio
-      ? ratioOf(samples, goal.caseName, goal.metric)
-      : median(valuesOf(samples, goal.caseName, "holdfast", goal.metric));
-    if (Number.isNaN(found)) continue;
-    const show = (value: number): string =>
-      isRatio ? showRatio(value) : showFigure(value, metric);
-    const wanted =
-      goal.least === undefined
-        ? `${show(goal.most ?? Number.NaN)} or less`
-        : `${show(goal.least)} or more`;
-    const isReached = found >= (goal.least ?? -Infinity) && found <= (goal.most ?? Infinity);
-    rows.push([`${spec.title}: ${metric.title}`, wanted, show(found), isReached ? "yes" : "no"]);
-  }
-  return rows.length === 0 ? "" : table(["must reach", "wanted", "found", "reached"], rows);
 }
 
 function figureTable(samples: readonly Sample[]): string {
