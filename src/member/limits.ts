@@ -27,6 +27,11 @@ export const FORWARDED_BYTES_MAX = 64 * 1024 * 1024;
 export const READ_RETRY_MS = 500;
 /** Reads waiting for a round. Beyond: `too many requests`. */
 export const READS_WAITING_MAX = 50_000;
+/**
+ * Unapplied entries with which a member that is working through a large entry still passes its
+ * probes. Beyond: it is catching up, and probes wait like other reads.
+ */
+export const PROBE_LAG_ENTRIES_MAX = 5_000;
 /** Bytes of committed entries handed to the machine and not yet applied. */
 export const APPLYING_BYTES_MAX = 8 * 1024 * 1024;
 /** Bytes of a leader's log that are not committed yet. Beyond: proposals wait. */

@@ -46,6 +46,7 @@ export class RaftMember implements Member {
   /** Public for tests and the simulator, which inject faults into single components. */
   readonly parts: MemberParts;
   readonly #timers: Timer[];
+  #isPublished = false;
   #closing: Promise<void> | undefined;
 
   /** Connects to the peers and starts Raft. */
@@ -71,6 +72,7 @@ export class RaftMember implements Member {
     driver.wake();
     cluster.elections.standIfAlone();
     this.published = publish({ ...environment, attributes, proposer, snapshots });
+    void this.published.then((isPublished) => (this.#isPublished = isPublished));
   }
 
   /* Status */
@@ -177,6 +179,11 @@ export class RaftMember implements Member {
 
   readIndex(waiter: Waiter<void>): void {
     this.parts.barrier.readIndex(waiter);
+  }
+
+  probe(waiter: Waiter<void>): void {
+    // Until then it is replaying its log or catching up, and serves no clients.
+    this.parts.barrier.readIndex(waiter, this.#isPublished);
   }
 
   reportCorruption(error: Error): void {

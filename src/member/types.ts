@@ -244,6 +244,11 @@ export interface Member extends MemberInfo, MemberDiagnostics {
   propose(operation: RaftOperation, waiter: Waiter<ApplyResponse>, caller?: Caller): void;
   /** Calls the waiter, perhaps at once, when a local read would be linearizable (KV-10). */
   readIndex(waiter: Waiter<void>): void;
+  /**
+   * Like `readIndex`, for health checks: it does not wait for the end of a large entry that is being
+   * applied, only for its next slice. A read that follows is therefore not linearizable.
+   */
+  probe(waiter: Waiter<void>): void;
   /** A read found corruption: starts a repair, or raises this member's CORRUPT alarm. */
   reportCorruption(error: Error): void;
 }

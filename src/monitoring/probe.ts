@@ -13,7 +13,6 @@ export interface Probe {
   readonly timers: Timers;
 }
 
-/** Undefined when the read succeeds, else why not. */
 /** Those that concern this member: another one's own trouble is no reason to leave this one out. */
 export function alarmsOf(member: Member): readonly AlarmMember[] {
   return member
@@ -21,6 +20,7 @@ export function alarmsOf(member: Member): readonly AlarmMember[] {
     .filter(({ isScoped, memberId }) => isScoped !== true || memberId === member.id);
 }
 
+/** Undefined when the read succeeds, else why not. */
 export function serializableRead(probe: Probe): string | undefined {
   try {
     const response = probe.member.kv.range({
@@ -37,7 +37,7 @@ export function serializableRead(probe: Probe): string | undefined {
 export function linearizableRead(probe: Probe): Promise<string | undefined> {
   return new Promise((resolve) => {
     const timer = probe.timers.after(READ_TIMEOUT_MS, () => resolve(errors.Timeout.message));
-    probe.member.readIndex({
+    probe.member.probe({
       done: () => {
         timer.cancel();
         resolve(serializableRead(probe));

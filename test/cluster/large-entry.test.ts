@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RaftOperation } from "../../src/wire/index.ts";
 import { Cluster } from "./harness.ts";
+import type { ClusterNode } from "./node.ts";
 
 const KEYS = 40;
 const OPERATIONS: RaftOperation[] = [
@@ -49,3 +50,39 @@ for (const operation of OPERATIONS) {
     await cluster.close();
   });
 }
+
+/** Probes and reads on a sole member, early in a sliced delete. Returns the events in order. */
+async function probedDuringDelete(cluster: Cluster, node: ClusterNode): Promise<string[]> {
+  const events: string[] = [];
+  const noting = (name: string) => ({
+    done: () => void events.push(`${name} sees ${cluster.read(node, "k0") ?? "nothing"}`),
+    refused: (error: Error) => void events.push(`${name}: ${error.message}`),
+  });
+  const { backend } = node.running.parts.state.current;
+  const put = backend.put.bind(backend);
+  let tombstones = 0;
+  backend.put = (table, key, value) => {
+    if (table === "key" && ++tombstones === KEYS / 4) {
+      node.running.readIndex(noting("read"));
+      node.running.probe(noting("probe"));
+    }
+    return put(table, key, value);
+  };
+  await cluster.until(() => events.length === 2, "both results");
+  return events;
+}
+
+test("a probe during a sliced delete → passes before its end, unless the member is replaying", async () => {
+  const cluster = await Cluster.start({ seed: 33, size: 1, settings: { applySliceUnits: 2 } });
+  const node = await cluster.untilLeader();
+  for (let at = 0; at < KEYS; at += 1) await cluster.put(`k${at}`, "v");
+  await cluster.settled(node.running.parts.state.current.backend.commit());
+  const deleted = cluster.propose(node, OPERATIONS[0] as RaftOperation);
+  assert.deepEqual(await probedDuringDelete(cluster, node), ["probe sees v", "read sees nothing"]);
+  await cluster.settled(deleted);
+
+  node.crash();
+  const replayed = node.start().then(() => probedDuringDelete(cluster, node));
+  assert.deepEqual(await cluster.settled(replayed), ["read sees nothing", "probe sees nothing"]);
+  await cluster.close();
+});

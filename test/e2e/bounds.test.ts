@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -39,6 +39,14 @@ async function countKeys(client: TestClient): Promise<number> {
   return Number((await client.must(METHODS.range, all)).count);
 }
 
+/** For the report of a run: CPU time and peak resident memory so far. */
+async function usage({ pid, url }: Server): Promise<string> {
+  const peakKiB = /^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
+  const { body } = await http(`${url}/metrics`);
+  const seconds = /^process_cpu_seconds_total (\S+)/m.exec(body)?.[1];
+  return `${Number(seconds).toFixed(1)} CPU-seconds, peak RSS ${Math.round(Number(peakKiB) / 1024)} MiB`;
+}
+
 test("signals: SIGUSR1 and SIGUSR2 → ignored, and no inspector is opened", async (t) => {
   const { server, client } = await started(t);
   server.signal("SIGUSR1");
@@ -55,19 +63,36 @@ test("leased keys: more than the V8 heap could hold → stored, restored and rev
   await first.client.must(METHODS.leaseGrant, { id: 7n, ttl: 100_000n });
   const keyOf = (at: number) => `/leased/by/one/client/${(at * 7_919) % count}`;
   await bulkPut(first.server.url, count, (at) => ({ key: keyOf(at), lease: 7n }));
+  t.diagnostic(`stored: ${await usage(first.server)}`);
   await first.server.kill();
   const { dataDirectory } = first.server;
   const { server, client } = await started(t, { env, dataDirectory, isReadyAwaited: false });
   await server.ready(SLOW.deadlineMs);
   assert.equal(await countKeys(client), count);
+  t.diagnostic(`restarted: ${await usage(server)}`);
   const revoked = client.call(METHODS.leaseRevoke, { id: 7n }, SLOW);
+  const probesMs: number[] = [];
+  let passedMeanwhile = 0;
   const isGone = async (): Promise<boolean> => {
+    const { raftIndex, raftAppliedIndex } = await client.must(METHODS.status, {});
+    for (const path of ["/health", "/readyz"]) {
+      const startMs = performance.now();
+      const response = await fetch(`${server.url}${path}`);
+      assert.equal(response.status, 200, await response.text());
+      probesMs.push(Math.round(performance.now() - startMs));
+    }
     const seen = await countKeys(client);
     assert.ok(seen === 0 || seen === count, `a reader saw ${seen} keys`);
+    if (raftAppliedIndex < raftIndex && seen === count) passedMeanwhile += 1;
     return seen === 0;
   };
   await poll("the keys are gone", isGone, SLOW.deadlineMs);
   assert.ok((await revoked).ok);
+  // The short revocation can be over before the first probe arrives.
+  if (IS_LONG) assert.ok(passedMeanwhile > 0, "probes passed while the revocation was applied");
+  t.diagnostic(`revoked: ${await usage(server)}`);
+  const slowest = probesMs.toSorted((a, b) => b - a).slice(0, 5);
+  t.diagnostic(`the slowest of ${probesMs.length} probes took ${slowest.join(", ")} ms`);
 });
 
 test("compaction: every second record is removed → the file grows by less than a tenth", async (t) => {

@@ -51,6 +51,7 @@ function setUp(
       appliedTo: (index) => void steps.push(`to ${index}`),
     },
     isHealable,
+    onSlice: () => undefined,
     ensureCommit: (index) => store.durableCommit >= index,
     isHeldBack: () => store.isBehind,
     onBroken: (error) => {

@@ -54,6 +54,8 @@ export interface ApplyQueueOptions {
   readonly ensureCommit: (index: number) => boolean;
   /** The store is damaged and will be replaced: the same entry is applied again when it is. */
   readonly isHealable: (error: Error) => boolean;
+  /** A slice of a large entry was applied, and more follow. */
+  readonly onSlice: () => void;
   readonly onBroken: (error: unknown) => void;
 }
 
@@ -218,8 +220,9 @@ export class ApplyQueue {
       large.waiter?.refused(errors.Stopped);
       throw error;
     }
-    if (outcome === undefined) this.#large = large;
-    else answer(large.waiter, outcome);
+    if (outcome !== undefined) return answer(large.waiter, outcome);
+    this.#large = large;
+    this.#options.onSlice();
   }
 }
 

@@ -194,6 +194,7 @@ export class Driver {
       isHeldBack: () => host.isHeldBack() || host.isApplyHeld(),
       ensureCommit: (index) => this.#ensureCommit(index),
       isHealable: (error) => host.events.damaged(error),
+      onSlice: () => this.reads.sliceApplied(),
       onBroken: (error) => this.#broken(error),
     });
   }

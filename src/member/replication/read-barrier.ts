@@ -21,8 +21,8 @@ export class ReadBarrier {
     this.#options = options;
   }
 
-  /** May call the waiter before it returns. */
-  readIndex(waiter: Waiter<void>): void {
+  /** May call the waiter before it returns. For `isProbe` see `Member.probe`. */
+  readIndex(waiter: Waiter<void>, isProbe = false): void {
     const { lifecycle, rollback, driver } = this.#options;
     if (lifecycle.isStopped) return waiter.refused(errors.Stopped);
     if (rollback.quarantine !== undefined) return waiter.refused(errors.Corrupt);
@@ -30,7 +30,7 @@ export class ReadBarrier {
     // may promote another member, which may already have acknowledged it to a client.
     const isCaughtUp = driver.applied >= driver.committed;
     if (isCaughtUp && this.isPrimary && this.#isOnlyVoter()) return waiter.done();
-    driver.reads.add(waiter, driver.nowMs);
+    driver.reads.add(waiter, driver.nowMs, isProbe);
     driver.wake();
   }
 

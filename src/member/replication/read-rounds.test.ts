@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import { emptyRaftMessage, EntryType, type Message, MessageType } from "../../wire/index.ts";
-import { READ_RETRY_MS, READS_WAITING_MAX } from "../limits.ts";
+import { PROBE_LAG_ENTRIES_MAX, READ_RETRY_MS, READS_WAITING_MAX } from "../limits.ts";
 import { ReadRounds } from "./read-rounds.ts";
 
 /** A consensus that notes what it is asked, and answers when the test says so. */
@@ -22,13 +22,14 @@ function setUp() {
     applied: () => world.applied,
     term: () => 4,
   });
-  const read = (name: string, atMs = 0) =>
+  const read = (name: string, atMs = 0, isProbe = false) =>
     rounds.add(
       {
         done: () => void answers.push(name),
         refused: (error: EtcdError) => void answers.push(`${name}: ${error.id}`),
       },
       atMs,
+      isProbe,
     );
   const confirm = (round: number, index = 10) =>
     rounds.confirmed({ index, context: asked[round] as Buffer });
@@ -215,4 +216,35 @@ test("read rounds: refused all at once → each once, and no answer comes after 
   rounds.appliedTo(12);
   assert.deepEqual(answers, ["applying: Stopped", "asked: Stopped", "waiting: Stopped"]);
   assert.equal(rounds.size, 0);
+});
+
+test("read rounds: a slice after the confirmation → probes are answered, reads wait", () => {
+  const { rounds, answers, world, read, confirm } = setUp();
+  for (const [round, index] of [11, 12].entries()) {
+    read("read");
+    read("probe", 0, true);
+    rounds.start(0);
+    rounds.sliceApplied();
+    confirm(round, index);
+    assert.deepEqual(answers, [], "no slice since the confirmation");
+    rounds.sliceApplied();
+    rounds.sliceApplied();
+    assert.deepEqual(answers.splice(0), ["probe"]);
+    world.applied = index;
+    rounds.appliedTo(index);
+    assert.deepEqual(answers.splice(0), ["read"]);
+    assert.equal(rounds.size, 0);
+  }
+});
+
+test("read rounds: a slice on a member that is far behind → its probe waits", () => {
+  const { rounds, answers, world, read, confirm } = setUp();
+  read("probe", 0, true);
+  rounds.start(0);
+  confirm(0, world.applied + PROBE_LAG_ENTRIES_MAX + 1);
+  rounds.sliceApplied();
+  assert.deepEqual(answers, []);
+  world.applied += 1;
+  rounds.sliceApplied();
+  assert.deepEqual(answers, ["probe"]);
 });

@@ -9,12 +9,14 @@
 import { type ReadState, readRequestContext } from "../../raft/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
 import { emptyRaftMessage, type Message, MessageType } from "../../wire/index.ts";
-import { READ_RETRY_MS, READS_WAITING_MAX } from "../limits.ts";
+import { PROBE_LAG_ENTRIES_MAX, READ_RETRY_MS, READS_WAITING_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";
 
 interface Read {
   readonly waiter: Waiter<void>;
   readonly atMs: number;
+  /** Returns no data, so progress towards its index is enough; see `sliceApplied`. */
+  readonly isProbe: boolean;
 }
 
 interface Round {
@@ -47,6 +49,8 @@ export class ReadRounds {
   #round: Round | undefined;
   /** Rounds that were confirmed at an index that is not applied yet, in order of the index. */
   #confirmed: Confirmed[] = [];
+  /** So many of the first `#confirmed` have no probes left. */
+  #probedRounds = 0;
   #sequence = 0;
   #size = 0;
   /** etcd_server_read_indexes_failed_total, etcd_server_slow_read_indexes_total. */
@@ -71,10 +75,10 @@ export class ReadRounds {
     return this.#round !== undefined || this.isWaiting;
   }
 
-  add(waiter: Waiter<void>, nowMs: number): void {
+  add(waiter: Waiter<void>, nowMs: number, isProbe = false): void {
     if (this.#size >= READS_WAITING_MAX) return waiter.refused(errors.TooManyRequests);
     this.#size += 1;
-    this.#waiting.push({ waiter, atMs: nowMs });
+    this.#waiting.push({ waiter, atMs: nowMs, isProbe });
   }
 
   /** A follower's MsgReadIndex, at the leader. Beyond the limit it is dropped, and asked again. */
@@ -125,7 +129,24 @@ export class ReadRounds {
       const next = this.#confirmed[0] as Confirmed;
       if (next.index > index) return;
       this.#confirmed.shift();
+      if (this.#probedRounds > 0) this.#probedRounds -= 1;
       this.#answer(next.reads);
+    }
+  }
+
+  /**
+   * One more slice of a large entry is applied. That answers the probes whose round was confirmed
+   * before it: the leader has a quorum, and this member is not stuck.
+   */
+  sliceApplied(): void {
+    const indexMax = this.#options.applied() + PROBE_LAG_ENTRIES_MAX;
+    while (this.#probedRounds < this.#confirmed.length) {
+      const next = this.#confirmed[this.#probedRounds] as Confirmed;
+      if (next.index > indexMax) return;
+      this.#probedRounds += 1;
+      const probes = next.reads.filter(({ isProbe }) => isProbe);
+      next.reads = next.reads.filter(({ isProbe }) => !isProbe);
+      this.#answer(probes);
     }
   }
 
@@ -188,6 +209,7 @@ export class ReadRounds {
       ...this.#waiting,
     ];
     this.#confirmed = [];
+    this.#probedRounds = 0;
     this.#round = undefined;
     this.#waiting = [];
     this.#forwarded = [];
