@@ -8,6 +8,7 @@
  *   <data>/member/store.damaged-1/  one that could not be used (set-aside.ts), the newest two
  *   <data>/member/care.jsonl        what care has found and done (integrity/event-log.ts)
  *   <data>/member/peers.json        the members as this one knew them last (peers-file.ts)
+ *   <data>/member/forced            --force-new-cluster has taken effect (forced-file.ts)
  *   <data>/member/store.incoming/   a store being made from a snapshot (install-store.ts)
  *   <data>/member/store.old/        the store that such a one has replaced, until it is removed
  *   <data>/member/snap/    snapshots that arrive from other members (snapshot-inbox.ts)
@@ -36,6 +37,7 @@ export interface DataDirectory {
   readonly replaced: string;
   readonly snapshots: string;
   readonly peers: string;
+  readonly forced: string;
   readonly eventLog: string;
 }
 
@@ -163,6 +165,7 @@ export function pathsOf(root: string, walDirectory?: string): DataDirectory {
     replaced: `${member}/store.old`,
     snapshots: `${member}/snap`,
     peers: `${member}/peers.json`,
+    forced: `${member}/forced`,
     eventLog: `${member}/care.jsonl`,
   };
 }

@@ -40,7 +40,7 @@ export interface Exported {
 }
 
 /** The format file is first: without it no Holdfast tool takes the directory for its own. */
-const OWN_FILES = ["format", "store", "epoch", "floors", "peers.json", COMPAT_FILE];
+const OWN_FILES = ["format", "store", "epoch", "floors", "peers.json", "forced", COMPAT_FILE];
 
 const ENTRIES_SINCE_35 = ["clusterVersionSet", "memberAttributesSet", "downgradeInfoSet"];
 

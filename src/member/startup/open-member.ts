@@ -9,6 +9,8 @@ import {
   type DataDirectory,
   finishInstall,
   formatId,
+  isForceLeftOver,
+  markForced,
   bootEpochPaths,
   nextBootEpoch,
   openDataDirectory,
@@ -19,6 +21,7 @@ import {
   resumeRejoin,
   SnapshotInbox,
   type StoredBootEpoch,
+  unmarkForced,
   writeBootEpoch,
   writePeers,
   writeRejoin,
@@ -94,10 +97,11 @@ export interface OpenMemberOptions {
 }
 
 /** Settles when the member runs: peers are heard, and the consensus has begun. */
-export async function openMember(options: OpenMemberOptions): Promise<RaftMember> {
-  const { disk } = options;
-  const rejoin = await resumeRejoin(disk, options.dataDirectory, options.walDirectory);
-  const paths = await openDataDirectory(disk, options.dataDirectory, options.walDirectory);
+export async function openMember(given: OpenMemberOptions): Promise<RaftMember> {
+  const { disk } = given;
+  const rejoin = await resumeRejoin(disk, given.dataDirectory, given.walDirectory);
+  const paths = await openDataDirectory(disk, given.dataDirectory, given.walDirectory);
+  const options = { ...given, forceNewCluster: await isForceDue(given, paths) };
   const eventLog = await EventLog.open({ ...options, path: paths.eventLog });
   const place = { paths, rejoin, eventLog };
   try {
@@ -105,7 +109,7 @@ export async function openMember(options: OpenMemberOptions): Promise<RaftMember
   } catch (error) {
     if (error instanceof Rejoining) {
       await eventLog.close();
-      return openMember(options);
+      return openMember(given);
     }
     // The process ended while the segments were set aside: those that are left lead nowhere.
     const isRest = error instanceof StoreBehindLog && (await knownLoss(disk, paths)) !== undefined;
@@ -116,6 +120,22 @@ export async function openMember(options: OpenMemberOptions): Promise<RaftMember
     await abandonLog({ ...options, ...place, walOptions: walOptions(options) }, error);
     return open(options, place);
   }
+}
+
+async function isForceDue(
+  { disk, logger, forceNewCluster }: OpenMemberOptions,
+  paths: DataDirectory,
+): Promise<boolean> {
+  if (!forceNewCluster) {
+    await unmarkForced(disk, paths);
+    return false;
+  }
+  if (!(await isForceLeftOver(disk, paths))) return true;
+  logger.warn(
+    "ignoring --force-new-cluster: it has already taken effect here, and other members have " +
+      `joined since; remove the flag, or, to force a new cluster again, delete ${paths.forced} and restart`,
+  );
+  return false;
 }
 
 /** A rejoin note was written: the start begins again, and moves the data aside. */
@@ -327,6 +347,7 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
   const log = options.forceNewCluster
     ? await forceNewCluster({ found, local, confState, wal, logger })
     : found;
+  if (options.forceNewCluster) await markForced(disk, paths);
   const applied = base.index;
   const { nodeId: id, clusterId } = found.metadata;
   const { serverVersion, clock, timers, entropy, digests } = options;

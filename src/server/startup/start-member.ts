@@ -4,7 +4,7 @@
  */
 import { BackupService, ThreadImageReader } from "../../backup/index.ts";
 import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
-import { formatId, requireSpaceForStore } from "../../datadir/index.ts";
+import { formatId, isForceLeftOver, pathsOf, requireSpaceForStore } from "../../datadir/index.ts";
 import { openGateway, peerMetrics } from "../../monitoring/index.ts";
 import { type MethodTable, GrpcServer } from "../../grpc/index.ts";
 import { HTTP2_LIMITS_DEFAULT } from "../../http2/index.ts";
@@ -138,8 +138,10 @@ async function start(
   const callers = recordEarlyCallers(peerPorts);
   const config = await adoptEtcdData(given, peerPorts.http, logger);
   // One that is forced to be alone speaks with nobody.
-  if (!config.flags["force-new-cluster"]) {
-    const { dataDirectory } = config;
+  const { dataDirectory } = config;
+  const isForced =
+    config.flags["force-new-cluster"] && !(await isForceLeftOver(hostDisk, pathsOf(dataDirectory)));
+  if (!isForced) {
     const { http, urls: listening } = peerPorts;
     await refuseSecondCopy({ dataDirectory, disk: hostDisk, http, listening });
   }

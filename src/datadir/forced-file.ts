@@ -1,0 +1,31 @@
+/**
+ * Remembers that `--force-new-cluster` has taken effect and has been given at every start since. A
+ * flag that was left in a unit file would otherwise split the regrown cluster at the first start at
+ * which the peers cannot be reached.
+ */
+import type { Disk } from "../io/index.ts";
+import type { DataDirectory } from "./data-directory.ts";
+import { readPeers } from "./peers-file.ts";
+import { parentOf, writeWhole } from "./whole-file.ts";
+
+/** Call it once the forced log is durable. Only the file's existence counts. */
+export function markForced(disk: Disk, { forced }: DataDirectory): Promise<void> {
+  return writeWhole(disk, forced, Buffer.from("--force-new-cluster has taken effect\n"));
+}
+
+/** A start without the flag: the next one with it is a new decision. */
+export async function unmarkForced(disk: Disk, { forced }: DataDirectory): Promise<void> {
+  if (!(await disk.exists(forced))) return;
+  await disk.remove(forced);
+  await disk.syncDirectory(parentOf(forced));
+}
+
+/**
+ * Whether the flag has taken effect and another member has run since. One that was added and never
+ * started holds no data, and forcing again is how etcd's users take such an addition back.
+ */
+export async function isForceLeftOver(disk: Disk, paths: DataDirectory): Promise<boolean> {
+  if (!(await disk.exists(paths.forced))) return false;
+  const known = await readPeers(disk, paths);
+  return known?.members.some((row) => row.id !== known.id && row.clientUrls.length > 0) === true;
+}

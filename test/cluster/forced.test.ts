@@ -1,0 +1,61 @@
+/** `--force-new-cluster` that is given again on a data directory where it has taken effect. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { MembershipChange } from "../../src/member/index.ts";
+import { Cluster } from "./harness.ts";
+
+const FORCED = { forceNewCluster: true };
+
+async function forced() {
+  const cluster = await Cluster.start({ seed: 64, size: 3 });
+  await cluster.put("a", "1");
+  await cluster.untilEven();
+  const [node, ...lost] = cluster.nodes;
+  assert.ok(node !== undefined);
+  for (const each of lost) {
+    each.crash();
+    cluster.forget(each);
+  }
+  /** Returns the size of the cluster that it is then a member of. */
+  const restart = async (options = {}): Promise<number> => {
+    node.crash();
+    await cluster.settled(node.start(options));
+    await cluster.run(3_000);
+    return node.running.members().length;
+  };
+  assert.equal(await restart(FORCED), 1);
+  return { cluster, node, restart };
+}
+
+test("forced: the flag stays while the cluster grows → ignored, until a start without it", async () => {
+  const { cluster, node, restart } = await forced();
+  const others = [await cluster.join("x"), await cluster.join("y")];
+  await cluster.run(1_000);
+  node.crash();
+  await cluster.put("a", "2");
+  for (const other of others) other.crash();
+  assert.equal(await restart(FORCED), 3);
+  for (const other of others) await cluster.settled(other.start());
+  assert.equal(await restart(FORCED), 3, "it starts beside a leader too");
+  assert.equal(await cluster.settled(cluster.getOn(node, "a")), "2");
+
+  for (const other of others) other.crash();
+  assert.equal(await restart(), 3);
+  assert.equal(await restart(FORCED), 1);
+  assert.equal(await cluster.get("a"), "2");
+  await cluster.close();
+});
+
+test("forced: again, after adding a voter that never started → alone again", async () => {
+  const { cluster, node, restart } = await forced();
+  await cluster.settled(
+    cluster.ask<MembershipChange>(node, (member, waiter) =>
+      member.cluster.add(["http://mistyped:2380"], false, waiter),
+    ),
+  );
+  await cluster.run(1_000);
+  assert.equal(node.running.members().length, 2);
+  assert.equal(await restart(FORCED), 1);
+  assert.equal(await cluster.get("a"), "1");
+  await cluster.close();
+});
