@@ -28,8 +28,9 @@ function localRead(probe: Probe): string | undefined {
 
 function dataCorruption({ member }: Probe): string | undefined {
   const isCorrupt = alarmsOf(member).some(({ alarm }) => alarm === AlarmType.CORRUPT);
-  if (!isCorrupt) return undefined;
   const advice = findingsText(member, ["store-repair", "faulty-hardware"]);
+  // The alarm needs a quorum, and a quarantined member may never apply it.
+  if (!isCorrupt) return advice;
   return `alarm activated: CORRUPT${advice === undefined ? "" : `; ${advice}`}`;
 }
 
