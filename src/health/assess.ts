@@ -4,7 +4,7 @@ import { type Finding, findingText } from "../diagnosis/index.ts";
 import { clusterFindings, memberFindings } from "./findings.ts";
 import type { Look, MemberLook } from "./look.ts";
 import { clusterVerdict } from "./member-check.ts";
-import { type MemberRow, nameOf, type Role, rowOf } from "./member-row.ts";
+import { type MemberRow, type Role, rowOf } from "./member-row.ts";
 
 export interface Assessment {
   /** "healthy", "degraded", "unavailable", "unhealthy"; "unknown" when nobody could be asked. */
@@ -40,6 +40,7 @@ export function assess(look: Look, minor: number, before?: Look): Assessment {
   const spare = counting - needed;
   const answeringVoters = led + count("no leader", "recovering");
   const leader = rows.find(({ role }) => role === "leader")?.name;
+  const names = new Map(rows.map(({ id, name }) => [id, name]));
   const findings = [
     ...clusterFindings(look, {
       spare,
@@ -48,7 +49,7 @@ export function assess(look: Look, minor: number, before?: Look): Assessment {
       hasLeader: leader !== undefined || unknownVoters > 0,
     }),
     ...look.members.flatMap((one, at) => {
-      const around = { present: connectableOf(look), before: earlier.get(one.member.id) };
+      const around = { names, present: connectableOf(look), before: earlier.get(one.member.id) };
       return memberFindings(one, rows[at] as MemberRow, around);
     }),
   ];
@@ -80,9 +81,9 @@ function hasConflict({ report }: MemberLook): boolean {
 }
 
 /** Members that the others should be connected to, by id. */
-function connectableOf({ members }: Look): ReadonlyMap<string, string> {
+function connectableOf({ members }: Look): ReadonlySet<string> {
   const present = members.filter((one) => one.status !== undefined && !hasConflict(one));
-  return new Map(present.map(({ member }) => [member.id.toString(16), nameOf(member)]));
+  return new Set(present.map(({ member }) => member.id.toString(16)));
 }
 
 /** The leader of the newest term knows what is committed. */

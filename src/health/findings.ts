@@ -16,6 +16,7 @@ const LATE_HEARTBEATS = "etcd_server_heartbeat_send_failures_total";
 
 /** Failed checks and Status errors that another finding already covers. */
 const COVERED_CHECKS = /^(serializable_read|linearizable_read|data_corruption|non_learner):/;
+const READ_CHECKS = /^(serializable_read|linearizable_read):/;
 const SELF_REPORTED_CHECKS = /^(time_travel|incarnation):/;
 const COVERED_ERRORS = /alarm|no leader|NOSPACE|CORRUPT|TIME_TRAVEL/i;
 
@@ -66,8 +67,10 @@ function ownerlessAlarms({ members, alarms }: Look): Finding[] {
 }
 
 export interface Surroundings {
-  /** The names of the members that responded, by id. */
-  readonly present: ReadonlyMap<string, string>;
+  /** The names of all members, by id. */
+  readonly names: ReadonlyMap<string, string>;
+  /** The ids of those that responded. */
+  readonly present: ReadonlySet<string>;
   /** This member's metrics at the previous look. */
   readonly before: MetricsPage | undefined;
 }
@@ -82,6 +85,7 @@ export function memberFindings(look: MemberLook, row: MemberRow, around: Surroun
     ...notReady
       .filter((check) => !COVERED_CHECKS.test(check) && !isSelfReported(check))
       .map((check) => `not ready: ${check}`),
+    ...(own.length === 0 ? unexplainedReadFailure(look, row) : []),
     ...(status?.errors.filter((error) => !COVERED_ERRORS.test(error)) ?? []),
   ];
   const percent = Math.round(quotaShare * 100);
@@ -94,6 +98,15 @@ export function memberFindings(look: MemberLook, row: MemberRow, around: Surroun
     ...(quotaShare > SHARE_MAX ? [diagnose("quota-nearly-used", { name, percent })] : []),
     ...resourceFindings(look, row, around),
   ];
+}
+
+/** Reads are expected to fail without a leader, on a learner and under an alarm. */
+function unexplainedReadFailure({ notReady }: MemberLook, { role, alarms }: MemberRow): string[] {
+  const failed = notReady.find((check) => READ_CHECKS.test(check));
+  const shouldServe = (role === "leader" || role === "follower") && alarms.length === 0;
+  return failed !== undefined && shouldServe
+    ? [`it has a leader, but its reads fail (${failed})`]
+    : [];
 }
 
 function presenceFindings(look: MemberLook, { name, role }: MemberRow): Finding[] {
@@ -130,7 +143,7 @@ function resourceFindings(
 ): Finding[] {
   if (metrics === undefined) return [];
   const { name, fsyncSeconds = 0, clockSeconds = 0 } = row;
-  const { present, before } = around;
+  const { names, present, before } = around;
   const found: Finding[] = [];
   if (fsyncSeconds > FSYNC_SECONDS_MAX) {
     found.push(diagnose("slow-disk", { name, p99: secondsText(fsyncSeconds) }));
@@ -138,12 +151,12 @@ function resourceFindings(
   if (clockSeconds > CLOCK_SECONDS_MAX) {
     const largest = metrics.values(CLOCK_METRIC).find((value) => Math.abs(value) === clockSeconds);
     const [id = ""] = metrics.labelsWhere(CLOCK_METRIC, "To", largest ?? 0);
-    const peer = present.get(id) ?? id;
+    const peer = names.get(id) ?? id;
     found.push(diagnose("clock-skew", { name, peer, skew: secondsText(clockSeconds) }));
   }
   for (const id of metrics.labelsWhere(ACTIVE_PEERS, "Remote", 0)) {
-    const peer = present.get(id);
-    if (peer !== undefined) found.push(diagnose("peer-disconnected", { name, peer }));
+    const peer = names.get(id) ?? id;
+    if (present.has(id)) found.push(diagnose("peer-disconnected", { name, peer }));
   }
   const used = metrics.value("os_fd_used") ?? 0;
   const limit = metrics.value("os_fd_limit") ?? Number.POSITIVE_INFINITY;

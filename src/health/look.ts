@@ -115,9 +115,17 @@ async function lookAtMember(
     return { member, health: checked, status, tlsTrouble, metrics, notReady, report };
   }
   if (status.header.clusterId !== clusterId) return lookAtStranger(member, status);
-  const hasPage = checked.verdict !== "unreachable";
-  const health = hasPage ? checked : healthByStatus(member, status);
-  return { member, health, status, tlsTrouble: undefined, metrics, notReady, report };
+  const look = { member, status, tlsTrouble: undefined, metrics, notReady, report };
+  if (checked.verdict !== "unreachable") return { ...look, health: checked };
+  if (metrics === undefined) return { ...look, health: healthByStatus(member, status) };
+  // It serves HTTP, so its /health is waiting for a read, which Status knows nothing of.
+  const why = "no response from /health";
+  const line = `member ${member.id.toString(16)} is unhealthy: ${why}\n`;
+  return {
+    ...look,
+    health: { member, verdict: "unhealthy", lines: [...checked.lines.slice(0, -1), line] },
+    notReady: [...notReady, `linearizable_read: ${why}`],
+  };
 }
 
 /** What a member of another cluster says of itself says nothing of this one. */

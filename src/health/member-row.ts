@@ -39,7 +39,7 @@ const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
 export const CLOCK_METRIC = "holdfast_peer_clock_difference_seconds";
 const RECOVERING = /^(rolled-back|diverged|empty|duplicate-member)/;
 
-export function nameOf(member: MemberLook["member"]): string {
+function nameOf(member: MemberLook["member"]): string {
   return member.name === "" ? member.id.toString(16) : member.name;
 }
 

@@ -19,6 +19,8 @@ interface Fake {
   readonly readyz?: string;
   /** Its client URLs serve gRPC alone. */
   readonly hasNoPages?: boolean;
+  /** Its /health and /readyz wait for a read. */
+  readonly isStuck?: boolean;
   /** How TLS connections to it fail. */
   readonly tlsCode?: string;
 }
@@ -71,6 +73,7 @@ function askerOf(fakes: readonly Fake[], alarms: readonly MemberAlarm[] = []): A
     get: async (url) => {
       const fake = find(url);
       if (fake.hasNoPages) throw new Error("EOF");
+      if (fake.isStuck && /(health|readyz)$/.test(url)) throw new Error("timeout");
       if (url.endsWith("/readyz")) return fake.readyz ?? "ok\n";
       if (url.endsWith("/metrics")) return fake.metrics ?? "os_fd_used 1\n";
       return `{"health":"${fake.state === "alone" || alarms.length > 0 ? "false" : "true"}"}`;
@@ -206,6 +209,14 @@ test("health: client URLs without HTTP → judged by Status", async () => {
 });
 
 // Only members' own alarms were looked at: "no trouble found", while every request was refused.
+test("health: a member whose /health hangs while Status responds → unhealthy, and named", async () => {
+  const stuck = await found(but("b", { isStuck: true }));
+  assert.equal(stuck.verdict, "degraded");
+  assert.deepEqual(problems(stuck), [
+    "b: it has a leader, but its reads fail (linearizable_read: no response from /health)",
+  ]);
+});
+
 test("health: an alarm for all, or of a member that was removed → told, with what to do", async () => {
   const { verdict, troubles } = await found(PLAIN, [
     { memberId: 0n, alarm: "corrupt" },
