@@ -2,10 +2,9 @@
 import assert from "node:assert/strict";
 import { cpSync, renameSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import type { StateName } from "../../src/diagnosis/index.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
-import { advice, health, keysOf, page, put, untilVoters } from "../harness/diagnosis.ts";
+import { health, keysOf, page, put, reported, untilVoters } from "../harness/diagnosis.ts";
 import { poll } from "../harness/process.ts";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
@@ -18,14 +17,6 @@ async function cluster(t: TestContext, members: number, flags: string[] = []): P
   const started = await Cluster.start("holdfast", { members, electionMs: 500, flags });
   t.after(() => started.dispose());
   return started;
-}
-
-/** Waits for `state`, and checks that the log and /readyz have the same words as /care. */
-async function reported(member: ClusterMember, state: StateName): Promise<string> {
-  const text = await advice(member, state);
-  await poll(`${state} in the log`, () => member.server.log.includes(JSON.stringify(text)));
-  assert.ok((await page(member, "/readyz")).text.includes(text), `${state} in /readyz`);
-  return text;
 }
 
 async function states(members: readonly ClusterMember[]): Promise<string[]> {

@@ -122,15 +122,15 @@ export class ClusterMember {
     return this.#client;
   }
 
-  /** Starts the process and returns at once. `more` are flags for this start only. */
-  launch(more: readonly string[] = []): Server {
+  /** Starts the process and returns at once. `more` and `env` are for this start only. */
+  launch(more: readonly string[] = [], env: Readonly<Record<string, string>> = {}): Server {
     if (this.isRunning) throw new Error(`${this.name} is running`);
     const { place } = this;
     const own = serverCommand(this.kind, { series: this.#series, root: this.#root });
     const words = [...place.prefix, own.program, ...own.args, ...this.#flags, ...more];
     const [program = "", ...args] = words;
     const child = spawn(program, args, {
-      env: cleanEnv(this.#env),
+      env: cleanEnv({ ...this.#env, ...env }),
       stdio: ["ignore", "pipe", "pipe"],
     });
     const ports = { client: place.clientPort, peer: place.peerPort };

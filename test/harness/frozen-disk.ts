@@ -3,6 +3,7 @@
  * every write and fsync on it hangs while the process goes on running. Needs root.
  */
 import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { atExit, temporaryDirectory } from "./process.ts";
@@ -66,6 +67,22 @@ export class FrozenDisk {
       child.on("exit", resolve);
     });
     if (code !== 0) throw new Error(`fsfreeze of ${this.path} ended with ${code}`);
+  }
+
+  /** Stalls all writes until `run` settles. */
+  async whileFrozen(run: () => Promise<void>): Promise<void> {
+    // It thaws when its input closes, so also when this process is killed.
+    const script = `fsfreeze --freeze "$1" && echo frozen && { cat; fsfreeze --unfreeze "$1"; }`;
+    const child = spawn("sh", ["-c", script, "sh", this.path], { detached: true });
+    const ended = once(child, "exit");
+    await Promise.race([once(child.stdout, "data"), ended]);
+    if (child.exitCode !== null) throw new Error(`cannot freeze ${this.path}`);
+    try {
+      await run();
+    } finally {
+      child.stdin.end();
+      await ended;
+    }
   }
 
   remove(): void {

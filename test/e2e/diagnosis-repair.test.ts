@@ -1,0 +1,189 @@
+/** The states of real members whose repair is under way or blocked, and the commands they suggest. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { cpSync, readFileSync, renameSync } from "node:fs";
+import { createServer } from "node:http";
+import { type TestContext, test } from "node:test";
+import { METHODS } from "../harness/client.ts";
+import { Cluster, ClusterMember } from "../harness/cluster.ts";
+import { HealthWatch, keysOf, page, put, reported, untilVoters } from "../harness/diagnosis.ts";
+import { LoopbackNetwork } from "../harness/network.ts";
+import { poll, temporaryDirectory } from "../harness/process.ts";
+import { flipBit, storeFileOf } from "../harness/store-file.ts";
+
+type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
+
+const skip = process.env["LONG_SUITE"] === "1" ? false : "in the long suite";
+
+async function cluster(t: TestContext, flags: string[] = []): Promise<Cluster> {
+  const three = await Cluster.start("holdfast", { members: 3, electionMs: 500, flags });
+  t.after(() => three.dispose());
+  for (const member of three.members) {
+    const hasIncarnation = async () => /"incarnation":"/.test((await page(member, "/care")).text);
+    await poll(`${member.name} has an incarnation`, hasIncarnation);
+  }
+  await put(three.member(0), "old");
+  return three;
+}
+
+function putBack(member: ClusterMember): void {
+  member.wipe();
+  renameSync(`${member.dataDirectory}.copy`, member.dataDirectory);
+}
+
+test("a store that is corrupt again and again → repaired three times, then the host is blamed", {
+  skip,
+}, async (t) => {
+  const three = await cluster(t);
+  const [m1, m2, m3] = three.members as Three;
+  const health = new HealthWatch(t, three.members);
+  await health.clears();
+  const corrupt = async (round: number, beforeRead?: () => void): Promise<void> => {
+    const key = `the key of round ${round}`;
+    await put(m3, key);
+    // It leaves the record in the file, and nowhere in memory.
+    await m3.client.must(METHODS.defragment, {});
+    const path = storeFileOf(m3);
+    const bytes = readFileSync(path);
+    for (let at = bytes.indexOf(key); at >= 0; at = bytes.indexOf(key, at + 1))
+      flipBit(path, at, 0);
+    beforeRead?.();
+    const read = await m3.client.call(METHODS.range, { key: Buffer.from(key), serializable: true });
+    assert.equal(read.ok, false);
+  };
+  const repaired = async (count: number): Promise<void> => {
+    await poll("the repair", () => m3.server.log.split("repair complete").length > count, 60_000);
+    await untilVoters(three, 3);
+  };
+  // While the others are frozen, the repair cannot end before it is seen.
+  await corrupt(1, () => [m1, m2].forEach((member) => member.pause()));
+  const text = await reported(m3, "store-repair");
+  assert.equal(await health.shows(m3, "store-repair"), text);
+  for (const member of [m1, m2]) member.resume();
+  for (const round of [2, 3, 4]) {
+    await repaired(round - 1);
+    await corrupt(round);
+  }
+  const blamed = await reported(m3, "faulty-hardware");
+  assert.match(blamed, /after 3 repairs in a day.*`holdfast ctl member replace m3`/);
+  assert.equal(await health.shows(m3, "faulty-hardware"), blamed);
+});
+
+test("a second, empty process of a running member → told to stop, and the member stays", {
+  skip,
+}, async (t) => {
+  const three = await cluster(t);
+  const [m1, , m3] = three.members as Three;
+  await three.moveLeader(m1);
+  const id = await m3.id();
+  const second = new ClusterMember("holdfast", "m3", await new LoopbackNetwork().place(), {
+    directory: temporaryDirectory("second"),
+    initialCluster: three.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(),
+    state: "existing",
+    flags: [`--initial-advertise-peer-urls=${m3.peerUrl}`, "--election-timeout=500"],
+    env: {},
+  });
+  t.after(() => second.dispose());
+  second.launch();
+  assert.match(await reported(second, "duplicate-member"), /stop this process/);
+  await second.stop();
+  await untilVoters(three, 3);
+  assert.equal(await m3.id(), id);
+});
+
+test("a replaced member that cannot be promoted yet → rejoining, and not ready", {
+  skip,
+}, async (t) => {
+  const three = await cluster(t);
+  const [m1, m2, m3] = three.members as Three;
+  // The others are frozen between the replacement and the promotion; if that is missed, again.
+  const isCaught = async (): Promise<boolean> => {
+    await m3.stop();
+    m3.wipe();
+    await m3.launch().says(/rejoining under a new member id/);
+    for (const member of [m1, m2]) member.pause();
+    await m3.server.says(/"state":"rejoining"/);
+    if (/"state":"rejoining"/.test((await page(m3, "/care")).text)) return true;
+    for (const member of [m1, m2]) member.resume();
+    await untilVoters(three, 3);
+    return false;
+  };
+  await poll("m3 is a learner", isCaught, 120_000);
+  assert.match(await reported(m3, "rejoining"), /votes once it has caught up/);
+  assert.equal((await page(m3, "/readyz")).status, 503);
+  for (const member of [m1, m2]) member.resume();
+  await untilVoters(three, 3);
+  assert.deepEqual(await keysOf(m3), ["old"]);
+});
+
+test("first writes without an incarnation, beside the old cluster → stranded, with a command", {
+  skip,
+}, async (t) => {
+  const three = await cluster(t);
+  const [m1, m2, m3] = three.members as Three;
+  // The old cluster knows m3 under a new id.
+  await m3.stop();
+  m3.wipe();
+  await m3.start();
+  await untilVoters(three, 3);
+  for (const member of three.members) await member.stop();
+  renameSync(m2.dataDirectory, `${m2.dataDirectory}.copy`);
+  m3.wipe();
+
+  // A cluster gets no incarnation while a member is etcd, which holds that first moment open.
+  const etcd = createServer((request, response) => {
+    response.statusCode = request.url === "/version" ? 200 : 404;
+    response.end(JSON.stringify({ etcdserver: "3.7.0", etcdcluster: "not_decided" }));
+  });
+  t.after(() => etcd.close().closeAllConnections());
+  await once(etcd.listen(m1.place.peerPort, m1.place.peerHost), "listening");
+  await Promise.all([m2.start(), m3.start()]);
+  await put(m3, "new");
+  for (const member of [m2, m3]) await member.stop();
+  etcd.close().closeAllConnections();
+  putBack(m2);
+  await Promise.all([m1.start(), m2.start()]);
+
+  m3.launch();
+  const text = await reported(m3, "stranded");
+  assert.equal(await new HealthWatch(t, [m1]).shows(m3, "stranded"), text);
+  await m3.stop();
+  m3.launch([/restart m3 with (--\S+=\w+)/.exec(text)?.[1] ?? assert.fail(text)]);
+  await untilVoters(three, 3);
+  assert.deepEqual(await keysOf(m3), ["old"]);
+});
+
+test("two rolled-back members wrote without the third → diverged, and its data can be kept", {
+  skip,
+}, async (t) => {
+  const three = await cluster(t);
+  const [m1, m2, m3] = three.members as Three;
+  for (const member of three.members) await member.stop();
+  for (const { dataDirectory } of [m2, m3]) {
+    cpSync(dataDirectory, `${dataDirectory}.copy`, { recursive: true });
+  }
+  await Promise.all(three.members.map((member) => member.start()));
+  for (let count = 0; count < 20; count += 1) await put(m1, "later");
+  const termOf = async ({ client }: ClusterMember) =>
+    (await client.must(METHODS.status, {})).raftTerm;
+  const lastTerm = await termOf(m1);
+  await Promise.all(three.members.map((member) => member.kill()));
+  for (const member of [m2, m3]) putBack(member);
+  await Promise.all([m2.start(), m3.start()]);
+  // A later term makes their log win an election against m1's.
+  while ((await termOf(m2)) <= lastTerm + 1n) {
+    for (const member of [m3, m2]) await three.moveLeader(member);
+  }
+  await put(m2, "new");
+  m1.launch();
+  for (const member of [m2, m3]) await reported(member, "rolled-back-no-quorum");
+  await m2.stop();
+  m2.launch(["--accept-rollback"]);
+
+  const text = await reported(m1, "diverged-no-quorum");
+  assert.match(text, /stop the others and restart m1 once with --force-new-cluster/);
+  assert.equal(await new HealthWatch(t, three.members).shows(m1, "diverged-no-quorum"), text);
+  for (const member of three.members) await member.stop();
+  await m1.launch(["--force-new-cluster"]).ready();
+  assert.deepEqual(await keysOf(m1), ["later", "old"]);
+});
