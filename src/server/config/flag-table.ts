@@ -64,6 +64,17 @@ const DECLARED: readonly Flag[] = Object.entries(SECTIONS).flatMap(([section, sp
   Object.entries<FlagSpec>(specs).map(([name, spec]) => ({ name, section, default: "", ...spec })),
 );
 
+type SettingOf<Spec> = Spec extends { readonly setting: infer Name extends string } ? Name : never;
+type DeclaredSettings = { readonly [Name in FlagName as SettingOf<Specs[Name]>]: Flags[Name] };
+
+/** The value of each flag that declares a `setting`, under that name. */
+export function declaredSettings(flags: Flags): DeclaredSettings {
+  const entries = DECLARED.flatMap(({ name, setting }) =>
+    setting === undefined ? [] : [[setting, flags[name as FlagName]]],
+  );
+  return Object.fromEntries(entries) as DeclaredSettings;
+}
+
 function experimentalSpelling(current: FlagName): Flag {
   const { kind, default: text } = DECLARED.find(({ name }) => name === current) as Flag;
   const help = `Old name of --${current}.`;

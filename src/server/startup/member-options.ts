@@ -15,6 +15,7 @@ import type { Logger, PeerHandler } from "../../io/index.ts";
 import { beginCluster, discoveryOf } from "./start-mode.ts";
 import { advertised, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
+import { declaredSettings } from "../config/flag-table.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { systemResolve } from "./same-urls.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
@@ -93,29 +94,17 @@ export function memberOptions(
   return { options, network };
 }
 
+/** The settings that flags name in their declarations, and those that are computed. */
 function settingsOf(config: ServerConfig): MemberSettings {
   const { flags } = config;
   return {
+    ...declaredSettings(flags),
     heapLimitBytes: getHeapStatistics().heap_size_limit,
-    quotaBytes: flags["quota-backend-bytes"],
-    requestBytesMax: flags["max-request-bytes"],
     commitInterval: {
       intervalMs: flags["backend-batch-interval"],
       operations: flags["backend-batch-limit"],
     },
-    snapshotCount: flags["snapshot-count"],
-    snapshotCatchUpEntries: flags["snapshot-catchup-entries"],
-    walsMax: flags["max-wals"],
-    electionTimeoutMs: flags["election-timeout"],
-    heartbeatMs: flags["heartbeat-interval"],
-    electionTickAdvance: flags["initial-election-tick-advance"],
-    preVote: flags["pre-vote"],
-    strictReconfig: flags["strict-reconfig-check"],
-    learnersMax: flags["max-learners"],
-    compactStepRecords: flags["compaction-batch-limit"],
-    compactRestMs: flags["compaction-sleep-interval"],
     retention: config.retention,
     keysOnlyWithLease: config.minorVersion < 7,
-    rollbackProtection: flags["rollback-protection"],
   };
 }

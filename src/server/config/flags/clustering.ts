@@ -35,16 +35,19 @@ export const CLUSTERING_FLAGS = {
     kind: "bool",
     default: "true",
     help: "Reject membership changes that would cause a loss of quorum.",
+    setting: "strictReconfig",
   },
   "pre-vote": {
     kind: "bool",
     default: "true",
     help: "Use Raft's pre-vote phase, so that a member that rejoins after a partition does not disrupt the leader.",
+    setting: "preVote",
   },
   "max-learners": {
     kind: "int",
     default: "1",
     help: "Maximum number of learners in the cluster.",
+    setting: "learnersMax",
   },
   "discovery-srv": {
     kind: "string",

@@ -37,6 +37,7 @@ export const HOLDFAST_FLAGS = {
     default: "detect",
     help: "Protection against a disk that was rolled back: detect, or strict to also withhold votes after a start until enough peers have confirmed the disk is current.",
     choices: ["detect", "strict"],
+    setting: "rollbackProtection",
   },
   "witness-dir": {
     kind: "string",

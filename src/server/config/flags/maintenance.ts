@@ -19,12 +19,14 @@ export const MAINTENANCE_FLAGS = {
     default: "1000",
     help: "Maximum number of revisions deleted in one compaction batch.",
     zeroIsDefault: true,
+    setting: "compactStepRecords",
   },
   "compaction-sleep-interval": {
     kind: "duration",
     default: "10ms",
     help: "Pause between two compaction batches.",
     zeroIsDefault: true,
+    setting: "compactRestMs",
   },
   "watch-progress-notify-interval": {
     kind: "duration",

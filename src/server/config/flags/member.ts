@@ -35,34 +35,40 @@ export const MEMBER_FLAGS = {
     default: "100",
     help: "Milliseconds between heartbeats from the leader.",
     positive: true,
+    setting: "heartbeatMs",
   },
   "election-timeout": {
     kind: "uint",
     default: "1000",
     help: "Milliseconds without a heartbeat before a follower starts an election. At least 5 heartbeat intervals, at most 50000.",
     positive: true,
+    setting: "electionTimeoutMs",
   },
   "initial-election-tick-advance": {
     kind: "bool",
     default: "true",
     help: "Shorten the first election timeout after a start, so that a cluster elects a leader sooner.",
+    setting: "electionTickAdvance",
   },
   "snapshot-count": {
     kind: "uint",
     default: "10000",
     help: "Number of applied entries after which older Raft log entries are released.",
     zeroIsDefault: true,
+    setting: "snapshotCount",
   },
   "snapshot-catchup-entries": {
     kind: "uint",
     default: "5000",
     help: "Number of entries kept after the log is released, so that a slow follower can catch up without a snapshot.",
     zeroIsDefault: true,
+    setting: "snapshotCatchUpEntries",
   },
   "max-wals": {
     kind: "uint",
     default: "5",
     help: "Number of WAL files to retain. 0 retains all.",
+    setting: "walsMax",
   },
   "max-snapshots": {
     kind: "uint",
@@ -74,6 +80,7 @@ export const MEMBER_FLAGS = {
     kind: "int",
     default: "0",
     help: "Store size in bytes above which the NOSPACE alarm is raised. 0 means 2 GiB; a negative value disables the quota.",
+    setting: "quotaBytes",
   },
   "backend-bbolt-freelist-type": {
     kind: "string",
@@ -103,6 +110,7 @@ export const MEMBER_FLAGS = {
     default: "1572864",
     help: "Maximum size of a client request in bytes.",
     positive: true,
+    setting: "requestBytesMax",
   },
   "max-concurrent-streams": {
     kind: "uint",

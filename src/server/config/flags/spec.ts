@@ -1,4 +1,5 @@
 /** How a flag is declared. Parsing, validation, help and the reference page derive from this. */
+import type { MemberSettings } from "../../../member/index.ts";
 
 /** The value that a consumer gets for each kind of flag. Durations are in milliseconds. */
 export interface FlagValues {
@@ -17,6 +18,8 @@ export interface FlagSpec {
   readonly default?: string;
   /** Full sentences, shown by --help and in docs/reference/flags.md. */
   readonly help: string;
+  /** The field of the member's settings that receives the value. */
+  readonly setting?: keyof MemberSettings;
 
   /** The only values allowed. The consumer's type is their union. */
   readonly choices?: readonly string[];
