@@ -129,7 +129,7 @@ export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * entry point beside a module's index.ts, for programs that need a small part of a large module.
+ * Entry points beside a module's index.ts, for programs that need a small part of a large module.
  */
 export const EXTRA_ENTRY_POINTS: readonly string[] = [
   "src/host/outbound.ts",

@@ -68,7 +68,7 @@ export function packagesMissing(root = ROOT) {
 function install() {
   const missing = packagesMissing();
   if (missing.length === 0) return;
-  say(`installing packages (${missing.length} missing or of another version) ...`);
+  say(`installing packages (${missing.length} missing or outdated) ...`);
   const started = performance.now();
   const flags = ["ci", "--no-audit", "--no-fund", "--loglevel=error"];
   flags.push("--include=dev", "--include=optional");
@@ -79,7 +79,7 @@ function install() {
     : spawnSync("npm", flags, { cwd: ROOT, stdio: ["ignore", 2, 2] });
   if (result.error !== undefined) fail(`npm could not be started: ${result.error.message}`);
   if (result.status !== 0)
-    fail(`npm ci failed with exit code ${result.status}; its lines are above`);
+    fail(`npm ci failed with exit code ${result.status}; see its output above`);
   say(`installed in ${((performance.now() - started) / 1000).toFixed(1)} s`);
 }
 
@@ -121,7 +121,7 @@ const PROGRAM_FILES = [
 /**
  * Joins the modules of the program into few files, in `program/` beside them: to find, read and
  * link some hundred modules was half the time of a member's start (docs/design/runtime.md). The
- * maps lead profiles back to the rooms.
+ * source maps lead from a profile back to the modules.
  */
 function bundle(directory) {
   const flags = ["--bundle", "--splitting", "--format=esm", "--platform=node", "--target=node24"];
@@ -166,7 +166,7 @@ export function build() {
     const flags = ["-p", join(ROOT, "tsconfig.build.json"), "--outDir", aside];
     const result = spawnSync(bin("tsc"), flags, { cwd: ROOT, stdio: ["ignore", 2, 2] });
     if (result.status !== 0 || !bundle(aside) || !bundleConsole(aside)) {
-      say("the build failed; the compiler's lines are above");
+      say("the build failed; see the compiler's output above");
       return false;
     }
     writeFileSync(join(aside, ".build-stamp"), stamp);
@@ -183,7 +183,7 @@ export function build() {
 /** Packages alone, for what runs from the sources. */
 export function setUpPackages() {
   if (Number(process.versions.node.split(".")[0]) < 20) {
-    fail(`Node ${process.versions.node} is too old: 20 or newer is wanted to set up`);
+    fail(`Node ${process.versions.node} is too old: setup needs 20 or newer`);
   }
   install();
   // The lock file's Node.js needs glibc. On musl it must not hide the one on PATH.

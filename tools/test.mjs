@@ -45,7 +45,7 @@ function parse() {
       },
     });
   } catch (error) {
-    return fail(`${error.message}; known are --long, --seed N, --minutes N, --check-only`, 2);
+    return fail(`${error.message}; the options are --long, --seed N, --minutes N, --check-only`, 2);
   }
 }
 
@@ -66,7 +66,7 @@ function check() {
     failed.push(name);
   }
   if (failed.length > 0) say(`checks failed: ${failed.join(", ")}`);
-  else say("types, lint, exports and format are in order");
+  else say("type, lint, export and format checks passed");
   return failed.length === 0;
 }
 
@@ -114,7 +114,7 @@ if (values.minutes !== undefined) {
   const minutes = Number(values.minutes);
   if (!(minutes > 0)) fail(`--minutes "${values.minutes}" is not a positive number`, 2);
   timer = setTimeout(() => {
-    say(`the time budget of ${minutes} minutes is spent: ending the run`);
+    say(`the time budget of ${minutes} minutes is used up; stopping the run`);
     process.kill(process.pid, "SIGTERM");
   }, minutes * 60_000);
 }

@@ -71,7 +71,7 @@ test("tidy: a module kept from a lower one → refused", () => {
   ]);
 });
 
-test("tidy: an import past a entry point → refused, except from a test or by a listed side door", () => {
+test("tidy: an import past an entry point → refused, except from a test or of a listed file", () => {
   const found = messages(layers, {
     "src/client/a.ts": 'import { connect } from "../host/outbound.ts";',
     "src/grpc/a.ts": 'import { f } from "../http2/frame.ts";',

@@ -73,7 +73,7 @@ test("reader: values of every wire type → skipped whole", () => {
 
 test("reader: groups that end wrongly, never, without beginning or too deep → refused", () => {
   const skip = (from: ByteReader): void => from.skip(from.tag());
-  refuses("2334", skip, "group ends wrongly");
+  refuses("2334", skip, "mismatched end of group");
   refuses("23", skip, "varint is cut off");
   refuses("24", skip, "end of a group without a start");
   refuses("23".repeat(100_000), skip, "groups nest too deep");

@@ -247,7 +247,8 @@ export class ByteReader {
         }
         open.push(inner >>> 3);
       } else if ((inner & 7) === 4) {
-        if (open.pop() !== inner >>> 3) throw new MalformedError("group ends wrongly", this.pos);
+        if (open.pop() !== inner >>> 3)
+          throw new MalformedError("mismatched end of group", this.pos);
       } else {
         this.#skipValue(inner);
       }

@@ -137,7 +137,7 @@ export class Balancer implements LinkEvents {
   wait(waiter: Waiter): void {
     if (this.isClosed) return waiter.failed(closing());
     if (this.#waiters.size >= WAITING_CALLS_MAX) {
-      const text = "too many calls wait for a connection";
+      const text = "too many calls are waiting for a connection";
       return waiter.failed(new ClientError(Code.RESOURCE_EXHAUSTED, text, { isUnprocessed: true }));
     }
     this.#waiters.add(waiter);

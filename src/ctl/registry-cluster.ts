@@ -58,7 +58,7 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   {
     group: "Cluster",
     name: "fleet status",
-    summary: "Shows the hosts of a fleet and how many failures it can take",
+    summary: "Shows the hosts of a fleet and how many failures it tolerates",
     load: async () => (await fleet()).status,
   },
   {

@@ -42,7 +42,7 @@ function noteConnection(error: unknown, io: CliIo): void {
   const { detail, endpoint } = (cause ?? error) as { detail?: string; endpoint?: string };
   if (detail === undefined) return;
   const ts = new Date().toISOString();
-  io.stderr(`${JSON.stringify({ level: "warn", ts, msg: "no answer", endpoint, detail })}\n`);
+  io.stderr(`${JSON.stringify({ level: "warn", ts, msg: "no response", endpoint, detail })}\n`);
 }
 
 async function run(given: readonly string[], io: CliIo): Promise<void> {

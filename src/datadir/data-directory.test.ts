@@ -25,7 +25,7 @@ test("data directory: a fresh one is laid out and marked with its format", async
   await openDataDirectory(hostDisk, root);
 });
 
-test("data directory: any byte of its mark rots → the mark is known, and mended", async (t) => {
+test("data directory: any byte of its format marker is corrupt → recognized and repaired", async (t) => {
   const root = temporary(t);
   await openDataDirectory(hostDisk, root);
   const path = `${root}/member/format`;

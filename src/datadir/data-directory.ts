@@ -110,8 +110,7 @@ export async function findDataDirectory(
   const format = `${root}/member/format`;
   if (!(await disk.exists(format))) {
     throw new DataDirectoryError(
-      `no member's data in ${root}: ${format} is missing; the directory is the one that --data-dir ` +
-        "names",
+      `no member's data in ${root}: ${format} is missing; give the member's --data-dir`,
     );
   }
   await checkFormat(disk, format, { root, mends: false });

@@ -249,7 +249,9 @@ async function restoreStore(
       if (revisionBump === 0) return;
       revision += revisionBump;
       if (!Number.isSafeInteger(revision)) {
-        throw new DataDirectoryError(`--bump-revision ${revisionBump} leads beyond 2^53`);
+        throw new DataDirectoryError(
+          `--bump-revision ${revisionBump} would raise the revision beyond 2^53`,
+        );
       }
       bumpRevision(backend, revision);
     },

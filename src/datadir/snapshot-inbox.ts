@@ -185,7 +185,7 @@ export class SnapshotInbox {
     const found = checksum.end();
     if (wanted !== undefined && !wanted.equals(found)) {
       throw new ArrivalRefused(
-        `its checksum is ${found.toString("hex")}, ${wanted.toString("hex")} was sent with it`,
+        `its checksum is ${found.toString("hex")}, but the sender's is ${wanted.toString("hex")}`,
       );
     }
   }

@@ -137,7 +137,8 @@ class StoreImage implements SnapshotImage {
     if (this.#index !== undefined && indexAt < indexBytes) {
       const piece = into.subarray(0, indexBytes - indexAt);
       const count = await this.#index.file.read(piece, indexAt);
-      if (count !== piece.length) throw new Error(`${this.#index.file.path} has become shorter`);
+      if (count !== piece.length)
+        throw new Error(`${this.#index.file.path} was truncated during the read`);
       return piece;
     }
     return Buffer.from(this.#footer.subarray(indexAt - indexBytes));

@@ -153,7 +153,7 @@ test("store's own file: sent as of another point, cut, or no store at all → re
   const whole = await imageOf(stage);
   const storeBytes = Number(whole.readBigUInt64LE(whole.length - FOOTER_BYTES + 8));
   const cases: { bytes: Buffer; point?: typeof POINT; wanted: RegExp }[] = [
-    { bytes: whole, point: { index: 501, term: 7 }, wanted: /holds index 500 of term 7, and was/ },
+    { bytes: whole, point: { index: 501, term: 7 }, wanted: /holds index 500 of term 7, but its/ },
     { bytes: whole.subarray(0, -1), wanted: /not a Holdfast store file/ },
     { bytes: whole.subarray(4096), wanted: /not a Holdfast store file/ },
     { bytes: Buffer.alloc(0), wanted: /not a Holdfast store file/ },

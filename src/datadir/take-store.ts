@@ -54,7 +54,10 @@ export async function takeStore(options: TakeStoreOptions): Promise<AppliedPoint
     if (index !== point.index || term !== point.term) {
       const found = `index ${index} of term ${term}`;
       const wanted = `index ${point.index} of term ${point.term}`;
-      throw new SnapshotRefused(imagePath, `the store holds ${found}, and was sent as ${wanted}`);
+      throw new SnapshotRefused(
+        imagePath,
+        `the store holds ${found}, but its sender declared ${wanted}`,
+      );
     }
     checkDigest(backend, options);
     dropLocal(backend, layout);

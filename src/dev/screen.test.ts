@@ -16,7 +16,7 @@ test("dev screen: roles are what is known now", () => {
   assert.equal(roleOf(row("m1", 1n, 1n)), "leader");
   assert.equal(roleOf(row("m1", 1n, 2n)), "follower");
   assert.equal(roleOf(row("m1", 1n, 0n)), "no leader");
-  assert.equal(roleOf(row("m1", 1n, 1n, { status: undefined })), "no answer");
+  assert.equal(roleOf(row("m1", 1n, 1n, { status: undefined })), "no response");
   assert.equal(roleOf(row("m1", 1n, 1n, { state: "frozen" })), "frozen");
   assert.equal(roleOf(row("m1", 1n, 1n, { state: "down" })), "down");
 });

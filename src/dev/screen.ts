@@ -30,7 +30,7 @@ const DIM = "2";
 /** "leader", "follower", .. : what is known of it now. */
 export function roleOf({ state, status, isStandby }: Row): string {
   if (state !== "running") return state;
-  if (status === undefined) return isStandby ? "standby" : "no answer";
+  if (status === undefined) return isStandby ? "standby" : "no response";
   if (status.isLearner) return "learner";
   if (status.leader === 0n) return "no leader";
   return status.leader === status.id ? "leader" : "follower";
@@ -130,7 +130,7 @@ export class Screen {
 
 function wordsOf(role: string): string {
   if (role === "no leader") return "without a leader";
-  return role === "no answer" ? "not answering" : `a ${role}`;
+  return role === "no response" ? "not responding" : `a ${role}`;
 }
 
 function colourOf(role: string): string {

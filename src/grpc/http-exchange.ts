@@ -51,7 +51,7 @@ export class HttpExchange implements Exchange {
     }
     if (hi > lo && !this.#keep(compact(chunk.subarray(lo, hi)))) {
       this.#dropBody();
-      this.#send(plain(503, "503 too many request bodies wait on this connection\n"));
+      this.#send(plain(503, "503 too many request bodies are pending on this connection\n"));
       return;
     }
     if (endStream) this.streamEnd();

@@ -538,7 +538,7 @@ test("http2: a client's stream ids run out → left as after a GOAWAY while some
   bench.http2.openStream(fields, undefined, true);
   bench.http2.tick(100);
   bench.http2.tick(150);
-  assert.deepEqual(bench.recorder.take(), [`goaway 0 ${2 ** 31 - 1} stream ids run out`]);
+  assert.deepEqual(bench.recorder.take(), [`goaway 0 ${2 ** 31 - 1} stream IDs exhausted`]);
   assert.deepEqual([bench.http2.canOpenStream, bench.http2.isGoingAway], [false, true]);
   for (const id of [1, 3, 5]) bench.send(rawFrame(HEADERS, END_HEADERS | END_STREAM, id, OK));
   assert.equal(bench.recorder.take().at(-1), "close 0");

@@ -924,7 +924,7 @@ export class Http2Connection<C> {
     if (sent < bytes.length && !stream.isClosed) {
       // What waited before is measured and not these bytes, so that one large message can pass.
       if (this.#queuedBytes > this.#limits.queuedBytesMax) {
-        this.fail(ErrorCode.ENHANCE_YOUR_CALM, "too much data waits for window");
+        this.fail(ErrorCode.ENHANCE_YOUR_CALM, "too much data is blocked by flow control");
         return true;
       }
       const rest = isBorrowed ? Buffer.from(bytes.subarray(sent)) : bytes.subarray(sent);
@@ -1068,7 +1068,7 @@ export class Http2Connection<C> {
       this.#finishDrain();
     }
     if (this.#nextStreamId > this.#limits.openedStreamsMax * 2 && !this.isGoingAway) {
-      this.#leave(ErrorCode.NO_ERROR, STREAM_ID_MAX, "stream ids run out");
+      this.#leave(ErrorCode.NO_ERROR, STREAM_ID_MAX, "stream IDs exhausted");
     }
     if (this.output.pendingBytes === 0 && nowMs - this.receivedMs > 5_000) this.output.release();
   }
@@ -1090,7 +1090,7 @@ export class Http2Connection<C> {
 
   /** The peer does not read: nothing more is kept for it. */
   #overflow(): void {
-    this.fail(ErrorCode.ENHANCE_YOUR_CALM, "the peer does not read what it asked for");
+    this.fail(ErrorCode.ENHANCE_YOUR_CALM, "the peer does not read its responses");
   }
 
   #canSendQueued(stream: Stream<C>): boolean {

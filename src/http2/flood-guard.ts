@@ -21,7 +21,10 @@ export class FloodGuard {
   overhead(frames = 1): void {
     this.#overheadFrames += frames;
     if (this.#overheadFrames > this.#limits.overheadFramesMax) {
-      throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "too many frames without use");
+      throw new ConnectionError(
+        ErrorCode.ENHANCE_YOUR_CALM,
+        "too many frames that make no progress",
+      );
     }
   }
 

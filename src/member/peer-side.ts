@@ -100,7 +100,7 @@ export class PeerSide implements PeerHandler {
 
   receiveSnapshot(arrival: SnapshotArrival): Promise<void> {
     if (!this.#options.filter.takes(arrival.message)) {
-      return Promise.reject(new Error("the snapshot is of another incarnation"));
+      return Promise.reject(new Error("the snapshot belongs to another incarnation"));
     }
     return this.#services.snapshots.receive(arrival);
   }

@@ -184,6 +184,6 @@ function readNumber(bytes: Buffer, at: number): number {
 
 function readLength(bytes: Buffer, at: number, max: number): number {
   const length = readNumber(bytes, at);
-  if (length > max) throw new MalformedError("length beyond its limit", at);
+  if (length > max) throw new MalformedError("length exceeds the limit", at);
   return length;
 }

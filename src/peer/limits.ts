@@ -1,4 +1,4 @@
-/** The limits of the room, each with what happens when it is reached. */
+/** The limits of the peer transport, each with what happens when it is reached. */
 
 /** Messages queued for one stream (PE-36). Beyond: dropped, and reported unreachable. */
 export const STREAM_QUEUE_MESSAGES_MAX = 4096;

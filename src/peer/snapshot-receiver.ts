@@ -151,7 +151,7 @@ async function readMessage(stream: BodyStream): Promise<Message> {
   const head = await stream.read(8);
   const length = head.readUInt32BE(4);
   if (head.readUInt32BE(0) !== 0 || length > SNAPSHOT_MESSAGE_BYTES_MAX) {
-    throw new MalformedError("length beyond its limit", 0);
+    throw new MalformedError("length exceeds the limit", 0);
   }
   return decodeRaftMessage(await stream.read(length));
 }

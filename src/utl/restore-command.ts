@@ -169,7 +169,7 @@ function restoreFrom(
     onPlan: ({ directory, image, pieces }) =>
       log("restoring from backups", {
         directory,
-        image: image.name,
+        snapshot: image.name,
         "log-files": pieces.length,
         "last-file": (pieces.at(-1) ?? image).name,
       }),

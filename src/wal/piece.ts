@@ -160,7 +160,7 @@ export class PieceReader {
     if (state?.commit !== last.index || state.term !== last.term) throw this.#cut(last);
     const sizeBytes = await this.#file.size();
     if (segment.offset === sizeBytes) return;
-    const found = `${sizeBytes - segment.offset} bytes behind the last record`;
+    const found = `${sizeBytes - segment.offset} bytes after the last record`;
     throw segment.fault(found, "the end of the file");
   }
 

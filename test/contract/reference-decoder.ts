@@ -60,7 +60,7 @@ function skip(cursor: Cursor, field: number, wire: number): void {
     for (;;) {
       const inner = tagOf(cursor);
       if (inner.wire === 4) {
-        if (inner.field !== field) throw new ReferenceRefusal("group ends wrongly");
+        if (inner.field !== field) throw new ReferenceRefusal("mismatched end of group");
         return;
       }
       skip(cursor, inner.field, inner.wire);

@@ -1,6 +1,6 @@
 /**
  * The health of a cluster of processes as its members are frozen and killed: `holdfast health`, and
- * `cluster-health` of the second API.
+ * `cluster-health` of the v2 API.
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";

@@ -66,7 +66,7 @@ test("fleet: grows from 1 to 3 to 5 hosts, restarts, drains and shrinks under lo
   assert.ok(existsSync(`${kept}/store`), kept);
   assert.match(
     await fleetCtl(fleet, "status"),
-    /3 of 3 voters healthy, 2 standbys. The cluster can take 1 failure\./,
+    /3 of 3 voters healthy, 2 standbys. The cluster can tolerate 1 failure\./,
   );
 
   const order = [...(await fleetCtl(fleet, "restart")).matchAll(/^restart (h\d)$/gm)].map(

@@ -248,7 +248,7 @@ export class GuardMonitor {
     return wanted;
   }
 
-  /** The revision is reported anew only when the state changes or a switchover asks for it. */
+  /** The revision is reported again only when the state changes or a switchover asks for it. */
   #registration(): string {
     const { latest } = this.#freshness;
     const state = this.#state;

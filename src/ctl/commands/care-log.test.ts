@@ -18,7 +18,7 @@ test("care log: rows of a member's page as text that no terminal obeys", () => {
     "2026-11-21T17:00:00.000Z  m1  difference: m2 differs\\x1b[2J at index 7\n" +
       "    why:  two of three agree\n    done: it was told\n",
   );
-  assert.equal(careText([]), "nothing was found wrong\n");
+  assert.equal(careText([]), "no integrity or repair events\n");
 });
 
 test("care log: a page that is none → undefined; rows that lack something → empty there", () => {

@@ -89,7 +89,7 @@ export function careRows(page: string, member: string): RepairEventRow[] | undef
 
 /** Three lines an entry; nothing in it is obeyed by a terminal. */
 export function careText(rows: readonly RepairEventRow[]): string {
-  if (rows.length === 0) return "nothing was found wrong\n";
+  if (rows.length === 0) return "no integrity or repair events\n";
   const plain = (text: string): string => quote(text).slice(1, -1).replaceAll('\\"', '"');
   return rows
     .map(

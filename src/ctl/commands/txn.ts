@@ -11,11 +11,11 @@ import { byteString } from "../txn/words.ts";
 export const txn: Command = {
   usage: "[options]",
   description: `Reads a transaction from stdin and runs it as one:
-  conditions           mod("key") > "0", and ver, create, value, lease with =, !=, <, >
+  conditions            mod("key") > "0", and ver, create, value, lease with =, !=, <, >
   an empty line
-  what to do if all of them hold     get, put and del as on the command line
+  requests on success   get, put and del as on the command line
   an empty line
-  what to do else
+  requests on failure
   an empty line`,
   examples: [
     {

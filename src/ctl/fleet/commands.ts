@@ -12,7 +12,7 @@ const POLL_MS = 250;
 
 const WAIT_FLAGS = [
   switchFlag("no-wait", "return as soon as the leader has accepted the command"),
-  durationFlag("timeout", "10m", "how long to wait; the fleet goes on without this command"),
+  durationFlag("timeout", "10m", "how long to wait; the fleet continues after this command exits"),
 ];
 
 export const status: Command = {
@@ -131,7 +131,7 @@ async function follow(context: Context, isDone: (now: FleetStatus) => boolean): 
     }
     await pause(POLL_MS);
   }
-  throw new CliError(`not finished within --timeout, and the fleet goes on. ${last}`);
+  throw new CliError(`not finished within --timeout; the fleet continues. ${last}`);
 }
 
 /** The decisions that record an operator's command. */

@@ -29,7 +29,7 @@ export function statusText(status: FleetStatus): string {
   ]);
   const summary =
     `Size ${size}: ${healthyVoters} of ${plural(voters, "voter")} healthy, ${plural(standbys, "standby")}. ` +
-    `The cluster can take ${plural(failureTolerance, "failure")}.\n`;
+    `The cluster can tolerate ${plural(failureTolerance, "failure")}.\n`;
   return [
     columns([HEADER, ...hosts.map(hostRow)]),
     "\n",

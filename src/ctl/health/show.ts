@@ -76,8 +76,8 @@ function summaryOf(found: Assessment): string {
     const known = leader === undefined ? "" : `; ${lead}`;
     return `${answer}, ${unknownVoters} could not be checked${known}; ${toDo}`;
   }
-  const room = spare < 0 ? "no quorum" : `${spare === 0 ? "none" : spare} more may fail`;
-  return `${answer}, ${room}; ${lead}; ${toDo}`;
+  const tolerance = spare < 0 ? "no quorum" : `${spare === 0 ? "no" : spare} more may fail`;
+  return `${answer}, ${tolerance}; ${lead}; ${toDo}`;
 }
 
 /** One object, one line. Numbers that are not known are left out. */

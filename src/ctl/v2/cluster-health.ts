@@ -1,4 +1,4 @@
-/** `cluster-health` of the second API. */
+/** `cluster-health` of the v2 API. */
 import { untilInterrupted } from "../check-load.ts";
 import { CliExit, Exit, switchFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";

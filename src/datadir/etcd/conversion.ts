@@ -143,7 +143,7 @@ async function renameAll(place: ConversionPlace, renames: readonly Rename[]): Pr
     if (!(await disk.exists(source))) {
       throw stuck(paths, `${source} is missing (is --wal-dir the same as before?)`);
     }
-    if (await disk.exists(target)) throw stuck(paths, `${target} is in the way`);
+    if (await disk.exists(target)) throw stuck(paths, `${target} already exists`);
     await disk.rename(source, target);
     await disk.syncDirectory(directory);
   }

@@ -49,13 +49,13 @@ const LOG_DIVERGES = "log diverges";
 /** A replacement that takes longer than this many election timeouts is reported as blocked. */
 const BLOCKED_TIMEOUTS = 4;
 
-/** What a start found, and decided. */
+/** What startup read from the disk, and the boot epoch that it chose. */
 export interface BootState {
   readonly paths: DataDirectory;
   readonly stored: StoredBootEpoch;
   readonly floors: readonly Watermark[];
   readonly rejoin: Rejoin | undefined;
-  /** A file on another volume, and what was in it. */
+  /** The witness file on another volume, and the watermarks that it held. */
   readonly witness: { readonly path: string; readonly floors: readonly Watermark[] } | undefined;
 }
 
@@ -63,7 +63,7 @@ export interface RollbackRecoveryOptions {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly boot: BootState;
-  /** As its file of peers has them, its own row included. */
+  /** The members in peers.json, including this one. */
   readonly knownPeers: readonly PeerMember[];
   readonly settings: MemberSettings;
   readonly disk: Disk;
@@ -90,11 +90,11 @@ export class RollbackRecovery {
   #askedAtMs = Number.NEGATIVE_INFINITY;
   readonly #startedAtMs: number;
   #isAsking = false;
-  /** Since when this member has asked in vain to be replaced. */
+  /** When this member's first unsuccessful request to be replaced was made. */
   #refusedSinceMs: number | undefined;
   /** Why the others refused its last request, except for not being the leader. */
   refusals: readonly string[] = [];
-  /** The next start would know of the quarantine. */
+  /** The quarantine is durable. */
   #isMarked = false;
   #isReplaced = false;
   #isUnknownToLeader = false;
@@ -131,7 +131,7 @@ export class RollbackRecovery {
     });
   }
 
-  /** The member is there: what an earlier life found is still so. */
+  /** Called once the member runs: a quarantine from an earlier boot epoch still holds. */
   start(): void {
     const { stored, witness } = this.#options.boot;
     if (stored.lost !== undefined) this.detector.prove(stored.lost);
@@ -251,7 +251,7 @@ export class RollbackRecovery {
 
   /* Evidence */
 
-  /** What the consensus has seen that no intact disk shows. */
+  /** Raft saw a message that is impossible if all disks are intact. */
   evidence(evidence: Evidence): void {
     if (evidence.kind === "commitBeyondLog") {
       const { commit, lastIndex } = evidence;
@@ -318,17 +318,17 @@ export class RollbackRecovery {
       });
   }
 
-  /** Of one after the other, since this member does not know who leads. */
+  /** Asks the peers in turn, since this member does not know the leader. */
   async #askForReplacement(): Promise<void> {
     const { id, state, knownPeers, onRemoved } = this.#options;
     const network = this.#options.network;
-    // Where the store went with the log, the file of peers knows; and where this member's row was
-    // removed already, nobody else does.
+    // If the store was lost with the WAL, or this member's row was already removed, only
+    // peers.json has its URLs.
     const rows = [...state.current.machine.members(), ...knownPeers];
     const { peerUrls = [], isLearner = false } = rows.find((row) => row.id === id) ?? {};
     const refusals: string[] = [];
     let isBusy = false;
-    // A copy from before it was told of any member has nobody but in that file.
+    // A store copied before any member was added lists no peers; peers.json does.
     const asked = new Set([...this.#others(), ...knownPeers].map((other) => other.id));
     asked.delete(id);
     for (const other of asked) {
@@ -369,7 +369,7 @@ export class RollbackRecovery {
     onReplaced();
   }
 
-  /** As what it was, without the alarm, and then without the note. */
+  /** Restores the member's former role, clears its alarm, and then removes the rejoin note. */
   async #comeBack(rejoin: Rejoin): Promise<void> {
     const { id, cluster, state, proposer, disk, boot } = this.#options;
     const { changes, leadership } = cluster;

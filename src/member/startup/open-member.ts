@@ -87,16 +87,16 @@ export interface OpenMemberOptions {
   /** See `finishInstall`. */
   readonly openReadOnly?: (directory: string) => Promise<Backend>;
   readonly openNetwork: (handler: PeerHandler) => PeerNetwork;
-  /** A directory on another volume, where this member's life is kept as well. */
+  /** A directory on another volume, where this member's boot epoch is also recorded. */
   readonly witnessDirectory: string | undefined;
-  /** Whatever was lost when the disk went back in time: it goes on with what is there. */
+  /** Start after a disk rollback, and give up whatever it lost. */
   readonly acceptsRollback: boolean;
   readonly onFatal: (error: Error) => void;
   readonly onReplaced: () => void;
   readonly onRemoved: () => void;
 }
 
-/** Settles when the member runs: peers are heard, and the consensus has begun. */
+/** Settles when the member runs: it accepts peer messages, and Raft has started. */
 export async function openMember(given: OpenMemberOptions): Promise<RaftMember> {
   const { disk } = given;
   const rejoin = await resumeRejoin(disk, given.dataDirectory, given.walDirectory);
@@ -113,8 +113,8 @@ export async function openMember(given: OpenMemberOptions): Promise<RaftMember> 
     }
     // The process ended while the segments were set aside: those that are left lead nowhere.
     const isRest = error instanceof StoreBehindLog && (await knownLoss(disk, paths)) !== undefined;
-    // Who is forced to go on alone has nobody who would take it back, and who is to go on with what
-    // it has must not set that aside.
+    // A member that is forced to run alone has no cluster to rejoin, and one that accepts a
+    // rollback must keep the data that it has.
     const isForced = options.forceNewCluster || options.acceptsRollback;
     if (!(isRest || isLogLost(error)) || isForced) throw error;
     await abandonLog({ ...options, ...place, walOptions: walOptions(options) }, error);
@@ -273,7 +273,7 @@ interface MemberPlace extends OpenedStore {
   readonly boot: BootState;
 }
 
-/** Durable before a word of it is said. */
+/** The new epoch is durable before any peer is told of it. */
 async function beginBootEpoch(
   options: OpenMemberOptions,
   { paths, rejoin: found }: Pick<BootState, "paths" | "rejoin">,
@@ -323,7 +323,7 @@ async function openWitness({
   return { path, floors: floors ?? [] };
 }
 
-/** Later than any life that others can know of, which forget what was promised before. */
+/** An epoch above any that peers have seen, which makes them drop their older watermarks. */
 function renewed({ epoch, nonce }: StoredBootEpoch, wallMs: number): StoredBootEpoch {
   const later = Math.max(epoch, Math.floor(wallMs / 1_000));
   return { epoch: later, nonce, base: later };
@@ -388,8 +388,8 @@ async function openLocalStore(
 }
 
 /**
- * Where the log will tell of the members from the beginning there are none yet. `others` are those
- * whom one asks to take it back that has lost store and log: it takes part in nothing.
+ * Empty if the WAL will replay the membership from the start. `others` are the peers that a member
+ * without store and WAL asks to replace it; it takes no part in Raft meanwhile.
  */
 function confStateOf({ machine, backend }: LocalStore, others: readonly PeerMember[]): ConfState {
   const stored = machine.confState();

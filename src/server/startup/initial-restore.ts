@@ -65,7 +65,7 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
     onPlan: ({ directory, image, pieces }) =>
       logger.info("restoring from backups", {
         directory,
-        image: image.name,
+        snapshot: image.name,
         "log-files": pieces.length,
         "last-file": (pieces.at(-1) ?? image).name,
       }),

@@ -163,13 +163,13 @@ test("beginning: a cluster of a newer version takes no older member, unless it g
   const newer = { rows: ROWS, version: "3.7.0" };
   await assert.rejects(
     begin(ALL, { [A]: newer }, { minorVersion: 6 }),
-    /incompatible with current running cluster: the cluster is of version 3\.7\.0, this member of 3\.6\.0/,
+    /incompatible with current running cluster: the cluster has version 3\.7\.0, but this member has 3\.6\.0/,
   );
   const going = { ...newer, isDowngrading: true };
   assert.equal((await begin(ALL, { [A]: going }, { minorVersion: 6 })).kind, "join");
   await assert.rejects(begin(ALL, { [A]: going }, { minorVersion: 5 }), /incompatible/);
   const young = { rows: ROWS, version: "not_decided" };
-  await assert.rejects(begin(ALL, { [A]: young }), /no member told the cluster's version/);
+  await assert.rejects(begin(ALL, { [A]: young }), /no member reported the cluster version/);
 });
 
 test("beginning: more learners than --max-learners allows here are refused (CL-03)", async () => {

@@ -158,8 +158,8 @@ async function match(
   const wrong = (reason: string): ConfigError =>
     new ConfigError(
       `error validating peerURLs ${shownCluster(clusterId, members)}: ${reason}; --initial-cluster ` +
-        "must list exactly the members that the cluster has now, this one included (member add " +
-        "comes before its start)",
+        "must list exactly the members that the cluster has now, this one included (run member " +
+        "add before starting it)",
     );
   if (members.length !== config.initialCluster.length) throw wrong("member count is unequal");
   let mine: bigint | undefined;
@@ -212,8 +212,8 @@ async function checkVersions(
   const old = versions.find((version) => version?.isEtcd && isOld(version.server));
   if (old !== undefined) {
     throw new ConfigError(
-      `the cluster has members of etcd ${old.server}, which would end on what this one writes; ` +
-        `upgrade them to 3.${ETCD_MINOR_MIN} first, or begin a new cluster from a snapshot ` +
+      `the cluster has members of etcd ${old.server}, which would crash on Holdfast's entries; ` +
+        `upgrade them to 3.${ETCD_MINOR_MIN} first, or start a new cluster from a snapshot ` +
         "(holdfast utl snapshot restore)",
     );
   }
@@ -239,8 +239,8 @@ async function checkVersions(
   if (isAnyGood && refused.length === 0) return;
   const reason =
     refused.length > 0
-      ? `the cluster is of version ${refused.join(", ")}, this member of 3.${config.minorVersion}.0`
-      : "no member told the cluster's version";
+      ? `the cluster has version ${refused.join(", ")}, but this member has 3.${config.minorVersion}.0`
+      : "no member reported the cluster version";
   throw new ConfigError(`incompatible with current running cluster: ${reason}`);
 }
 
