@@ -195,6 +195,18 @@ test("config file: unknown keys are told by name and place, not dropped silently
   ]);
 });
 
+test("config file: a small duration without a unit → rejected, or a warning for etcd's keys", () => {
+  for (const line of ["backup-retention: 86400", "backup-period: 900000", "dead-after: 60"]) {
+    assert.throws(() => read(line), /x\.yml:1:1: "[a-z-]+" is too short: .* nanoseconds/, line);
+  }
+  const { settings, warned } = read("grpc-keepalive-timeout: 20\n");
+  assert.deepEqual(settings, { "grpc-keepalive-timeout": "20ns" });
+  assert.match(warned.join(), /^x\.yml:1:1: .* nanoseconds; .*"20s": grpc-keepalive-timeout$/);
+
+  const plausible = "backup-period: 900000000000\nbackup-log-period: 50ms\ncorrupt-check-time: 0\n";
+  assert.deepEqual(read(`${plausible}compaction-sleep-interval: 10000000\n`).warned, []);
+});
+
 test("config file: mistakes are told with line and column", () => {
   const refused = (text: string, pattern: RegExp): void =>
     assert.throws(

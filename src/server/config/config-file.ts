@@ -20,6 +20,10 @@ import { FLAG_BY_NAME, type Flag } from "./flag-table.ts";
 
 /** A larger configuration file is rejected. */
 const FILE_BYTES_MAX = 1024 * 1024;
+/** A duration without a unit below this is rejected for Holdfast's own keys: 100 ms. */
+const OWN_BARE_NANOSECONDS_MIN = 100_000_000;
+/** Below this it is accepted with a warning for etcd's keys: 1 ms. */
+const ETCD_BARE_NANOSECONDS_MIN = 1_000_000;
 
 const NESTED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "client-transport-security": {
@@ -178,7 +182,23 @@ class Reader {
     if (text === undefined || !isValue(flag, text)) {
       throw new ConfigError(`${this.#place(pair)}: "${key}" must be ${WANTED[flag.kind]}`);
     }
+    if (flag.kind === "duration") this.#checkUnit(flag, key, pair);
     this.#settings.set(flag.name, text);
+  }
+
+  /**
+   * A bare number counts nanoseconds, so a small one was meant in another unit. Taken literally,
+   * `backup-retention: 86400` would delete the backups. A file that etcd accepts must still start.
+   */
+  #checkUnit({ section }: Flag, key: string, pair: KeyAndValue): void {
+    const value = isScalar(pair.value) ? pair.value.value : undefined;
+    if (typeof value !== "number" || value <= 0) return;
+    const problem = `a duration without a unit counts nanoseconds; write one, as in "${value}s"`;
+    if (section === "Holdfast" || section === "Agent") {
+      if (value >= OWN_BARE_NANOSECONDS_MIN) return;
+      throw new ConfigError(`${this.#place(pair)}: "${key}" is too short: ${problem}`);
+    }
+    if (value < ETCD_BARE_NANOSECONDS_MIN) this.#warn(`${this.#place(pair)}: ${problem}`, key);
   }
 
   #place(pair: KeyAndValue): string {
