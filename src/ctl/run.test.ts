@@ -116,6 +116,12 @@ test("CT environment: a variable that means nothing → a warning, and it goes o
   assert.equal(error, "Error: unsupported output format");
 });
 
+test("member replace: a name instead of an ID → rejected, with where to find the ID", async () => {
+  const { code, stderr } = await run(["member", "replace", "m4"]);
+  assert.equal(code, 128);
+  assert.match(stderr, /expecting ID in Hex; give the member's ID from `holdfast health`/);
+});
+
 test("CT --debug: the settings as the environment would hold them", async () => {
   const { stderr } = await run(["get", "a", "--debug", "--hex", "-w", "xml"]);
   assert.match(stderr, /^ETCDCTL_COMMAND_TIMEOUT=5s$/m);

@@ -84,6 +84,8 @@ function idOf(args: readonly string[]): bigint {
     return parseUint64(text, 16);
   } catch (error) {
     const why = (error as Error).message;
-    throw new CliError(`bad member ID arg (${why}), expecting ID in Hex`, Exit.BAD_ARGS);
+    // A name would be ambiguous on resuming: the new member has the same one.
+    const hint = "give the member's ID from `holdfast health` or `member list`, not its name";
+    throw new CliError(`bad member ID arg (${why}), expecting ID in Hex; ${hint}`, Exit.BAD_ARGS);
   }
 }
