@@ -10,7 +10,7 @@ import {
 } from "../wire/index.ts";
 import { IncarnationFilter } from "./incarnation-filter.ts";
 
-const { APP, APP_RESP, HEARTBEAT, HELLO, PROP, VOTE } = MessageType;
+const { APP, APP_RESP, HEARTBEAT, HELLO, PROP, READ_INDEX, VOTE } = MessageType;
 const [OLD, NEW] = ["00000000000000aa", "00000000000000bb"];
 
 function member(incarnation?: string, unapplied: Entry[] = []) {
@@ -76,5 +76,14 @@ test("incarnations: none applied here → a forwarded write only from one that i
     const { filter } = member(undefined, [...log]);
     filter.takes(message(HELLO, survivor));
     assert.equal(filter.takes(message(PROP, survivor)), isTaken);
+  }
+});
+
+test("incarnations: a forwarded request is a peer's first message → judged by its own claim", () => {
+  for (const type of [PROP, READ_INDEX]) {
+    assert.equal(member().filter.takes(message(type, member(OLD))), false);
+    assert.equal(member(NEW).filter.takes(message(type, member(OLD))), false);
+    assert.equal(member(NEW).filter.takes(message(type, member(NEW))), true);
+    assert.equal(member(NEW).filter.takes(message(type, member())), true);
   }
 });

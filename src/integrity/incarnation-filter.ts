@@ -3,7 +3,8 @@
  *
  * A cluster that is bootstrapped again with the same flags has the same cluster and member ids, and
  * log positions that look alike. Only its incarnation, a random id that the first leader commits,
- * tells the two histories apart. Handshakes, heartbeats and votes therefore carry a claim:
+ * tells the two histories apart. Handshakes, heartbeats, votes and forwarded client requests
+ * therefore carry a claim:
  *
  *   "=<incarnation>"     the sender has applied it
  *   "?<proposed>,..."    it has applied none; these were proposed in its log
@@ -66,8 +67,7 @@ export class IncarnationFilter {
 
   /** The incarnation that a peer last said it has applied. */
   of(id: bigint): string | undefined {
-    const claim = this.#claims.get(id);
-    return claim?.startsWith(APPLIED) ? claim.slice(1) : undefined;
+    return appliedIn(this.#claims.get(id));
   }
 
   /** Peers that have applied an incarnation which this member has not. */
@@ -80,7 +80,7 @@ export class IncarnationFilter {
   sends(message: Message): void {
     if (message.type === APP) {
       if (this.#appliedClaim() === undefined) this.#scan(message.entries);
-    } else if (CLAIMING.has(message.type)) {
+    } else if (CLAIMING.has(message.type) || FORWARDED.has(message.type)) {
       message.incarnation = this.#appliedClaim() ?? UNDECIDED + this.#proposed.join(",");
     }
   }
@@ -89,11 +89,13 @@ export class IncarnationFilter {
   takes(message: Message): boolean {
     const { type, from } = message;
     if (CLAIMING.has(type)) this.#record(from, message.incarnation);
-    const claim = this.#claims.get(from);
+    // A forwarded request can be the first message from a peer. Its claim is not recorded, because
+    // it may have been relayed, and is then not that of `from`.
+    const claim = message.incarnation ?? this.#claims.get(from);
     const own = this.#appliedClaim();
     if (own === undefined) {
       if (type === APP) this.#learnProposals(message, claim);
-      const theirs = FORWARDED.has(type) ? this.of(from) : undefined;
+      const theirs = FORWARDED.has(type) ? appliedIn(claim) : undefined;
       return theirs === undefined || this.#proposed.includes(theirs);
     }
     if (claim === undefined || claim === own) return true;
@@ -143,4 +145,8 @@ export class IncarnationFilter {
     }
     return isFound;
   }
+}
+
+function appliedIn(claim: string | undefined): string | undefined {
+  return claim?.startsWith(APPLIED) ? claim.slice(1) : undefined;
 }
