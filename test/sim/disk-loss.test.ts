@@ -9,9 +9,9 @@ const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
 /**
  * 105: a new cluster's leader was told of its id's removal from the old one, and exited.
  * 236: a survivor's forwarded write was applied in the new cluster.
- * 247, 482: the same, when that write was the survivor's first message.
+ * 247, 482, 952: the same, when that write was the survivor's first message.
  */
-const REGRESSIONS = [105, 236, 247, 482];
+const REGRESSIONS = [105, 236, 247, 482, 952];
 
 for (const seed of [...REGRESSIONS, ...Array.from({ length: SEEDS }, (_, at) => FIRST + at)]) {
   test(`sim: disks are wiped, seed ${seed} → data is given up only on command`, async (t) => {
