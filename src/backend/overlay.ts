@@ -22,6 +22,8 @@ export const FLAG_APPEND = 1;
 export const APPEND_TABLE: Table = "key";
 
 const OFFSET_MASK = SEGMENT_BYTES - 1;
+/** Up to this length a slow copy costs less than the call of a fast one. */
+const SET_BYTES_MAX = 384;
 
 /** The operations of one batch on one table, but for appended rows. */
 export class TableBatch {
@@ -88,7 +90,9 @@ export class Batch {
     copyShort(key, bytes, keyAt);
     let checksum = 0;
     if (value !== undefined) {
-      bytes.set(value, valueAt);
+      // Into shared memory `set` copies a byte at a time, and `fill` with memcpy.
+      if (valueBytes > SET_BYTES_MAX) bytes.fill(value, valueAt, valueAt + valueBytes);
+      else bytes.set(value, valueAt);
       checksum = rowChecksum(bytes, keyAt, valueAt, valueAt + valueBytes);
       bytes.writeUInt32LE(checksum, valueAt + valueBytes);
     }
