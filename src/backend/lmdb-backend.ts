@@ -17,6 +17,7 @@ import { type StartedImage, startImage } from "./lmdb-image.ts";
 import { openStoreFile } from "./lmdb-store-file.ts";
 import type { SizeReply } from "./lmdb-writer.ts";
 import {
+  borrowRecord,
   lastKey,
   META_INDEX_KEY,
   META_TERM_KEY,
@@ -153,11 +154,12 @@ class LmdbBackend implements Backend {
     }
   }
 
-  get(table: Table, key: Buffer): Buffer | undefined {
+  get(table: Table, key: Buffer, isBorrowed = false): Buffer | undefined {
     const found = this.#overlay.get(table, key);
     if (found !== undefined) return found ?? undefined;
     try {
-      return readRecord(this.#database(table), table, key);
+      const read = isBorrowed ? borrowRecord : readRecord;
+      return read(this.#database(table), table, key);
     } catch (error) {
       throw this.#readFailure(table, error);
     }

@@ -11,7 +11,7 @@ export const META_TERM_KEY = Buffer.from(META_TERM, "latin1");
 
 /** The second argument is missing in lmdb's types. */
 interface FastDatabase {
-  getBinaryFast(key: Buffer, options?: object): Buffer | undefined;
+  getBinaryFast(key: Buffer, options?: object): Uint8Array | undefined;
 }
 
 /** `options` may name a read transaction. Throws CorruptRecord. */
@@ -24,6 +24,18 @@ export function readRecord(
   const found = (database as FastDatabase).getBinaryFast(key, options);
   if (found === undefined) return undefined;
   return checkedValue(table, key, copyOf(found, found.length));
+}
+
+/** As `readRecord`, but a view of memory that the next read overwrites. */
+export function borrowRecord(
+  database: BinaryDatabase,
+  table: Table,
+  key: Buffer,
+): Buffer | undefined {
+  const found = (database as FastDatabase).getBinaryFast(key);
+  if (found === undefined) return undefined;
+  // Large values come as plain views of the map.
+  return checkedValue(table, key, Buffer.isBuffer(found) ? found : copyOf(found, found.length));
 }
 
 /** Bytes of the value, unread. */

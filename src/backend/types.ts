@@ -110,8 +110,11 @@ export interface VerifiedSlice {
 }
 
 export interface Backend {
-  /** Undefined when absent. Throws CorruptRecord on a bad checksum. */
-  get(table: Table, key: Buffer): Buffer | undefined;
+  /**
+   * Undefined when absent. Throws CorruptRecord on a bad checksum. With `isBorrowed` the value may
+   * be a view that is valid only until the next call of any backend, which saves a copy.
+   */
+  get(table: Table, key: Buffer, isBorrowed?: boolean): Buffer | undefined;
   /** Bytes of the value, which is neither copied nor checked; undefined when absent. */
   sizeOf(table: Table, key: Buffer): number | undefined;
   /**

@@ -52,8 +52,8 @@ export class DigestingBackend implements Backend {
     if (inner.openFile !== undefined) this.openFile = () => (inner.openFile as OpenFile)();
   }
 
-  get(table: Table, key: Buffer): Buffer | undefined {
-    return this.#inner.get(table, key);
+  get(table: Table, key: Buffer, isBorrowed?: boolean): Buffer | undefined {
+    return this.#inner.get(table, key, isBorrowed);
   }
 
   sizeOf(table: Table, key: Buffer): number | undefined {

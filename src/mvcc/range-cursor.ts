@@ -1,5 +1,5 @@
-import type { Key } from "../base/index.ts";
-import type { EncodedKeyValue } from "../wire/index.ts";
+import type { ByteWriter, Key } from "../base/index.ts";
+import { type EncodedKeyValue, encodePair } from "../wire/index.ts";
 import type { Compaction } from "./compaction.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { isEmptySpan, spanOf } from "./range.ts";
@@ -8,8 +8,15 @@ import type { RangeCursor, RangeQuery } from "./types.ts";
 interface CursorHost {
   readonly index: KeyIndex;
   readonly compaction: Compaction;
-  record(query: RangeQuery, key: Key, slot: number): EncodedKeyValue;
+  record(query: RangeQuery, key: Key, slot: number, isBorrowed?: boolean): EncodedKeyValue;
   recordBytes(query: RangeQuery, key: Key, slot: number): number;
+}
+
+/** What is left of a range. */
+interface Position {
+  readonly lo: Key;
+  readonly hi: Key | undefined;
+  readonly remaining: number;
 }
 
 /**
@@ -20,26 +27,31 @@ export class StoreCursor implements RangeCursor {
   readonly revision: number;
   readonly #host: CursorHost;
   readonly #query: RangeQuery;
-  /** What is left of the range. */
-  #lo: Key = "";
-  #hi: Key | undefined;
-  #remaining = 0;
+  #position: Position;
+  #mark: Position;
 
   constructor(host: CursorHost, query: RangeQuery, revision: number) {
     this.#host = host;
     this.#query = query;
     this.revision = revision;
-    this.restart();
+    const { key, rangeEnd, countOnly, limit } = query;
+    const span = spanOf(key, rangeEnd);
+    const isEmpty = countOnly || isEmptySpan(span);
+    this.#position = {
+      lo: span.lo,
+      hi: span.isPoint ? `${span.lo}\0` : span.hi,
+      remaining: isEmpty ? 0 : limit <= 0 ? Number.POSITIVE_INFINITY : limit,
+    };
+    this.#mark = this.#position;
     host.compaction.readers.add(this);
   }
 
+  mark(): void {
+    this.#mark = this.#position;
+  }
+
   restart(): void {
-    const { key, rangeEnd, countOnly, limit } = this.#query;
-    const span = spanOf(key, rangeEnd);
-    this.#lo = span.lo;
-    this.#hi = span.isPoint ? `${span.lo}\0` : span.hi;
-    const isEmpty = countOnly || isEmptySpan(span);
-    this.#remaining = isEmpty ? 0 : limit <= 0 ? Number.POSITIVE_INFINITY : limit;
+    this.#position = this.#mark;
   }
 
   count(): number | "compacted" {
@@ -56,47 +68,63 @@ export class StoreCursor implements RangeCursor {
   }
 
   next(maxRecords: number, maxBytes: number): EncodedKeyValue[] | "compacted" {
+    if (this.#isGone) return "compacted";
+    const kvs: EncodedKeyValue[] = [];
     let bytes = 0;
-    return this.#walk(maxRecords, (key, slot, kvs: EncodedKeyValue[]) => {
+    this.#walk(maxRecords, (key, slot) => {
       const record = this.#host.record(this.#query, key, slot);
       kvs.push(record);
       bytes += record.length;
       return bytes < maxBytes;
     });
+    return kvs;
   }
 
-  sizes(maxRecords: number): number[] | "compacted" {
-    return this.#walk(maxRecords, (key, slot, sizes: number[]) => {
-      sizes.push(this.#host.recordBytes(this.#query, key, slot));
-      return true;
+  encode(writer: ByteWriter, maxRecords: number, maxBytes: number): number | "compacted" {
+    if (this.#isGone) return "compacted";
+    const end = writer.length + maxBytes;
+    return this.#walk(maxRecords, (key, slot) => {
+      encodePair(writer, this.#host.record(this.#query, key, slot, true));
+      return writer.length < end;
     });
   }
 
-  /** `visit` adds one item for a key and says whether there is room for more. */
-  #walk<T>(
-    maxRecords: number,
-    visit: (key: Key, slot: number, items: T[]) => boolean,
-  ): T[] | "compacted" {
+  sizes(maxRecords: number): number[] | "compacted" {
     if (this.#isGone) return "compacted";
-    const items: T[] = [];
-    const max = Math.min(maxRecords, this.#remaining);
-    if (max <= 0) return items;
+    const sizes: number[] = [];
+    this.#walk(maxRecords, (key, slot) => {
+      sizes.push(this.#host.recordBytes(this.#query, key, slot));
+      return true;
+    });
+    return sizes;
+  }
+
+  /** Visits keys until `visit` returns false, and moves past them. Returns their number. */
+  #walk(maxRecords: number, visit: (key: Key, slot: number) => boolean): number {
+    const { lo, hi, remaining } = this.#position;
+    const max = Math.min(maxRecords, remaining);
+    if (max <= 0) return 0;
+    let count = 0;
+    let last = lo;
+    const step = (key: Key, slot: number): boolean => {
+      count += 1;
+      last = key;
+      return visit(key, slot) && count < max;
+    };
     const { index } = this.#host;
     const isDescending = this.#query.isDescending === true;
-    const step = (key: Key, slot: number): boolean => {
-      const hasRoom = visit(key, slot, items);
-      if (isDescending) this.#hi = key;
-      else this.#lo = `${key}\0`;
-      return hasRoom && items.length < max;
+    if (isDescending) index.walkBack(lo, hi, this.revision, step);
+    else index.walk(lo, hi, this.revision, step);
+    this.#position = {
+      lo: isDescending ? lo : `${last}\0`,
+      hi: isDescending ? last : hi,
+      remaining: count === 0 ? 0 : remaining - count,
     };
-    if (isDescending) index.walkBack(this.#lo, this.#hi, this.revision, step);
-    else index.walk(this.#lo, this.#hi, this.revision, step);
-    this.#remaining = items.length === 0 ? 0 : this.#remaining - items.length;
-    return items;
+    return count;
   }
 
   close(): void {
-    this.#remaining = 0;
+    this.#position = { ...this.#position, remaining: 0 };
     this.#host.compaction.readers.delete(this);
   }
 }

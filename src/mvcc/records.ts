@@ -26,9 +26,14 @@ export class LostRecord extends Error {
   }
 }
 
-/** Throws LostRecord, CorruptRecord. */
-export function readRecord(backend: Backend, main: number, sub: number): EncodedKeyValue {
-  const record = backend.get("key", revisionKey(main, sub, false));
+/** Throws LostRecord, CorruptRecord. `isBorrowed` is as in `Backend.get`. */
+export function readRecord(
+  backend: Backend,
+  main: number,
+  sub: number,
+  isBorrowed = false,
+): EncodedKeyValue {
+  const record = backend.get("key", revisionKey(main, sub, false), isBorrowed);
   if (record === undefined) throw new LostRecord(main, sub);
   return record;
 }

@@ -303,9 +303,9 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   }
 
   /** The record that the index has just located. */
-  record(query: RangeQuery, key: Key, slot: number): EncodedKeyValue {
+  record(query: RangeQuery, key: Key, slot: number, isBorrowed = false): EncodedKeyValue {
     const { index, backend } = this;
-    if (!query.keysOnly) return readRecord(backend, index.main, index.sub);
+    if (!query.keysOnly) return readRecord(backend, index.main, index.sub, isBorrowed);
     return keyOnlyRecord(backend, index, key, slot, query.keysOnlyWithLease === true);
   }
 }

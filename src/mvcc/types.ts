@@ -5,7 +5,7 @@
  * through a `RangeCursor`, which is pinned to a revision and taken in slices by its caller. A write
  * transaction may stay open while the event loop runs: readers see nothing of it until it ends.
  */
-import type { Key, Sliced, WorkBudget } from "../base/index.ts";
+import type { ByteWriter, Key, Sliced, WorkBudget } from "../base/index.ts";
 import type { EncodedKeyValue } from "../wire/index.ts";
 
 export interface RangeQuery {
@@ -109,6 +109,8 @@ export interface RangeCursor {
    * "compacted" when the pinned revision is gone meanwhile, because this took too long.
    */
   next(maxRecords: number, maxBytes: number): EncodedKeyValue[] | "compacted";
+  /** As `next`, but appends the records to a range response and returns their number. */
+  encode(writer: ByteWriter, maxRecords: number, maxBytes: number): number | "compacted";
   /**
    * Steps over the next records as `next` would and tells their sizes, without reading them where
    * the store can tell. An empty array at the end.
@@ -116,7 +118,9 @@ export interface RangeCursor {
   sizes(maxRecords: number): number[] | "compacted";
   /** Keys in the whole range at the pinned revision, whatever the limit. */
   count(): number | "compacted";
-  /** Goes back to the first record. */
+  /** Remembers the position for `restart`. */
+  mark(): void;
+  /** Goes back to the mark, or without one to the first record. */
   restart(): void;
   /** Always to be called: compactions wait for it. */
   close(): void;

@@ -33,6 +33,8 @@ export interface RpcOptions {
 export interface RpcContext extends RpcOptions {
   readonly writer: ByteWriter;
   readonly access: Access;
+  /** Bytes of range responses that are encoded and not yet sent (large-range.ts). */
+  readonly encodedRanges: { bytes: number };
 }
 
 export function headerOf(member: Member, revision: number): ResponseHeader {

@@ -1,18 +1,17 @@
 /**
- * A unary Range whose answer may be large. gRPC wants the length of a message before its first
- * byte, so a range that outgrows RANGE_BYTES_WHOLE is walked twice at one revision: once to add up
- * the sizes, once to send. Each walk goes in slices and lets the event loop run between them, so
- * neither memory nor anybody else's latency follows the size of the answer.
+ * A unary Range whose response may be large. gRPC needs a message's length before its first byte.
+ * The start of the response is therefore encoded and held, and if that is not all, the rest is
+ * walked twice at one revision: once to add up its size, and once to send it. Every walk goes in
+ * slices between which the event loop runs, so neither memory nor other requests' latency grows
+ * with the response.
  */
 import { hasRevisionFilter } from "../apply/index.ts";
+import { assert } from "../base/index.ts";
 import type { ServerStream } from "../grpc/index.ts";
 import type { RangeCursor } from "../mvcc/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
 import {
-  type EncodedKeyValue,
-  encodePairFrame,
   encodeRangeHead,
-  encodeRangeResponse,
   encodeRangeTail,
   type RangeRequest,
   type RangeResponse,
@@ -23,15 +22,13 @@ import {
 import { attemptNext, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
 import { ListCursor } from "./list-cursor.ts";
 
-/** An answer up to this size is built at once. */
-const RANGE_BYTES_WHOLE = 512 * 1024;
-/** Records gathered for a small answer before the loop turns: about 2 ms. */
-const GATHER_RECORDS = 512;
-/** One slice of a large answer: about 0.1 ms, so that a write in between hardly notices. */
-const SLICE_RECORDS = 64;
-const SLICE_BYTES = 16 * 1024;
-/** Records whose sizes are added up in one turn. */
-const SIZES_RECORDS = 64;
+/** One slice takes about a millisecond. */
+const SLICE_RECORDS = 512;
+const SLICE_BYTES = 256 * 1024;
+/** Most that one response holds, enough for the pages that Kubernetes asks for. */
+const HELD_BYTES_MAX = 4 * 1024 * 1024;
+/** While all responses together hold more, each stops holding after its current slice. */
+const ALL_HELD_BYTES_MAX = 16 * 1024 * 1024;
 
 /** In the order of the keys, up or down, without filters: all others are gathered first. */
 export function isStreamable(request: RangeRequest): boolean {
@@ -60,12 +57,13 @@ class LargeRange {
   /** Most records that are sent. */
   readonly #limit: number;
   #cursor: RangeCursor | undefined;
-  /** Records gathered while the answer is still small. */
-  #gathered: EncodedKeyValue[] = [];
-  #isLarge = false;
-  #kvBytes = 0;
+  /** The start of the response, encoded. Counted in `encodedRanges` until it is sent. */
+  readonly #held: Buffer[] = [];
+  /** Of the response so far. */
+  #bytes = 0;
   #records = 0;
-  #count = 0;
+  /** Measured, and still to be encoded. */
+  #recordsUnsent = 0;
 
   constructor(
     context: RpcContext,
@@ -87,7 +85,7 @@ class LargeRange {
     if ("code" in cursor) return refuseCall(this.#context, this.#call, cursor);
     this.#cursor = cursor;
     this.#call.atEnd(() => this.#close());
-    this.#gather();
+    this.#encodeSlice();
   }
 
   #open(): RangeCursor | EtcdError {
@@ -106,6 +104,7 @@ class LargeRange {
   #close(): void {
     this.#cursor?.close();
     this.#cursor = undefined;
+    for (const piece of this.#held.splice(0)) this.#context.encodedRanges.bytes -= piece.length;
   }
 
   #later(step: () => void): void {
@@ -120,96 +119,91 @@ class LargeRange {
     return true;
   }
 
-  /** First, as if the answer were small. */
-  #gather(): void {
-    if (this.#cursor === undefined) return;
-    const wanted = Math.min(GATHER_RECORDS, this.#limit - this.#records);
-    const kvs = wanted > 0 ? this.#cursor.next(wanted, RANGE_BYTES_WHOLE) : [];
-    if (this.#isGone(kvs)) return;
-    if (kvs.length === 0) return this.#measured();
-    this.#records += kvs.length;
-    for (const kv of kvs) {
-      this.#kvBytes += sizeFramedPair(kv.length);
-      this.#gathered.push(kv);
-    }
-    if (this.#records >= this.#limit) return this.#measured();
-    if (this.#kvBytes <= RANGE_BYTES_WHOLE) return this.#later(() => this.#gather());
-    this.#isLarge = true;
-    this.#gathered = [];
-    this.#later(() => this.#addSizes());
-  }
-
-  /** Then, the sizes of the rest. */
-  #addSizes(): void {
-    if (this.#cursor === undefined) return;
-    const wanted = Math.min(SIZES_RECORDS, this.#limit - this.#records);
-    const sizes = wanted > 0 ? this.#cursor.sizes(wanted) : [];
-    if (this.#isGone(sizes)) return;
-    if (sizes.length === 0) return this.#measured();
-    this.#records += sizes.length;
-    for (const bytes of sizes) this.#kvBytes += sizeFramedPair(bytes);
-    this.#later(() => this.#addSizes());
-  }
-
-  #measured(): void {
+  /** Encodes the next slice. A response of one slice is sent at once. */
+  #encodeSlice(): void {
     const cursor = this.#cursor;
     if (cursor === undefined) return;
+    const { writer, member, encodedRanges } = this.#context;
+    writer.reset();
+    if (this.#bytes === 0) encodeRangeHead(writer, headerOf(member, this.#headerRevision));
+    const records = cursor.encode(writer, this.#wanted, SLICE_BYTES);
+    if (this.#isGone(records)) return;
+    this.#records += records;
+    const isFull = records === SLICE_RECORDS || writer.length >= SLICE_BYTES;
+    const isLast = !isFull || this.#records >= this.#limit;
+    if (isLast && this.#bytes === 0) {
+      if (this.#encodeTail(cursor)) this.#call.respond(writer.view());
+      return;
+    }
+    this.#bytes += writer.length;
+    encodedRanges.bytes += writer.length;
+    this.#held.push(writer.take());
+    if (isLast) return this.#beginSending(cursor);
+    if (this.#bytes < HELD_BYTES_MAX && encodedRanges.bytes < ALL_HELD_BYTES_MAX) {
+      return this.#later(() => this.#encodeSlice());
+    }
+    cursor.mark();
+    this.#later(() => this.#measureSlice());
+  }
+
+  get #wanted(): number {
+    return Math.min(SLICE_RECORDS, this.#limit - this.#records);
+  }
+
+  #measureSlice(): void {
+    const cursor = this.#cursor;
+    if (cursor === undefined) return;
+    const sizes = cursor.sizes(this.#wanted);
+    if (this.#isGone(sizes)) return;
+    if (sizes.length === 0) {
+      cursor.restart();
+      return this.#beginSending(cursor);
+    }
+    this.#records += sizes.length;
+    this.#recordsUnsent += sizes.length;
+    for (const bytes of sizes) this.#bytes += sizeFramedPair(bytes);
+    this.#later(() => this.#measureSlice());
+  }
+
+  /** Appends `more` and `count` to the writer. False: the call has failed instead. */
+  #encodeTail(cursor: RangeCursor): boolean {
     const isWhole = this.#records < this.#limit && this.#ready === undefined;
     const count = isWhole ? this.#records : cursor.count();
-    if (this.#isGone(count)) return;
-    this.#count = count;
-    if (!this.#isLarge) return this.#respond(this.#gathered);
-    const { writer, member } = this.#context;
-    writer.reset();
-    encodeRangeHead(writer, headerOf(member, this.#headerRevision));
-    const head = writer.take();
-    encodeRangeTail(writer, this.#hasMore(this.#records), this.#count);
-    const tail = writer.take();
-    this.#records = 0;
-    cursor.restart();
-    this.#call.onDrain = () => attemptNext(this.#context, this.#call, () => this.#sendSlices(tail));
-    this.#call.beginMessage(head.length + this.#kvBytes + tail.length);
-    this.#call.sendPiece(head);
-    this.#sendSlices(tail);
+    if (this.#isGone(count)) return false;
+    encodeRangeTail(this.#context.writer, this.#ready?.more ?? this.#records < count, count);
+    return true;
   }
 
-  #hasMore(records: number): boolean {
-    return this.#ready?.more ?? records < this.#count;
-  }
-
-  #respond(kvs: EncodedKeyValue[]): void {
-    const { writer, member } = this.#context;
-    writer.reset();
-    encodeRangeResponse(writer, headerOf(member, this.#headerRevision), {
-      revision: this.#headerRevision,
-      kvs,
-      more: this.#hasMore(kvs.length),
-      count: this.#count,
-    });
-    this.#call.respond(writer.view());
-  }
-
-  /** Last, the records themselves. */
-  #sendSlices(tail: Buffer): void {
-    if (this.#cursor === undefined) return;
+  #beginSending(cursor: RangeCursor): void {
     const { writer } = this.#context;
-    const wanted = Math.min(SLICE_RECORDS, this.#limit - this.#records);
-    const kvs = wanted > 0 ? this.#cursor.next(wanted, SLICE_BYTES) : [];
-    if (this.#isGone(kvs)) return;
-    this.#records += kvs.length;
-    if (kvs.length === 0) {
+    writer.reset();
+    if (!this.#encodeTail(cursor)) return;
+    const tail = writer.take();
+    this.#call.onDrain = () => attemptNext(this.#context, this.#call, () => this.#send(tail));
+    this.#call.beginMessage(this.#bytes + tail.length);
+    this.#send(tail);
+  }
+
+  /** Sends what is held, then one slice a turn. When the client is behind, `onDrain` continues. */
+  #send(tail: Buffer): void {
+    const { writer, encodedRanges } = this.#context;
+    for (let piece = this.#held.shift(); piece !== undefined; piece = this.#held.shift()) {
+      encodedRanges.bytes -= piece.length;
+      if (!this.#call.sendPiece(piece, false)) return;
+    }
+    if (this.#cursor === undefined) return;
+    if (this.#recordsUnsent === 0) {
       this.#close();
       this.#call.onDrain = undefined;
       this.#call.sendPiece(tail);
       return;
     }
     writer.reset();
-    for (const kv of kvs) {
-      encodePairFrame(writer, kv.length);
-      writer.raw(kv);
-    }
-    // False: the peer or the socket is behind; `onDrain` goes on from here.
-    if (!this.#call.sendPiece(writer.view())) return;
-    this.#later(() => this.#sendSlices(tail));
+    const wanted = Math.min(SLICE_RECORDS, this.#recordsUnsent);
+    const records = this.#cursor.encode(writer, wanted, SLICE_BYTES);
+    if (this.#isGone(records)) return;
+    assert(records > 0, "both walks of a range find the same records");
+    this.#recordsUnsent -= records;
+    if (this.#call.sendPiece(writer.view())) this.#later(() => this.#send(tail));
   }
 }

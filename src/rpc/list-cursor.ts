@@ -1,5 +1,6 @@
+import type { ByteWriter } from "../base/index.ts";
 import type { RangeCursor } from "../mvcc/index.ts";
-import type { EncodedKeyValue, RangeResponse } from "../wire/index.ts";
+import { type EncodedKeyValue, encodePair, type RangeResponse } from "../wire/index.ts";
 
 /** Records that are in memory already, taken as those of the store are. */
 export class ListCursor implements RangeCursor {
@@ -7,6 +8,7 @@ export class ListCursor implements RangeCursor {
   readonly #kvs: readonly EncodedKeyValue[];
   readonly #count: number;
   #at = 0;
+  #mark = 0;
 
   constructor({ revision, kvs, count }: RangeResponse) {
     this.revision = revision;
@@ -23,6 +25,12 @@ export class ListCursor implements RangeCursor {
     return this.#kvs.slice(lo, this.#at);
   }
 
+  encode(writer: ByteWriter, maxRecords: number, maxBytes: number): number {
+    const kvs = this.next(maxRecords, maxBytes);
+    for (const kv of kvs) encodePair(writer, kv);
+    return kvs.length;
+  }
+
   sizes(maxRecords: number): number[] {
     return this.next(maxRecords, Number.POSITIVE_INFINITY).map((kv) => kv.length);
   }
@@ -31,8 +39,12 @@ export class ListCursor implements RangeCursor {
     return this.#count;
   }
 
+  mark(): void {
+    this.#mark = this.#at;
+  }
+
   restart(): void {
-    this.#at = 0;
+    this.#at = this.#mark;
   }
 
   close(): void {

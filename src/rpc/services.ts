@@ -45,7 +45,12 @@ export interface Rpc {
 
 export function openRpc(options: RpcOptions): Rpc {
   const access = new Access(options.member.auth, options.trustsCertificates);
-  const context: RpcContext = { ...options, access, writer: new ByteWriter(64 * 1024) };
+  const context: RpcContext = {
+    ...options,
+    access,
+    writer: new ByteWriter(64 * 1024),
+    encodedRanges: { bytes: 0 },
+  };
   const health = new HealthService(
     () => quarantineErrorOf(options.member) !== errors.MemberQuarantined,
   );

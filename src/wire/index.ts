@@ -87,7 +87,7 @@ export {
 export {
   decodeRangeResponse,
   decodeRangeStreamResponse,
-  encodePairFrame,
+  encodePair,
   encodeRangeHead,
   encodeRangeResponse,
   encodeRangeStreamResponse,

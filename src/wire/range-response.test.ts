@@ -6,7 +6,7 @@ import { marshalKeyValue } from "./key-value.ts";
 import {
   decodeRangeResponse,
   decodeRangeStreamResponse,
-  encodePairFrame,
+  encodePair,
   encodeRangeHead,
   encodeRangeResponse,
   encodeRangeStreamResponse,
@@ -45,8 +45,7 @@ test("range response: in pieces → the bytes of the whole one, in the size fore
     encodeRangeHead(pieces, header);
     let framed = 0;
     for (const kv of kvs) {
-      encodePairFrame(pieces, kv.length);
-      pieces.raw(kv);
+      encodePair(pieces, kv);
       framed += sizeFramedPair(kv.length);
     }
     encodeRangeTail(pieces, true, 1000);

@@ -50,10 +50,10 @@ export function encodeRangeHead(writer: ByteWriter, header: ResponseHeader): voi
   encodeHeaderField(writer, header); // 1
 }
 
-/** Tag and length in front of one pair of `pairBytes` bytes. */
-export function encodePairFrame(writer: ByteWriter, pairBytes: number): void {
+/** One pair behind its tag and length. */
+export function encodePair(writer: ByteWriter, pair: EncodedKeyValue): void {
   writer.byte(18); // 2
-  writer.uint(pairBytes);
+  writer.bytes(pair);
 }
 
 /** Bytes that a pair of `pairBytes` bytes takes in the response, its frame included. */
@@ -89,10 +89,7 @@ export function sizeFramedPairs(kvs: readonly EncodedKeyValue[]): number {
 }
 
 function encodePairs(writer: ByteWriter, kvs: readonly EncodedKeyValue[]): void {
-  for (let at = 0; at < kvs.length; at += 1) {
-    writer.byte(18); // 2
-    writer.bytes(kvs[at] as EncodedKeyValue);
-  }
+  for (const pair of kvs) encodePair(writer, pair);
 }
 
 /* Inside a transaction */

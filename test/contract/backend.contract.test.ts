@@ -107,6 +107,21 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
+    test("get, borrowed: the same bytes at every size, waiting or stored", async () => {
+      const subject = await open();
+      const sizes = [0, 1, 384, 385, 5_000, 70_000, 1_200_000, 3];
+      const valueOf = (size: number) => Buffer.alloc(size, `value of ${size} bytes`);
+      for (const size of sizes) subject.backend.put("lease", bytes(`${size}`), valueOf(size));
+      for (const isStored of [false, true]) {
+        if (isStored) await subject.reopen();
+        for (const size of sizes) {
+          assert.ok(subject.backend.get("lease", bytes(`${size}`), true)?.equals(valueOf(size)));
+        }
+        assert.equal(subject.backend.get("lease", bytes("never"), true), undefined);
+      }
+      await subject.dispose();
+    });
+
     test("scan: overlay, sealed batches and stored rows merge in key order", async () => {
       const subject = await open();
       const { backend } = subject;

@@ -171,6 +171,25 @@ test("service: a range of many megabytes is one message, equal to what was store
   assert.deepEqual([limited.kvs.length, limited.more, limited.count], [50, true, 60]);
 });
 
+// Some are held whole, some in part, and the last ones find the shared allowance used up.
+test("service: many large ranges at once, of any limit and order → each is exact", async () => {
+  const service = await withKeys(1_300, 5_000);
+  const all = Array.from({ length: 1_300 }, (_, at) => `k${String(at).padStart(5, "0")}`);
+  const requests = [0, 52, 53, 512, 839, 840, 1_299, 1_300, 1_301].flatMap((limit) =>
+    [0, 2].map((sortOrder) => ({ key: "k", rangeEnd: "l", limit, sortOrder })),
+  );
+  const answers = await Promise.all(requests.map((request) => service.range(request)));
+  for (const [at, { limit, sortOrder }] of requests.entries()) {
+    const bytes = bytesOf(answers[at] as Answer);
+    const wanted = (sortOrder === 2 ? all.toReversed() : all).slice(0, limit || undefined);
+    const { kvs, more, count } = decodeRangeResponse(bytes);
+    assert.deepEqual([keysOf(bytes), more, count], [wanted, wanted.length < 1_300, 1_300]);
+    for (const { key, value: stored } of kvs.map((kv) => decodeKeyValue(kv))) {
+      assert.ok(stored.equals(Buffer.alloc(5_000, Number(key.slice(1)))), key);
+    }
+  }
+});
+
 test("service: a large range is of one revision, whatever is written meanwhile", async () => {
   const service = await withKeys(40, 50_000);
   const reading = service.range({ key: "k", rangeEnd: "l" });
