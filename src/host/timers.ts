@@ -1,4 +1,5 @@
 import type { Timer, Timers } from "../io/index.ts";
+import { GRID_MS, PeriodicTimers } from "./periodic-timers.ts";
 
 /** Some 24 days. Node takes a longer delay for one of a millisecond. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
@@ -46,10 +47,16 @@ function ofAnyDelay(after: After): After {
     delayMs > DELAY_MS_MAX ? new LongTimer(after, delayMs, run) : after(delayMs, run);
 }
 
+const unheldAfter = ofAnyDelay((delayMs, run) => new TimeoutTimer(setTimeout(run, delayMs)));
+const periodic = new PeriodicTimers(() => performance.now(), unheldAfter);
+
 /** Node's timers. None keeps the process alive; `soon` runs after the input of this turn. */
 export const systemTimers: Timers = {
-  after: ofAnyDelay((delayMs, run) => new TimeoutTimer(setTimeout(run, delayMs))),
-  every: (periodMs, run) => new TimeoutTimer(setInterval(run, periodMs)),
+  after: unheldAfter,
+  every: (periodMs, run) =>
+    periodMs > 0 && periodMs % GRID_MS === 0
+      ? periodic.every(periodMs, run)
+      : new TimeoutTimer(setInterval(run, periodMs)),
   soon: (run) => {
     setImmediate(run);
   },

@@ -1,0 +1,63 @@
+/**
+ * Periodic timers that wake the process together. A member has about ten. Each with a phase of its
+ * own, they woke an idle one over 50 times a second, and a wake-up costs more than their work.
+ */
+import type { Timer } from "../io/index.ts";
+
+/** Timers whose period is a multiple of this fire at multiples of it. */
+export const GRID_MS = 50;
+
+interface Periodic {
+  readonly periodMs: number;
+  readonly run: () => void;
+  dueMs: number;
+}
+
+export class PeriodicTimers {
+  readonly #nowMs: () => number;
+  readonly #after: (delayMs: number, run: () => void) => Timer;
+  readonly #periodics = new Set<Periodic>();
+  #alarm: Timer | undefined;
+  #alarmMs = Number.POSITIVE_INFINITY;
+
+  constructor(nowMs: () => number, after: (delayMs: number, run: () => void) => Timer) {
+    this.#nowMs = nowMs;
+    this.#after = after;
+  }
+
+  /** `periodMs` is a multiple of `GRID_MS`. The first call is up to `GRID_MS` late, never early. */
+  every(periodMs: number, run: () => void): Timer {
+    const dueMs = Math.ceil(this.#nowMs() / GRID_MS) * GRID_MS + periodMs;
+    const periodic = { periodMs, run, dueMs };
+    this.#periodics.add(periodic);
+    this.#wakeAt(dueMs);
+    return { cancel: () => void this.#periodics.delete(periodic) };
+  }
+
+  #wakeAt(dueMs: number): void {
+    if (dueMs >= this.#alarmMs) return;
+    this.#alarm?.cancel();
+    this.#alarmMs = dueMs;
+    this.#alarm = this.#after(Math.max(1, Math.ceil(dueMs - this.#nowMs())), this.#fire);
+  }
+
+  readonly #fire = (): void => {
+    // Node counts whole milliseconds, and can be one early.
+    const nowMs = Math.max(this.#nowMs(), this.#alarmMs);
+    const slotMs = Math.floor(nowMs / GRID_MS) * GRID_MS;
+    this.#alarm = undefined;
+    this.#alarmMs = Number.POSITIVE_INFINITY;
+    const due: Periodic[] = [];
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const periodic of this.#periodics) {
+      if (periodic.dueMs <= nowMs) {
+        // Calls that a stall has missed are not made up for.
+        periodic.dueMs = slotMs + periodic.periodMs;
+        due.push(periodic);
+      }
+      nextMs = Math.min(nextMs, periodic.dueMs);
+    }
+    this.#wakeAt(nextMs);
+    for (const periodic of due) if (this.#periodics.has(periodic)) periodic.run();
+  };
+}
