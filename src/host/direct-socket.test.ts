@@ -6,6 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
+import { connect as connectTls, TLSSocket } from "node:tls";
 import { DirectWriter, readDirectly } from "./direct-socket.ts";
 
 /** `near` is the accepted end, and does not read until it is resumed. */
@@ -20,6 +21,19 @@ async function pair(t: TestContext): Promise<{ near: Socket; far: Socket }> {
     far.destroy();
     near.destroy();
   });
+  return { near, far };
+}
+
+async function tlsPair(t: TestContext): Promise<{ near: Socket; far: Socket }> {
+  const plain = await pair(t);
+  const psk = randomBytes(32);
+  const near = new TLSSocket(plain.near, { isServer: true, pskCallback: () => psk } as object);
+  const far = connectTls({
+    socket: plain.far,
+    pskCallback: () => ({ psk, identity: "test" }),
+    checkServerIdentity: () => undefined,
+  });
+  await Promise.all([once(near, "secure"), once(far, "secureConnect")]);
   return { near, far };
 }
 
@@ -38,6 +52,22 @@ test("direct socket: with this version of Node → a small message meets no stre
   while (chunks.length === 0) await turn();
   assert.equal(chunks.join(), "put");
   for (const { mock } of streamed) assert.equal(mock.callCount(), 0);
+});
+
+test("direct socket: TLS → writes are encrypted, reads bypass the stream, and a pause loses nothing", async (t) => {
+  const { near, far } = await tlsPair(t);
+  const pushed = t.mock.method(near, "push");
+  const chunks = chunksOf(near);
+  new DirectWriter(far).write(Buffer.from("put"));
+  while (chunks.length === 0) await turn();
+  assert.deepEqual([chunks.splice(0).join(), pushed.mock.callCount()], ["put", 0]);
+  near.pause();
+  const sent = randomBytes(4_000_000);
+  far.end(sent);
+  while (near.readableLength < near.readableHighWaterMark && chunks.length === 0) await turn();
+  assert.equal(chunks.length, 0);
+  await once(near.resume(), "end");
+  assert.ok(Buffer.concat(chunks).equals(sent));
 });
 
 test("direct socket: chunks of all sizes are kept → none changes, none holds much more than itself", async (t) => {

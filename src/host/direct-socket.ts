@@ -1,7 +1,7 @@
 /**
- * Reads and writes of a plain socket past Node's streams, whose objects and buffers for each of
- * them are a twentieth of what a single put waits for (docs/design/runtime.md). Whatever is not the
- * simple case stays the stream's: bytes that have to wait, TLS, errors, the end.
+ * Socket reads and writes that bypass Node's streams, whose objects and buffers cost a twentieth of
+ * a put (docs/design/runtime.md). The stream still handles writes that must wait or be encrypted,
+ * errors, and the end of the connection.
  *
  * Node has no public way to either for a socket that it has made itself. This file knows the inside
  * of one major version; with any other, all goes through the stream.
@@ -23,9 +23,9 @@ export function isTlsSocket(socket: Socket): socket is TLSSocket {
   return (socket as TLSSocket).encrypted === true;
 }
 
-/** undefined: closed, or what goes through it is not what the socket's owner reads and writes. */
+/** Undefined once it is closed. */
 function handleOf(socket: Socket): Handle | undefined {
-  if (!IS_KNOWN_RUNTIME || isTlsSocket(socket)) return undefined;
+  if (!IS_KNOWN_RUNTIME) return undefined;
   return (socket as { readonly _handle?: Handle | null })._handle ?? undefined;
 }
 
@@ -42,7 +42,7 @@ export class DirectWriter {
 
   constructor(socket: Socket) {
     this.#socket = socket;
-    this.#descriptor = handleOf(socket)?.fd ?? -1;
+    this.#descriptor = isTlsSocket(socket) ? -1 : (handleOf(socket)?.fd ?? -1);
   }
 
   /** As the socket's `write`, but that after its end `bytes` are dropped. */
