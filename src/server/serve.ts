@@ -14,7 +14,7 @@ import { endProcess } from "./process/end-process.ts";
 import { applyFileRules } from "./config/file-rules.ts";
 import { USAGE } from "./config/help.ts";
 import { keepWatchdogQuiet, notifySystemd } from "./process/notify-systemd.ts";
-import { letThreadsLimitTheirHeaps, setRuntimeFlags } from "./process/runtime-flags.ts";
+import { letThreadsLimitTheirHeaps, tuneRuntime } from "./process/runtime-flags.ts";
 import { resolveConfig } from "./config/server-config.ts";
 import type { RunningMember } from "./startup/start-member.ts";
 import { print, STDERR, STDOUT } from "./process/print.ts";
@@ -104,7 +104,7 @@ async function runAgent(config: ServerConfig, logger: HostLogger): Promise<void>
   });
   // A standby may never serve, so the unit is ready as soon as the agent runs.
   notifySystemd(process.env, "READY=1");
-  void agent.serving.then(setRuntimeFlags);
+  void agent.serving.then(tuneRuntime);
   const ending = await agent.ended;
   if (ending !== "restart")
     return await giveUp(logger, "agent stopped after a fatal error", ending);
@@ -127,7 +127,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
     end(member, logger);
   });
   void member.serving.then(() => {
-    setRuntimeFlags();
+    tuneRuntime();
     notifySystemd(process.env, "READY=1");
     keepWatchdogQuiet(process.env, process.pid, systemTimers);
     // Tools that parse JSON logs run the server under a pseudo-terminal too.

@@ -1,19 +1,15 @@
 /** What a member asks of V8, beyond what any program gets. */
+import { flushCompileCache } from "node:module";
 import { setFlagsFromString } from "node:v8";
 
 /**
- * Hot functions are compiled after less than half of the calls that V8 usually waits for
- * (docs/design/runtime.md). A put runs through the same few hundred functions on each member: what
- * they do is clear early, and a client alone would wait minutes for them to become fast.
+ * TurboFan is reserved for the hottest functions, and Maglev compiles the rest at a fifth of the
+ * cost. With V8's threshold of 3 000 calls, TurboFan used a quarter of a new member's CPU time
+ * (docs/design/runtime.md).
  */
-const COMPILE_SOONER = [
-  "--invocation-count-for-feedback-allocation=2",
-  "--baseline-batch-compilation-threshold=1024",
-  "--invocation-count-for-maglev=100",
-  "--invocation-count-for-turbofan=1200",
-  "--minimum-invocations-after-ic-update=100",
-  "--max-inlined-bytecode-size-cumulative=2500",
-  // By default four threads of each member compile, and take the processors from those who serve.
+const COMPILE_LESS = [
+  "--invocation-count-for-turbofan=30000",
+  // Four compiler threads would take the CPU from the main thread.
   "--concurrent-turbofan-max-threads=1",
 ];
 
@@ -27,14 +23,15 @@ const COLLECT_LESS = [
   "--heap-growing-percent=25",
 ];
 
-export const RUNTIME_FLAGS = [...COMPILE_SOONER, ...COLLECT_LESS];
+export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS];
 
 /**
- * For the whole process, its threads included. Called when the member serves, not at its start:
- * what runs once there is not worth compiling.
+ * Called when the member serves. The flags hold for the whole process, its threads included. Node
+ * would write its compile cache only at a clean exit, so a member that is killed would never have one.
  */
-export function setRuntimeFlags(): void {
+export function tuneRuntime(): void {
   for (const flag of RUNTIME_FLAGS) setFlagsFromString(flag);
+  flushCompileCache();
 }
 
 /**
