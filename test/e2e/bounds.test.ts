@@ -95,6 +95,30 @@ test("leased keys: more than the V8 heap could hold → stored, restored and rev
   t.diagnostic(`the slowest of ${probesMs.length} probes took ${slowest.join(", ")} ms`);
 });
 
+test("external memory of over twice the heap limit → writes do not cause one major GC after another", {
+  skip: IS_LONG ? false : "in the long suite",
+}, async (t) => {
+  // The buffers stand for the index of 10 million keys. Unwritten, they take no physical memory.
+  const preload = `import { constants, PerformanceObserver } from "node:perf_hooks";
+    import { isMainThread } from "node:worker_threads";
+    if (isMainThread) {
+      globalThis.ballast = Array.from({ length: 1200 }, () => new ArrayBuffer(2 ** 20));
+      new PerformanceObserver((list) => {
+        for (const { detail } of list.getEntries()) {
+          if (detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR) console.error("major GC");
+        }
+      }).observe({ entryTypes: ["gc"] });
+    }`;
+  const imported = `--import=data:text/javascript,${encodeURIComponent(preload)}`;
+  const { server } = await started(t, {
+    env: { NODE_OPTIONS: `--max-old-space-size=512 ${imported}` },
+  });
+  const transactions = 30;
+  await bulkPut(server.url, transactions * BULK_TXN_PUTS, (at) => ({ key: `/key/${at}` }));
+  const count = server.log.split("major GC").length - 1;
+  assert.ok(count > 0 && count < transactions, `${count} major GCs`);
+});
+
 test("compaction: every second record is removed → the file grows by less than a tenth", async (t) => {
   const count = IS_LONG ? 2_000_000 : 60_000;
   const { server, client } = await started(t);

@@ -1,6 +1,6 @@
 /** What a member asks of V8, beyond what any program gets. */
 import { flushCompileCache } from "node:module";
-import { setFlagsFromString } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
 /**
  * TurboFan is reserved for the hottest functions, and Maglev compiles the rest at a fifth of the
@@ -13,12 +13,17 @@ const COMPILE_LESS = [
   "--concurrent-turbofan-max-threads=1",
 ];
 
+const EXTERNAL_IN_LIMIT = "external-memory-accounted-in-global-limit";
+/** Of the heap limit, which includes the young generation; see `watchExternalMemory`. */
+const EXTERNAL_SHARE_MAX = 0.75;
+const EXTERNAL_CHECK_MS = 1_000;
+
 /**
  * Messages come and go in buffers outside the heap. V8 takes 8 MB more of them for a reason to go
  * through the whole heap, each second, where next to nothing is garbage (docs/design/runtime.md).
  */
 const COLLECT_LESS = [
-  "--external-memory-accounted-in-global-limit",
+  `--${EXTERNAL_IN_LIMIT}`,
   // With V8's own factor of up to four, what may gather is more than a member has.
   "--heap-growing-percent=25",
 ];
@@ -32,6 +37,23 @@ export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS];
 export function tuneRuntime(): void {
   for (const flag of RUNTIME_FLAGS) setFlagsFromString(flag);
   flushCompileCache();
+  watchExternalMemory();
+}
+
+/**
+ * V8 caps its global limit at twice the old generation's. The key index is external memory, and
+ * once it nears that cap, every collection is a major one. So the accounting is switched off first.
+ */
+function watchExternalMemory(): void {
+  const isOutgrown = (): boolean => {
+    const { external_memory: externalBytes, heap_size_limit: limitBytes } = getHeapStatistics();
+    return externalBytes > EXTERNAL_SHARE_MAX * limitBytes;
+  };
+  const check = (): void => {
+    if (isOutgrown()) setFlagsFromString(`--no-${EXTERNAL_IN_LIMIT}`);
+    else setTimeout(check, EXTERNAL_CHECK_MS).unref();
+  };
+  check();
 }
 
 /**
