@@ -57,7 +57,7 @@ test("health: a wrong clock, a starved leader, few descriptors, a stranger → e
 });
 
 test("health: partitions → isolated, lagging, disconnected, and then no leader", {
-  skip: namespacesMissing(),
+  skip: IS_LONG ? namespacesMissing() : "in the long suite",
 }, async (t) => {
   const network = new NamespaceNetwork();
   const three = await Cluster.start("holdfast", { members: 3, electionMs: 500, network });
