@@ -17,10 +17,13 @@ test("diagnosis: an incarnation conflict → the same text on both sides, a comm
 });
 
 test("diagnosis: findings from JSON → unknown states are kept, malformed rows are not", () => {
-  const known = diagnose("unreachable", { name: "m2" });
+  const known = diagnose("unreachable", { name: "m2", id: "8e9e05c52164694d" });
   const newer = { ...known, state: "from-a-newer-release" };
   const rows = [{ ...known, extra: 1 }, newer, null, { ...known, risk: 3 }, { state: "empty" }];
   assert.deepEqual(parseFindings(rows), [known, newer]);
   assert.deepEqual(parseFindings("none"), []);
-  assert.match(findingText(known), /^m2: it does not respond\. Risk: .+\. Next: .*replace m2`$/);
+  assert.match(
+    findingText(known),
+    /^m2: it does not respond\. Risk: .+\. Next: .*replace 8e9e05c52164694d`$/,
+  );
 });

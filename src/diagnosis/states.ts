@@ -116,11 +116,11 @@ const MEMBER_STATES = {
       "one copy of the data is unusable",
       AUTOMATIC,
     ),
-  "faulty-hardware": ({ name, repairs }: Facts<{ repairs: number }>) =>
+  "faulty-hardware": ({ id, repairs }: Facts<{ id: string; repairs: number }>) =>
     error(
       `its store is corrupt again after ${repairs} repairs in a day; memory or disk may be faulty`,
       REDUNDANCY,
-      `move it to another machine: \`holdfast ctl member replace ${name}\``,
+      `move it to another machine: \`holdfast ctl member replace ${id}\``,
     ),
 };
 
@@ -183,11 +183,11 @@ const CLUSTER_STATES = {
     ),
   "never-started": ({ peerUrls }: Facts<{ peerUrls: readonly string[] }>) =>
     error("it was added but has never started", REDUNDANCY, `start it at ${list(peerUrls)}`),
-  unreachable: ({ name }: Facts) =>
+  unreachable: ({ id }: Facts<{ id: string }>) =>
     error(
       "it does not respond",
       REDUNDANCY,
-      `check its process and the network; if it is lost, \`holdfast ctl member replace ${name}\``,
+      `check its process and the network; if it is lost, \`holdfast ctl member replace ${id}\``,
     ),
   "tls-rejected": ({ remedy }: Facts<{ remedy: string }>) =>
     warning("it is running, but the TLS handshake fails", "its health is unknown", remedy),

@@ -109,7 +109,7 @@ function unexplainedReadFailure({ notReady }: MemberLook, { role, alarms }: Memb
     : [];
 }
 
-function presenceFindings(look: MemberLook, { name, role }: MemberRow): Finding[] {
+function presenceFindings(look: MemberLook, { id, name, role }: MemberRow): Finding[] {
   const { health, member, tlsTrouble, stranger, report } = look;
   if (health.verdict === "unpublished") {
     return [diagnose("never-started", { name, peerUrls: member.peerUrls })];
@@ -117,7 +117,7 @@ function presenceFindings(look: MemberLook, { name, role }: MemberRow): Finding[
   if (tlsTrouble !== undefined) return [diagnose("tls-rejected", { name, remedy: tlsTrouble })];
   if (stranger !== undefined) return [diagnose("address-taken", { name, stranger })];
   if (health.verdict === "unreachable" && report === undefined) {
-    return [diagnose("unreachable", { name })];
+    return [diagnose("unreachable", { name, id })];
   }
   const isExplained = (report?.findings.length ?? 0) > 0;
   return role === "no leader" && !isExplained ? [diagnose("isolated", { name })] : [];

@@ -244,10 +244,11 @@ describe("console", { skip: SKIP }, () => {
     await row.getByRole("button").click();
     await press("Move leader");
     await row.getByText("leader", { exact: true }).waitFor();
+    const id = (await target.id()).toString(16);
     await target.kill();
     await row.getByText("down").waitFor();
     await see("The cluster is degraded and cannot tolerate a member failure.");
-    await see(`holdfast ctl member replace ${target.name}`, ".notice");
+    await see(`holdfast ctl member replace ${id}`, ".notice");
     await inspect(page, "degraded");
     await follow("Events");
     await see(`${target.name} stopped responding`);

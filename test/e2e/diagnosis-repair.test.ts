@@ -55,6 +55,7 @@ test("a store that is corrupt again and again → repaired three times, then the
     await poll("the repair", () => m3.server.log.split("repair complete").length > count, 60_000);
     await untilVoters(three, 3);
   };
+  const id = (await m3.id()).toString(16);
   // While the others are frozen, the repair cannot end before it is seen.
   await corrupt(1, () => [m1, m2].forEach((member) => member.pause()));
   const text = await reported(m3, "store-repair");
@@ -65,7 +66,7 @@ test("a store that is corrupt again and again → repaired three times, then the
     await corrupt(round);
   }
   const blamed = await reported(m3, "faulty-hardware");
-  assert.match(blamed, /after 3 repairs in a day.*`holdfast ctl member replace m3`/);
+  assert.match(blamed, new RegExp(`after 3 repairs in a day.*holdfast ctl member replace ${id}\``));
   assert.equal(await health.shows(m3, "faulty-hardware"), blamed);
 });
 

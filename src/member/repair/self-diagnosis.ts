@@ -11,6 +11,7 @@ import { REPAIRS_PER_DAY_MAX, type StateRepair } from "./state-repair.ts";
 import type { MemberFinding } from "../types.ts";
 
 export interface SelfDiagnosisOptions {
+  readonly id: bigint;
   readonly name: string;
   readonly state: CurrentState<"backend" | "machine" | "store">;
   readonly incarnations: Pick<IncarnationMonitor, "conflicts" | "strandedFrom">;
@@ -86,10 +87,10 @@ export class SelfDiagnosis {
   }
 
   #badStore(): Finding | undefined {
-    const { name, stateRepair } = this.#options;
+    const { id, name, stateRepair } = this.#options;
     if (!stateRepair.isQuarantined) return undefined;
     return stateRepair.hasGivenUp
-      ? diagnose("faulty-hardware", { name, repairs: REPAIRS_PER_DAY_MAX })
+      ? diagnose("faulty-hardware", { name, id: formatId(id), repairs: REPAIRS_PER_DAY_MAX })
       : diagnose("store-repair", { name });
   }
 
