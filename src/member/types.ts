@@ -245,8 +245,8 @@ export interface Member extends MemberInfo, MemberDiagnostics {
   /** Calls the waiter, perhaps at once, when a local read would be linearizable (KV-10). */
   readIndex(waiter: Waiter<void>): void;
   /**
-   * Like `readIndex`, for health checks: it does not wait for the end of a large entry that is being
-   * applied, only for its next slice. A read that follows is therefore not linearizable.
+   * Like `readIndex`, for health checks: it does not wait for the end of a large entry that is
+   * being applied, only for its next slice. A read that follows is therefore not linearizable.
    */
   probe(waiter: Waiter<void>): void;
   /** A read found corruption: starts a repair, or raises this member's CORRUPT alarm. */

@@ -1,4 +1,4 @@
-/** The states of real members whose repair is under way or blocked, and the commands they suggest. */
+/** States of real members whose repair is under way or blocked, and the commands they suggest. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { cpSync, readFileSync, renameSync } from "node:fs";

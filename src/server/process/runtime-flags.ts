@@ -32,7 +32,7 @@ export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS];
 
 /**
  * Called when the member serves. The flags hold for the whole process, its threads included. Node
- * would write its compile cache only at a clean exit, so a member that is killed would never have one.
+ * would write its compile cache only at a clean exit, which a member may never have.
  */
 export function tuneRuntime(): void {
   for (const flag of RUNTIME_FLAGS) setFlagsFromString(flag);
