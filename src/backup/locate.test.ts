@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
+import { hostDisk } from "../host/index.ts";
 import { SimulatedDisk } from "../testing/index.ts";
 import { hasBackups, locatePlan } from "./locate.ts";
 import { SAFE_BUMP } from "./limits.ts";
@@ -153,4 +157,44 @@ test("locate: a directory that cannot be read → refused with its path, not pas
     /^\/b\/life-2 cannot be read \(EACCES\), .*: run as its owner, give this user read/;
   await assert.rejects(hasBackups(disk, "/b"), { name: "BackupRefused", message });
   await assert.rejects(locatePlan(disk, "/b", {}), { name: "BackupRefused", message });
+});
+
+/** Runs `change` once, between the listing of `directory` and whatever is done with the result. */
+function afterListing(disk: SimulatedDisk, directory: string, change: () => Promise<void>): void {
+  const list = disk.list.bind(disk);
+  disk.list = async (path) => {
+    const names = await list(path);
+    if (path !== directory) return names;
+    disk.list = list;
+    await change();
+    return names;
+  };
+}
+
+test("locate: a running member renames or expires a file after the listing → no error", async () => {
+  const own = "/b/life-2";
+  const changes = [
+    (disk) => disk.rename(`${own}/image.part`, `${own}/${image(125)}`),
+    (disk) => disk.remove(`${own}/${image(90)}`),
+    (disk) => disk.remove(`${own}/.nfs0001`),
+  ];
+  for (const change of changes) {
+    const disk = await locationWith({ [own]: [image(90), ...MEMBERS[own], ".nfs0001"] });
+    afterListing(disk, own, () => change(disk));
+    assert.equal((await locatePlan(disk, own, { revision: 120 })).image.name, image(110));
+  }
+});
+
+test("locate: a member's directory is removed after the listing → the others are used", async () => {
+  const disk = await locationWith(MEMBERS);
+  afterListing(disk, "/b", () => disk.remove("/b/life-1"));
+  assert.equal((await locatePlan(disk, "/b", {})).directory, "/b/life-2");
+});
+
+test("locate: a link to a volume that is not mounted → refused, not passed over", async (t) => {
+  const location = mkdtempSync(join(tmpdir(), "holdfast-locate-"));
+  t.after(() => rmSync(location, { recursive: true }));
+  symlinkSync(join(location, "volume", "life-1"), join(location, "life-1"));
+  const message = /life-1 cannot be read \(ENOENT\)/;
+  await assert.rejects(hasBackups(hostDisk, location), { name: "BackupRefused", message });
 });

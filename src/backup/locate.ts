@@ -22,7 +22,7 @@ import {
   lastRevisionOf,
 } from "./incarnations.ts";
 import { SAFE_BUMP } from "./limits.ts";
-import type { ImageName, PieceName } from "./names.ts";
+import { type ImageName, PART_SUFFIX, type PieceName, readName } from "./names.ts";
 
 interface Candidate {
   readonly chain: Chain;
@@ -92,12 +92,16 @@ export async function hasBackups(disk: Disk, location: string): Promise<boolean>
 }
 
 async function filledChains(disk: Disk, location: string): Promise<Chain[]> {
-  const chains: Chain[] = [];
-  for (const directory of [location, ...(await subdirectories(disk, location))]) {
-    const chain = await readChain(disk, directory);
-    if (chain.images.length + chain.pieces.length > 0) chains.push(chain);
+  const chains = [await readChain(disk, location)];
+  for (const name of await disk.list(location)) {
+    // Running members rename and remove their files at any time, and reuse the temporary names.
+    if (name === LOST_AND_FOUND || readName(name) !== undefined || name.endsWith(PART_SUFFIX)) {
+      continue;
+    }
+    const chain = await readSubdirectory(disk, location, name);
+    if (chain !== undefined) chains.push(chain);
   }
-  return chains;
+  return chains.filter(({ images, pieces }) => images.length + pieces.length > 0);
 }
 
 /** With files, the one of the newest first. */
@@ -115,26 +119,28 @@ async function chainsIn(disk: Disk, location: string): Promise<Chain[]> {
   return chains.sort((a, b) => newestMs(b) - newestMs(a));
 }
 
-/** One that cannot be read may hold the newest backups: refused, not passed over. */
-async function subdirectories(disk: Disk, location: string): Promise<string[]> {
-  const found: string[] = [];
-  for (const name of await disk.list(location)) {
-    if (name === LOST_AND_FOUND) continue;
-    const path = `${location}/${name}`;
-    try {
-      await disk.list(path);
-      found.push(path);
-    } catch (error) {
-      const { code } = error as { readonly code?: string };
-      if (code === "ENOTDIR") continue;
-      throw new BackupRefused(
-        `${path} cannot be read (${code}), and may hold the newest backups: run as its owner, ` +
-          "give this user read access, or move it out of the backup location",
-        { cause: error },
-      );
-    }
+/**
+ * Undefined for a file, or an entry that was removed after the listing. A directory that cannot be
+ * read, or a broken link to one, may hold the newest backups: that is an error.
+ */
+async function readSubdirectory(
+  disk: Disk,
+  location: string,
+  name: string,
+): Promise<Chain | undefined> {
+  const path = `${location}/${name}`;
+  try {
+    return await readChain(disk, path);
+  } catch (error) {
+    const { code } = error as { readonly code?: string };
+    if (code === "ENOTDIR") return undefined;
+    if (code === "ENOENT" && !(await disk.list(location)).includes(name)) return undefined;
+    throw new BackupRefused(
+      `${path} cannot be read (${code}), and may hold the newest backups: run as its owner, ` +
+        "give this user read access, or move it out of the backup location",
+      { cause: error },
+    );
   }
-  return found;
 }
 
 function newestMs({ images, pieces }: Chain): number {

@@ -93,3 +93,21 @@ test("restore of backups: refused → nothing is left behind", async () => {
   assert.equal(await fixture.disk.exists("/new/restore.scratch"), false);
   assert.equal(await fixture.disk.exists("/new/member"), false);
 });
+
+test("restore of backups: retention removes the chosen files meanwhile → the newer ones are used", async () => {
+  const fixture = await backedUp();
+  const { disk } = fixture;
+  const { directory, images } = await fixture.chain();
+  const makeDirectory = disk.makeDirectory.bind(disk);
+  // The scratch directory is made after the files are chosen.
+  disk.makeDirectory = async (path) => {
+    disk.makeDirectory = makeDirectory;
+    await fixture.member.write(5);
+    await fixture.pass(fixture.settings.periodMs);
+    for (const { name } of images) await disk.remove(`${directory}/${name}`);
+    await makeDirectory(path);
+  };
+  const { store } = await restore(fixture, {}, 0);
+  assert.deepEqual(await store.hashKv(0), await fixture.member.maintenance.hashKv(0));
+  assert.equal(await disk.exists("/new/restore.scratch"), false);
+});

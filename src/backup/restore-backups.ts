@@ -12,6 +12,8 @@ import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";
 import { type Materialized, materialize } from "./materialize.ts";
 
+const ATTEMPTS_MAX = 3;
+
 export interface RestoreBackupsOptions
   extends Omit<RestoreOptions, "snapshotPath" | "skipHashCheck" | "revisionBump"> {
   readonly location: string;
@@ -29,11 +31,28 @@ export interface RestoreBackupsOptions
  * the service's user.
  */
 export async function restoreBackups(options: RestoreBackupsOptions): Promise<RestoredMember> {
-  const { disk, location, target, dataDirectory } = options;
+  const { disk, location, target } = options;
+  for (let attempt = 1; ; attempt += 1) {
+    const plan = await locatePlan(disk, location, target);
+    await checkRestorePlace(options);
+    options.onPlan(plan);
+    try {
+      return await restorePlan(options, plan);
+    } catch (error) {
+      // A member that still runs may have expired the snapshot, which it does before its WAL files.
+      const isMissing = (error as { readonly code?: string }).code === "ENOENT";
+      if (!isMissing || attempt === ATTEMPTS_MAX) throw error;
+      if (await disk.exists(`${plan.directory}/${plan.image.name}`)) throw error;
+    }
+  }
+}
+
+async function restorePlan(
+  options: RestoreBackupsOptions,
+  plan: RestorePlan,
+): Promise<RestoredMember> {
+  const { disk, dataDirectory } = options;
   const scratch = `${dataDirectory}/${RESTORE_SCRATCH}`;
-  const plan = await locatePlan(disk, location, target);
-  await checkRestorePlace(options);
-  options.onPlan(plan);
   try {
     const made = await materialize({ ...options, plan, scratch });
     const missed = plan.newestRevision - made.revision;
