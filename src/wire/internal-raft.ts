@@ -323,12 +323,17 @@ function readOperation(reader: ByteReader, field: number, before: RaftOperation)
   }
 }
 
+/** The fields that `readOperation` does not read itself. */
+type RareField = (typeof FIELD_OF)[Exclude<keyof typeof FIELD_OF, FrequentKind>];
+type FrequentKind = "put" | "txn" | "deleteRange" | "range";
+
 function readRareOperation(
   reader: ByteReader,
   field: number,
   before: RaftOperation,
 ): RaftOperation {
-  switch (field) {
+  const rare = field as RareField;
+  switch (rare) {
     case FIELD_OF.compaction: {
       const compaction =
         before.kind === "compaction" ? before.compaction : { revision: 0, physical: false };
@@ -383,6 +388,8 @@ function readRareOperation(
       return set;
     }
     default:
+      // Does not compile while an operation in FIELD_OF has no case.
+      rare satisfies never;
       return readAuthOrUnknown(reader, field, before);
   }
 }
