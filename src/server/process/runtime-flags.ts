@@ -28,7 +28,10 @@ const COLLECT_LESS = [
   "--heap-growing-percent=25",
 ];
 
-export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS];
+/** V8 would allocate streams and calls in the old generation, which keeps their garbage alive. */
+const NO_PRETENURING = "--no-allocation-site-pretenuring";
+
+export const RUNTIME_FLAGS = [...COMPILE_LESS, ...COLLECT_LESS, NO_PRETENURING];
 
 /**
  * Called when the member serves. The flags hold for the whole process, its threads included. Node
