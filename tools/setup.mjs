@@ -102,35 +102,17 @@ function buildStamp() {
   const sources = filesBelow("src").filter((path) =>
     /(?<!\.(test|bench|child))\.(tsx?|css|html|svg)$/.test(path),
   );
-  const makers = ["tools/setup.mjs", "tsconfig.json", "tsconfig.build.json", "package-lock.json"];
-  for (const path of [...sources, ...makers]) {
+  const makers = ["tools/setup.mjs", "tools/bundle.mjs", "tsconfig.json", "tsconfig.build.json"];
+  for (const path of [...sources, ...makers, "package-lock.json"]) {
     const stat = statSync(join(ROOT, path));
     hash.update(`${path} ${stat.size} ${stat.mtimeMs}\n`);
   }
   return hash.digest("hex");
 }
 
-/** The program, and the threads that it starts by the name of their file. */
-const PROGRAM_FILES = [
-  "server/main.js",
-  "backend/lmdb-writer.js",
-  "backend/lmdb-image-thread.js",
-  "backup/reader-thread.js",
-];
-
-/**
- * Joins the modules of the program into few files, in `program/` beside them: to find, read and
- * link some hundred modules was half the time of a member's start (docs/design/runtime.md). The
- * source maps lead from a profile back to the modules.
- */
 function bundle(directory) {
-  const flags = ["--bundle", "--splitting", "--format=esm", "--platform=node", "--target=node24"];
-  flags.push("--packages=external", "--entry-names=[name]", "--log-level=warning");
-  flags.push("--sourcemap=linked", "--sources-content=false");
-  flags.push(`--outdir=${join(directory, "program")}`);
-  const files = PROGRAM_FILES.map((path) => join(directory, path));
-  const result = spawnSync(bin("esbuild"), [...files, ...flags], { stdio: ["ignore", 2, 2] });
-  return result.status === 0;
+  const args = [join(ROOT, "tools", "bundle.mjs"), directory];
+  return spawnSync(process.execPath, args, { stdio: ["ignore", 2, 2] }).status === 0;
 }
 
 /** Libraries in the console's bundle, whose licenses must ship with it. */

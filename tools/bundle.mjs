@@ -1,0 +1,45 @@
+/**
+ * `node tools/bundle.mjs DIR`: joins the compiled modules in DIR into a few files in DIR/program/.
+ * Finding, reading and linking some hundred modules was half the time of a member's start.
+ *
+ * Rollup keeps top-level constants as `const`. esbuild turns them into `var`, which V8 does not
+ * fold into optimized code (docs/design/runtime.md).
+ */
+import { isAbsolute, join } from "node:path";
+import { transform } from "esbuild";
+import { rollup } from "rollup";
+
+/** The program, and the threads that it starts by the name of their file. */
+const ENTRIES = [
+  "server/main.js",
+  "backend/lmdb-writer.js",
+  "backend/lmdb-image-thread.js",
+  "backup/reader-thread.js",
+];
+
+/** V8 keeps the source text in memory, so comments are dropped and the rest is made ASCII. */
+const withoutComments = {
+  name: "without-comments",
+  renderChunk: (code) => transform(code, { sourcemap: true, target: "node24" }),
+};
+
+const directory = process.argv[2];
+const bundle = await rollup({
+  input: ENTRIES.map((path) => join(directory, path)),
+  external: (id) => !id.startsWith(".") && !isAbsolute(id),
+  // An unresolved import or a cycle between files would fail only when the code is loaded.
+  onwarn: (warning) => {
+    throw new Error(warning.message);
+  },
+});
+await bundle.write({
+  dir: join(directory, "program"),
+  format: "es",
+  plugins: [withoutComments],
+  generatedCode: "es2015",
+  minifyInternalExports: false,
+  // The source maps lead from a profile back to the modules.
+  sourcemap: true,
+  sourcemapExcludeSources: true,
+});
+await bundle.close();
