@@ -79,10 +79,12 @@ export class Driver implements ConnectionEvents, Flushable {
     if (this.#isGone) return;
     const connection = this.#connection;
     let isOpen = true;
+    this.#recycleOutput();
     for (const chunk of this.#http2.takeOutput()) {
       this.#options.counts.sentBytes += chunk.length;
       isOpen = connection.write(chunk);
     }
+    this.#recycleOutput();
     if (this.#http2.isClosed) {
       // The last stream may have ended while its output was taken: another flush is on its way.
       if (this.#http2.output.pendingBytes === 0) this.#end();
@@ -92,6 +94,14 @@ export class Driver implements ConnectionEvents, Flushable {
         this.#isReadPaused = true;
         connection.pause();
       }
+    }
+  }
+
+  /** A plain socket has usually passed a write to the kernel at once, a TLS socket by the next. */
+  #recycleOutput(): void {
+    const connection = this.#connection;
+    if (connection.releasesWrittenBytes === true && connection.bufferedBytes === 0) {
+      this.#http2.output.recycle();
     }
   }
 

@@ -35,6 +35,7 @@ export function peerOf(socket: Socket): PeerInfo {
  */
 export class SocketConnection implements Connection {
   readonly peer: PeerInfo;
+  readonly releasesWrittenBytes = true;
   events: ConnectionEvents = NOT_OWNED;
   readonly #socket: Socket;
   readonly #writer: DirectWriter;

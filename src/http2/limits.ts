@@ -98,7 +98,8 @@ export const OUTPUT_BULK_BYTES = 256 * 1024;
 export const OUTPUT_DIRECT_BYTES = 4 * 1024 * 1024;
 /** Output chunks grow from the first to the second with what a connection sends in a turn. */
 export const OUTPUT_CHUNK_BYTES_MIN = 1024;
-export const OUTPUT_CHUNK_BYTES_MAX = 64 * 1024;
+/** Holds four DATA frames of the default size with their headers. */
+export const OUTPUT_CHUNK_BYTES_MAX = 65 * 1024;
 /** DATA frames sent are at most this long, even when the peer would take longer ones. */
 export const SENT_FRAME_BYTES_MAX = 32 * 1024;
 /** Ids of streams that were reset here, remembered so that late frames on them are ignored. */

@@ -1,13 +1,19 @@
 /**
  * Bytes on their way to the socket. Frames are appended all through a turn of the event loop; the
- * driver takes them once. Bytes that were taken are never written to again, so they can be given
- * away.
+ * driver takes them once. Bytes that were taken are not written to again until the driver calls
+ * `recycle`, so they can be given away.
  */
 import { OUTPUT_CHUNK_BYTES_MAX, OUTPUT_CHUNK_BYTES_MIN } from "./limits.ts";
 
 const EMPTY = Buffer.alloc(0);
 /** A chunk with less room than this is not worth keeping. */
 const REMAINDER_BYTES_MIN = 128;
+/** Chunks that one connection keeps for `recycle`; more are left to the garbage collector. */
+const RETIRED_CHUNKS_MAX = 16;
+const FREE_CHUNKS_MAX = 32;
+
+/** Chunks of the largest size, for all connections. New ones would cause frequent major GCs. */
+const freeChunks: Buffer[] = [];
 
 export class Output {
   /** The chunk being filled; valid until the next `reserve`. */
@@ -18,6 +24,10 @@ export class Output {
   #full: Buffer[] = [];
   #fullBytes = 0;
   #chunkBytes = OUTPUT_CHUNK_BYTES_MIN;
+  /** Chunks of the largest size that are no longer filled, oldest first. */
+  readonly #retired: Buffer[] = [];
+  /** How many of those have no pending bytes. */
+  #retiredTaken = 0;
   #isSignalled = false;
   readonly #onOutput: () => void;
 
@@ -48,10 +58,18 @@ export class Output {
     if (this.#full.length > 0) {
       this.#chunkBytes = Math.min(this.#chunkBytes * 2, OUTPUT_CHUNK_BYTES_MAX);
     }
-    this.buffer = Buffer.allocUnsafeSlow(Math.max(bytes, this.#chunkBytes));
+    this.#retire();
+    const size = Math.max(bytes, this.#chunkBytes);
+    const free = size === OUTPUT_CHUNK_BYTES_MAX ? freeChunks.pop() : undefined;
+    this.buffer = free ?? Buffer.allocUnsafeSlow(size);
     this.#start = 0;
     this.#at = bytes;
     return 0;
+  }
+
+  #retire(): void {
+    if (this.buffer.length !== OUTPUT_CHUNK_BYTES_MAX) return;
+    if (this.#retired.length < RETIRED_CHUNKS_MAX) this.#retired.push(this.buffer);
   }
 
   #seal(): void {
@@ -73,13 +91,32 @@ export class Output {
     this.#full = [];
     this.#fullBytes = 0;
     this.#isSignalled = false;
-    if (this.buffer.length - this.#at < REMAINDER_BYTES_MIN) this.release();
+    if (this.buffer.length - this.#at < REMAINDER_BYTES_MIN) {
+      this.#retire();
+      this.#dropChunk();
+    }
+    this.#retiredTaken = this.#retired.length;
     return taken;
   }
 
-  /** Lets go of the rest of the chunk; for connections that fell silent. Nothing may be pending. */
+  /** Nothing refers to the bytes that were taken so far: any connection may reuse their memory. */
+  recycle(): void {
+    if (this.#retiredTaken === 0) return;
+    for (const chunk of this.#retired.splice(0, this.#retiredTaken)) {
+      if (freeChunks.length < FREE_CHUNKS_MAX) freeChunks.push(chunk);
+    }
+    this.#retiredTaken = 0;
+  }
+
+  /** Lets go of all chunks; for connections that fell silent. Nothing may be pending. */
   release(): void {
     if (this.#at !== this.#start) return;
+    this.#retired.length = 0;
+    this.#retiredTaken = 0;
+    this.#dropChunk();
+  }
+
+  #dropChunk(): void {
     this.buffer = EMPTY;
     this.#at = 0;
     this.#start = 0;

@@ -26,6 +26,8 @@ export interface Connection {
   write(bytes: Uint8Array): boolean;
   /** Bytes queued here and not yet with the kernel. */
   readonly bufferedBytes: number;
+  /** If true, all bytes given to `write` may be overwritten whenever `bufferedBytes` is 0. */
+  readonly releasesWrittenBytes?: boolean;
   pause(): void;
   resume(): void;
   /** Sends what is queued, then closes. */

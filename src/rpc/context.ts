@@ -11,6 +11,7 @@ import type { Member, Waiter } from "../member/index.ts";
 import type { Logger, Timers } from "../io/index.ts";
 import { type AlarmMember, AlarmType, type ResponseHeader } from "../wire/index.ts";
 import type { Access } from "./access.ts";
+import type { RangePieces } from "./range-pieces.ts";
 
 export interface RpcOptions {
   readonly member: Member;
@@ -33,8 +34,7 @@ export interface RpcOptions {
 export interface RpcContext extends RpcOptions {
   readonly writer: ByteWriter;
   readonly access: Access;
-  /** Bytes of range responses that are encoded and not yet sent (large-range.ts). */
-  readonly encodedRanges: { bytes: number };
+  readonly rangePieces: RangePieces;
 }
 
 export function headerOf(member: Member, revision: number): ResponseHeader {

@@ -6,7 +6,7 @@
  * with the response.
  */
 import { hasRevisionFilter } from "../apply/index.ts";
-import { assert } from "../base/index.ts";
+import { assert, type ByteWriter } from "../base/index.ts";
 import type { ServerStream } from "../grpc/index.ts";
 import type { RangeCursor } from "../mvcc/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
@@ -21,14 +21,12 @@ import {
 } from "../wire/index.ts";
 import { attemptNext, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
 import { ListCursor } from "./list-cursor.ts";
+import { PIECE_BYTES } from "./range-pieces.ts";
 
-/** One slice takes about a millisecond. */
+/** A slice ends here or with its piece, after about a millisecond. */
 const SLICE_RECORDS = 512;
-const SLICE_BYTES = 256 * 1024;
 /** Most that one response holds, enough for the pages that Kubernetes asks for. */
 const HELD_BYTES_MAX = 4 * 1024 * 1024;
-/** While all responses together hold more, each stops holding after its current slice. */
-const ALL_HELD_BYTES_MAX = 16 * 1024 * 1024;
 
 /** In the order of the keys, up or down, without filters: all others are gathered first. */
 export function isStreamable(request: RangeRequest): boolean {
@@ -57,8 +55,8 @@ class LargeRange {
   /** Most records that are sent. */
   readonly #limit: number;
   #cursor: RangeCursor | undefined;
-  /** The start of the response, encoded. Counted in `encodedRanges` until it is sent. */
-  readonly #held: Buffer[] = [];
+  /** The start of the response, encoded. Each piece is released when it is sent. */
+  readonly #held: ByteWriter[] = [];
   /** Of the response so far. */
   #bytes = 0;
   #records = 0;
@@ -104,7 +102,7 @@ class LargeRange {
   #close(): void {
     this.#cursor?.close();
     this.#cursor = undefined;
-    for (const piece of this.#held.splice(0)) this.#context.encodedRanges.bytes -= piece.length;
+    for (const piece of this.#held.splice(0)) this.#context.rangePieces.release(piece);
   }
 
   #later(step: () => void): void {
@@ -123,27 +121,36 @@ class LargeRange {
   #encodeSlice(): void {
     const cursor = this.#cursor;
     if (cursor === undefined) return;
-    const { writer, member, encodedRanges } = this.#context;
-    writer.reset();
-    if (this.#bytes === 0) encodeRangeHead(writer, headerOf(member, this.#headerRevision));
-    const records = cursor.encode(writer, this.#wanted, SLICE_BYTES);
+    const { member, rangePieces } = this.#context;
+    const isFirst = this.#bytes === 0;
+    const piece = this.#openPiece();
+    const start = piece.length;
+    if (isFirst) encodeRangeHead(piece, headerOf(member, this.#headerRevision));
+    const records = cursor.encode(piece, this.#wanted, Math.max(1, PIECE_BYTES - piece.length));
     if (this.#isGone(records)) return;
     this.#records += records;
-    const isFull = records === SLICE_RECORDS || writer.length >= SLICE_BYTES;
+    this.#bytes += piece.length - start;
+    const isFull = records === SLICE_RECORDS || piece.length >= PIECE_BYTES;
     const isLast = !isFull || this.#records >= this.#limit;
-    if (isLast && this.#bytes === 0) {
-      if (this.#encodeTail(cursor)) this.#call.respond(writer.view());
+    if (isLast && isFirst) {
+      if (this.#encodeTail(piece, cursor)) this.#call.respond(piece.view());
       return;
     }
-    this.#bytes += writer.length;
-    encodedRanges.bytes += writer.length;
-    this.#held.push(writer.take());
     if (isLast) return this.#beginSending(cursor);
-    if (this.#bytes < HELD_BYTES_MAX && encodedRanges.bytes < ALL_HELD_BYTES_MAX) {
+    if (this.#bytes < HELD_BYTES_MAX && !rangePieces.isExhausted) {
       return this.#later(() => this.#encodeSlice());
     }
     cursor.mark();
     this.#later(() => this.#measureSlice());
+  }
+
+  /** The last held piece, or a new one if that is full. */
+  #openPiece(): ByteWriter {
+    const last = this.#held.at(-1);
+    if (last !== undefined && last.length < PIECE_BYTES) return last;
+    const piece = this.#context.rangePieces.acquire();
+    this.#held.push(piece);
+    return piece;
   }
 
   get #wanted(): number {
@@ -166,30 +173,36 @@ class LargeRange {
   }
 
   /** Appends `more` and `count` to the writer. False: the call has failed instead. */
-  #encodeTail(cursor: RangeCursor): boolean {
+  #encodeTail(writer: ByteWriter, cursor: RangeCursor): boolean {
     const isWhole = this.#records < this.#limit && this.#ready === undefined;
     const count = isWhole ? this.#records : cursor.count();
     if (this.#isGone(count)) return false;
-    encodeRangeTail(this.#context.writer, this.#ready?.more ?? this.#records < count, count);
+    encodeRangeTail(writer, this.#ready?.more ?? this.#records < count, count);
     return true;
   }
 
   #beginSending(cursor: RangeCursor): void {
     const { writer } = this.#context;
     writer.reset();
-    if (!this.#encodeTail(cursor)) return;
+    if (!this.#encodeTail(writer, cursor)) return;
     const tail = writer.take();
     this.#call.onDrain = () => attemptNext(this.#context, this.#call, () => this.#send(tail));
     this.#call.beginMessage(this.#bytes + tail.length);
     this.#send(tail);
   }
 
-  /** Sends what is held, then one slice a turn. When the client is behind, `onDrain` continues. */
+  /**
+   * Sends one piece a turn, which is what a connection takes without copying it to a queue. When
+   * the client is behind, `onDrain` continues.
+   */
   #send(tail: Buffer): void {
-    const { writer, encodedRanges } = this.#context;
-    for (let piece = this.#held.shift(); piece !== undefined; piece = this.#held.shift()) {
-      encodedRanges.bytes -= piece.length;
-      if (!this.#call.sendPiece(piece, false)) return;
+    const { writer, rangePieces } = this.#context;
+    const piece = this.#held.shift();
+    if (piece !== undefined) {
+      const isOpen = this.#call.sendPiece(piece.view());
+      rangePieces.release(piece);
+      if (!isOpen) return;
+      if (this.#held.length > 0) return this.#later(() => this.#send(tail));
     }
     if (this.#cursor === undefined) return;
     if (this.#recordsUnsent === 0) {
@@ -200,7 +213,7 @@ class LargeRange {
     }
     writer.reset();
     const wanted = Math.min(SLICE_RECORDS, this.#recordsUnsent);
-    const records = this.#cursor.encode(writer, wanted, SLICE_BYTES);
+    const records = this.#cursor.encode(writer, wanted, PIECE_BYTES);
     if (this.#isGone(records)) return;
     assert(records > 0, "both walks of a range find the same records");
     this.#recordsUnsent -= records;

@@ -1,6 +1,6 @@
 import type { ByteWriter } from "../base/index.ts";
 import type { RangeCursor } from "../mvcc/index.ts";
-import { type EncodedKeyValue, encodePair, type RangeResponse } from "../wire/index.ts";
+import { type EncodedKeyValue, encodePairs, type RangeResponse } from "../wire/index.ts";
 
 /** Records that are in memory already, taken as those of the store are. */
 export class ListCursor implements RangeCursor {
@@ -27,7 +27,7 @@ export class ListCursor implements RangeCursor {
 
   encode(writer: ByteWriter, maxRecords: number, maxBytes: number): number {
     const kvs = this.next(maxRecords, maxBytes);
-    for (const kv of kvs) encodePair(writer, kv);
+    encodePairs(writer, kvs);
     return kvs.length;
   }
 

@@ -15,6 +15,7 @@ import { Access } from "./access.ts";
 import { authMethods } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { Gate } from "./gate.ts";
+import { RangePieces } from "./range-pieces.ts";
 import { clusterMethods } from "./cluster.ts";
 import { concurrencyMethods } from "./concurrency.ts";
 import {
@@ -49,7 +50,7 @@ export function openRpc(options: RpcOptions): Rpc {
     ...options,
     access,
     writer: new ByteWriter(64 * 1024),
-    encodedRanges: { bytes: 0 },
+    rangePieces: new RangePieces(),
   };
   const health = new HealthService(
     () => quarantineErrorOf(options.member) !== errors.MemberQuarantined,

@@ -88,6 +88,7 @@ export {
   decodeRangeResponse,
   decodeRangeStreamResponse,
   encodePair,
+  encodePairs,
   encodeRangeHead,
   encodeRangeResponse,
   encodeRangeStreamResponse,

@@ -88,7 +88,7 @@ export function sizeFramedPairs(kvs: readonly EncodedKeyValue[]): number {
   return size;
 }
 
-function encodePairs(writer: ByteWriter, kvs: readonly EncodedKeyValue[]): void {
+export function encodePairs(writer: ByteWriter, kvs: readonly EncodedKeyValue[]): void {
   for (const pair of kvs) encodePair(writer, pair);
 }
 
