@@ -1,5 +1,6 @@
 /** A set of keys, built from permissions, that answers whether it contains a whole range. */
 import type { Key } from "../base/index.ts";
+import { type Interval, PermissionTree } from "./permission-tree.ts";
 
 /** As in etcd's API: `rangeEnd` "" means the one key, and "\0" every key from `key` on. */
 export interface KeyRange {
@@ -18,22 +19,32 @@ function endOf(key: Key, rangeEnd: Key): Key {
 export class KeyRanges {
   /** Sorted half-open intervals that neither overlap nor touch. */
   readonly #intervals: { readonly start: Key; end: Key }[] = [];
+  readonly #permissions: readonly Interval[];
+  /** Built for the first empty range. */
+  #tree: PermissionTree | undefined;
 
   constructor(ranges: readonly KeyRange[]) {
-    const sorted = ranges
-      .map(({ key, rangeEnd }) => ({ start: key, end: endOf(key, rangeEnd) }))
+    this.#permissions = ranges.map(({ key, rangeEnd }) => ({
+      start: key === "" ? INFINITY : key,
+      end: endOf(key, rangeEnd),
+    }));
+    const sorted = this.#permissions
       // etcd 3.4 stored such permissions, and they grant nothing.
-      .filter(({ start, end }) => start !== "" && start < end)
+      .filter(({ start, end }) => start < end)
       .sort((a, b) => (a.start < b.start ? -1 : Number(a.start > b.start)));
     for (const interval of sorted) {
       const last = this.#intervals.at(-1);
-      if (last === undefined || last.end < interval.start) this.#intervals.push(interval);
+      if (last === undefined || last.end < interval.start) this.#intervals.push({ ...interval });
       else if (last.end < interval.end) last.end = interval.end;
     }
   }
 
-  /** An empty range, whose end is not after its key, counts as that key alone, as in etcd. */
+  /** An empty range, whose end is not after its key, needs at least that key, as in etcd. */
   contains(key: Key, rangeEnd: Key): boolean {
+    if (endOf(key, rangeEnd) <= key) {
+      this.#tree ??= new PermissionTree(this.#permissions);
+      return this.#tree.grantsEmptyRange(key, rangeEnd);
+    }
     const intervals = this.#intervals;
     let lo = 0;
     let hi = intervals.length;

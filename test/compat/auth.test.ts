@@ -101,6 +101,41 @@ test(`auth: ${STEPS} random requests by random users → etcd's results (AU-01, 
   for (const status of ["OK", DENIED, NO_USER]) assert.ok(seen.has(status), status);
 });
 
+test("auth: every range, inverted ones too, under many permissions → etcd's verdict (AR-05)", {
+  skip,
+}, async (t) => {
+  const servers = await Promise.all([start("etcd", { flags }), start("holdfast", { flags })]);
+  const sides = servers.map(({ address }) => new Side(address));
+  t.after(() => sides.forEach(({ client }) => client.close()));
+  t.after(() => Promise.all(servers.map((server) => server.dispose())));
+  const both = async (sent: Request, user: string): Promise<string> => {
+    const [theirs, ours] = await Promise.all(sides.map((side) => side.send(sent, user)));
+    assert.equal(ours, theirs, `SEED=${SEED}: ${sent.path} ${sent.bytes.toString("hex")}`);
+    return ours;
+  };
+  for (const side of sides) {
+    await side.client.enable();
+    await side.login("root", "root-secret");
+  }
+  await both(authRequest({ type: "userAdd", name: "ann", password: "ann-secret" }), "root");
+  for (const role of ["r2", "r1"]) {
+    await both(authRequest({ type: "roleAdd", name: role }), "root");
+    await both(authRequest({ type: "userGrantRole", user: "ann", role }), "root");
+  }
+  const prng = new Prng(SEED);
+  const keys = [..."abcdefg"].map((key) => Buffer.from(key));
+  const verdicts = new Set<string>();
+  for (let count = 0; count < 16; count += 1) {
+    const [key, end] = [prng.pick([..."abcdef"]), prng.pick(["", "", "", "\0", "c", "e", "g"])];
+    await both(grant(prng.pick(["r1", "r2"]), READWRITE, key, end), "root");
+    for (const side of sides) await side.login("ann", "ann-secret");
+    const ranges = keys.flatMap((from) => keys.map((rangeEnd) => ({ key: from, rangeEnd })));
+    const asked = ranges.map((range) => both(request(METHODS.range, range), "ann"));
+    for (const verdict of await Promise.all(asked)) verdicts.add(verdict.trim());
+  }
+  assert.deepEqual([...verdicts].sort(), [DENIED, "OK"]);
+});
+
 test("auth: Holdfast joins an etcd cluster that has it on → enforces it, and stays equal (AP-04)", {
   skip,
 }, async (t) => {
