@@ -80,6 +80,11 @@ export function explainFor34(difference: Difference): string | undefined {
 /** The same for the newest etcd. */
 export function explainForNewest(difference: Difference): string | undefined {
   const { operation, left, right, compacted } = difference;
+  // etcd hashes nothing for a negative revision. Holdfast 0.1 took it for the current one.
+  if (operation.kind === "hashKv" && (operation.request.revision ?? 0n) < 0n) {
+    const isCurrent = /"hashRevision":"(\d+)","header":\{"revision":"\1"/.test(right);
+    return isCurrent && left.includes('"hashRevision":"-') ? "MA-06" : undefined;
+  }
   // At exactly the compacted revision etcd returns the hash that it took before that compaction.
   const isAtCompaction = operation.kind === "hashKv" && operation.request.revision === compacted;
   return isAtCompaction && !`${left}${right}`.includes("refused") ? "MA-06" : undefined;
