@@ -7,11 +7,13 @@ import { processIo } from "../../src/cli/index.ts";
 import { type Client, connect } from "../../src/client/index.ts";
 import { runGuard } from "../../src/guard/index.ts";
 import { freePort } from "../harness/ports.ts";
-import { http, type Server, start, temporaryDirectory } from "../harness/process.ts";
+import { http, poll, type Server, start, temporaryDirectory } from "../harness/process.ts";
 import {
+  asyncDescriptors,
   guard,
   isAlive,
   logged,
+  PATIENCE_MS,
   parentOf,
   printed,
   QUICK_ELECTION,
@@ -241,6 +243,8 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     );
     const pids = (await printed(running, /^pids (\d+) (\d+)/)).slice(1).map(Number);
     const watchdog = parentOf(pids[0] as number);
+    // The watchdog can name the group to the kernel only after the command has started.
+    await poll("the pipe that signals it", () => asyncDescriptors(watchdog) === 2, PATIENCE_MS);
     const both = [watchdog, parentOf(watchdog)];
     for (const signal of ["SIGSTOP", "SIGKILL"]) for (const pid of both) process.kill(pid, signal);
     await untilGone(pids);
