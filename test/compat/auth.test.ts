@@ -3,7 +3,11 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Prng } from "../../src/base/index.ts";
-import { decodeMessage, HashKVResponseSchema } from "../../src/wire/index.ts";
+import {
+  AuthRoleGetResponseSchema,
+  decodeMessage,
+  HashKVResponseSchema,
+} from "../../src/wire/index.ts";
 import {
   AuthClient,
   authRequest,
@@ -34,6 +38,7 @@ import { dataRequest, managementRequest, USERS } from "./auth-requests.ts";
 const { skip } = etcdBinaries("3.7");
 const SEED = numberFromEnv("SEED", 1);
 const STEPS = Math.min(20_000, numberFromEnv("DIFF_RUNS", 1_500));
+const STABLE_SORT_MAX = 12;
 const flags = ["--bcrypt-cost", "4"];
 /** etcd otherwise waits five seconds before it admits a member. */
 const MIXED = [...flags, "--strict-reconfig-check=false"];
@@ -52,6 +57,16 @@ class Side {
     const reply = await this.client.send(loginRequest(name, password));
     if (reply.status === "OK") this.#tokens.set(name, tokenIn(reply));
     return reply.status;
+  }
+
+  /** Whether `sent` grants to a role that etcd would no longer sort stably (docs/limits.md). */
+  async overfills({ path, bytes }: Request, user: string): Promise<boolean> {
+    if (!path.endsWith("/RoleGrantPermission")) return false;
+    // Both requests have the role's name in field 1.
+    const get = { path: path.replace("RoleGrantPermission", "RoleGet"), bytes };
+    const reply = await this.client.send(get, this.#tokens.get(user));
+    if (reply.status !== "OK") return false;
+    return decodeMessage(AuthRoleGetResponseSchema, reply.bytes).perm.length >= STABLE_SORT_MAX;
   }
 
   async send(sent: Request, user: string): Promise<string> {
@@ -76,6 +91,7 @@ async function step(prng: Prng, sides: readonly Side[]): Promise<[string, string
   const toggle = authRequest({ type: prng.below(8) === 0 ? "disable" : "enable" });
   const sent = choice < 14 ? toggle : choice < 40 ? managementRequest(prng) : dataRequest(prng);
   const sender = choice < 34 ? "root" : user;
+  if (await sides[0].overfills(sent, sender)) return step(prng, sides);
   const what = `${sender} ${sent.path} ${sent.bytes.toString("hex")}`;
   return [what, await Promise.all(sides.map((side) => side.send(sent, sender)))];
 }
@@ -127,7 +143,7 @@ test("auth: every range, inverted ones too, under many permissions → etcd's ve
   const verdicts = new Set<string>();
   for (let count = 0; count < 16; count += 1) {
     const [key, end] = [prng.pick([..."abcdef"]), prng.pick(["", "", "", "\0", "c", "e", "g"])];
-    await both(grant(prng.pick(["r1", "r2"]), READWRITE, key, end), "root");
+    await both(grant(`r${1 + (count % 2)}`, READWRITE, key, end), "root");
     for (const side of sides) await side.login("ann", "ann-secret");
     const ranges = keys.flatMap((from) => keys.map((rangeEnd) => ({ key: from, rangeEnd })));
     const asked = ranges.map((range) => both(request(METHODS.range, range), "ann"));

@@ -16,6 +16,10 @@ function withoutHashRevision(line: string): string {
   return line.replace(/,"hashRevision":"\d+"/, "");
 }
 
+function isCurrentHash(line: string): boolean {
+  return /"hashRevision":"(\d+)","header":\{"revision":"\1"/.test(line);
+}
+
 export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     id: "KV-04",
@@ -82,8 +86,12 @@ export function explainForNewest(difference: Difference): string | undefined {
   const { operation, left, right, compacted } = difference;
   // etcd hashes nothing for a negative revision. Holdfast 0.1 took it for the current one.
   if (operation.kind === "hashKv" && (operation.request.revision ?? 0n) < 0n) {
-    const isCurrent = /"hashRevision":"(\d+)","header":\{"revision":"\1"/.test(right);
-    return isCurrent && left.includes('"hashRevision":"-') ? "MA-06" : undefined;
+    return isCurrentHash(right) && left.includes('"hashRevision":"-') ? "MA-06" : undefined;
+  }
+  // After a compaction at 0, etcd answers for "current" with the hash that it cached for that one.
+  if (operation.kind === "hashKv" && (operation.request.revision ?? 0n) === 0n) {
+    if (compacted >= 0n && left.includes('"hashRevision":"0"') && isCurrentHash(right))
+      return "MA-06";
   }
   // At exactly the compacted revision etcd returns the hash that it took before that compaction.
   const isAtCompaction = operation.kind === "hashKv" && operation.request.revision === compacted;
