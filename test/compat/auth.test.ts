@@ -139,10 +139,13 @@ test("auth: every range, inverted ones too, under many permissions → etcd's ve
     await both(authRequest({ type: "userGrantRole", user: "ann", role }), "root");
   }
   const prng = new Prng(SEED);
-  const keys = [..."abcdefg"].map((key) => Buffer.from(key));
+  const keys = "abcdefg".split("").map((key) => Buffer.from(key));
   const verdicts = new Set<string>();
   for (let count = 0; count < 16; count += 1) {
-    const [key, end] = [prng.pick([..."abcdef"]), prng.pick(["", "", "", "\0", "c", "e", "g"])];
+    const [key, end] = [
+      prng.pick("abcdef".split("")),
+      prng.pick(["", "", "", "\0", "c", "e", "g"]),
+    ];
     await both(grant(`r${1 + (count % 2)}`, READWRITE, key, end), "root");
     for (const side of sides) await side.login("ann", "ann-secret");
     const ranges = keys.flatMap((from) => keys.map((rangeEnd) => ({ key: from, rangeEnd })));
