@@ -262,14 +262,13 @@ class StateMachine implements Machine {
 
   *#txn(request: TxnRequest, caller: Caller, isWaited: boolean): Sliced<ApplyOutcome> {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
-    const store = this.#store;
-    const budget = this.#budget;
-    const path: boolean[] = [];
-    if (!(yield* decide(path, viewOf(store), request, budget))) return errors.TooManyOps;
-    // Only now, since the cost goes as deep into the request as it nests.
     if (this.#alarms.isCapped && costOfTxn(request) > 0) return errors.NoSpace;
     const denial = this.authorizer.checkTxn(caller, request);
     if (denial !== undefined) return denial;
+    const store = this.#store;
+    const budget = this.#budget;
+    const path: boolean[] = [];
+    yield* decide(path, viewOf(store), request, budget);
     const records = this.#recordsFor(isWaited);
     const run = new TxnRun({ store, leases: this.#lessor, path, records, budget });
     const refusal = run.check(request);

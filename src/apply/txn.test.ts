@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { AuthStore } from "../auth/index.ts";
 import { SlicedTask } from "../base/index.ts";
 import { EtcdError } from "../errors/index.ts";
 import { AlarmAction, AlarmType, CompareResult, CompareTarget } from "../wire/index.ts";
@@ -59,12 +60,23 @@ test("txn: the branch taken is answered op by op, nested ones by a nested answer
   );
 });
 
-test("txn: nesting beyond every budget is refused, not followed (TX-02)", async () => {
+test("txn: nested deeper than the default --max-txn-ops → applied, as in etcd (TX-02)", async () => {
   const fixture = await openFixture();
   let txn = txnRequest({ success: [putOp("a", "1")] });
   for (let depth = 0; depth < 200; depth += 1)
     txn = txnRequest({ success: [{ kind: "txn", txn }] });
-  assert.equal(fixture.refused({ kind: "txn", txn }), "TooManyOps");
+  fixture.txn(txn);
+  assert.equal(fixture.value("a"), "1");
+});
+
+test("txn: the caller lacks permission → refused before a compare reads the store", async (t) => {
+  const fixture = await openFixture();
+  fixture.put("a", "1");
+  (fixture.machine.auth as AuthStore).setMode("on");
+  const locate = t.mock.method(fixture.store, "locate");
+  const compare = [compareOf("a", {})];
+  assert.equal(fixture.refused(txnOf({ compare, success: [putOp("b", "1")] })), "UserEmpty");
+  assert.equal(locate.mock.callCount(), 0);
 });
 
 test("txn: what no proposer lets pass is refused at apply (TX-03)", async () => {

@@ -6,7 +6,7 @@
  * then is the first byte written, so nothing is ever half done. Comparisons, deletes and reads
  * cover ranges of any size, so they run in slices.
  */
-import { type Sliced, TXN_OPS_MAX, type WorkBudget } from "../base/index.ts";
+import type { Sliced, WorkBudget } from "../base/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
 import type { LeaseTable } from "../lease/index.ts";
 import type { Store, WriteTransaction } from "../mvcc/index.ts";
@@ -40,23 +40,21 @@ export function viewOf(store: Store): PagedView {
 
 /**
  * Adds to `path` the branches that a transaction takes: its own decision, then those of the
- * transactions nested in the branch taken, depth first. False when it nests too deep (TX-02).
+ * transactions nested in the branch taken, depth first. It reads the store, so authorize first.
+ * Like etcd, it follows any depth: the proposer enforces `--max-txn-ops` (TX-02), and the decoder
+ * bounds the recursion.
  */
 export function* decide(
   path: boolean[],
   view: PagedView,
   txn: TxnRequest,
   budget: WorkBudget,
-  depth = 1,
-): Sliced<boolean> {
-  if (depth > TXN_OPS_MAX) return false;
+): Sliced<void> {
   const isSuccess = yield* holdAll(view, txn.compare, budget);
   path.push(isSuccess);
   for (const operation of isSuccess ? txn.success : txn.failure) {
-    if (operation.kind !== "txn") continue;
-    if (!(yield* decide(path, view, operation.txn, budget, depth + 1))) return false;
+    if (operation.kind === "txn") yield* decide(path, view, operation.txn, budget);
   }
-  return true;
 }
 
 export interface TxnRunOptions {
