@@ -6,7 +6,7 @@
 name: holdfast
 
 x-host: &host
-  image: holdfast:0.1.0
+  image: holdfast:0.3.0
   build:
     context: ../..
     dockerfile: deploy/container/Dockerfile

@@ -1,4 +1,4 @@
-# docker build -f deploy/container/Dockerfile -t holdfast:0.1.0 .        (in the root of a checkout)
+# docker build -f deploy/container/Dockerfile -t holdfast:0.3.0 .        (in the root of a checkout)
 #
 # The first stage makes the package as `npm pack` does, the second installs it without what only
 # its making needs. No shell script, no root, one process that is process 1 and takes the signals.

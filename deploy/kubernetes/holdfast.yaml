@@ -98,7 +98,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: holdfast
-          image: holdfast:0.1.0
+          image: holdfast:0.3.0
           env:
             - name: POD_NAME
               valueFrom:

@@ -1,8 +1,11 @@
-/** The versions that we can answer as (`--compat`), and our own. */
+/** Holdfast's own version, and the etcd versions that it can respond as (`--compat`). */
+import { createRequire } from "node:module";
 import { ConfigError } from "./config-error.ts";
 
-/** What Holdfast itself is; the same as in package.json, which a test compares. */
-export const HOLDFAST_VERSION = "0.1.0";
+/** package.json is the only source. The package's own name finds it from src/ and from dist/. */
+export const HOLDFAST_VERSION: string = (
+  createRequire(import.meta.url)("holdfast/package.json") as { version: string }
+).version;
 
 /** Newest patch release of each minor version whose behaviour was compared. */
 const PATCH_OF: Readonly<Record<number, number>> = { 4: 23, 5: 26, 6: 11, 7: 1 };
