@@ -159,6 +159,8 @@ test("deploy: the StatefulSet's arguments are a configuration that is taken with
   const { config, warnings } = resolveConfig(await withAgentDefaults(settings));
   checkWarnings(warnings);
   assert.equal(config.flags["bootstrap-expect"], set?.spec.replicas);
+  const firstPods = [0, 1, 2].map((ordinal) => `${set?.metadata.name}-${ordinal}`);
+  assert.deepEqual(config.flags["bootstrap-hosts"], firstPods);
   assert.deepEqual(config.listenPeerUrls, ["https://0.0.0.0:2380"]);
   assert.deepEqual(joinEntriesOf(config)[0], {
     kind: "srv",

@@ -120,7 +120,11 @@ spec:
             # The most voters, so that every replica up to seven votes. A standby is never ready, and
             # would hold up rolling updates.
             - --size=7
-            # The first value of `replicas`. It has no effect once the cluster exists.
+            # Only the first three pods, all empty, create the cluster. Pods that are added later
+            # cannot create a second one, even while these three are down and missing from DNS.
+            # Leave both lines as they are when you scale. To start with fewer than three replicas,
+            # name those and give their number.
+            - --bootstrap-hosts=holdfast-0,holdfast-1,holdfast-2
             - --bootstrap-expect=3
             - --data-dir=/var/lib/holdfast/data
             - --listen-metrics-urls=http://0.0.0.0:2381

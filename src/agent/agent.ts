@@ -97,17 +97,19 @@ export class Agent {
     const { hostId: id, name, zone, version, peerUrls, bootstrapExpect } = this.#options.settings;
     const others = this.#neighbors.reports();
     const local = this.#running?.local;
+    const cluster = this.#cluster();
     return {
       ...{ id, name, zone, version, peerUrls, bootstrapExpect },
       boot: this.#boot,
       ticket: this.#ticket,
-      cluster: this.#cluster(),
+      cluster,
       hasData: this.#hasData,
       member: local?.report(others),
       pledge: this.#state.pledge?.ticket,
       backups: this.#backups,
       neighbors: others.flatMap((other) => other.peerUrls.slice(0, 1)),
       servers: this.#neighbors.servers(),
+      silent: cluster === undefined ? this.#neighbors.silent(this.#options.listings()) : undefined,
       setAside: this.#setAside,
       note: this.#note,
     };
@@ -191,7 +193,8 @@ export class Agent {
   async #poll(): Promise<void> {
     const members = this.report().member?.members ?? [];
     const urls = members.flatMap(({ peerUrls }) => peerUrls.slice(0, 1));
-    await this.#neighbors.poll([...this.#options.joinUrls(), ...urls]);
+    const listed = this.#options.listings().flatMap((listing) => listing.urls);
+    await this.#neighbors.poll([...listed, ...urls]);
   }
 
   #tick(): void {

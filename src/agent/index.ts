@@ -6,6 +6,7 @@ export { type FleetCommand, SIZE_MAX } from "./plan/commands.ts";
 export {
   type AgentSettings,
   type HostedMember,
+  type Listing,
   type MemberHost,
   NothingToResume,
   type Start,

@@ -67,12 +67,21 @@ export interface FleetTransport {
   command(url: string, command: FleetCommand): Promise<string>;
 }
 
+/** A URL or a name that --join lists, directly or through SRV records. */
+export interface Listing {
+  readonly name: string;
+  /** Empty if the name has not resolved yet. */
+  readonly urls: readonly string[];
+  /** How many hosts it stands for. One host may have several URLs. */
+  readonly hosts: number;
+}
+
 export interface AgentOptions {
   readonly settings: AgentSettings;
   readonly host: MemberHost;
   readonly transport: FleetTransport;
   /** What --join resolves to at present. */
-  readonly joinUrls: () => readonly string[];
+  readonly listings: () => readonly Listing[];
   readonly disk: Disk;
   readonly clock: Clock;
   readonly timers: Timers;

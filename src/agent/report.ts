@@ -57,6 +57,8 @@ export interface HostReport {
   readonly neighbors: readonly string[];
   /** Peer URLs at which it found a member without an agent. */
   readonly servers: readonly string[];
+  /** Before it has a cluster: the hosts of its --join that do not respond. Absent up to 0.2.0. */
+  readonly silent?: readonly string[] | undefined;
   /** Directories with data that it has moved aside. */
   readonly setAside: readonly string[];
   /** What it is waiting for, if it is neither a member nor a standby. */
@@ -101,6 +103,7 @@ export const HOST_REPORT = object<HostReport>({
   backups: oneOf("none", "found", "restorable"),
   neighbors: list(text),
   servers: list(text),
+  silent: optional(list(text)),
   setAside: list(text),
   note: optional(text),
 });

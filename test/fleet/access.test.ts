@@ -50,6 +50,16 @@ test("fleet: works with authentication and peer TLS, and keeps an untrusted host
   assert.match(keys.stdout, /"revision":1,/, "the fleet wrote no key");
 });
 
+test("fleet: new hosts do not create a cluster while enough listed hosts are down", async (t) => {
+  const fleet = await Fleet.create(t, 4, ["--bootstrap-expect=2"]);
+  for (const number of [3, 4]) fleet.host(number).start();
+  const down = [1, 2].map((number) => fleet.host(number).peerUrl).sort();
+  const { cluster } = await fleet.until("the new hosts name the others", ({ plan }) =>
+    plan.text.includes(`2 hosts of --join do not respond and may have one (${down.join(", ")})`),
+  );
+  assert.equal(cluster, undefined);
+});
+
 test("fleet: does not create an empty cluster beside backups, and restores them if told to", async (t) => {
   const fleet = await Fleet.create(t, 1, ["--bootstrap-expect=1"]);
   const location = join(fleet.directory, "backups");

@@ -96,7 +96,7 @@ export class SimulatedHost {
         command: (url, command: FleetCommand) =>
           this.#call(url, (other) => other.command(command, false)),
       },
-      joinUrls: () => world.joinUrls,
+      listings: () => world.joinUrls.map((url) => ({ name: url, urls: [url], hosts: 1 })),
       disk,
       clock: process,
       timers: process,

@@ -5,6 +5,9 @@
  * single-member cluster once --bootstrap-expect hosts, itself included, have done so. A pledge ends
  * only when its candidate is seen empty with another ticket: it can then no longer use the old one.
  * So two clusters would take twice that many hosts, whatever fails in between.
+ *
+ * A fleet can grow to twice that many. So no host pledges or bootstraps while the listed hosts that
+ * do not respond are enough to have created a cluster by themselves.
  */
 import { quorumSize } from "../../base/index.ts";
 import { compareText, type HostReport, namesOf } from "../report.ts";
@@ -41,7 +44,8 @@ export function decideBootstrap(
     return wait(`waiting for the cluster of ${namesOf(settled)} to have a leader`);
   if (self.bootstrapExpect === 0) {
     return wait(
-      "no cluster found at --join; to create one, start its hosts with --bootstrap-expect",
+      "no cluster found at --join; only hosts with --bootstrap-expect, and in --bootstrap-hosts " +
+        "if that is set, create one",
     );
   }
   if (pledge !== undefined) return keepOrRelease(pledge, others);
@@ -59,6 +63,14 @@ export function decideBootstrap(
   const expected = Math.max(quorumSize(hosts.length), ...hosts.map((host) => host.bootstrapExpect));
   if (hosts.length < expected) {
     return wait(`waiting for ${expected} hosts to bootstrap; found ${namesOf(hosts)}`);
+  }
+  const silent = all.map((host) => host.silent ?? []).sort((a, b) => b.length - a.length)[0] ?? [];
+  // With --bootstrap-expect=1 the operator asks for a cluster before any other host runs.
+  if (self.bootstrapExpect > 1 && silent.length >= self.bootstrapExpect) {
+    return wait(
+      `not creating a cluster, because ${silent.length} hosts of --join do not respond and may ` +
+        `have one (${[...new Set(silent)].sort().join(", ")}); start them, or take them out of --join`,
+    );
   }
   if (first.id === self.id && first !== self) return wait(`${first.name} has the same --host-id`);
   if (first !== self) {

@@ -5,7 +5,7 @@
  */
 import { toError } from "../../base/index.ts";
 import type { Clock, Logger } from "../../io/index.ts";
-import { NotAnAgent } from "../ports.ts";
+import { type Listing, NotAnAgent } from "../ports.ts";
 import type { HostReport } from "../report.ts";
 
 /** URLs that are polled besides --join and the members'. Beyond: new ones wait for a free place. */
@@ -30,6 +30,8 @@ export class Neighbors {
   readonly #learned = new Map<string, number>();
   /** By the host's first peer URL; one host may respond at several. */
   readonly #reports = new Map<string, { readonly report: HostReport; readonly askedMs: number }>();
+  /** The agent that last responded at each URL, which may be this one. */
+  readonly #responders = new Map<string, { readonly boot: string; readonly askedMs: number }>();
   readonly #fetching = new Map<string, Promise<void>>();
   readonly #failures = new Map<string, Error>();
 
@@ -49,6 +51,7 @@ export class Neighbors {
       if (nowMs - atMs > FORGET_MS) this.#learned.delete(url);
     const wanted = new Set([...urls, ...this.#learned.keys()].filter((url) => this.#mayAsk(url)));
     for (const url of this.#failures.keys()) if (!wanted.has(url)) this.#failures.delete(url);
+    for (const url of this.#responders.keys()) if (!wanted.has(url)) this.#responders.delete(url);
     for (const url of wanted) {
       if (this.#fetching.has(url)) continue;
       this.#fetching.set(
@@ -66,6 +69,20 @@ export class Neighbors {
       if (clock.monotonicMs() - askedMs > validMs) this.#reports.delete(key);
     }
     return [...this.#reports.values()].map(({ report }) => report);
+  }
+
+  /** A listing's name for each of its hosts that does not respond. */
+  silent(listings: readonly Listing[]): string[] {
+    const { clock, validMs, peerUrls, boot } = this.#options;
+    const responderAt = (url: string): string[] => {
+      if (peerUrls.includes(url)) return [boot];
+      const last = this.#responders.get(url);
+      return last !== undefined && clock.monotonicMs() - last.askedMs <= validMs ? [last.boot] : [];
+    };
+    return listings.flatMap(({ name, urls, hosts }) => {
+      const responding = new Set(urls.flatMap(responderAt)).size;
+      return Array.from({ length: Math.max(0, hosts - responding) }, () => name);
+    });
   }
 
   /** The URLs at which a server without an agent answered the last request. */
@@ -89,6 +106,7 @@ export class Neighbors {
     const askedMs = clock.monotonicMs();
     try {
       const report = await fetch(url);
+      this.#responders.set(url, { boot: report.boot, askedMs });
       if (report.boot === boot) return;
       if (!report.peerUrls.every((other) => this.#mayAsk(other))) {
         throw new Error(

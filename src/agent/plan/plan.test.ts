@@ -168,6 +168,20 @@ test("bootstrap: needs enough pledges, and no sign of a cluster", () => {
   });
 });
 
+test("bootstrap: waits while the listed hosts that do not respond could have a cluster", () => {
+  const decide = (silent: string[], seenBy: string, bootstrapExpect = 3) => {
+    const [self, ...others] = ["a", "b", "c", "d"].map((name) =>
+      host(name, { bootstrapExpect, pledge: "ticket-a", silent: name === seenBy ? silent : [] }),
+    );
+    return decideHost(self as HostReport, others, undefined);
+  };
+  assert.equal(decide(["x", "y"], "a").kind, "bootstrap");
+  // Four of seven hosts are a majority, and still must not bootstrap.
+  assert.match(JSON.stringify(decide(["x", "y", "z"], "a")), /3 hosts of --join.*x, y, z/);
+  assert.equal(decide(["x", "y", "z"], "d").kind, "wait", "only d's DNS has answered");
+  assert.equal(decide(["x", "y", "z"], "a", 1).kind, "bootstrap");
+});
+
 test("a host crosses to another cluster only after a disaster recovery of its own", () => {
   const self = host("a", { cluster: CLUSTER, hasData: true, member: member("a") });
   const kindBeside = (row: string | undefined, incarnation: string): string => {

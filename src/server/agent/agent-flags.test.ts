@@ -35,6 +35,14 @@ test("agent flags: URLs that are given stay", async () => {
   assert.deepEqual(config.advertiseClientUrls, ["http://db1:2379"]);
 });
 
+test("agent flags: a host that --bootstrap-hosts leaves out only joins", async () => {
+  const expectOf = async (name: string): Promise<number> => {
+    const line = `--join known --name ${name} --bootstrap-expect 2 --bootstrap-hosts a,b,c`;
+    return agentSettingsOf(await configOf(line)).bootstrapExpect;
+  };
+  assert.deepEqual([await expectOf("c"), await expectOf("d")], [2, 0]);
+});
+
 test("agent flags: what cannot work is refused, with the flag to change", async () => {
   for (const [line, message] of [
     ["--size 3", /--join is not set; set --advertise-address/],
@@ -42,6 +50,8 @@ test("agent flags: what cannot work is refused, with the flag to change", async 
     ["--join known --size 10", /--size must be at most 9/],
     ["--join known --dead-after 1s", /--dead-after must be at least twice/],
     ["--join known --force-new-cluster", /holdfast disaster/],
+    ["--join known --bootstrap-hosts a,b,c,d --bootstrap-expect 2", /must be from 3 to 4/],
+    ["--join known --bootstrap-hosts a --bootstrap-expect 2", /must be from 1 to 1/],
     ["--advertise-address 0.0.0.0", /cannot reach the peer URL/],
   ] as const) {
     await assert.rejects(configOf(line).then(agentSettingsOf), { message }, line);

@@ -5,13 +5,22 @@ import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { type AgentSettings, SIZE_MAX } from "../../agent/index.ts";
+import { quorumSize } from "../../base/index.ts";
 import { AGENT_DATA_DIRECTORY } from "../../disaster/index.ts";
 import type { Settings } from "../config/command-line.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { readBool, readList } from "../config/flag-value.ts";
 import { HOLDFAST_VERSION } from "../config/versions.ts";
-import { type Dns, type JoinEntry, parseJoinEntry, SYSTEM_DNS, urlOf } from "./join-addresses.ts";
+import {
+  type Dns,
+  hostOf,
+  isLoopback,
+  type JoinEntry,
+  parseJoinEntry,
+  SYSTEM_DNS,
+  urlOf,
+} from "./join-addresses.ts";
 
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
@@ -40,7 +49,7 @@ export async function withAgentDefaults(given: Settings, dns: Dns = SYSTEM_DNS):
   const [peerUrl = ""] = readList(given.get("initial-advertise-peer-urls") ?? "");
   const address =
     given.get("advertise-address") ||
-    URL.parse(peerUrl)?.hostname.replaceAll(/[[\]]/g, "") ||
+    hostOf(peerUrl) ||
     (await addressToward(readList(given.get("join") ?? ""), dns));
   const bound = isIP(address) === 0 && address !== "localhost" ? "0.0.0.0" : address;
   if (needsPeer) {
@@ -56,10 +65,6 @@ export async function withAgentDefaults(given: Settings, dns: Dns = SYSTEM_DNS):
   }
   fill("advertise-client-urls", urlOf(schemeOf(""), address, CLIENT_PORT));
   return settings;
-}
-
-function isLoopback(address: string): boolean {
-  return address.startsWith("127.") || address === "::1" || address === "localhost";
 }
 
 /** The source address that the kernel would use for the hosts of --join. Nothing is sent. */
@@ -135,10 +140,23 @@ export function agentSettingsOf(config: ServerConfig): AgentSettings {
     dataDirectory: resolve(dataDirectory),
     walDirectory: walDirectory && resolve(walDirectory),
     size: flags.size,
-    bootstrapExpect: flags["bootstrap-expect"],
+    bootstrapExpect: bootstrapExpectOf(config),
     deadAfterMs: flags["dead-after"],
     electionTimeoutMs,
   };
+}
+
+/** 0 on a host that --bootstrap-hosts leaves out. Throws ConfigError. */
+function bootstrapExpectOf({ flags, name }: ServerConfig): number {
+  const { "bootstrap-expect": expected, "bootstrap-hosts": hosts } = flags;
+  if (hosts.length === 0) return expected;
+  const count = new Set(hosts).size;
+  if (expected < quorumSize(count) || expected > count) {
+    throw new ConfigError(
+      `--bootstrap-hosts names ${count} hosts, so --bootstrap-expect must be from ${quorumSize(count)} to ${count}`,
+    );
+  }
+  return hosts.includes(name) ? expected : 0;
 }
 
 function machineId(): string {

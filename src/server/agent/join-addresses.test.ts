@@ -27,11 +27,9 @@ test("--join: URLs, addresses, names with several addresses and SRV records; DNS
     "unix://a:1",
     "gone",
   ];
-  const join = new JoinAddresses(
-    texts.map((text) => parseJoinEntry(text, OWN)),
-    dns,
-    logger,
-  );
+  const entries = texts.map((text) => parseJoinEntry(text, OWN));
+  const join = new JoinAddresses({ entries, isLocalFleet: false, dns, logger });
+  const urls = (): string[] => join.listings.flatMap((listing) => listing.urls).sort();
   const expected = [
     ...["http://10.0.0.9:80", "https://10.0.0.2:1", "https://[::1]:2380", "https://[::1]:9"],
     ...[
@@ -44,11 +42,11 @@ test("--join: URLs, addresses, names with several addresses and SRV records; DNS
   ];
   await join.refresh();
   await join.refresh();
-  assert.deepEqual(join.urls.sort(), expected);
+  assert.deepEqual(urls(), expected);
   assert.equal(warnings.length, 1);
   isDown = true;
   await join.refresh();
-  assert.deepEqual(join.urls.sort(), expected);
+  assert.deepEqual(urls(), expected);
 });
 
 test("--join: a malformed entry is named", () => {
@@ -62,5 +60,35 @@ test("--join: a malformed entry is named", () => {
     "http://a/path",
   ]) {
     assert.throws(() => parseJoinEntry(text, OWN), { message: /^--join: cannot read/ }, text);
+  }
+});
+
+test("--join: counts hosts, not URLs", async () => {
+  const records: Record<string, string[]> = {
+    dual: ["10.0.0.1", "fd00::1"],
+    pool: ["10.0.0.2", "10.0.0.3", "10.0.0.4", "fd00::2"],
+    self: ["127.0.1.1"],
+  };
+  const dns: Dns = {
+    addresses: async (name) => records[name] ?? Promise.reject(new Error(`no ${name}`)),
+    services: async () => ["a.", "b."].map((name) => ({ name, port: 2380 })),
+  };
+  const logger = { warn: () => undefined } as unknown as Logger;
+  for (const [list, hosts] of [
+    ["dual", 1],
+    ["pool", 3],
+    ["self", 0],
+    ["late", 1],
+    ["srv+all", 2],
+    ["dual,dual:2380", 1],
+  ] as const) {
+    const entries = list.split(",").map((text) => parseJoinEntry(text, OWN));
+    const join = new JoinAddresses({ entries, isLocalFleet: false, dns, logger });
+    await join.refresh();
+    assert.equal(
+      join.listings.reduce((sum, listing) => sum + listing.hosts, 0),
+      hosts,
+      list,
+    );
   }
 });

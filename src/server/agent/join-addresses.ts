@@ -1,6 +1,7 @@
 /** Turns the entries of --join into peer URLs. DNS is asked again and again, since hosts change. */
 import { lookup, resolveSrv } from "node:dns/promises";
 import { isIP } from "node:net";
+import type { Listing } from "../../agent/index.ts";
 import { errorText } from "../../base/index.ts";
 import type { Logger } from "../../io/index.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -45,52 +46,85 @@ export function urlOf(scheme: string, host: string, port: number): string {
   return `${scheme}://${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
 }
 
-/** A name with one address is dialled by name, so that its certificate is checked against that. */
-async function resolveEntry(entry: JoinEntry, dns: Dns): Promise<string[]> {
-  if (entry.kind === "socket") return [entry.url];
+/** Without brackets. Empty if `url` is none. */
+export function hostOf(url: string): string {
+  return URL.parse(url)?.hostname.replaceAll(/[[\]]/g, "") ?? "";
+}
+
+export function isLoopback(address: string): boolean {
+  return isIP(address) === 4 ? address.startsWith("127.") : ["::1", "localhost"].includes(address);
+}
+
+function nameOf(entry: JoinEntry): string {
+  if (entry.kind === "socket") return entry.url;
+  return entry.kind === "srv" ? `srv+${entry.host}` : urlOf(entry.scheme, entry.host, entry.port);
+}
+
+function oneHost(url: string): Listing {
+  return { name: url, urls: [url], hosts: 1 };
+}
+
+export interface JoinOptions {
+  readonly entries: readonly JoinEntry[];
+  /** This host advertises a loopback address, so the whole fleet runs on this machine. */
+  readonly isLocalFleet: boolean;
+  readonly dns: Dns;
+  readonly logger: Logger;
+}
+
+/** A name with one address is dialed by name, so that its certificate is checked against that. */
+async function resolveEntry(entry: JoinEntry, options: JoinOptions): Promise<Listing[]> {
+  const { dns, isLocalFleet } = options;
+  const name = nameOf(entry);
+  if (entry.kind === "socket" || isIP(entry.host) !== 0) return [oneHost(name)];
   const { scheme, host } = entry;
   if (entry.kind === "srv") {
     const services = await dns.services(host);
-    return services.map(({ name, port }) => urlOf(scheme, name.replace(/\.$/, ""), port));
+    return services.map(({ name, port }) => oneHost(urlOf(scheme, name.replace(/\.$/, ""), port)));
   }
-  const addresses = isIP(host) === 0 ? await dns.addresses(host) : [];
-  const hosts = addresses.length > 1 ? [host, ...addresses] : [host];
-  return hosts.map((each) => urlOf(scheme, each, entry.port));
+  const addresses = await dns.addresses(host);
+  const direct = addresses.length > 1 ? addresses.map((one) => urlOf(scheme, one, entry.port)) : [];
+  // /etc/hosts often maps a host's own name to a loopback address, and a host may have an address
+  // in each family. Neither is another host.
+  const counted = addresses.filter((address) => isLocalFleet || !isLoopback(address));
+  const ipv6 = counted.filter((address) => isIP(address) === 6).length;
+  return [{ name, urls: [name, ...direct], hosts: Math.max(ipv6, counted.length - ipv6) }];
 }
 
 export class JoinAddresses {
-  readonly #entries: readonly JoinEntry[];
-  readonly #dns: Dns;
-  readonly #logger: Logger;
+  readonly #options: JoinOptions;
   /** The last answer for each entry. It stays while DNS fails. */
-  readonly #urls = new Map<JoinEntry, readonly string[]>();
+  readonly #answers = new Map<JoinEntry, readonly Listing[]>();
   readonly #failing = new Set<JoinEntry>();
   readonly #asking = new Set<JoinEntry>();
 
-  constructor(entries: readonly JoinEntry[], dns: Dns, logger: Logger) {
-    this.#entries = entries;
-    this.#dns = dns;
-    this.#logger = logger;
+  constructor(options: JoinOptions) {
+    this.#options = options;
   }
 
-  get urls(): string[] {
-    return [...this.#urls.values()].flat();
+  /** Each name once. An entry that has never resolved stands for one host. */
+  get listings(): Listing[] {
+    const all = this.#options.entries.flatMap(
+      (entry) => this.#answers.get(entry) ?? [{ name: nameOf(entry), urls: [], hosts: 1 }],
+    );
+    return [...new Map(all.map((listing) => [listing.name, listing])).values()];
   }
 
   /** Never rejects. */
   async refresh(): Promise<void> {
-    const idle = this.#entries.filter((entry) => !this.#asking.has(entry));
+    const idle = this.#options.entries.filter((entry) => !this.#asking.has(entry));
     await Promise.all(idle.map((entry) => this.#refresh(entry)));
   }
 
   async #refresh(entry: JoinEntry): Promise<void> {
     this.#asking.add(entry);
     try {
-      this.#urls.set(entry, await resolveEntry(entry, this.#dns));
+      this.#answers.set(entry, await resolveEntry(entry, this.#options));
       this.#failing.delete(entry);
     } catch (error) {
       if (!this.#failing.has(entry)) {
-        this.#logger.warn("cannot resolve an entry of --join; retrying", {
+        this.#options.logger.warn("cannot resolve an entry of --join; retrying", {
+          entry: nameOf(entry),
           error: errorText(error),
         });
       }

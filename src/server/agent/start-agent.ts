@@ -16,7 +16,7 @@ import type { Logger } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
-import { JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
+import { hostOf, isLoopback, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
 import { ProcessHost } from "./process-host.ts";
 
 const DNS_PERIOD_MS = 5_000;
@@ -33,7 +33,12 @@ export interface RunningAgent {
 export async function startAgent(config: ServerConfig, parent: Logger): Promise<RunningAgent> {
   const logger = parent.child("agent");
   const settings = agentSettingsOf(config);
-  const join = new JoinAddresses(joinEntriesOf(config), SYSTEM_DNS, logger);
+  const join = new JoinAddresses({
+    entries: joinEntriesOf(config),
+    isLocalFleet: settings.peerUrls.some((url) => isLoopback(hostOf(url))),
+    dns: SYSTEM_DNS,
+    logger,
+  });
   const { dataDirectory: directory, walDirectory, hostId, zone, peerUrls } = settings;
   logger.info("starting the agent", { "host-id": hostId, zone, "peer-urls": peerUrls });
   await makeMemberDirectories(config);
@@ -57,7 +62,7 @@ export async function startAgent(config: ServerConfig, parent: Logger): Promise<
     settings,
     host,
     transport: httpTransport(peerPorts.http, settings),
-    joinUrls: () => join.urls,
+    listings: () => join.listings,
     disk: hostDisk,
     clock: systemClock,
     timers: systemTimers,

@@ -14,7 +14,11 @@ export const AGENT_FLAGS = {
   "bootstrap-expect": {
     kind: "uint",
     default: "0",
-    help: "Create the cluster once this many empty hosts with this flag see each other and no reachable host belongs to a cluster. Use more than half of the hosts. 0 means only join.",
+    help: "Create the cluster once this many empty hosts with this flag see each other, no reachable host belongs to a cluster, and fewer than this many hosts of --join are unreachable. Use more than half of the hosts. 1 waits for no other host. 0 means only join.",
+  },
+  "bootstrap-hosts": {
+    kind: "list",
+    help: "Names (--name) of the only hosts that may create the cluster; all others only join. By default every host with --bootstrap-expect may.",
   },
   "host-id": {
     kind: "string",
