@@ -5,7 +5,7 @@ export { checkPeerUrls } from "./cluster/peer-urls.ts";
 export type { RaftMember } from "./raft-member.ts";
 export type { MemberSettings, Retention } from "./settings.ts";
 export type * from "./types.ts";
-export type { AuthSettings } from "./auth/auth-service.ts";
+export { type AuthSettings, systemCaller } from "./auth/auth-service.ts";
 export { discover, type Discovery } from "./startup/discovery.ts";
 export { decideEmptyStart } from "./startup/empty-start.ts";
 export { promised } from "./waiter.ts";

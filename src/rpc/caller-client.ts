@@ -35,7 +35,6 @@ import {
 export interface WatchedRange {
   readonly key: Key;
   readonly rangeEnd: Key;
-  readonly startRevision: number;
 }
 
 /** Every method rejects with an EtcdError that has the text that the client would have got. */
@@ -50,6 +49,11 @@ export class CallerClient {
     // Unary calls run on: whoever created a key must learn of it in order to delete it.
     call.atEnd(() => this.#watch?.cancel());
     call.onDrain = () => this.#watch?.drained();
+  }
+
+  /** Throws if the client has gone, or its deadline has passed. */
+  throwIfOver(): void {
+    if (this.#call.isOver) throw statusError(Code.CANCELLED, "context canceled");
   }
 
   async range(request: RangeRequest): Promise<RangeResponse> {
@@ -74,10 +78,11 @@ export class CallerClient {
   /**
    * Watches until `isDone` returns true for an event, or until the start revision turns out to be
    * compacted; the caller then reads the current state again. Events wait while the client's call
-   * has no room. One watch at a time.
+   * has no room. One call of this method at a time.
    */
   async watchUntil(
-    range: WatchedRange,
+    ranges: readonly WatchedRange[],
+    startRevision: number,
     isDone: (event: WatchEvent, revision: number) => boolean,
   ): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -96,8 +101,15 @@ export class CallerClient {
     this.#watch = watch;
     if (this.#call.isOver) watch.cancel();
     const options = { progressNotify: false, prevKv: false, fragment: false };
-    const create = { ...range, ...options, filters: [], watchId: 0 };
-    watch.request(marshal(encodeWatchRequest, { kind: "create", create }));
+    const requests = ranges.map((range) => {
+      const create = { ...range, ...options, startRevision, filters: [], watchId: 0 };
+      return marshal(encodeWatchRequest, { kind: "create", create });
+    });
+    const send = (): void => {
+      while (!watch.isPaused && requests.length > 0) watch.request(requests.shift() as Buffer);
+    };
+    watch.onResume = send;
+    send();
     // Not from `onMessage`, which runs while the watch hub walks its watchers.
     await promise.finally(() => watch.cancel());
   }
@@ -125,6 +137,11 @@ export class CallerClient {
     call.start();
     return call;
   }
+}
+
+/** Whether a method of CallerClient rejected with `expected`. */
+export function failedWith(error: unknown, expected: EtcdError): boolean {
+  return error instanceof EtcdError && error.message === expected.message;
 }
 
 /** etcd reports these errors as Unknown. Unavailable stays, so that clients try another member. */

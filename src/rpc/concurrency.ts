@@ -1,7 +1,8 @@
 /** v3lockpb.Lock and v3electionpb.Election, built from KV, Lease and Watch calls as the caller. */
-import { bytesFromLatin1, errorText } from "../base/index.ts";
-import { Code, EtcdError } from "../errors/index.ts";
+import { bytesFromLatin1, type Key } from "../base/index.ts";
+import { Code, EtcdError, errors } from "../errors/index.ts";
 import type { Method, MethodTable, ServerStream } from "../grpc/index.ts";
+import { systemCaller } from "../member/index.ts";
 import {
   CampaignRequestSchema,
   CampaignResponseSchema,
@@ -17,17 +18,28 @@ import {
   LockResponseSchema,
   ProclaimRequestSchema,
   ResignRequestSchema,
+  type TxnRequest,
   UnlockRequestSchema,
   UnlockResponseSchema,
 } from "../wire/index.ts";
-import { CallerClient } from "./caller-client.ts";
+import { CallerClient, failedWith } from "./caller-client.ts";
 import { attemptAsync, coldHeader, type RpcContext } from "./context.ts";
-import { createdAt, leaseOrDefault, leave, type Place, WaitQueue } from "./wait-queue.ts";
+import {
+  createdAt,
+  type Joined,
+  leaseOrDefault,
+  type Place,
+  release,
+  WaitQueue,
+} from "./wait-queue.ts";
 
 const SESSION_EXPIRED = new EtcdError("SessionExpired", Code.UNKNOWN, "mutex: session is expired");
 const NOT_LEADER = new EtcdError("ElectionNotLeader", Code.UNKNOWN, "election: not leader");
 const NO_LEADER = new EtcdError("ElectionNoLeader", Code.UNKNOWN, "election: no leader");
 const NO_LEADER_KEY = new EtcdError("NoLeaderKey", Code.UNKNOWN, '"leader" field must be provided');
+
+/** One election timeout apart. */
+const WITHDRAW_ATTEMPTS_MAX = 60;
 
 interface Session {
   readonly context: RpcContext;
@@ -58,88 +70,111 @@ export function concurrencyMethods(context: RpcContext, methods: MethodTable): [
 }
 
 async function lock(session: Session, bytes: Buffer): Promise<void> {
-  const request = decodeMessage(LockRequestSchema, bytes);
-  const queue = new WaitQueue(session.client, request.name);
-  const place = await queue.join(request.lease, Buffer.alloc(0));
-  const revision = await leavingOnFailure(session, place, async () =>
-    place.isFirst ? place.revision : await queue.waitForTurn(place),
-  );
-  if (revision === undefined) throw SESSION_EXPIRED;
-  const response = { header: headerAt(session, revision), key: bytesFromLatin1(place.key) };
-  session.call.respond(encodeMessage(LockResponseSchema, response));
+  const { name, lease } = decodeMessage(LockRequestSchema, bytes);
+  const contender = { name, lease, value: undefined, removed: SESSION_EXPIRED };
+  await contend(session, contender, ({ key }, revision) => {
+    const response = { header: headerAt(session, revision), key: bytesFromLatin1(key) };
+    return encodeMessage(LockResponseSchema, response);
+  });
 }
 
 async function unlock(session: Session, bytes: Buffer): Promise<void> {
   const { key } = decodeMessage(UnlockRequestSchema, bytes);
-  respondWithHeader(session, await session.client.delete(key.toString("latin1")));
+  respondWithHeader(session, await release(session.client, key.toString("latin1")));
 }
 
 async function campaign(session: Session, bytes: Buffer): Promise<void> {
-  const { name, lease, value } = decodeMessage(CampaignRequestSchema, bytes);
-  const queue = new WaitQueue(session.client, name);
-  const place = await queue.join(lease, value);
-  const revision = await leavingOnFailure(session, place, async () => {
-    if (place.oldValue?.equals(value) === false)
-      await putIfCurrent(session, place, place.lease, value);
-    return place.isFirst ? place.revision : await queue.waitForTurn(place);
-  });
+  const request = decodeMessage(CampaignRequestSchema, bytes);
   // etcd reports success to a candidate whose lease expired while it waited.
-  if (revision === undefined) throw NOT_LEADER;
-  const key = bytesFromLatin1(place.key);
-  session.call.respond(
-    encodeMessage(CampaignResponseSchema, {
-      header: headerAt(session, place.revision),
-      leader: { name, key, rev: BigInt(place.createRevision), lease: place.lease },
-    }),
-  );
+  await contend(session, { ...request, removed: NOT_LEADER }, (place, _revision, lease) => {
+    const key = bytesFromLatin1(place.key);
+    return encodeMessage(CampaignResponseSchema, {
+      header: headerAt(session, place.modRevision),
+      leader: { name: request.name, key, rev: BigInt(place.createRevision), lease },
+    });
+  });
 }
 
-/** A caller who fails or gives up must not keep a place that blocks everyone behind it. */
-async function leavingOnFailure<T>(
-  { context, client }: Session,
-  place: Place,
-  wait: () => Promise<T>,
-): Promise<T> {
-  try {
-    return await wait();
-  } catch (error) {
-    await leave(client, place).catch((cause: unknown) =>
-      context.logger.warn("could not delete a waiter's key; it stays until its lease ends", {
-        key: place.key,
-        error: errorText(cause),
-      }),
-    );
-    throw error;
+interface Contender {
+  readonly name: Buffer;
+  readonly lease: bigint;
+  readonly value: Buffer | undefined;
+  /** The error for a waiter whose key was deleted. */
+  readonly removed: EtcdError;
+}
+
+/** Queues the caller, and responds with `granted` at its turn. On failure it leaves the queue. */
+async function contend(
+  { context, call, client }: Session,
+  contender: Contender,
+  granted: (place: Joined, revision: number, lease: bigint) => Uint8Array,
+): Promise<void> {
+  const queue = new WaitQueue(client, contender.name);
+  const lease = await leaseOrDefault(client, contender.lease);
+  let place = await queue.join(lease, contender.value);
+  for (;;) {
+    try {
+      const turn = await queue.waitForTurn(place);
+      client.throwIfOver();
+      if (turn.kind === "first") return call.respond(granted(place, turn.revision, lease));
+      if (!turn.wasShared) break;
+    } catch (error) {
+      await withdraw(context, place.key, queue.withdrawal(place));
+      throw error;
+    }
+    // Another call with this lease may have deleted the key as it left. This one still waits.
+    place = await queue.join(lease, contender.value).catch((error: unknown) => {
+      throw failedWith(error, errors.LeaseNotFound) ? contender.removed : error;
+    });
   }
+  throw contender.removed;
+}
+
+/**
+ * Proposes a waiter's withdrawal, and resolves after the first attempt; more follow if it fails.
+ * The member proposes it in its own name, since the caller's token or permission may have ended
+ * during the wait. The transaction can only delete a key that the caller wrote.
+ */
+async function withdraw(
+  context: RpcContext,
+  key: Key,
+  txn: TxnRequest,
+  attempt = 1,
+): Promise<void> {
+  const { member, timers, logger, electionTimeoutMs } = context;
+  const error = await new Promise<EtcdError | undefined>((resolve) => {
+    const waiter = { done: () => resolve(undefined), refused: resolve };
+    member.propose({ kind: "txn", txn }, waiter, systemCaller(member.auth.store));
+  });
+  if (error === undefined) return;
+  if (error !== errors.Stopped && attempt < WITHDRAW_ATTEMPTS_MAX) {
+    timers.after(electionTimeoutMs, () => void withdraw(context, key, txn, attempt + 1));
+    return;
+  }
+  const fields = { key, error: error.message };
+  logger.warn("could not delete a waiter's key; it stays until its lease ends", fields);
 }
 
 async function proclaim(session: Session, bytes: Buffer): Promise<void> {
   const request = decodeMessage(ProclaimRequestSchema, bytes);
   if (request.leader === undefined) throw NO_LEADER_KEY;
   const lease = await leaseOrDefault(session.client, request.leader.lease);
-  const revision = await putIfCurrent(session, placeOf(request.leader), lease, request.value);
-  respondWithHeader(session, revision);
-}
-
-async function putIfCurrent(
-  { client }: Session,
-  place: Place,
-  lease: bigint,
-  value: Buffer,
-): Promise<number> {
-  const { succeeded, revision } = await client.txn({
+  const place = placeOf(request.leader);
+  const put = { ...emptyPutRequest(), key: place.key, value: request.value, lease };
+  const { succeeded, revision } = await session.client.txn({
     compare: [createdAt(place)],
-    success: [{ kind: "put", put: { ...emptyPutRequest(), key: place.key, value, lease } }],
+    success: [{ kind: "put", put }],
     failure: [],
   });
   if (!succeeded) throw NOT_LEADER;
-  return revision;
+  respondWithHeader(session, revision);
 }
 
 async function resign(session: Session, bytes: Buffer): Promise<void> {
   const request = decodeMessage(ResignRequestSchema, bytes);
   if (request.leader === undefined) throw NO_LEADER_KEY;
-  respondWithHeader(session, (await leave(session.client, placeOf(request.leader))).revision);
+  const { key, createRevision } = placeOf(request.leader);
+  respondWithHeader(session, await release(session.client, key, createRevision));
 }
 
 async function leader(session: Session, bytes: Buffer): Promise<void> {
@@ -157,7 +192,7 @@ async function observe(session: Session, bytes: Buffer): Promise<void> {
     const { kv, revision } = await queue.first();
     let key = kv === undefined ? undefined : keyValueKey(kv);
     if (kv !== undefined) call.send(leaderResponse(session, kv, revision));
-    await client.watchUntil({ ...queue.range, startRevision: revision + 1 }, (event, now) => {
+    await client.watchUntil([queue.range], revision + 1, (event, now) => {
       // The first key that appears in an empty queue leads.
       key ??= keyValueKey(event.kv);
       if (keyValueKey(event.kv) !== key) return false;

@@ -1,8 +1,17 @@
 /**
  * The queue behind locks and elections, laid out as etcd's clients lay it out, so that the two
  * exclude each other: one key `<name>/<lease in hex>` for each contender, oldest first.
+ *
+ * A call and its retries use the same lease and so share one key, and any of them can be delayed on
+ * a paused member. Two rules keep a delayed call from deleting a key that another call relies on:
+ *
+ * 1. A call that finds the key in place writes it again before it waits. This is adoption.
+ * 2. Every delete compares the key's mod revision, so it fails after a later adoption.
+ *
+ * src/client/contender.ts follows the same rules.
  */
 import type { Key } from "../base/index.ts";
+import { errors } from "../errors/index.ts";
 import {
   CompareResult,
   CompareTarget,
@@ -12,15 +21,15 @@ import {
   emptyDeleteRangeRequest,
   emptyPutRequest,
   emptyRangeRequest,
-  keyValueCreateRevision,
   keyValueKey,
   type RangeRequest,
   type RequestOp,
   SortOrder,
   SortTarget,
+  type TxnRequest,
   type TxnResponse,
 } from "../wire/index.ts";
-import type { CallerClient } from "./caller-client.ts";
+import { type CallerClient, failedWith } from "./caller-client.ts";
 
 /** Of the lease that is granted to a caller who brings none. Nobody renews it. */
 const DEFAULT_TTL_SECONDS = 60;
@@ -32,13 +41,15 @@ export interface Place {
 }
 
 export interface Joined extends Place {
-  readonly lease: bigint;
-  /** The store's revision when the queue was joined. */
-  readonly revision: number;
-  /** The value of the key if it existed already. */
-  readonly oldValue: Buffer | undefined;
+  /** Of this call's write: the create revision, unless the call adopted the key. */
+  readonly modRevision: number;
   readonly isFirst: boolean;
 }
+
+export type Turn =
+  | { readonly kind: "first"; readonly revision: number }
+  /** The key is gone. `wasShared`: another call used it too, and may have deleted it. */
+  | { readonly kind: "removed"; readonly wasShared: boolean };
 
 export class WaitQueue {
   /** The range of all contenders' keys. */
@@ -52,23 +63,30 @@ export class WaitQueue {
     this.range = { key: `${prefix}/`, rangeEnd: `${prefix}0` };
   }
 
-  /** Creates the caller's key, unless an earlier call with the same lease did. */
-  async join(givenLease: bigint, value: Buffer): Promise<Joined> {
-    const lease = await leaseOrDefault(this.#client, givenLease);
+  /** Creates or adopts the key of `lease`. Without a `value`, an adopted key keeps its own. */
+  async join(lease: bigint, value: Buffer | undefined): Promise<Joined> {
     const key = this.range.key + lease.toString(16);
-    const getFirst: RequestOp = { kind: "range", range: this.#one(SortOrder.ASCEND) };
-    const response = await this.#client.txn({
-      compare: [createdAt({ key, createRevision: 0 })],
-      success: [{ kind: "put", put: { ...emptyPutRequest(), key, value, lease } }, getFirst],
-      failure: [{ kind: "range", range: { ...emptyRangeRequest(), key } }, getFirst],
-    });
-    const [old, first] = response.responses.map((op) =>
-      op.kind === "range" && op.range.kvs[0] ? decodeKeyValue(op.range.kvs[0]) : undefined,
-    );
-    const { revision } = response;
-    const createRevision = old?.createRevision ?? revision;
-    const isFirst = first?.key === key;
-    return { key, createRevision, lease, revision, oldValue: old?.value, isFirst };
+    let found: { createRevision: number; modRevision: number } | undefined;
+    for (;;) {
+      // Adoption is a second step, so a call whose client has given up adopts nothing.
+      this.#client.throwIfOver();
+      const put = { ...emptyPutRequest(), key, lease, value: value ?? Buffer.alloc(0) };
+      put.ignoreValue = found !== undefined && value === undefined;
+      const response = await this.#client.txn({
+        compare: [modifiedAt(key, found?.modRevision ?? 0)],
+        success: [
+          { kind: "put", put },
+          { kind: "range", range: this.#one(SortOrder.ASCEND) },
+        ],
+        failure: [get(key)],
+      });
+      if (response.succeeded) {
+        const modRevision = response.revision;
+        const createRevision = found?.createRevision ?? modRevision;
+        return { key, createRevision, modRevision, isFirst: pairAt(response, 1)?.key === key };
+      }
+      found = pairAt(response, 0);
+    }
   }
 
   /** The oldest contender, and the revision at which it was read. */
@@ -78,21 +96,46 @@ export class WaitQueue {
   }
 
   /**
-   * Waits until all older contenders are gone. Each waiter watches only the one before it, so a
-   * release wakes one. Resolves to the current revision, or to undefined if the caller's own key
-   * has gone meanwhile.
+   * Waits until all older contenders are gone, or the caller's own key is. Each waiter watches only
+   * its own key and the one before it, so a release wakes one.
    */
-  async waitForTurn(place: Place): Promise<number | undefined> {
-    const before = { ...this.#one(SortOrder.DESCEND), maxCreateRevision: place.createRevision - 1 };
+  async waitForTurn(place: Joined): Promise<Turn> {
+    if (place.isFirst) return { kind: "first", revision: place.modRevision };
+    const older = { ...this.#one(SortOrder.DESCEND), maxCreateRevision: place.createRevision - 1 };
+    const success: RequestOp[] = [{ kind: "range", range: older }, get(place.key)];
+    let wasShared = place.modRevision !== place.createRevision;
     for (;;) {
-      const { kvs, revision } = await this.#client.range(before);
-      if (kvs[0] === undefined) break;
-      const watched = { key: keyValueKey(kvs[0]), rangeEnd: "", startRevision: revision + 1 };
-      await this.#client.watchUntil(watched, (event) => event.type === "delete");
+      const response = await this.#client.txn({ compare: [], success, failure: [] });
+      const { revision } = response;
+      const [previous, own] = [pairAt(response, 0), pairAt(response, 1)];
+      if (own?.createRevision !== place.createRevision) return { kind: "removed", wasShared };
+      if (previous === undefined) return { kind: "first", revision };
+      wasShared ||= own.version > 1;
+      const watched = [previous.key, place.key].map((key) => ({ key, rangeEnd: "" }));
+      await this.#client.watchUntil(watched, revision + 1, ({ type, kv }) => {
+        wasShared ||= type === "put" && keyValueKey(kv) === place.key;
+        return type === "delete";
+      });
     }
-    const { kvs, revision } = await this.#client.range({ ...emptyRangeRequest(), key: place.key });
-    const isStillThere = kvs[0] && keyValueCreateRevision(kvs[0]) === place.createRevision;
-    return isStillThere === true ? revision : undefined;
+  }
+
+  /**
+   * The transaction that takes a call out of the queue. It is safe at any later time, and more than
+   * once. An adopted key at the head of the queue stays: an earlier call may have been granted it.
+   */
+  withdrawal({ key, createRevision, modRevision }: Joined): TxnRequest {
+    const isFirst: Compare = {
+      ...createdAt({ key, createRevision: createRevision - 1 }),
+      ...this.range,
+      result: CompareResult.GREATER,
+    };
+    const unlessFirst = { compare: [isFirst], success: [], failure: [remove(key)] };
+    const isCreator = modRevision === createRevision;
+    return {
+      compare: [modifiedAt(key, modRevision)],
+      success: [isCreator ? remove(key) : { kind: "txn", txn: unlessFirst }],
+      failure: [],
+    };
   }
 
   #one(sortOrder: number): RangeRequest {
@@ -105,14 +148,58 @@ export async function leaseOrDefault(client: CallerClient, lease: bigint): Promi
   return lease === 0n ? await client.grantLease(DEFAULT_TTL_SECONDS) : lease;
 }
 
-/** Deletes a contender's key, unless it has been created again since. */
-export function leave(client: CallerClient, place: Place): Promise<TxnResponse> {
-  const deleteRange = { ...emptyDeleteRangeRequest(), key: place.key };
-  const success: RequestOp[] = [{ kind: "deleteRange", deleteRange }];
-  return client.txn({ compare: [createdAt(place)], success, failure: [] });
+/**
+ * Unlock and Resign: deletes `key`, if it has `createRevision` where one is given. The delete is
+ * tied to a state that was read while the caller still waited, so it cannot take the lock from a
+ * later call. Resolves to the store's revision.
+ */
+export async function release(
+  client: CallerClient,
+  key: Key,
+  createRevision?: number,
+): Promise<number> {
+  let found: ReturnType<typeof pairAt>;
+  try {
+    found = pairAt(await client.txn({ compare: [], success: [get(key)], failure: [] }), 0);
+  } catch (error) {
+    // etcd's Unlock needs only write permission.
+    if (createRevision !== undefined || !failedWith(error, errors.PermissionDenied)) throw error;
+    return client.delete(key);
+  }
+  const meant = createRevision ?? found?.createRevision ?? 0;
+  for (;;) {
+    client.throwIfOver();
+    // With nothing to delete, the transaction still checks the caller's write permission.
+    const modRevision = found?.createRevision === meant ? found.modRevision : 0;
+    const compare = [modifiedAt(key, modRevision)];
+    const response = await client.txn({ compare, success: [remove(key)], failure: [get(key)] });
+    found = pairAt(response, 0);
+    if (found?.createRevision !== meant) return response.revision;
+  }
 }
 
 export function createdAt({ key, createRevision }: Place): Compare {
   const operand = { kind: "createRevision", value: createRevision } as const;
   return { result: CompareResult.EQUAL, target: CompareTarget.CREATE, key, rangeEnd: "", operand };
+}
+
+/** 0 = the key does not exist. */
+function modifiedAt(key: Key, modRevision: number): Compare {
+  const operand = { kind: "modRevision", value: modRevision } as const;
+  return { result: CompareResult.EQUAL, target: CompareTarget.MOD, key, rangeEnd: "", operand };
+}
+
+function get(key: Key): RequestOp {
+  return { kind: "range", range: { ...emptyRangeRequest(), key } };
+}
+
+function remove(key: Key): RequestOp {
+  return { kind: "deleteRange", deleteRange: { ...emptyDeleteRangeRequest(), key } };
+}
+
+/** The first pair that the operation at `index` read. */
+function pairAt({ responses }: TxnResponse, index: number) {
+  const response = responses[index];
+  const kv = response?.kind === "range" ? response.range.kvs[0] : undefined;
+  return kv === undefined ? undefined : decodeKeyValue(kv);
 }

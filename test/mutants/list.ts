@@ -1,11 +1,12 @@
 /** All mutants. */
 import { CONSENSUS } from "./consensus.ts";
+import { LOCKS } from "./locks.ts";
 import { MEMBER } from "./member.ts";
 import type { Mutant } from "./mutant.ts";
 import { STORE } from "./store.ts";
 import { WATCH } from "./watch.ts";
 
-export const MUTANTS: readonly Mutant[] = [...CONSENSUS, ...MEMBER, ...STORE, ...WATCH];
+export const MUTANTS: readonly Mutant[] = [...CONSENSUS, ...MEMBER, ...STORE, ...WATCH, ...LOCKS];
 
 export function mutantNamed(name: string): Mutant {
   const found = MUTANTS.find((mutant) => mutant.name === name);

@@ -16,6 +16,7 @@ export type Trial =
       readonly members?: number;
       readonly simulatedMs?: number;
       readonly faults?: readonly FaultKind[];
+      readonly hasLocks?: boolean;
       readonly settings?: Partial<MemberSettings>;
       readonly diskDelayMaxMs?: number;
       readonly traffic?: Partial<Omit<TrafficPlan, "changes">>;

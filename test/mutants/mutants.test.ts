@@ -14,6 +14,7 @@ const HUNTED = [
   "commit-old-term-by-counting",
   "14370-one-member-ack-before-fsync",
   "18667-compacted-read-in-transaction",
+  "lock-waiter-deletes-adopted-key",
 ];
 const SEEDS = 40;
 

@@ -32,6 +32,7 @@ async function simulated(
     const made = makePlan({
       seed,
       simulatedMs,
+      hasLocks: trial.hasLocks ?? false,
       ...(members === undefined ? {} : { members }),
       ...(faults === undefined ? {} : { faults }),
     });

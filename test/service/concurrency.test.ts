@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "../../src/errors/index.ts";
+import { LocalCall, wholeMessages } from "../../src/grpc/index.ts";
 import {
   CampaignRequestSchema,
   CampaignResponseSchema,
@@ -97,15 +98,72 @@ test("lock: a waiter that gives up leaves the queue, and the next keeps waiting"
   assert.equal(await heldKey(third), "n/3");
 });
 
-test("lock and campaign: a waiter whose lease ended is never told that it won", async () => {
+test("lock and campaign: a waiter whose lease ends → is told while the holder still holds", async () => {
   const service = await withLeases(1n, 2n, 3n);
   await lock(service, 1n);
   const waiters = [await lock(service, 2n), await campaign(service, 3n, "v")];
-  for (const id of [2n, 3n, 1n]) await revoke(service, id);
+  for (const id of [2n, 3n]) await revoke(service, id);
   assert.deepEqual(await Promise.all(waiters.map((waiter) => waiter.ended())), [
     { code: Code.UNKNOWN, message: "mutex: session is expired" },
     { code: Code.UNKNOWN, message: "election: not leader" },
   ]);
+});
+
+for (const [kind, contend] of [
+  ["lock", lock],
+  ["campaign", (service: Service, lease: bigint) => campaign(service, lease, "v")],
+] as const) {
+  for (const leaver of [0, 1]) {
+    test(`${kind}: call ${leaver + 1} of two with one lease gives up → the other is granted`, async () => {
+      const service = await withLeases(1n, 2n);
+      await contend(service, 1n);
+      const calls = [await contend(service, 2n), await contend(service, 2n)];
+      calls[leaver]?.call.cancel();
+      await service.pass(500);
+      assert.deepEqual(await queueOf(service), ["n/1", "n/2"]);
+      await unlock(service, "n/1");
+      assert.deepEqual(await calls[1 - leaver]?.ended(), { code: Code.OK, message: "" });
+    });
+
+    test(`${kind}: both calls with one lease give up, call ${leaver + 1} first → no key stays`, async () => {
+      const service = await withLeases(1n, 2n);
+      await contend(service, 1n);
+      const calls = [await contend(service, 2n), await contend(service, 2n)];
+      for (const at of [leaver, 1 - leaver]) {
+        calls[at]?.call.cancel();
+        await service.pass(500);
+      }
+      assert.deepEqual(await queueOf(service), ["n/1"]);
+    });
+  }
+}
+
+test("lock: a call is canceled at any step → it leaves no key, and takes none from a holder", async () => {
+  const service = await withLeases(1n);
+  const outcomes = new Set<string>();
+  for (const isHeld of [false, true]) {
+    for (let rounds = 0; rounds < 12; rounds += 1) {
+      if (isHeld) await lock(service, 1n);
+      const path = "/v3lockpb.Lock/Lock";
+      const method = service.rpc.methods.get(path);
+      assert.ok(method);
+      let isGranted = false;
+      const receiver = wholeMessages(
+        () => (isGranted = true),
+        () => undefined,
+      );
+      const caller = { peer: { address: "", isTls: false }, metadata: [], deadlineMs: Infinity };
+      const call = new LocalCall({ path, method }, caller, receiver);
+      call.request(encodeMessage(LockRequestSchema, { name, lease: 1n }));
+      for (let round = 0; round < rounds; round += 1) await service.round();
+      call.cancel();
+      await service.pass(500);
+      assert.deepEqual(await queueOf(service), isHeld || isGranted ? ["n/1"] : []);
+      outcomes.add(`${isHeld} ${isGranted}`);
+      await unlock(service, "n/1");
+    }
+  }
+  assert.equal(outcomes.size, 4, "calls were canceled both before and after their grant");
 });
 
 test("lock: without a lease it is held for 60 seconds", async () => {

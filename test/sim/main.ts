@@ -19,6 +19,7 @@ const USAGE = `npm run sim -- [options]
   --members N    1, 3 or 5 (default: the seed chooses)
   --faults a,b   only these kinds: ${FAULT_KINDS.join(" ")}
                  (--faults none: none at all)
+  --locks        lock and election clients in every run (default: the seed chooses)
   --disk-loss    instead of faults, wipe one disk, a majority or all, and follow the advice
   --trace FILE   every message, call, fault and log line of the (last) run
   --replay FILE  the run of a case that was kept, instead of seeds
@@ -38,6 +39,7 @@ function parse() {
       members: { type: "string" },
       faults: { type: "string" },
       "disk-loss": { type: "boolean", default: false },
+      locks: { type: "boolean", default: false },
       trace: { type: "string" },
       replay: { type: "string" },
       results: { type: "string" },
@@ -131,6 +133,7 @@ async function runSeeds(flags: Flags): Promise<boolean> {
       ...(flags.members === undefined
         ? {}
         : { members: positive("members", flags.members, USAGE) }),
+      ...(flags.locks ? { hasLocks: true } : {}),
       ...(flags.faults === undefined ? {} : { faults: kindsOf(flags.faults) }),
       ...(flags.trace === undefined ? {} : { traceFile: flags.trace }),
     });

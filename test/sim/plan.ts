@@ -10,6 +10,11 @@ const BURST_MAX_MS = 100;
 /** Of the plans, run with `--rollback-protection strict`. */
 const STRICT_SHARE = 0.25;
 
+/** Of the plans, run lock and election clients instead of the key-value traffic. */
+const LOCKS_SHARE = 0.15;
+/** A member that applies an entry wrongly can grant a lock wrongly, until that is detected. */
+const NOT_WITH_LOCKS: readonly FaultKind[] = ["leftOut", "wrongValue", "twice"];
+
 export interface Plan {
   readonly seed: number;
   readonly members: number;
@@ -21,6 +26,8 @@ export interface Plan {
   readonly drift: number;
   /** Members keep a witness on a volume of its own. */
   readonly hasWitness?: boolean;
+  /** Lock and election clients run instead of the profile of `traffic`. */
+  readonly hasLocks?: boolean;
   readonly traffic: TrafficPlan;
   /** In order of time. */
   readonly faults: readonly Fault[];
@@ -32,6 +39,8 @@ export interface PlanOptions {
   readonly simulatedMs?: number;
   /** Only these kinds; without, the seed chooses. */
   readonly faults?: readonly FaultKind[];
+  /** Without it the seed chooses, unless `faults` are given. */
+  readonly hasLocks?: boolean;
 }
 
 export const SIMULATED_MS = 60_000;
@@ -44,7 +53,8 @@ export function makePlan(options: PlanOptions): Plan {
   const [sizes, shape, schedule] = [part(), part(), part()];
   const [traffic, care, store] = [part(), part(), part()];
   const members = options.members ?? sizes.pick([1, 3, 3, 3, 3, 5]);
-  const kinds = options.faults ?? planKinds(schedule, members);
+  const hasLocks = options.hasLocks ?? (options.faults === undefined && part().chance(LOCKS_SHARE));
+  const kinds = options.faults ?? (hasLocks ? lockKinds : planKinds)(schedule, members);
   return {
     seed,
     members,
@@ -63,6 +73,7 @@ export function makePlan(options: PlanOptions): Plan {
     diskDelayMaxMs: shape.pick([0, 0.5, 5]),
     drift: shape.pick([0.01, 0.1, 2, 15]),
     hasWitness: shape.chance(0.5),
+    hasLocks,
     traffic: planTraffic(traffic),
     faults: planFaults(schedule, simulatedMs, kinds),
   };
@@ -115,6 +126,12 @@ function planKinds(prng: Prng, members: number): readonly FaultKind[] {
   const share = prng.pick([0.1, 0.3, 0.6]);
   const some = all.filter(() => prng.chance(share));
   return some.length === 0 ? [prng.pick(all)] : some;
+}
+
+/** Always with pauses, since they are what delays a call past its own retry. */
+function lockKinds(prng: Prng, members: number): readonly FaultKind[] {
+  const kinds = planKinds(prng, members).filter((kind) => !NOT_WITH_LOCKS.includes(kind));
+  return [...kinds, ...Array.from({ length: 1 + (kinds.length >> 1) }, () => "pause" as const)];
 }
 
 function planFaults(prng: Prng, untilMs: number, kinds: readonly FaultKind[]): Fault[] {

@@ -5,6 +5,7 @@
 import { Prng } from "../../src/base/index.ts";
 import { Cluster } from "../cluster/harness.ts";
 import { Schedule } from "./faults/schedule.ts";
+import { LockTraffic } from "./lock-traffic.ts";
 import { CheckFailed, type Failure, failureOf, type Outcome } from "./outcome.ts";
 import { makePlan, type Plan, type PlanOptions } from "./plan.ts";
 import { Traffic } from "./traffic.ts";
@@ -35,7 +36,11 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
   cluster.driftMax = plan.drift;
   const hasDrift = plan.faults.some(({ kind }) => kind === "clockDrift");
   const drift = hasDrift ? plan.drift : 0;
-  const traffic = new Traffic(cluster, plan.traffic, new Prng(plan.traffic.seed), drift);
+  const prng = new Prng(plan.traffic.seed);
+  const traffic =
+    plan.hasLocks === true
+      ? new LockTraffic(cluster, prng)
+      : new Traffic(cluster, plan.traffic, prng, drift);
   const schedule = new Schedule(cluster, plan.faults, () => traffic.refusals);
   let failure: Failure | undefined;
   try {
@@ -70,7 +75,7 @@ export async function simulate(options: SimulateOptions): Promise<Outcome> {
 async function run(
   cluster: Cluster,
   schedule: Schedule,
-  traffic: Traffic,
+  traffic: Traffic | LockTraffic,
   plan: Plan,
 ): Promise<void> {
   await cluster.startAll();
