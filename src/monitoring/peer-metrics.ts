@@ -12,6 +12,7 @@ const from: LabelsOf = ({ id }) => ({ From: id.toString(16) });
 export function peerMetrics(localId: bigint, read: () => readonly PeerMetrics[]): MetricSource[] {
   const both: LabelsOf = ({ id }) => ({ Local: localId.toString(16), Remote: id.toString(16) });
   return [
+    knownPeers(localId, read),
     ...linkMetrics(read, both),
     ...trafficMetrics(read),
     ...sentSnapshotMetrics(read),
@@ -19,14 +20,23 @@ export function peerMetrics(localId: bigint, read: () => readonly PeerMetrics[])
   ];
 }
 
+/** As in etcd, the member counts itself. */
+function knownPeers(localId: bigint, read: () => readonly PeerMetrics[]): MetricSource {
+  const Local = localId.toString(16);
+  return {
+    name: "etcd_network_known_peers",
+    help: "1 for each known peer.",
+    type: "gauge",
+    samples: () =>
+      [localId, ...read().map(({ id }) => id)].map((id) => ({
+        labels: { Local, Remote: id.toString(16) },
+        value: 1,
+      })),
+  };
+}
+
 function linkMetrics(read: () => readonly PeerMetrics[], both: LabelsOf): MetricSource[] {
   return [
-    rows("gauge", read, {
-      name: "etcd_network_known_peers",
-      help: "1 for each known peer.",
-      labels: both,
-      value: () => 1,
-    }),
     rows("gauge", read, {
       name: "etcd_network_active_peers",
       help: "1 for each connected peer.",
