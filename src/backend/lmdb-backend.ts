@@ -344,8 +344,9 @@ class LmdbBackend implements Backend {
     return (this.#database(table).getStats() as { entryCount: number }).entryCount;
   }
 
-  sizeBytes(): { total: number; inUse: number } {
-    return { total: this.#size.total, inUse: this.#size.inUse };
+  sizeBytes(): { total: number; inUse: number; fixed: number } {
+    const { total, inUse, fixed } = this.#size;
+    return { total, inUse, fixed };
   }
 
   /**

@@ -81,6 +81,7 @@ export function openEnvironment(path: string, isReadOnly = false): Environment {
 export interface EnvironmentSize {
   total: number;
   inUse: number;
+  fixed: number;
 }
 
 interface TreeStats {
@@ -103,11 +104,14 @@ const META_PAGES = 2;
 /** Counts pages of all trees; a few lookups, whatever the size of the store. */
 export function environmentSize(environment: Environment): EnvironmentSize {
   const whole = environment.root.getStats() as EnvironmentStats;
-  let pages = META_PAGES + treePages(whole.root) + treePages(whole.free);
-  for (const table of environment.tables.values()) {
-    pages += treePages(table.getStats() as TreeStats);
-  }
-  return { total: (whole.lastPageNumber + 1) * whole.pageSize, inUse: pages * whole.pageSize };
+  const tables = [...environment.tables.values()].map((table) => table.getStats() as TreeStats);
+  const trees = [whole.root, whole.free, ...tables].map(treePages);
+  const { pageSize } = whole;
+  return {
+    total: (whole.lastPageNumber + 1) * pageSize,
+    inUse: trees.reduce((sum, pages) => sum + pages, META_PAGES) * pageSize,
+    fixed: (META_PAGES + trees.filter((pages) => pages > 0).length) * pageSize,
+  };
 }
 
 /** No transaction has freed a page that is not in use again. */

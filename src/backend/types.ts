@@ -171,8 +171,11 @@ export interface Backend {
   verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice>;
   /** Rows of a table on the medium, as the medium itself counts them: the overlay is left out. */
   storedRows(table: Table): number;
-  /** Size of the store on disk, free pages included, and without them. */
-  sizeBytes(): { total: number; inUse: number };
+  /**
+   * Size of the store on disk, with and without free pages. `fixed` is the part of `inUse` that no
+   * compaction frees: the file's header and each table's root page.
+   */
+  sizeBytes(): { total: number; inUse: number; fixed?: number };
   /** Gives free pages back to the file system; reads and writes go on meanwhile. */
   defragment(): Promise<void>;
   /** Commits what is waiting, then closes. */

@@ -42,3 +42,12 @@ test("quota: room that compaction made is seen soon, without a defragmentation (
   sizes.inUse = 10;
   assert.equal(quota.admits(1, 100), true);
 });
+
+test("quota: smaller than the store's fixed pages → requests fit once the data is gone (QU-05)", () => {
+  const sizes = { total: 106_496, inUse: 147_456, fixed: 81_920 };
+  const backend = { sizeBytes: () => sizes, overlayBytes: 0 } as unknown as Backend;
+  const quota = new Quota(backend, 53_248);
+  assert.equal(quota.admits(300, 0), false);
+  sizes.inUse = 90_112;
+  assert.equal(quota.admits(300, 1), true, "a disarmed alarm is not raised again on an old size");
+});

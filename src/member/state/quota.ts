@@ -1,12 +1,12 @@
 /**
  * The space quota, checked before a request is proposed. It counts the bytes that the
  * store uses, not the size of its file: pages that compaction freed are room again without a
- * defragmentation.
+ * defragmentation. The store's fixed pages do not count, or a small quota could never be met again.
  */
 import type { Backend } from "../../backend/index.ts";
 import { QUOTA_BYTES_DEFAULT } from "../../base/index.ts";
 
-/** The size is asked of the store this often at most. */
+/** While requests fit, the size is read this often at most. */
 const REFRESH_MS = 100;
 
 export class Quota {
@@ -25,10 +25,15 @@ export class Quota {
   /** Whether a request that costs `costBytes` may be proposed (QU-02). */
   admits(costBytes: number, nowMs: number): boolean {
     if (this.limitBytes === 0 || costBytes === 0) return true;
-    if (nowMs - this.#readAtMs >= REFRESH_MS) {
-      this.#usedBytes = this.#backend.sizeBytes().inUse;
-      this.#readAtMs = nowMs;
-    }
+    if (nowMs - this.#readAtMs < REFRESH_MS && this.#fits(costBytes)) return true;
+    // A refusal raises the alarm, so it never rests on an old size.
+    const { inUse, fixed = 0 } = this.#backend.sizeBytes();
+    this.#usedBytes = inUse - fixed;
+    this.#readAtMs = nowMs;
+    return this.#fits(costBytes);
+  }
+
+  #fits(costBytes: number): boolean {
     return this.#usedBytes + this.#backend.overlayBytes + costBytes < this.limitBytes;
   }
 }
