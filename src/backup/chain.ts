@@ -6,7 +6,7 @@
  */
 import type { Disk } from "../io/index.ts";
 import { BackupRefused } from "./errors.ts";
-import { type ImageName, type PieceName, readName } from "./names.ts";
+import { type ImageName, type PieceName, readCompressedName, readName } from "./names.ts";
 
 export interface Chain {
   readonly directory: string;
@@ -14,6 +14,8 @@ export interface Chain {
   readonly images: readonly ImageName[];
   /** By first index, and then the longest first. */
   readonly pieces: readonly PieceName[];
+  /** Backups that someone has compressed, and that a restore cannot read. */
+  readonly compressed?: readonly (ImageName | PieceName)[];
 }
 
 /** What a restore is to come to; without either, the newest that there is. */
@@ -35,12 +37,14 @@ export interface RestorePlan {
 
 /** Rejects with what the disk says. */
 export async function readChain(disk: Disk, directory: string): Promise<Chain> {
-  const found = (await disk.list(directory)).map(readName);
+  const names = await disk.list(directory);
+  const found = names.map(readName);
+  const compressed = names.flatMap((name) => readCompressedName(name) ?? []);
   const images = found.filter((file) => file?.kind === "image");
   const pieces = found.filter((file) => file?.kind === "piece");
   images.sort((a, b) => a.index - b.index);
   pieces.sort((a, b) => a.first - b.first || b.last - a.last);
-  return { directory, images, pieces };
+  return { directory, images, pieces, ...(compressed.length > 0 && { compressed }) };
 }
 
 /** Throws BackupRefused: names what is missing, and how far the files go. */

@@ -39,7 +39,7 @@ export async function locatePlan(
   location: string,
   target: RestoreTarget,
 ): Promise<RestorePlan> {
-  const chains = await chainsIn(disk, location);
+  const chains = await chainsIn(disk, location, target);
   const candidates: Candidate[] = [];
   let refusal: unknown;
   for (const chain of await eligibleChains(disk, location, chains, target)) {
@@ -82,16 +82,22 @@ async function eligibleChains(
 /** The incarnations that have backups in `location`, oldest first. */
 export async function listIncarnations(disk: Disk, location: string): Promise<Incarnation[]> {
   return (await disk.exists(location))
-    ? groupByIncarnation(await filledChains(disk, location))
+    ? groupByIncarnation((await allChains(disk, location)).filter(isFilled))
     : [];
 }
 
 /** Whether anything was ever backed up there. Rejects when that cannot be told. */
 export async function hasBackups(disk: Disk, location: string): Promise<boolean> {
-  return (await disk.exists(location)) && (await filledChains(disk, location)).length > 0;
+  if (!(await disk.exists(location))) return false;
+  const chains = await allChains(disk, location);
+  return chains.some((chain) => isFilled(chain) || chain.compressed !== undefined);
 }
 
-async function filledChains(disk: Disk, location: string): Promise<Chain[]> {
+function isFilled({ images, pieces }: Chain): boolean {
+  return images.length + pieces.length > 0;
+}
+
+async function allChains(disk: Disk, location: string): Promise<Chain[]> {
   const chains = [await readChain(disk, location)];
   for (const name of await disk.list(location)) {
     // Running members rename and remove their files at any time, and reuse the temporary names.
@@ -101,15 +107,17 @@ async function filledChains(disk: Disk, location: string): Promise<Chain[]> {
     const chain = await readSubdirectory(disk, location, name);
     if (chain !== undefined) chains.push(chain);
   }
-  return chains.filter(({ images, pieces }) => images.length + pieces.length > 0);
+  return chains;
 }
 
 /** With files, the one of the newest first. */
-async function chainsIn(disk: Disk, location: string): Promise<Chain[]> {
+async function chainsIn(disk: Disk, location: string, target: RestoreTarget): Promise<Chain[]> {
   if (!(await disk.exists(location))) {
     throw new BackupRefused(`backup location ${location} does not exist`);
   }
-  const chains = await filledChains(disk, location);
+  const all = await allChains(disk, location);
+  const chains = all.filter(isFilled);
+  refuseCompressed(all, Math.max(...chains.map(newestMs)), target);
   if (chains.length === 0) {
     throw new BackupRefused(
       `${location} holds no backups: expected files named <time>_etcd_r<revision>_i<index>.db in ` +
@@ -117,6 +125,22 @@ async function chainsIn(disk: Disk, location: string): Promise<Chain[]> {
     );
   }
   return chains.sort((a, b) => newestMs(b) - newestMs(a));
+}
+
+/** Ignoring a compressed file that is newer than all others would restore an old state. */
+function refuseCompressed(chains: readonly Chain[], plainMs: number, target: RestoreTarget): void {
+  const isNeeded = ({ timeMs, revision }: ImageName | PieceName): boolean =>
+    timeMs > plainMs &&
+    timeMs <= (target.timeMs ?? Infinity) &&
+    revision <= (target.revision ?? Infinity);
+  for (const { directory, compressed } of chains) {
+    const file = compressed?.find(isNeeded);
+    if (file === undefined) continue;
+    throw new BackupRefused(
+      `${directory}/${file.name} is compressed, and newer than every other backup; decompress ` +
+        `the files in ${directory} and restore again`,
+    );
+  }
 }
 
 /**

@@ -62,3 +62,10 @@ export function readName(name: string): ImageName | PieceName | undefined {
 function stamp(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
+
+/** For a backup's name with the suffix of a compression program; `name` keeps the suffix. */
+export function readCompressedName(name: string): ImageName | PieceName | undefined {
+  const plain = /^(.+)\.(?:gz|zst|xz|bz2|lz4|zip)$/.exec(name)?.[1];
+  const found = plain === undefined ? undefined : readName(plain);
+  return found && { ...found, name };
+}

@@ -59,7 +59,7 @@ export { forceSingle } from "./force-single.ts";
 export { changeMembers, Replay, requestOf } from "./replay.ts";
 export { isOutsideWal } from "./vacancy.ts";
 export { readWhole, writeWhole } from "./whole-file.ts";
-export { settleCompat } from "./etcd/compat-file.ts";
+export { copyCompat, settleCompat } from "./etcd/compat-file.ts";
 export { type ConversionPlace, resumeConversion } from "./etcd/conversion.ts";
 export { exportEtcd } from "./etcd/export.ts";
 export { importEtcd } from "./etcd/import.ts";

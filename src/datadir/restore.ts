@@ -3,8 +3,8 @@
  *
  * Every member of the new cluster is made from the same file, with the same list of members and the
  * same token, and so begins at the same point: the one that founders reach with an entry for each
- * member (RA-06). Keys, leases, users and alarms are the snapshot's; who was a member, and which
- * version the old cluster had agreed on, is not.
+ * member (RA-06). Keys, leases and users are the snapshot's. Its members, cluster version and
+ * alarms are dropped: an alarm whose cause remains is raised again by the new cluster.
  *
  * The entries themselves are not in the log, which begins after a snapshot at that point: nobody
  * must ever be brought up from them alone, without the store.
@@ -29,8 +29,10 @@ import {
   RESTORE_SCRATCH,
   RESTORE_UNFINISHED,
 } from "./data-directory.ts";
+import { writeCompat } from "./etcd/compat-file.ts";
 import { deriveClusterId, deriveMemberId, formatId } from "./ids.ts";
 import { importStore } from "./import-store.ts";
+import { OldCluster } from "./old-cluster.ts";
 import { isVacant, removeAroundMounts } from "./vacancy.ts";
 import { writeWhole } from "./whole-file.ts";
 
@@ -75,6 +77,8 @@ export interface RestoredMember {
   readonly revision: number;
   /** Live keys in the restored store. */
   readonly keys: number;
+  /** The alarms in the snapshot, such as "NOSPACE". */
+  readonly droppedAlarms: readonly string[];
 }
 
 /**
@@ -95,13 +99,15 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     await disk.syncDirectory(parentOf(root));
     await writeWhole(disk, mark, Buffer.from("see docs/operating/backup.md\n"));
     await prepareDataDirectory(disk, root, walDirectory);
-    const { revision, hasBumpRecord } = await restoreStore(options, paths.store, members);
+    const old = new OldCluster();
+    const { revision, hasBumpRecord } = await restoreStore(options, paths.store, members, old);
+    if (old.compat !== undefined) await writeCompat(disk, root, old.compat);
     // The index counts the record of a revision bump as a key with an empty name.
     const keys = (await countKeys(options, paths.store)) - (hasBumpRecord ? 1 : 0);
     await makeLog(options, paths.wal, { members, clusterId, nodeId: own.id });
     await removeAll(disk, [mark]);
     await disk.syncDirectory(root);
-    return { id: own.id, clusterId, members, revision, keys };
+    return { id: own.id, clusterId, members, revision, keys, droppedAlarms: old.alarms };
   } catch (error) {
     await discardRestore(options);
     throw error;
@@ -214,6 +220,7 @@ async function restoreStore(
   options: RestoreOptions,
   directory: string,
   members: readonly Identified[],
+  old: OldCluster,
 ): Promise<{ revision: number; hasBumpRecord: boolean }> {
   const { revisionBump } = options;
   let hasBumpRecord = revisionBump > 0;
@@ -224,6 +231,7 @@ async function restoreStore(
     directory,
     newPoint: { index: members.length, term: 1 },
     keeps: (table, { key, value }) => {
+      old.read(table, key, value);
       if (table === "key") revision = Math.max(revision, Number(key.readBigUInt64BE(0)));
       if (table === "key" && value.length === 0) hasBumpRecord = true;
       // The newest revisions may have been deletions, of which a compaction leaves nothing.
@@ -233,7 +241,7 @@ async function restoreStore(
       // The history begins anew, and what the state comes to with it.
       if (table === "meta") return !key.equals(META_CONF_STATE) && !key.equals(META_DIGEST);
       if (table === "cluster") return isV2Row(key);
-      return table !== "members" && table !== "members_removed";
+      return table !== "members" && table !== "members_removed" && table !== "alarm";
     },
     finish: (backend) => {
       const mode = readAuthMode(backend);

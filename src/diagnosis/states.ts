@@ -156,8 +156,11 @@ const ALARM_STATES = {
   "alarm-of-removed-member": ({ alarm, id }: Facts<{ alarm: string; id: string }>) =>
     warning(
       `alarm ${alarm} of removed member ${id}`,
-      "none; the member is gone or is being replaced",
-      `nothing, the alarm clears by itself; if it stays, ${DISARM}`,
+      // One that came with a snapshot, or was raised by hand, names an ID that was never removed.
+      alarm === "NOSPACE" || alarm === "CORRUPT"
+        ? "writes may be rejected while it stands"
+        : "none; the member is gone or is being replaced",
+      `if it stays for more than a minute, ${DISARM}`,
     ),
 };
 

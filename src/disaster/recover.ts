@@ -34,6 +34,7 @@ import {
 } from "../backend/index.ts";
 import {
   bumpRevision,
+  copyCompat,
   type DataDirectory,
   deriveClusterId,
   deriveMemberId,
@@ -165,6 +166,7 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
   const paths = await openDataDirectory(disk, draft, plan.log?.made ?? innerLog);
   const own = pathsOf(survivor.directory, survivor.walDirectory);
   await copyStores(disk, own, paths, onStep);
+  await copyCompat(disk, survivor.directory, draft);
   // Two stores: a snapshot was being put in place. The log says which one counts.
   const openBackend = (directory: string) => openLmdbBackend({ directory });
   const openReadOnly = openStoreReadOnly;

@@ -6,11 +6,15 @@ export class SnapshotCorrupt extends Error {
   readonly found: string;
   readonly wanted: string;
 
-  constructor(fault: { path: string; offset: number; found: string; wanted: string }) {
+  constructor(
+    fault: { path: string; offset: number; found: string; wanted: string },
+    message?: string,
+  ) {
     const { path, offset, found, wanted } = fault;
     super(
-      `snapshot file ${path} is corrupt at offset ${offset}: found ${found}, wanted ${wanted}; ` +
-        "take another snapshot",
+      message ??
+        `snapshot file ${path} is corrupt at offset ${offset}: found ${found}, wanted ${wanted}; ` +
+          "take another snapshot",
     );
     this.name = "SnapshotCorrupt";
     this.path = path;

@@ -8,6 +8,7 @@ export {
 } from "./bbolt-writer.ts";
 export { hashBuckets } from "./db-hash.ts";
 export { SnapshotCorrupt } from "./errors.ts";
+export { otherFormatOf } from "./other-formats.ts";
 export type { RawPage } from "./page-source.ts";
 export { CHUNK_BYTES, type SnapshotChunk } from "./stream.ts";
 export type { BucketRow, BucketSource } from "./types.ts";

@@ -17,6 +17,7 @@ import {
   VERSION,
 } from "./bbolt-format.ts";
 import { SnapshotCorrupt } from "./errors.ts";
+import { refuseOtherFormat } from "./other-formats.ts";
 
 /** Pages of one element or many, with their overflow: the bytes from the header on. */
 export interface Page {
@@ -74,6 +75,7 @@ export class PageSource {
       if (newest === undefined || second.transaction > newest.transaction) newest = second;
     }
     if (newest === undefined) {
+      await refuseOtherFormat(file);
       const found = `${sizeBytes} bytes without a valid meta page`;
       throw new SnapshotCorrupt({ path: file.path, offset: 0, found, wanted: "a bbolt file" });
     }

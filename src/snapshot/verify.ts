@@ -4,6 +4,7 @@ import { keyValueKey } from "../wire/index.ts";
 import { BboltFile } from "./bbolt-reader.ts";
 import { DbHash } from "./db-hash.ts";
 import { SnapshotCorrupt } from "./errors.ts";
+import { refuseOtherFormat } from "./other-formats.ts";
 import type { StreamHash } from "./types.ts";
 
 export const CHECKSUM_BYTES = 32;
@@ -29,6 +30,7 @@ export async function checksumIn(file: OpenFile): Promise<Buffer | undefined> {
 
 /** Throws SnapshotCorrupt when the checksum is wrong or the size is that of no snapshot. */
 export async function verifySnapshotFile(file: OpenFile, hash: StreamHash): Promise<SnapshotFile> {
+  await refuseOtherFormat(file);
   const sizeBytes = await file.size();
   if (sizeBytes > 0 && sizeBytes % SECTOR_BYTES === 0) {
     return { dbBytes: sizeBytes, hasChecksum: false };

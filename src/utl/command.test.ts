@@ -14,11 +14,12 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { gzipSync, zstdCompressSync } from "node:zlib";
 import { imageOfView, MemoryBackend, openLmdbBackend } from "../backend/index.ts";
-import { formatId } from "../datadir/index.ts";
+import { formatId, settleCompat } from "../datadir/index.ts";
 import { hostDisk } from "../host/index.ts";
 import { readWal } from "../wal/index.ts";
-import { marshalKeyValue } from "../wire/index.ts";
+import { AlarmType, encodeAlarmMember, marshal, marshalKeyValue } from "../wire/index.ts";
 import { runUtl } from "./registry.ts";
 
 async function utl(...args: string[]) {
@@ -38,8 +39,9 @@ function directoryOf(t: TestContext): string {
 }
 
 /** The image of a small store, without a checksum. */
-async function imageAt(path: string): Promise<void> {
+async function imageAt(path: string, addRows?: (backend: MemoryBackend) => void): Promise<void> {
   const backend = new MemoryBackend();
+  addRows?.(backend);
   for (let main = 2; main < 30; main += 1) {
     const key = Buffer.alloc(17, "_");
     key.writeBigUInt64BE(BigInt(main), 0);
@@ -241,5 +243,107 @@ test("utl: a value in the file is not what its checksum was made of → refused 
   for (const command of ["snapshot status", "bbolt check", "hashkv"]) {
     const { code, stderr } = await utl(...command.split(" "), path);
     assert.deepEqual([code, /checksum/.test(stderr)], [1, true], command);
+  }
+});
+
+/** A snapshot with its checksum. */
+async function snapshotBytes(directory: string): Promise<Buffer> {
+  const path = join(directory, "image.db");
+  await imageAt(path);
+  const image = readFileSync(path);
+  return Buffer.concat([image, createHash("sha256").update(image).digest()]);
+}
+
+test("utl: restore of a gzip or zstd file → the same member as from the plain file", async (t) => {
+  const directory = directoryOf(t);
+  const plain = await snapshotBytes(directory);
+  const clusterIds = new Set<string | undefined>();
+  for (const [name, bytes] of Object.entries({
+    plain,
+    gzip: gzipSync(plain),
+    zstd: zstdCompressSync(plain),
+  })) {
+    const [path, out] = [join(directory, name), join(directory, `${name}.etcd`)];
+    writeFileSync(path, bytes);
+    const { code, stderr } = await utl("snapshot", "restore", path, "--data-dir", out);
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /"revision":29,"keys":1/);
+    assert.equal(existsSync(join(out, "restore.scratch")), false);
+    clusterIds.add(/"cluster-id":"(\w+)"/.exec(stderr)?.[1]);
+  }
+  assert.equal(clusterIds.size, 1);
+});
+
+test("utl: restore of something that is no snapshot → the error names it, and nothing is made", async (t) => {
+  const directory = directoryOf(t);
+  const plain = await snapshotBytes(directory);
+  const at = (name: string, bytes: Buffer | string): string => {
+    mkdirSync(join(directory, name, ".."), { recursive: true });
+    writeFileSync(join(directory, name), bytes);
+    return join(directory, name);
+  };
+  const tar = Buffer.alloc(1024);
+  tar.write("ustar", 257);
+  const backup = "2026-11-21T15:04:05.123Z_etcd_r29_i999.db";
+  at(`backups/a-b/${backup}`, plain);
+  at(`packed/a-b/${backup}`, plain);
+  at(`packed/a-b/${backup.replace("15:04", "15:19")}.gz`, gzipSync(plain));
+  at("etcd/member/snap/db", plain);
+  const store = await openLmdbBackend({ directory: at("own/member/store/x", "").slice(0, -2) });
+  await store.close();
+  const rows: [string[], RegExp][] = [
+    [[at("s.xz", Buffer.from("fd377a585a0000", "hex"))], /compressed with xz; .*`xz -d`/],
+    [[at("s.zip", "PK\x03\x04"), "--skip-hash-check"], /it is a zip archive/],
+    [[at("s.tgz", gzipSync(tar))], /s\.tgz \(decompressed\) is not a snapshot: .* tar archive/],
+    [
+      [at("cut.gz", gzipSync(plain).subarray(0, 99))],
+      /cannot decompress .*cut\.gz: unexpected end/,
+    ],
+    [[at("0.wal", "\x04 and a record")], /it is a WAL segment/],
+    [[join(directory, "own/member/store/data-000001.mdb")], /it is the LMDB store/],
+    [[join(directory, "own")], /it is a Holdfast data directory/],
+    [[join(directory, "etcd")], /it is an etcd data directory/],
+    [[join(directory, "backups")], /directory of scheduled backups; .*--from/],
+    [[join(directory, "etcd/member")], /it is a directory, and holds no scheduled backups/],
+    [["--from", at("s.db", plain)], /s\.db is a file; .* without --from/],
+    [["--from", join(directory, "packed")], /\.db\.gz is compressed, and newer than every other/],
+  ];
+  const out = join(directory, "out");
+  for (const [input, message] of rows) {
+    const { code, stderr } = await utl("snapshot", "restore", ...input, "--data-dir", out);
+    assert.equal(code, 1, stderr);
+    assert.match(stderr, message);
+    assert.doesNotMatch(stderr, /corrupt/);
+    assert.equal(existsSync(out), false, stderr);
+  }
+  const status = await utl("snapshot", "status", at("s.gz", gzipSync(plain)));
+  assert.match(status.stderr, /compressed with gzip; decompress it with `gunzip`/);
+});
+
+test("utl: restore → the old cluster's alarms are dropped, and named", async (t) => {
+  const directory = directoryOf(t);
+  const [path, out] = [join(directory, "s.db"), join(directory, "out")];
+  await imageAt(path, (backend) => {
+    for (const alarm of [AlarmType.NOSPACE, AlarmType.CORRUPT]) {
+      backend.put("alarm", marshal(encodeAlarmMember, { memberId: 5n, alarm }), Buffer.alloc(0));
+    }
+  });
+  const { stderr } = await utl("snapshot", "restore", path, "--data-dir", out, "--skip-hash-check");
+  assert.match(stderr, /dropped an alarm.*"NOSPACE".*\n.*dropped an alarm.*"CORRUPT"/);
+  const backend = await openLmdbBackend({ directory: join(out, "member", "store") });
+  const rows = backend.storedRows("alarm");
+  await backend.close();
+  assert.equal(rows, 0);
+});
+
+test("utl: restore → keeps the etcd version that a Holdfast cluster ran as, and not etcd's own", async (t) => {
+  const directory = directoryOf(t);
+  for (const isHoldfast of [true, false]) {
+    const [path, out] = [join(directory, "s.db"), join(directory, String(isHoldfast))];
+    await imageAt(path, (backend) => {
+      if (isHoldfast) backend.put("cluster", Buffer.from("incarnation"), Buffer.alloc(16, "a"));
+    });
+    await utl("snapshot", "restore", path, "--data-dir", out, "--skip-hash-check");
+    assert.equal(await settleCompat(hostDisk, out, undefined), isHoldfast ? 6 : undefined);
   }
 });

@@ -17,6 +17,7 @@ import { checksumIn } from "../snapshot/index.ts";
 import { BACKUP_FLAGS, type BackupTarget, readTarget } from "./backup-target.ts";
 import { checkMembers } from "./initial-cluster.ts";
 import { type LogLine, lineWriter } from "./log-lines.ts";
+import { isDirectory, refuseDirectory, withPlainSnapshot } from "./restore-input.ts";
 import { withRestoreTarget } from "./restore-target.ts";
 import type { UtlCommand } from "./types.ts";
 import { decimalFlag, readDecimal } from "./values.ts";
@@ -85,8 +86,8 @@ export const restore: UtlCommand = {
     const revisionBump = readBump(flags);
     const skipHashCheck = flags.on("skip-hash-check");
     readDecimal(flags, "initial-memory-map-size");
-    const token = backups === undefined ? await tokenOf(snapshotPath) : TOKEN_DEFAULT;
-    const member = newMemberOf(flags, token);
+    await checkInput(backups?.location, snapshotPath);
+    const member = newMemberOf(flags);
     const paths = pathsOf(member.dataDirectory, member.walDirectory);
     const fields = {
       path: backups?.location ?? snapshotPath,
@@ -98,25 +99,42 @@ export const restore: UtlCommand = {
     log("restoring snapshot", fields);
     const restored = await withRestoreTarget(member, () =>
       backups === undefined
-        ? restoreSnapshot({
-            ...member,
-            snapshotPath,
-            skipHashCheck,
-            revisionBump: revisionBump ?? 0,
-          })
+        ? withPlainSnapshot(snapshotPath, member.dataDirectory, async (plainPath) =>
+            restoreSnapshot({
+              ...member,
+              ...(!flags.isGiven("initial-cluster-token") && {
+                clusterToken: await tokenOf(plainPath),
+              }),
+              snapshotPath: plainPath,
+              skipHashCheck,
+              revisionBump: revisionBump ?? 0,
+            }),
+          )
         : restoreFrom(member, backups, { revisionBump, skipDigests: skipHashCheck }, log),
     );
     logMembers(restored, log);
+    for (const alarm of restored.droppedAlarms) {
+      log("dropped an alarm of the old cluster", { alarm });
+    }
     log("restored snapshot", { ...fields, revision: restored.revision, keys: restored.keys });
   },
 };
+
+/** Says what was given when it is a file in place of a directory, or the reverse. */
+async function checkInput(location: string | undefined, snapshotPath: string): Promise<void> {
+  if (location === undefined) return refuseDirectory(snapshotPath);
+  if (isDirectory(location) || !(await hostDisk.exists(location))) return;
+  throw new CliError(
+    `--from takes a directory of scheduled backups, and ${location} is a file; to restore a ` +
+      "snapshot, give it without --from",
+  );
+}
 
 /**
  * The same on every host, and different from the lost cluster's token: with the old IDs, a
  * returning member would pass for one of the new cluster. Needs the file's checksum.
  */
 async function tokenOf(snapshotPath: string): Promise<string> {
-  if (!(await hostDisk.exists(snapshotPath))) return TOKEN_DEFAULT;
   const file = await hostDisk.open(snapshotPath, "read");
   try {
     const checksum = await checksumIn(file);
@@ -127,7 +145,7 @@ async function tokenOf(snapshotPath: string): Promise<string> {
 }
 
 /** The restore options that do not depend on the source. */
-function newMemberOf(flags: Flags, defaultToken: string) {
+function newMemberOf(flags: Flags) {
   const name = flags.text("name");
   const members = parseInitialCluster(flags.text("initial-cluster"));
   checkMembers(members, name, parsePeerUrls(flags.text("initial-advertise-peer-urls")));
@@ -137,7 +155,7 @@ function newMemberOf(flags: Flags, defaultToken: string) {
     members,
     dataDirectory: flags.text("data-dir") || `${name}.etcd`,
     walDirectory: flags.text("wal-dir") || undefined,
-    clusterToken: hasToken ? flags.text("initial-cluster-token") : defaultToken,
+    clusterToken: hasToken ? flags.text("initial-cluster-token") : TOKEN_DEFAULT,
     acceptsOpenAccess: flags.on("without-auth"),
     disk: hostDisk,
     clock: systemClock,

@@ -9,6 +9,7 @@ import {
 } from "../snapshot/index.ts";
 import { Exit, CliError, type CliOutput } from "../cli/index.ts";
 import { type Field, printerOf } from "./print.ts";
+import { refuseDirectory } from "./restore-input.ts";
 import type { UtlCommand } from "./types.ts";
 
 export const status: UtlCommand = {
@@ -32,6 +33,7 @@ async function printStatus(files: readonly string[], format: string, io: CliOutp
   if (!(await hostDisk.exists(path))) {
     throw new CliError(`stat ${path}: no such file or directory`);
   }
+  await refuseDirectory(path);
   const file = await hostDisk.open(path, "read");
   try {
     // Opened first, so that a file that is not a snapshot is reported as such.

@@ -13,6 +13,17 @@ export function encodeCompat(minorVersion: number): Buffer {
   return sealed(`3.${minorVersion}`);
 }
 
+/** Settles when it is durable. `<root>/member` must exist. */
+export function writeCompat(disk: Disk, root: string, minorVersion: number): Promise<void> {
+  return writeWhole(disk, `${root}/member/${COMPAT_FILE}`, encodeCompat(minorVersion));
+}
+
+/** Gives the data directory `to` the file of `from`, if that has one. */
+export async function copyCompat(disk: Disk, from: string, to: string): Promise<void> {
+  const bytes = await readWhole(disk, `${from}/member/${COMPAT_FILE}`);
+  if (bytes !== undefined) await writeWhole(disk, `${to}/member/${COMPAT_FILE}`, bytes);
+}
+
 /**
  * The minor version to run as; undefined if the member was not imported. A `given` one replaces the
  * stored one, since the cluster version may follow it and cannot fall back by itself.
@@ -26,7 +37,7 @@ export async function settleCompat(
   const bytes = await readWhole(disk, path);
   if (bytes === undefined) return undefined;
   if (given !== undefined) {
-    if (!bytes.equals(encodeCompat(given))) await writeWhole(disk, path, encodeCompat(given));
+    if (!bytes.equals(encodeCompat(given))) await writeCompat(disk, root, given);
     return given;
   }
   const minor = /^3\.(\d+)$/.exec(unsealed(bytes) ?? "")?.[1];

@@ -1,0 +1,70 @@
+/** Recognizes files that are mistaken for a snapshot, so that they are not called corrupt. */
+import type { OpenFile } from "../io/index.ts";
+import { SnapshotCorrupt } from "./errors.ts";
+
+export interface OtherFormat {
+  /** Completes "the file is". */
+  readonly description: string;
+  readonly advice: string;
+  /** Set for a compressed stream. */
+  readonly compression?: string;
+}
+
+/** Covers the last of the signatures. */
+const HEAD_BYTES = 512;
+
+const compressed = (name: string, command: string): OtherFormat => ({
+  description: `compressed with ${name}`,
+  advice: `decompress it with \`${command}\``,
+  compression: name,
+});
+const archive = (name: string): OtherFormat => ({
+  description: `a ${name} archive`,
+  advice: "extract it, and use the snapshot or the backup directory in it",
+});
+
+/** Offset, signature in hex, format. A bbolt file has other bytes in all these places. */
+const SIGNATURES: readonly (readonly [number, string, OtherFormat])[] = [
+  [0, "1f8b08", compressed("gzip", "gunzip")],
+  [0, "28b52ffd", compressed("zstd", "zstd -d")],
+  [0, "fd377a585a00", compressed("xz", "xz -d")],
+  [0, "425a68", compressed("bzip2", "bunzip2")],
+  [0, "04224d18", compressed("lz4", "lz4 -d")],
+  [0, "504b0304", archive("zip")],
+  [257, "7573746172", archive("tar")],
+  [
+    24,
+    "dec0efbe",
+    {
+      description: "the LMDB store of a Holdfast data directory",
+      advice: "start a member on the whole directory, or run `holdfast disaster` on it",
+    },
+  ],
+];
+
+const WAL_SEGMENT: OtherFormat = {
+  description: "a WAL segment",
+  advice: "to restore scheduled backups, give their directory with --from",
+};
+
+/** Undefined for a snapshot, whether intact or not, and for a format that is not known. */
+export async function otherFormatOf(file: OpenFile): Promise<OtherFormat | undefined> {
+  const head = Buffer.alloc(HEAD_BYTES);
+  await file.read(head, 0);
+  for (const [offset, signature, format] of SIGNATURES) {
+    if (head.toString("hex", offset, offset + signature.length / 2) === signature) return format;
+  }
+  // A bbolt file begins with page number 0, and a segment with the length of a record.
+  return file.path.endsWith(".wal") && head.readBigUInt64LE(0) !== 0n ? WAL_SEGMENT : undefined;
+}
+
+/** Throws a SnapshotCorrupt whose message says what the file is, if that is known. */
+export async function refuseOtherFormat(file: OpenFile): Promise<void> {
+  const format = await otherFormatOf(file);
+  if (format === undefined) return;
+  const { description, advice } = format;
+  throw new SnapshotCorrupt(
+    { path: file.path, offset: 0, found: description, wanted: "a bbolt file" },
+    `${file.path} is not a snapshot: it is ${description}; ${advice}`,
+  );
+}

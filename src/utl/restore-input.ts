@@ -1,0 +1,80 @@
+/** What `snapshot restore` accepts besides a plain snapshot: compressed files and directories. */
+import { createReadStream, createWriteStream, statSync } from "node:fs";
+import type { Transform } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { createGunzip, createZstdDecompress } from "node:zlib";
+import { hasBackups } from "../backup/index.ts";
+import { CliError } from "../cli/index.ts";
+import { RESTORE_SCRATCH } from "../datadir/index.ts";
+import { hostDisk } from "../host/index.ts";
+import { otherFormatOf, SnapshotCorrupt } from "../snapshot/index.ts";
+
+const DECOMPRESSORS: Readonly<Record<string, () => Transform>> = {
+  gzip: createGunzip,
+  zstd: createZstdDecompress,
+};
+
+export function isDirectory(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+}
+
+/** Throws CliError if `path` is a directory, and says what kind it is. */
+export async function refuseDirectory(path: string): Promise<void> {
+  if (!isDirectory(path)) return;
+  const refusal = (text: string): CliError => new CliError(`${path} is not a snapshot: ${text}`);
+  if (await hostDisk.exists(`${path}/member/store`)) {
+    throw refusal(
+      "it is a Holdfast data directory; start a member on it, or make it a new cluster with " +
+        "`holdfast disaster recover`",
+    );
+  }
+  if (await hostDisk.exists(`${path}/member/snap/db`)) {
+    throw refusal(
+      `it is an etcd data directory; start a member on it, or restore ${path}/member/snap/db ` +
+        "with --skip-hash-check",
+    );
+  }
+  throw refusal(
+    (await hasBackups(hostDisk, path))
+      ? "it is a directory of scheduled backups; restore it with `snapshot restore --from`, or " +
+          "name one of its .db files"
+      : "it is a directory, and holds no scheduled backups; name a snapshot file",
+  );
+}
+
+/**
+ * Calls `restore` with the path of the plain snapshot. A gzip or zstd file is decompressed into the
+ * data directory, since the service's user may be unable to write anywhere else.
+ */
+export async function withPlainSnapshot<T>(
+  path: string,
+  dataDirectory: string,
+  restore: (plainPath: string) => Promise<T>,
+): Promise<T> {
+  const file = await hostDisk.open(path, "read");
+  const format = await otherFormatOf(file).finally(() => file.close());
+  const decompressor = DECOMPRESSORS[format?.compression ?? ""];
+  if (decompressor === undefined) return restore(path);
+  const scratch = `${dataDirectory}/${RESTORE_SCRATCH}`;
+  const plainPath = `${scratch}/snapshot.db`;
+  try {
+    await hostDisk.makeDirectory(scratch, 0o700);
+    await decompress(path, decompressor(), plainPath);
+    return await restore(plainPath);
+  } catch (error) {
+    if (!(error instanceof SnapshotCorrupt)) throw error;
+    throw new CliError(error.message.replace(plainPath, () => `${path} (decompressed)`));
+  } finally {
+    if (await hostDisk.exists(scratch)) await hostDisk.remove(scratch);
+  }
+}
+
+async function decompress(from: string, decompressor: Transform, to: string): Promise<void> {
+  try {
+    await pipeline(createReadStream(from), decompressor, createWriteStream(to, { mode: 0o600 }));
+  } catch (error) {
+    const { syscall, message } = error as NodeJS.ErrnoException;
+    if (syscall !== undefined) throw error;
+    throw new CliError(`cannot decompress ${from}: ${message}; use another copy of the file`);
+  }
+}
