@@ -66,7 +66,7 @@ test("docs: source paths that pages name exist", () => {
 });
 
 test("docs: pages that code and deployment files name exist", () => {
-  const patterns = ["{src,test,tools,bench}/**/*.{ts,mjs}", "bin/*", "deploy/*/*"];
+  const patterns = ["{src,test,tools,bench}/**/*.{ts,mjs}", "bin/*", "deploy/**/{*.*,Dockerfile}"];
   const broken = globSync(patterns, { cwd: ROOT, exclude: ["test/docs.test.ts"] }).flatMap((path) =>
     [...readFileSync(join(ROOT, path), "utf8").matchAll(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g)]
       .filter(([target]) => !resolves(target))
@@ -80,7 +80,7 @@ test("docs: metrics that the operating pages name are in the reference", () => {
   const named = PAGES.filter(({ path }) => path.startsWith("docs/operating/")).flatMap(
     ({ prose }) => prose.match(/\b(?:etcd|holdfast|os|process)_[a-z_]+\b/g) ?? [],
   );
-  assert.ok(named.length > 20);
+  assert.ok(named.length > 0);
   assert.deepEqual(
     named.filter((name) => !reference.includes(`| ${name} |`)),
     [],

@@ -17,9 +17,9 @@ import { poll, ROOT, run, temporaryDirectory } from "../harness/process.ts";
 import { Fleet } from "./harness.ts";
 
 const ALERTS = join(ROOT, "deploy/monitoring/alerts.yaml");
+const ALERT_TESTS = join(ROOT, "deploy/monitoring/alerts.test.yaml");
 
 function skipWithout(program: string, source: string): string | false {
-  if (process.env["LONG_SUITE"] !== "1") return "part of the long suite";
   return spawnSync(program, ["--version"]).status === 0 ? false : `needs ${program} (${source})`;
 }
 
@@ -82,41 +82,24 @@ test("deploy: promtool accepts the alerts and the dashboard's queries", {
     write("panels.yaml", { groups: [{ name: "panels", rules }] }),
   ]);
   assert.equal(checked.code, 0, checked.stdout + checked.stderr);
+});
 
-  // A voter goes down in minute 10. Only the leader's view raises alerts.
-  const series = (instance: string, values: Record<string, string>) =>
-    Object.entries(values).map(([name, steps]) => ({
-      series: `${name}{job="a",instance="${instance}"}`,
-      values: steps,
-    }));
-  const fleet = {
-    holdfast_fleet_size: "3x30",
-    holdfast_fleet_voters: "3x30",
-    holdfast_fleet_healthy_voters: "3x9 2x20",
-    holdfast_fleet_failure_tolerance: "1x9 0x20",
-  };
-  const firing = (time: string, count: number) => ({
-    expr: 'count(ALERTS{alertstate="firing"}) or vector(0)',
-    eval_time: time,
-    exp_samples: [{ labels: "{}", value: count }],
-  });
-  const scenario = {
-    interval: "1m",
-    input_series: [
-      ...series("h1", { ...fleet, etcd_server_is_leader: "1x30" }),
-      ...series("h2", { ...fleet, etcd_server_is_leader: "0x30" }),
-    ],
-    promql_expr_test: [firing("12m", 0), firing("20m", 2)],
-  };
-  const tested = await run("promtool", [
-    "test",
-    "rules",
-    write("test.yaml", { rule_files: [ALERTS], tests: [scenario] }),
-  ]);
+test("deploy: the unit tests of the alerts pass", { skip: skipPromtool }, async () => {
+  const tested = await run("promtool", ["test", "rules", ALERT_TESTS], { deadlineMs: 180_000 });
   assert.equal(tested.code, 0, tested.stdout + tested.stderr);
 });
 
-const skipKube = skipWithout("kube-apiserver", "conda-forge's kubernetes-server");
+test("deploy: every alert has a unit test in which it fires", () => {
+  const alerts = read("monitoring/alerts.yaml").match(/(?<=- alert: )\w+/g);
+  const tested = read("monitoring/alerts.test.yaml").match(/(?<=alertname=")\w+/g);
+  assert.ok(alerts !== null);
+  assert.deepEqual(new Set(tested), new Set(alerts));
+});
+
+const skipKube =
+  process.env["LONG_SUITE"] !== "1"
+    ? "part of the long suite"
+    : skipWithout("kube-apiserver", "conda-forge's kubernetes-server");
 
 test("deploy: a kube-apiserver that stores its data in a fleet accepts the manifest", {
   skip: skipKube,
