@@ -1,18 +1,18 @@
-# A Holdfast fleet with one voter per pod and one pod per node. It scales by `replicas`.
-#
-# Before: an image (../container/Dockerfile), and two secrets of kind kubernetes.io/tls with ca.crt
-# beside tls.crt and tls.key:
-#   holdfast-server-tls   names holdfast-client, *.holdfast-peers.<namespace>.svc.cluster.local,
-#                         localhost; for server use
-#   holdfast-peer-tls     name *.holdfast-peers.<namespace>.svc.cluster.local; for server and
-#                         client use
-# cert-manager keeps such secrets; new files are taken up without a restart.
-#
-# Then: kubectl apply -f holdfast.yaml
-#
-# A pod whose volume is lost joins again by itself. To scale down, remove fewer than half of the pods
-# at a time; their members are removed after --dead-after. To go below three, see
-# docs/operating/fleet.md.
+# Generated from deploy/helm/holdfast by `npm run chart`.
+# Create the two TLS secrets first: see docs/operating/kubernetes.md.
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: holdfast
+  labels:
+    app.kubernetes.io/name: holdfast
+spec:
+  # A node drain waits until the previous pod is ready again.
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: holdfast
 ---
 apiVersion: v1
 kind: Service
@@ -21,7 +21,7 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast
 spec:
-  # Headless: a name for each member, which the others must be able to look up before it is ready.
+  # Gives each pod a DNS name, which its peers need before it is ready.
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
@@ -45,17 +45,6 @@ spec:
     - name: client
       port: 2379
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: holdfast
-spec:
-  # A node drain waits until the previous pod is ready again.
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: holdfast
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -65,8 +54,7 @@ metadata:
 spec:
   serviceName: holdfast-peers
   replicas: 3
-  # All at once at the beginning: none is ready before a majority is there. Updates go one by one
-  # all the same, from the last to the first, each after the one before is ready.
+  # No pod is ready before a quorum is up, so they start together. Updates still go one at a time.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
@@ -85,6 +73,9 @@ spec:
                 matchLabels:
                   app.kubernetes.io/name: holdfast
               topologyKey: kubernetes.io/hostname
+      automountServiceAccountToken: false
+      # A service named etcd would otherwise add variables that the server reads as flags.
+      enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -93,12 +84,12 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
-      # No preStop hook: at SIGTERM a leader hands the leadership over first, answers what is under
-      # way, and the process ends within 5 s.
+      # No preStop hook is needed: on SIGTERM a leader transfers leadership and exits within 5 s.
       terminationGracePeriodSeconds: 30
       containers:
         - name: holdfast
           image: holdfast:0.3.0
+          imagePullPolicy: IfNotPresent
           env:
             - name: POD_NAME
               valueFrom:
@@ -117,13 +108,11 @@ spec:
             - --host-id=$(POD_NAME)
             - --advertise-address=$(POD_NAME).$(PEERS)
             - --join=srv+_peer._tcp.$(PEERS)
-            # The most voters, so that every replica up to seven votes. A standby is never ready, and
-            # would hold up rolling updates.
+            # Every replica votes, up to seven. A standby is never ready, and would block rolling updates.
             - --size=7
-            # Only the first three pods, all empty, create the cluster. Pods that are added later
-            # cannot create a second one, even while these three are down and missing from DNS.
-            # Leave both lines as they are when you scale. To start with fewer than three replicas,
-            # name those and give their number.
+            # Only the first pods create the cluster, and only together. Pods that are added later
+            # cannot create a second one, even while these are down and missing from DNS.
+            # Scaling needs no change here.
             - --bootstrap-hosts=holdfast-0,holdfast-1,holdfast-2
             - --bootstrap-expect=3
             - --data-dir=/var/lib/holdfast/data
@@ -146,35 +135,36 @@ spec:
               containerPort: 2380
             - name: metrics
               containerPort: 2381
-          # A long log may take minutes to replay: nothing is judged before it has been.
+          # Replaying a long WAL can take minutes. The other probes start after this one succeeds.
           startupProbe:
             httpGet:
               path: /livez
               port: metrics
             periodSeconds: 5
+            timeoutSeconds: 6
             failureThreshold: 360
-          # Alive: it answers a read of its own. A member without a leader is alive.
+          # A local read works. This holds without a leader too. A check gives up after 5 s.
           livenessProbe:
             httpGet:
               path: /livez
               port: metrics
             periodSeconds: 10
-            timeoutSeconds: 5
+            timeoutSeconds: 6
             failureThreshold: 3
-          # Ready: it has a leader, answers linearizable reads, votes, and its data is not in doubt.
+          # The member is a voter, is not quarantined, and serves linearizable reads.
           readinessProbe:
             httpGet:
               path: /readyz
               port: metrics
             periodSeconds: 5
-            timeoutSeconds: 5
+            timeoutSeconds: 6
             failureThreshold: 2
           resources:
+            limits:
+              memory: 4Gi
             requests:
               cpu: "1"
               memory: 1Gi
-            limits:
-              memory: 4Gi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

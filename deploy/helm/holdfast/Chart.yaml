@@ -1,0 +1,8 @@
+apiVersion: v2
+name: holdfast
+description: A distributed, strongly consistent key-value store that speaks etcd's protocols
+type: application
+# `npm run chart` copies both from package.json.
+version: 0.3.0
+appVersion: 0.3.0
+keywords: [etcd, raft, key-value]

@@ -1,0 +1,255 @@
+# Generated from deploy/monitoring/alerts.yaml by `npm run chart`.
+# Prometheus alert rules. Scrape /metrics of every host, with one job per cluster.
+# Unit tests: promtool test rules alerts.test.yaml
+groups:
+  - name: holdfast
+    rules:
+      # `up` of the jobs that scrape Holdfast: those named after it, and those that have served its
+      # metrics. The rule reads its own history, so a job still counts when all its targets are down.
+      - record: holdfast:up
+        expr: >-
+          up{job=~".*holdfast.*"}
+          or up and on (job) (holdfast_quarantined or last_over_time(holdfast:up[1d]))
+      - alert: HoldfastMemberDown
+        expr: holdfast:up == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is down"
+          description: Prometheus cannot scrape it. Run holdfast health, and read its last log line.
+      - alert: HoldfastClusterDown
+        expr: count by (job) (holdfast:up) unless on (job) etcd_server_has_leader == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} has no quorum"
+          description: Its members are down or have no leader. Start them, or see docs/operating/recovery.md.
+      - alert: HoldfastTargetsMissing
+        expr: count by (job) (last_over_time(holdfast:up[1d])) unless on (job) up
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "All targets of {{ $labels.job }} have disappeared"
+          description: Check its pods and service discovery. If you removed the cluster, silence this for a day.
+      - alert: HoldfastNoLeader
+        expr: etcd_server_has_leader == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has no leader"
+          description: It is cut off, or the cluster has no quorum. Run holdfast ctl fleet status.
+      - alert: HoldfastVoterDown
+        expr: >-
+          holdfast_fleet_healthy_voters < holdfast_fleet_voters
+          and on (job, instance) etcd_server_is_leader == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A voter of {{ $labels.job }} is down and was not replaced"
+          description: Run holdfast ctl fleet plan to see which rule blocks the replacement.
+      - alert: HoldfastNoFailureTolerance
+        expr: >-
+          holdfast_fleet_failure_tolerance == 0 and holdfast_fleet_size >= 3
+          and on (job, instance) etcd_server_is_leader == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "One more failure stops {{ $labels.job }}"
+          description: Bring a host back, or start a new one.
+      - alert: HoldfastForeignHost
+        expr: holdfast_fleet_foreign_hosts > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} reaches hosts of another cluster"
+          description: Clients may be using both. holdfast ctl fleet status names the hosts.
+      - alert: HoldfastRestartStopped
+        expr: >-
+          holdfast_fleet_restart_stopped == 1
+          and on (job, instance) etcd_server_is_leader == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A fleet restart of {{ $labels.job }} stopped early"
+          description: Fix the host that did not come back, and run holdfast ctl fleet restart again.
+      - alert: HoldfastPeerDisconnected
+        expr: etcd_network_active_peers == 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach member {{ $labels.Remote }}"
+          description: If that member runs, check the peer port, the firewall and the peer certificates.
+      - alert: HoldfastLeaderChanges
+        expr: increase(etcd_server_leader_changes_seen_total[15m]) >= 4
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} saw many elections"
+          description: Check the network, the disks and the CPU.
+      - alert: HoldfastLateHeartbeats
+        expr: rate(etcd_server_heartbeat_send_failures_total[5m]) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} sends heartbeats late"
+          description: The host is short of CPU.
+      - alert: HoldfastRepeatedSnapshots
+        expr: increase(etcd_network_snapshot_send_success[1h]) >= 3
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps sending snapshots to member {{ $labels.To }}"
+          description: That member cannot keep up. Check its disk and network.
+      - alert: HoldfastFailedProposals
+        expr: rate(etcd_server_proposals_failed_total[5m]) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Writes through {{ $labels.instance }} keep failing"
+          description: Run holdfast health.
+      - alert: HoldfastPendingProposals
+        expr: etcd_server_proposals_pending > 1000
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Writes are queuing on {{ $labels.instance }}"
+          description: Clients write more than the disks can take.
+      - alert: HoldfastSlowDisk
+        expr: >-
+          histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "WAL syncs on {{ $labels.instance }} are slow"
+          description: Every write waits for them.
+      - alert: HoldfastSlowNetwork
+        expr: >-
+          histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket[5m])) > 0.15
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A peer link of {{ $labels.instance }} is slow"
+          description: Every write waits for it.
+      - alert: HoldfastAlarm
+        expr: etcd_debugging_server_alarms == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has an active alarm"
+          description: Run holdfast health.
+      - alert: HoldfastQuotaNear
+        expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} uses over 80% of its quota"
+          description: Compact, or raise --quota-backend-bytes.
+      - alert: HoldfastQuarantined
+        expr: holdfast_quarantined == 1
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has not finished repairing itself"
+          description: Run holdfast health.
+      - alert: HoldfastDivergence
+        expr: increase(holdfast_digest_mismatch_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} found members whose data differs"
+          description: Run holdfast ctl care log, and check the hardware.
+      # The series appears with the first event, which increase() alone would miss.
+      - alert: HoldfastCorruption
+        expr: >-
+          increase(holdfast_care_events_total{kind="damage"}[1h]) > 0
+          or holdfast_care_events_total{kind="damage"}
+          unless last_over_time(holdfast_care_events_total{kind="damage"}[1h] offset 1h)
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} found corrupt data"
+          description: Run holdfast ctl care log, and check the hardware.
+      - alert: HoldfastFileDescriptors
+        expr: >-
+          os_fd_used / os_fd_limit > 0.8
+          or increase(holdfast_connections_refused_total[10m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is short of file descriptors"
+          description: Raise LimitNOFILE, or find the client that leaks connections.
+      - alert: HoldfastSlowWatchers
+        expr: etcd_debugging_mvcc_slow_watcher_total > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Watchers on {{ $labels.instance }} are not catching up"
+          description: A client reads its watch too slowly.
+      - alert: HoldfastClockSkew
+        expr: abs(holdfast_peer_clock_difference_seconds) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from a peer's by over 1 s"
+          description: Check time synchronization.
+      - alert: HoldfastCertificateExpiry
+        expr: holdfast_tls_certificate_expiry_seconds - time() < 7 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within a week"
+          description: Replace the files; no restart is needed.
+      # 900 is --backup-period in seconds.
+      - alert: HoldfastBackupOld
+        expr: time() - max by (job) (holdfast_backup_last_image_timestamp_seconds) > 3 * 900
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has made no backup for three backup periods"
+          description: Check --backup-location and the logs.
+      - alert: HoldfastWalArchiveStalled
+        expr: >-
+          time() - holdfast_backup_log_timestamp_seconds > 300
+          and increase(etcd_mvcc_put_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has stopped archiving its WAL"
+          description: Check --backup-location and the logs.
+      - alert: HoldfastWalArchiveGaps
+        expr: increase(holdfast_backup_log_gaps_total[1h]) >= 3
+        labels:
+          severity: warning
+        annotations:
+          summary: "The WAL archive of {{ $labels.instance }} has repeated gaps"
+          description: The backup location is too slow.
+      - alert: HoldfastBackupMismatch
+        expr: increase(holdfast_backup_image_mismatches_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "A backup of {{ $labels.instance }} differed from its store"
+          description: Check memory and disks.

@@ -1,0 +1,211 @@
+{{- $name := include "holdfast.name" . -}}
+{{- if and .Values.tls.enabled (eq (include "holdfast.serverSecret" .) (include "holdfast.peerSecret" .)) -}}
+{{- fail "tls.serverSecret and tls.peerSecret are the same, so any client could join as a member; use two secrets with different CAs" -}}
+{{- end -}}
+{{- if and .Values.backup.restore (not .Values.backup.claimName) -}}
+{{- fail "backup.restore needs backup.claimName" -}}
+{{- end -}}
+{{- $firstPods := list -}}
+{{- range until (int (min 3 .Values.replicas)) -}}
+{{- $firstPods = append $firstPods (printf "%s-%d" $name .) -}}
+{{- end -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "holdfast.labels" . | nindent 4 }}
+spec:
+  serviceName: {{ $name }}-peers
+  replicas: {{ .Values.replicas }}
+  # No pod is ready before a quorum is up, so they start together. Updates still go one at a time.
+  podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+  selector:
+    matchLabels:
+      {{- include "holdfast.labels" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "holdfast.labels" . | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - labelSelector:
+                matchLabels:
+                  {{- include "holdfast.labels" . | nindent 18 }}
+              topologyKey: kubernetes.io/hostname
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                labelSelector:
+                  matchLabels:
+                    {{- include "holdfast.labels" . | nindent 20 }}
+                topologyKey: kubernetes.io/hostname
+          {{- end }}
+      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" }}
+      {{- if get $.Values $key }}
+      {{- pick $.Values $key | toYaml | nindent 6 }}
+      {{- end }}
+      {{- end }}
+      automountServiceAccountToken: false
+      # A service named etcd would otherwise add variables that the server reads as flags.
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      # No preStop hook is needed: on SIGTERM a leader transfers leadership and exits within 5 s.
+      terminationGracePeriodSeconds: 30
+      containers:
+        - name: holdfast
+          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: PEERS
+              value: {{ $name }}-peers.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
+          args:
+            - agent
+            - --name=$(POD_NAME)
+            # The identity follows the volume, not the node.
+            - --host-id=$(POD_NAME)
+            - --advertise-address=$(POD_NAME).$(PEERS)
+            - --join=srv+_peer._tcp.$(PEERS)
+            # Every replica votes, up to seven. A standby is never ready, and would block rolling updates.
+            - --size=7
+            # Only the first pods create the cluster, and only together. Pods that are added later
+            # cannot create a second one, even while these are down and missing from DNS.
+            # Scaling needs no change here.
+            - --bootstrap-hosts={{ join "," $firstPods }}
+            - --bootstrap-expect={{ len $firstPods }}
+            - --data-dir=/var/lib/holdfast/data
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- if .Values.tls.enabled }}
+            - --cert-file=/tls/server/tls.crt
+            - --key-file=/tls/server/tls.key
+            - --trusted-ca-file=/tls/server/ca.crt
+            - --client-cert-auth=true
+            - --peer-cert-file=/tls/peer/tls.crt
+            - --peer-key-file=/tls/peer/tls.key
+            - --peer-trusted-ca-file=/tls/peer/ca.crt
+            - --peer-client-cert-auth=true
+            # A wildcard certificate matches a pod only through reverse DNS, which lags a restart.
+            - --peer-skip-client-san-verification=true
+            {{- end }}
+            - --quota-backend-bytes={{ int64 .Values.storage.quotaBytes }}
+            {{- if .Values.backup.claimName }}
+            - --backup-location=/backup/{{ $name }}
+            - --backup-period={{ int64 .Values.backup.periodSeconds }}s
+            - --backup-retention={{ .Values.backup.retention }}
+            {{- end }}
+            {{- if .Values.backup.restore }}
+            - --initial-restore-from=/backup/{{ $name }}
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          ports:
+            - name: client
+              containerPort: 2379
+            - name: peer
+              containerPort: 2380
+            - name: metrics
+              containerPort: 2381
+          # Replaying a long WAL can take minutes. The other probes start after this one succeeds.
+          startupProbe:
+            httpGet:
+              path: /livez
+              port: metrics
+            periodSeconds: 5
+            timeoutSeconds: 6
+            failureThreshold: 360
+          # A local read works. This holds without a leader too. A check gives up after 5 s.
+          livenessProbe:
+            httpGet:
+              path: /livez
+              port: metrics
+            periodSeconds: 10
+            timeoutSeconds: 6
+            failureThreshold: 3
+          # The member is a voter, is not quarantined, and serves linearizable reads.
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: metrics
+            periodSeconds: 5
+            timeoutSeconds: 6
+            failureThreshold: 2
+          {{- with .Values.resources }}
+          resources:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: data
+              mountPath: /var/lib/holdfast
+            {{- if .Values.tls.enabled }}
+            - name: server-tls
+              mountPath: /tls/server
+              readOnly: true
+            - name: peer-tls
+              mountPath: /tls/peer
+              readOnly: true
+            {{- end }}
+            {{- if .Values.backup.claimName }}
+            - name: backup
+              mountPath: /backup
+            {{- end }}
+      {{- if or .Values.tls.enabled .Values.backup.claimName }}
+      volumes:
+        {{- if .Values.tls.enabled }}
+        - name: server-tls
+          secret:
+            secretName: {{ include "holdfast.serverSecret" . }}
+            defaultMode: 0440
+        - name: peer-tls
+          secret:
+            secretName: {{ include "holdfast.peerSecret" . }}
+            defaultMode: 0440
+        {{- end }}
+        {{- with .Values.backup.claimName }}
+        - name: backup
+          persistentVolumeClaim:
+            claimName: {{ quote . }}
+        {{- end }}
+      {{- end }}
+  {{- /* Immutable: a label added here would break every upgrade. */}}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}

@@ -1,0 +1,73 @@
+# The manual is docs/operating/kubernetes.md.
+
+# The prefix of all names. The default is the release's name, followed by "-holdfast" unless it
+# contains "holdfast".
+fullnameOverride: ""
+
+# One voter per pod, from 1 to 7. Three tolerate one failure, five tolerate two.
+replicas: 3
+
+image:
+  # Build it from deploy/container/Dockerfile, and push it to your registry.
+  repository: holdfast
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# Kubernetes does not let a StatefulSet change `size` or `className` later.
+storage:
+  size: 20Gi
+  # The default is the cluster's default class. Every write waits for this disk.
+  className: ""
+  # Size of the data at which writes are refused. Keep it under half of `size`.
+  quotaBytes: 8589934592
+
+# Two secrets, each with ca.crt, tls.crt and tls.key. Use a different CA for each: whoever has a
+# certificate from the peer CA can join the cluster. Renewed secrets need no restart.
+tls:
+  # Without TLS, every pod that reaches the ports can read, write and join. Choose before installing.
+  enabled: true
+  # The default is NAME-server-tls. Clients need a certificate from its CA.
+  serverSecret: ""
+  # The default is NAME-peer-tls.
+  peerSecret: ""
+
+backup:
+  # An existing ReadWriteMany claim. Setting it turns scheduled backups on.
+  claimName: ""
+  periodSeconds: 900
+  retention: 24h
+  # When all data volumes are empty, restore the newest backup. Otherwise the pods wait.
+  restore: false
+
+# Both need the Prometheus Operator. `labels` are those that your Prometheus selects by.
+podMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+alerts:
+  # Needs podMonitor.
+  enabled: false
+  labels: {}
+  # Names of alerts to leave out.
+  disabled: []
+
+# More server flags, as --name=value (docs/reference/flags.md).
+extraArgs: []
+
+resources:
+  requests:
+    cpu: "1"
+    memory: 1Gi
+  limits:
+    memory: 4Gi
+
+# "required" keeps the pods on different nodes. "preferred" also runs on a cluster with fewer nodes.
+antiAffinity: required
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+priorityClassName: ""
+podAnnotations: {}
+clusterDomain: cluster.local

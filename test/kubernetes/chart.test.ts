@@ -1,0 +1,169 @@
+/** The Helm chart, as far as it can be checked without a cluster. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { parseAllDocuments, stringify } from "yaml";
+import { withAgentDefaults } from "../../src/server/agent/agent-flags.ts";
+import { readCommandLine } from "../../src/server/config/command-line.ts";
+import { resolveConfig } from "../../src/server/config/server-config.ts";
+import { CHART, chartFiles, MANIFEST, renderManifest } from "../../tools/chart.ts";
+import { type CommandResult, ROOT, run, temporaryDirectory } from "../harness/process.ts";
+
+const skip =
+  spawnSync("helm", ["version"]).status !== 0 && "needs helm (conda-forge's kubernetes-helm)";
+const skipRules =
+  skip ||
+  (spawnSync("promtool", ["--version"]).status !== 0 &&
+    "needs promtool (Debian's prometheus package)");
+const MONITORED = { podMonitor: { enabled: true }, alerts: { enabled: true } };
+
+interface StatefulSet {
+  readonly selector: unknown;
+  readonly serviceName: string;
+  readonly podManagementPolicy: string;
+  readonly volumeClaimTemplates: unknown;
+  readonly template: { spec: { containers: { args: string[] }[] } };
+}
+
+function read(path: string): string {
+  return readFileSync(join(ROOT, path), "utf8");
+}
+
+function specOf<Spec>(manifest: string, kind: string): Spec {
+  const found = parseAllDocuments(manifest)
+    .map((document) => document.toJS() as { kind: string; spec: Spec })
+    .find((object) => object.kind === kind);
+  return found?.spec ?? assert.fail(`no ${kind} in:\n${manifest}`);
+}
+
+function template(values: object): Promise<CommandResult> {
+  const args = ["template", "db", join(ROOT, CHART), "--namespace=prod", "--values=-"];
+  return run("helm", args, { input: stringify(values) });
+}
+
+async function render(values: object): Promise<string> {
+  const { code, stdout, stderr } = await template(values);
+  assert.equal(code, 0, stderr);
+  return stdout;
+}
+
+/** The configuration that the server makes of the pod's arguments. */
+async function configOf(values: object) {
+  const [container] = specOf<StatefulSet>(await render(values), "StatefulSet").template.spec
+    .containers;
+  const args = container?.args.slice(1).map((arg) => arg.replaceAll(/\$\(\w+\)/g, "pod")) ?? [];
+  return resolveConfig(await withAgentDefaults(readCommandLine(args).settings)).config;
+}
+
+test("chart: its version and alert rules are current (else run `npm run chart`)", () => {
+  for (const [path, text] of chartFiles()) assert.equal(read(path), text);
+});
+
+test("chart: the plain manifest is rendered from it (else run `npm run chart`)", { skip }, () => {
+  assert.equal(read(MANIFEST), renderManifest());
+});
+
+test("chart: the StatefulSet's immutable fields are those of 0.2.0", () => {
+  const [released, current] = ["test/kubernetes/manifest-0.2.0.yaml", MANIFEST].map((path) => {
+    const set = specOf<StatefulSet>(read(path), "StatefulSet");
+    return [set.selector, set.serviceName, set.podManagementPolicy, set.volumeClaimTemplates];
+  });
+  assert.deepEqual(current, released);
+});
+
+test("chart: helm lint has no complaint", { skip }, async () => {
+  const all = "--set=podMonitor.enabled=true,alerts.enabled=true,backup.claimName=backups";
+  const { code, stdout, stderr } = await run("helm", ["lint", "--strict", all, join(ROOT, CHART)]);
+  assert.equal(code, 0, stdout + stderr);
+});
+
+test("chart: any number of replicas → at most the first three bootstrap, all together", {
+  skip,
+}, async () => {
+  for (const [replicas, ordinals] of [
+    [1, [0]],
+    [2, [0, 1]],
+    [7, [0, 1, 2]],
+  ] as const) {
+    const { flags } = await configOf({ replicas });
+    const pods = ordinals.map((ordinal) => `db-holdfast-${ordinal}`);
+    assert.deepEqual([flags["bootstrap-hosts"], flags["bootstrap-expect"]], [pods, pods.length]);
+  }
+});
+
+test("chart: backups, quota, extra flags and no TLS → the server gets them", { skip }, async () => {
+  const { flags, listenPeerUrls } = await configOf({
+    tls: { enabled: false },
+    storage: { quotaBytes: 20_000_000_000 },
+    backup: { claimName: "backups", periodSeconds: 3_600, restore: true },
+    extraArgs: ["--auto-compaction-retention=1h"],
+  });
+  assert.deepEqual(listenPeerUrls, ["http://0.0.0.0:2380"]);
+  assert.equal(flags["quota-backend-bytes"], 20_000_000_000);
+  assert.equal(flags["backup-location"], "/backup/db-holdfast");
+  assert.equal(flags["initial-restore-from"], "/backup/db-holdfast");
+  assert.equal(flags["backup-period"], 3_600_000);
+  assert.equal(flags["auto-compaction-retention"], "1h");
+});
+
+test("chart: wrong values → an error that names them", { skip }, async () => {
+  const cases: [object, RegExp][] = [
+    [{ replicas: 8 }, /replicas/],
+    [{ replicaCount: 5 }, /replicaCount/],
+    [{ storage: { size: "20GB" } }, /storage.size/],
+    [{ fullnameOverride: "a".repeat(53) }, /more than 52 characters/],
+    [{ tls: { serverSecret: "one", peerSecret: "one" } }, /any client could join/],
+    [{ backup: { restore: true } }, /needs backup.claimName/],
+    [{ alerts: { enabled: true } }, /needs podMonitor.enabled/],
+    [{ ...MONITORED, alerts: { enabled: true, disabled: ["Typo"] } }, /no alert Typo/],
+  ];
+  for (const [values, message] of cases) {
+    const { code, stderr } = await template(values);
+    assert.equal(code, 1, JSON.stringify(values));
+    assert.match(stderr, message);
+  }
+});
+
+test("chart: its alerts fire for its own job only, and follow its values", {
+  skip: skipRules,
+}, async () => {
+  const manifest = await render({
+    ...MONITORED,
+    replicas: 1,
+    backup: { periodSeconds: 60 },
+    alerts: { enabled: true, disabled: ["HoldfastMemberDown"] },
+  });
+  const input = {
+    up: "0x20",
+    holdfast_backup_last_image_timestamp_seconds: "0x20",
+    etcd_server_is_leader: "1x20",
+    holdfast_fleet_size: "7x20",
+    holdfast_fleet_failure_tolerance: "0x20",
+  };
+  const scenario = {
+    interval: "1m",
+    input_series: ["prod/db-holdfast", "prod/other-holdfast"].flatMap((job) =>
+      Object.entries(input).map(([name, values]) => ({ series: `${name}{job="${job}"}`, values })),
+    ),
+    promql_expr_test: [
+      {
+        expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})',
+        eval_time: "20m",
+        exp_samples: ["HoldfastClusterDown", "HoldfastBackupOld"].map((name) => ({
+          labels: `{alertname="${name}", job="prod/db-holdfast"}`,
+          value: 1,
+        })),
+      },
+    ],
+  };
+  const cwd = temporaryDirectory("chart");
+  writeFileSync(join(cwd, "rules.yaml"), stringify(specOf(manifest, "PrometheusRule")));
+  writeFileSync(
+    join(cwd, "test.yaml"),
+    stringify({ rule_files: ["rules.yaml"], tests: [scenario] }),
+  );
+  const { code, stdout, stderr } = await run("promtool", ["test", "rules", "test.yaml"], { cwd });
+  assert.equal(code, 0, stdout + stderr);
+});
