@@ -7,7 +7,7 @@
  *
  * Covers MA-01 and MA-02. Bucket `alarm`: marshalled AlarmMember -> empty.
  */
-import type { Backend } from "../backend/index.ts";
+import type { Backend, Row } from "../backend/index.ts";
 import { MalformedError } from "../base/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
 import {
@@ -17,6 +17,7 @@ import {
   AlarmType,
   decodeAlarmMember,
   encodeAlarmMember,
+  isHiddenFromEtcd,
   marshal,
 } from "../wire/index.ts";
 import type { AlarmSet } from "./types.ts";
@@ -45,6 +46,12 @@ function decodeRow(key: Buffer): AlarmMember | undefined {
     if (error instanceof MalformedError) return undefined;
     throw error;
   }
+}
+
+/** Whether a row of the table `alarm` must be left out of a store for etcd. */
+export function isHiddenAlarmRow({ key }: Row): boolean {
+  const alarm = decodeRow(key);
+  return alarm !== undefined && isHiddenFromEtcd(alarm);
 }
 
 function alarmOf(memberId: bigint, alarm: number, isScoped: boolean): AlarmMember {
@@ -112,8 +119,10 @@ class StoredAlarms implements AlarmSet {
     const alarm = alarmOf(memberId, type, isScoped);
     const at = this.#find(alarm);
     const known = this.#alarms[at];
-    // How many others have room changes while a disk is full.
-    const isOther = type === AlarmType.NOSPACE && isScoped !== (known?.isScoped ?? false);
+    // NOSPACE changes its scope with the space of the other members. CORRUPT only widens: etcd
+    // members have not seen the scoped alarm, and stop writing at this one.
+    const mayChange = type === AlarmType.NOSPACE || (type === AlarmType.CORRUPT && !isScoped);
+    const isOther = mayChange && isScoped !== (known?.isScoped ?? false);
     if (known !== undefined && !isOther) return [alarm];
     if (known !== undefined) this.#remove(at);
     if (this.#alarms.length >= ALARMS_MAX) return errors.TooManyRequests;

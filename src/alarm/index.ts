@@ -1,2 +1,2 @@
-export { openAlarms } from "./alarm-set.ts";
+export { isHiddenAlarmRow, openAlarms } from "./alarm-set.ts";
 export type * from "./types.ts";

@@ -1,5 +1,6 @@
 /** The whole store as a snapshot for a follower or a backup (PE-04, MA-07). */
-import { type AppliedPoint, type Backend, imageOfView } from "../backend/index.ts";
+import { isHiddenAlarmRow } from "../alarm/index.ts";
+import { type AppliedPoint, type Backend, imageOfView, type ReadView } from "../backend/index.ts";
 import type { SnapshotImage, Timers } from "../io/index.ts";
 
 export interface ImageOptions {
@@ -26,4 +27,35 @@ export async function openImage(
   const turn = () => new Promise<void>((resolve) => timers.soon(resolve));
   const image = await imageOfView(backend.openReadView(), turn);
   return { image, applied: image.applied };
+}
+
+/** As `openImage`, for an etcd member: without the alarms that concern one member only. */
+export async function openImageForEtcd(options: ImageOptions): ReturnType<typeof openImage> {
+  const { backend, timers } = options;
+  const hasHiddenAlarm = (): boolean =>
+    backend
+      .scan("alarm", Buffer.alloc(0), undefined, Number.POSITIVE_INFINITY)
+      .some(isHiddenAlarmRow);
+  if (!hasHiddenAlarm()) {
+    const opened = await openImage(options);
+    if (!hasHiddenAlarm()) return opened;
+    opened.image.close();
+  }
+  await backend.commit();
+  const turn = () => new Promise<void>((resolve) => timers.soon(resolve));
+  const image = await imageOfView(withoutHiddenAlarms(backend.openReadView()), turn);
+  return { image, applied: image.applied };
+}
+
+function withoutHiddenAlarms(view: ReadView): ReadView {
+  return {
+    applied: view.applied,
+    get: (table, key) => view.get(table, key),
+    scan: (table, lo, hi, limit, bytesMax) => {
+      if (table !== "alarm") return view.scan(table, lo, hi, limit, bytesMax);
+      const rows = view.scan(table, lo, hi, Number.POSITIVE_INFINITY);
+      return rows.filter((row) => !isHiddenAlarmRow(row)).slice(0, limit);
+    },
+    close: () => view.close(),
+  };
 }

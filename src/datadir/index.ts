@@ -32,7 +32,7 @@ export {
   resumeRejoin,
   writeRejoin,
 } from "./rejoin.ts";
-export { openImage } from "./image.ts";
+export { openImage, openImageForEtcd } from "./image.ts";
 export {
   importStore,
   requireSpaceForStore,

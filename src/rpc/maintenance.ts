@@ -5,6 +5,7 @@ import type { SnapshotStream } from "../member/index.ts";
 import {
   type AlarmMember,
   alarmName,
+  AlarmType,
   decodeAlarmRequest,
   DefragmentResponseSchema,
   decodeMessage,
@@ -81,6 +82,12 @@ function alarm(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeAlarmRequest(bytes);
   const refusal = checkAlarm(request);
   if (refusal !== undefined) return failCall(call, refusal);
+  // Raising a member's CORRUPT alarm again keeps its scope, which earlier releases cannot change.
+  const isRaisedForOne = ({ memberId, alarm: type, isScoped }: AlarmMember): boolean =>
+    isScoped === true && memberId === request.memberId && type === AlarmType.CORRUPT;
+  if (request.alarm === AlarmType.CORRUPT && context.member.alarms().some(isRaisedForOne)) {
+    request.isScoped = true;
+  }
   context.member.propose(
     { kind: "alarm", alarm: request },
     answering(context, call, (response) => {

@@ -37,6 +37,11 @@ function fieldScoped(writer: ByteWriter, { isScoped }: { readonly isScoped?: boo
   writer.bool(true);
 }
 
+/** An alarm of one member that etcd would apply to all, so that it drops the others' writes. */
+export function isHiddenFromEtcd({ alarm, isScoped }: AlarmMember): boolean {
+  return isScoped === true && (alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT);
+}
+
 export function encodeAlarmMember(writer: ByteWriter, member: AlarmMember): void {
   fieldBig(writer, 8, member.memberId); // 1
   fieldInt(writer, 16, member.alarm); // 2

@@ -2,12 +2,14 @@
  * InternalRaftRequest: a proposal, as the data of a normal log entry.
  *
  * etcd writes the fields in order of their numbers, so an operation below 100 stands before the
- * header and one above it behind. A request has one operation; where a hostile log holds several,
- * the last one counts. An operation that this version does not know decodes as "unknown", which
- * stops the member. Fields beside a known operation are ignored, so they can carry additions.
+ * header and one above it behind. If a request has several operations, the last one counts
+ * (`hideFromEtcd` relies on that).
+ *
+ * An operation that this version does not know decodes as "unknown", which stops the member.
+ * Fields beside a known operation are ignored, so they can carry additions.
  */
 import { assert, ByteReader, type ByteWriter, MalformedError } from "../base/index.ts";
-import { encodeAlarmRequest, readAlarmRequest } from "./alarm.ts";
+import { encodeAlarmRequest, isHiddenFromEtcd, readAlarmRequest } from "./alarm.ts";
 import {
   authRequestField,
   authRequestTypeOf,
@@ -38,12 +40,14 @@ import {
   readLeaseId,
 } from "./lease.ts";
 import { marshal } from "./marshal.ts";
-import type {
-  MemberAttributes,
-  PutRequest,
-  RaftOperation,
-  RaftRequest,
-  RaftRequestHeader,
+import {
+  AlarmAction,
+  type AlarmRequest,
+  type MemberAttributes,
+  type PutRequest,
+  type RaftOperation,
+  type RaftRequest,
+  type RaftRequestHeader,
 } from "./messages.ts";
 import { emptyTxnRequest, encodeTxnRequest, readTxnRequest } from "./txn.ts";
 import { encodeV2Request, isV2Request, readV2Request } from "./v2-request.ts";
@@ -94,6 +98,7 @@ export function encodeRaftRequest(writer: ByteWriter, request: RaftRequest): voi
     return;
   }
   assert(operation.kind !== "v2FromEtcd", "only etcd writes these entries");
+  if (operation.kind === "alarm" && raisesHiddenAlarm(operation.alarm)) hideFromEtcd(writer);
   const field = fieldOf(operation);
   if (field > HEADER_FIELD) encodeHeaderField(writer, request.header);
   if (field > 0) {
@@ -103,6 +108,20 @@ export function encodeRaftRequest(writer: ByteWriter, request: RaftRequest): voi
     writer.endMessage(mark);
   }
   if (field <= HEADER_FIELD) encodeHeaderField(writer, request.header);
+}
+
+function raisesHiddenAlarm(request: AlarmRequest): boolean {
+  return request.action === AlarmAction.ACTIVATE && isHiddenFromEtcd(request);
+}
+
+/**
+ * Puts an empty lease checkpoint before an alarm. Of the two, etcd applies only the checkpoint,
+ * which does nothing, and every Holdfast release only the alarm. This needs no negotiation, and
+ * also protects an etcd member that joins later and replays the entry.
+ */
+function hideFromEtcd(writer: ByteWriter): void {
+  writer.uint(FIELD_OF.leaseCheckpoint * 8 + 2);
+  writer.uint(0);
 }
 
 /** The operations that are a field of InternalRaftRequest. */

@@ -187,7 +187,7 @@ export interface AlarmRequest {
 export interface AlarmMember {
   memberId: bigint;
   alarm: number;
-  /** It concerns this member alone: the others go on. etcd passes the mark over. */
+  /** It concerns this member alone: the others go on. etcd lacks this (`isHiddenFromEtcd`). */
   isScoped?: boolean;
 }
 

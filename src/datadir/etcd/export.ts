@@ -1,13 +1,14 @@
 /** Converts a stopped member's data directory in place into one that etcd starts on. */
+import { openAlarms } from "../../alarm/index.ts";
 import { readAuthMode } from "../../auth/index.ts";
 import type { Backend } from "../../backend/index.ts";
 import type { Clock, Timers } from "../../io/index.ts";
 import { V2Store } from "../../v2store/index.ts";
 import { encodeLog, type LogContent, readWal, walExists } from "../../wal/index.ts";
-import type { Entry } from "../../wire/index.ts";
+import { type Entry, isHiddenFromEtcd } from "../../wire/index.ts";
 import { bootEpochPaths, readBootEpoch } from "../boot-epoch.ts";
 import { DataDirectoryError } from "../data-directory.ts";
-import { openImage } from "../image.ts";
+import { openImageForEtcd } from "../image.ts";
 import { finishInstall } from "../install-store.ts";
 import { REJOIN_NOTE } from "../rejoin.ts";
 import { requestOf } from "../replay.ts";
@@ -84,6 +85,9 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
   const { disk, paths, timers } = options;
   const membership = membershipIn(backend);
   const log = await readLog(options, backend);
+  if (openAlarms(backend).scoped.includes(log.metadata.nodeId)) {
+    throw refusal(options, "its store is quarantined; start the member and let it be repaired");
+  }
   const committed = log.entries.filter(({ index }) => index <= log.hardState.commit);
   const minorVersion = minorOf(replayMembership(membership, committed, membership).version);
   if (log.entries.some((entry) => isUnknownTo(minorVersion, entry))) {
@@ -100,7 +104,7 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
   await stageFile(disk, stagedPath(paths, "snap", snapName), [snapFile]);
   const segment = encodeLog({ ...log, snapshot: metadata });
   await stageFile(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
-  const { image } = await openImage({ backend, timers });
+  const { image } = await openImageForEtcd({ backend, timers });
   try {
     await stageFile(disk, stagedPath(paths, "snap", "db"), image.read(0));
   } finally {
@@ -143,7 +147,7 @@ function hasV2Api(minorVersion: number | undefined): boolean {
 
 function warningsOf(backend: Backend, minorVersion: number | undefined): string[] {
   const warnings: string[] = [];
-  if (backend.storedRows("alarm") > 0) {
+  if (!openAlarms(backend).list().every(isHiddenFromEtcd)) {
     warnings.push("an alarm is active, and etcd applies every alarm to the whole cluster");
   }
   if (readAuthMode(backend) === "suspended") {

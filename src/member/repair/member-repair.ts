@@ -113,7 +113,7 @@ export class MemberRepair {
     return voters.length === 0 || (voters.length === 1 && voters[0] === this.#options.id);
   }
 
-  /** Without this member, a quorum is connected, has disk space, and knows per-member alarms. */
+  /** Without this member, a quorum is connected and known to have disk space. */
   #isDispensable(): boolean {
     const { id: self, cluster, state, network } = this.#options;
     const alarms = state.current.alarmSet.list().filter(({ alarm }) => alarm === AlarmType.NOSPACE);
@@ -121,7 +121,7 @@ export class MemberRepair {
       (id) =>
         id !== self &&
         network.connectedSinceMs(id) !== undefined &&
-        // etcd treats every alarm as cluster-wide, and would drop the writes that the others apply.
+        // An etcd member raises no alarm for a full disk, so its space is unknown.
         network.isHoldfast(id) &&
         !alarms.some(({ memberId }) => memberId === id),
     );

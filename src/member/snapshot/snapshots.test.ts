@@ -40,6 +40,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
     changes: { confStateAt: () => emptyConfState() },
     driver: { snapshotSent: (_to: bigint, isFailure: boolean) => told.resolve(isFailure) },
     network: {
+      isHoldfast: () => takesStores,
       takesStores: () => takesStores,
       sendSnapshot: (message: Message, image: SnapshotImage) => {
         messages.push(message);

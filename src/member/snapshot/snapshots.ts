@@ -14,6 +14,7 @@ import {
   installStore,
   membershipIn,
   openImage,
+  openImageForEtcd,
   openStoreImage,
   type SnapshotInbox,
   type SnapshotName,
@@ -74,7 +75,7 @@ export interface SnapshotsOptions {
     Driver,
     "allApplied" | "committed" | "isInstalling" | "receive" | "snapshotSent" | "term"
   >;
-  readonly network: Pick<PeerNetwork, "sendSnapshot" | "takesStores">;
+  readonly network: Pick<PeerNetwork, "isHoldfast" | "sendSnapshot" | "takesStores">;
   readonly changes: Pick<ClusterChanges, "confState" | "confStateAt">;
   /** Keeps the log from being released while a snapshot is in flight. */
   readonly logHold: Pick<LogReleaser, "hold" | "unhold">;
@@ -203,7 +204,7 @@ export class Snapshots {
       const opened = await openStoreImage({ backend, disk, directory: paths.store });
       if (opened !== undefined) return opened;
     }
-    return openImage({ backend, timers });
+    return (network.isHoldfast(to) ? openImage : openImageForEtcd)({ backend, timers });
   }
 
   /** The network is done with it, either way. */

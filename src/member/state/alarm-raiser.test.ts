@@ -111,6 +111,7 @@ test("alarms: how many others have room changes → the alarm of a full disk cha
     if (last === undefined) return "nothing";
     last.waiter.done({ kind: "leaseCheckpoint" });
     const { alarm } = last.operation as RaftOperation & { kind: "alarm" };
+    if (alarm.action === AlarmAction.DEACTIVATE) return ["cleared", raised()];
     alarms.rows = [{ memberId: 1n, alarm: alarm.alarm, isScoped: alarm.isScoped ?? false }];
     return alarm.isScoped ?? false;
   };
@@ -118,7 +119,7 @@ test("alarms: how many others have room changes → the alarm of a full disk cha
     raiser.noRoom(isSpared);
     return raised();
   });
-  assert.deepEqual(looks, [true, "nothing", false, "nothing", true]);
+  assert.deepEqual(looks, [["cleared", true], "nothing", false, "nothing", ["cleared", true]]);
   raiser.noSpace(100, 90);
   assert.equal(raised(), false);
   raiser.noRoom(true);

@@ -43,7 +43,12 @@ export class AlarmRaiser {
     if (this.#isRaising(AlarmType.NOSPACE, id)) return;
     if (known !== undefined && (this.#isOfQuota || (known.isScoped ?? false) === isScoped)) return;
     this.#isOfQuota = false;
-    this.#raise({ memberId: id, alarm: AlarmType.NOSPACE, isScoped });
+    const alarm = { memberId: id, alarm: AlarmType.NOSPACE };
+    const raise = (): void => this.#raise({ ...alarm, isScoped });
+    // etcd members do not see a scoped alarm, so it would not end a cluster-wide one for them.
+    // One may be in the log even if it is not applied here yet.
+    if (isScoped) this.#propose(AlarmAction.DEACTIVATE, alarm, raise);
+    else raise();
   }
 
   /** NOSPACE stands for this member. */
@@ -129,11 +134,15 @@ export class AlarmRaiser {
     this.#propose(AlarmAction.ACTIVATE, alarm);
   }
 
-  #propose(action: number, alarm: AlarmMember): void {
+  #propose(action: number, alarm: AlarmMember, onApplied?: () => void): void {
     const key = `${alarm.alarm} ${alarm.memberId}`;
     this.#raising.add(key);
     const settled = () => void this.#raising.delete(key);
-    const waiter = { done: settled, refused: settled };
+    const done = (): void => {
+      settled();
+      onApplied?.();
+    };
+    const waiter = { done, refused: settled };
     this.#options.proposer.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter);
   }
 }

@@ -1,0 +1,79 @@
+/** An alarm that concerns one Holdfast member must not make etcd members drop writes. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { AlarmAction, AlarmType } from "../../src/wire/index.ts";
+import { METHODS } from "../harness/client.ts";
+import { Cluster, type ClusterMember } from "../harness/cluster.ts";
+import { etcdBinaries } from "../harness/etcd-binaries.ts";
+import type { AlarmRequest } from "../harness/messages.ts";
+import { poll } from "../harness/process.ts";
+import { field, schema } from "../harness/proto.ts";
+import { SWAPPED_SERIES, swapTo } from "../harness/swap.ts";
+
+const PATIENCE_MS = 120_000;
+/** No such member exists, so nobody repairs it and its alarms stay. */
+const memberId = 0xbadn;
+const action = AlarmAction.ACTIVATE;
+const SCOPED_ALARM = {
+  ...METHODS.alarm,
+  request: schema<AlarmRequest & { isScoped: boolean }>([
+    field("action", 1, "int32"),
+    field("memberId", 2, "uint64"),
+    field("alarm", 3, "int32"),
+    field("isScoped", 2001, "bool"),
+  ]),
+};
+
+/** Writes through `writer`, and waits until each running member has applied the write. */
+async function assertReplicated(cluster: Cluster, writer: ClusterMember, name: string) {
+  const key = Buffer.from(name);
+  const { header } = await writer.client.must(METHODS.put, { key, value: key });
+  const index = (await writer.status())?.raftAppliedIndex ?? assert.fail("no status");
+  for (const member of cluster.running) {
+    const hasApplied = async () => ((await member.status())?.raftAppliedIndex ?? 0n) >= index;
+    await poll(`${member.name} applies the write`, hasApplied, PATIENCE_MS);
+    const { kvs } = await member.client.must(METHODS.range, { key, serializable: true });
+    assert.equal(kvs[0]?.modRevision, header?.revision, `${name} on ${member.name}`);
+  }
+}
+
+for (const series of SWAPPED_SERIES) {
+  test(`alarm of one member: etcd ${series} follows by log, snapshot or export → it keeps every write`, {
+    skip: etcdBinaries(series).skip,
+  }, async (t) => {
+    const flags = ["--strict-reconfig-check=false"];
+    const cluster = await Cluster.start("etcd", { members: 1, series, flags });
+    t.after(() => cluster.dispose());
+    const ours = cluster.member(0);
+    await assertReplicated(cluster, ours, "before");
+    await ours.stop();
+    // An imported member's WAL begins at the import, so new members need a snapshot.
+    await swapTo(ours, "holdfast");
+    await ours.start(PATIENCE_MS);
+    const theirs = await cluster.addLearner();
+    await assertReplicated(cluster, ours, "no alarm");
+
+    const raise = async (alarm: number) =>
+      await ours.client.must(SCOPED_ALARM, { action, memberId, alarm, isScoped: true });
+    await raise(AlarmType.NOSPACE);
+    await raise(AlarmType.CORRUPT);
+    assert.equal((await ours.client.must(METHODS.alarm, {})).alarms.length, 2);
+    await assertReplicated(cluster, ours, "log");
+
+    await cluster.promote(theirs);
+    await cluster.addLearner();
+    await assertReplicated(cluster, ours, "snapshot");
+
+    // As etcd's own corruption check would: now both programs must reject writes.
+    const corrupt = { memberId, alarm: AlarmType.CORRUPT };
+    await theirs.client.must(METHODS.alarm, { action, ...corrupt });
+    const put = await ours.client.call(METHODS.put, { key: Buffer.from("rejected") });
+    assert.match(put.ok ? "acknowledged" : put.refusal.message, /corrupt cluster/);
+    await ours.client.must(METHODS.alarm, { action: AlarmAction.DEACTIVATE, ...corrupt });
+
+    await ours.stop();
+    await swapTo(ours, "etcd");
+    await ours.start(PATIENCE_MS);
+    await assertReplicated(cluster, theirs, "export");
+  });
+}
