@@ -10,7 +10,7 @@
  */
 import type { AlarmSet } from "../alarm/index.ts";
 import { applyAuthRequest, Authorizer, AuthStore, type Caller, needsRoot } from "../auth/index.ts";
-import { type Backend, CLUSTER_FLEET } from "../backend/index.ts";
+import { type Backend, CLUSTER_FEATURES, CLUSTER_FLEET } from "../backend/index.ts";
 import { type Sliced, SlicedTask, WorkBudget } from "../base/index.ts";
 import { Code, EtcdError, errors } from "../errors/index.ts";
 import type { Lessor } from "../lease/index.ts";
@@ -88,6 +88,7 @@ class StateMachine implements Machine {
   #downgrade: DowngradeInfo;
   #incarnation: string | undefined;
   #fleetRecord: string | undefined;
+  #featureRecord: string | undefined;
   onChanges: (changes: RevisionChanges) => void = () => {};
 
   constructor(parts: MachineParts) {
@@ -104,6 +105,7 @@ class StateMachine implements Machine {
     this.#clusterVersion = parts.backend.get("cluster", CLUSTER_VERSION)?.toString();
     this.#incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
     this.#fleetRecord = parts.backend.get("cluster", CLUSTER_FLEET)?.toString();
+    this.#featureRecord = parts.backend.get("cluster", CLUSTER_FEATURES)?.toString();
     this.#downgrade = decodeDowngrade(parts.backend.get("cluster", DOWNGRADE)?.toString() ?? "");
   }
 
@@ -152,6 +154,10 @@ class StateMachine implements Machine {
 
   get fleetRecord(): string | undefined {
     return this.#fleetRecord;
+  }
+
+  get featureRecord(): string | undefined {
+    return this.#featureRecord;
   }
 
   get downgrade(): DowngradeInfo {
@@ -213,6 +219,7 @@ class StateMachine implements Machine {
         return this.#setClusterVersion(operation.version, operation.incarnation);
       case "memberAttributesSet":
         if (operation.fleet !== undefined) this.#setFleetRecord(operation.fleet);
+        if (operation.features !== undefined) this.#setFeatureRecord(operation.features);
         return this.#setAttributes(operation.memberId, operation.attributes);
       case "downgradeInfoSet":
         return this.#setDowngrade(operation.enabled, operation.version);
@@ -377,6 +384,11 @@ class StateMachine implements Machine {
   #setFleetRecord(record: string): void {
     this.#backend.put("cluster", CLUSTER_FLEET, Buffer.from(record));
     this.#fleetRecord = record;
+  }
+
+  #setFeatureRecord(record: string): void {
+    this.#backend.put("cluster", CLUSTER_FEATURES, Buffer.from(record));
+    this.#featureRecord = record;
   }
 
   #setDowngrade(enabled: boolean, version: string): ApplyOutcome {

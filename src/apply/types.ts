@@ -100,6 +100,8 @@ export interface Machine {
   readonly incarnation: string | undefined;
   /** The JSON that the agents last wrote (src/agent/record.ts); undefined if none has. */
   readonly fleetRecord: string | undefined;
+  /** The JSON that a leader last wrote (src/member/cluster/feature-record.ts), if any has. */
+  readonly featureRecord: string | undefined;
   /** Members by id, as the entries so far made them. */
   members(): readonly MemberRecord[];
   /** The effects of a configuration change, for member/ to call while it applies one. */

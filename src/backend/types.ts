@@ -39,6 +39,8 @@ export const META_DIGEST = Buffer.from("holdfast_digest2");
  * it, so it is left out of the state digest and never makes a mixed cluster diverge.
  */
 export const CLUSTER_FLEET = Buffer.from("fleet");
+/** Key of table `cluster`: the feature record. Left out of the digest for the same reason. */
+export const CLUSTER_FEATURES = Buffer.from("features");
 
 /** What the file of a new store is called. */
 export const STORE_FILE_NAME = "data-000001.mdb";

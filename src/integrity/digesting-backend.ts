@@ -12,6 +12,7 @@
 import {
   type AppliedPoint,
   type Backend,
+  CLUSTER_FEATURES,
   CLUSTER_FLEET,
   META_DIGEST,
   type ReadView,
@@ -68,7 +69,8 @@ export class DigestingBackend implements Backend {
     const checksum = this.#inner.put(table, key, value);
     const seed = SEEDS.get(table);
     const isOwnPace = table === "meta" && key.latin1Slice(0, key.length) === SCRUB_PROGRESS;
-    const isOptional = table === "cluster" && key.equals(CLUSTER_FLEET);
+    const isOptional =
+      table === "cluster" && (key.equals(CLUSTER_FLEET) || key.equals(CLUSTER_FEATURES));
     if (seed !== undefined && !isOwnPace && !isOptional) {
       this.#effect(table, key, seed ^ checksum, key.length + value.length);
     }

@@ -26,6 +26,7 @@ export type {
   PeerMetrics,
   PeerMember,
   PeerNetwork,
+  PeerRelease,
   PeerReport,
   PeerSurvey,
   PeerTraffic,

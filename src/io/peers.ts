@@ -48,9 +48,17 @@ export interface PeerMember {
   readonly staysLearner?: boolean;
 }
 
-/** What Holdfast 0.1.0 lacks, and every member must have before the cluster uses it. */
+/** Kinds of cluster state that some releases lack, and that every member must support. */
 export const PEER_FEATURES = ["auth", "v2"] as const;
 export type PeerFeature = (typeof PEER_FEATURES)[number];
+
+/** What a member runs. */
+export interface PeerRelease {
+  /** Of Holdfast, such as "0.3.0"; empty for etcd. */
+  readonly version: string;
+  /** A later release may name some that are not in `PEER_FEATURES`. etcd has none. */
+  readonly features: readonly string[];
+}
 
 /** What a member tells anyone who asks at its peer URL, whatever cluster the asker is in. */
 export interface PeerReport {
@@ -128,8 +136,11 @@ export interface PeerNetwork {
   takesStores?(id: bigint): boolean;
   /** Whether the member is known to be of our own kind, and not etcd's. */
   isHoldfast(id: bigint): boolean;
-  /** Whether the member announced `feature`, which etcd never does. Undefined until it connects. */
-  supports(id: bigint, feature: PeerFeature): boolean | undefined;
+  /**
+   * As the member announced it on its last Raft stream; undefined until it has connected. Also
+   * works for this member. To decide whether a feature may be used, ask `Member.features`.
+   */
+  releaseOf(id: bigint): PeerRelease | undefined;
   /** Monotonic ms since when messages flow to the member; undefined = they do not. */
   connectedSinceMs(id: bigint): number | undefined;
   versions(id: bigint): Promise<PeerVersions>;

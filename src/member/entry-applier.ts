@@ -8,6 +8,7 @@ import type { RevisionChanges } from "../mvcc/index.ts";
 import { NONE } from "../raft/index.ts";
 import type { Entry, RaftRequest } from "../wire/index.ts";
 import type { AuthService } from "./auth/auth-service.ts";
+import type { Features } from "./cluster/features.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";
 import type { RaftStorage } from "./log/raft-storage.ts";
 import type { MemberRepair } from "./repair/member-repair.ts";
@@ -27,6 +28,7 @@ export interface EntryApplierOptions {
   readonly consistency: Pick<Consistency, "entry">;
   readonly repair: Pick<MemberRepair, "recheckSpaceAlarm">;
   readonly auth: Pick<AuthService, "applied">;
+  readonly features: Pick<Features, "requireSupport">;
   readonly watch: Pick<WatchPump, "hub" | "step">;
   readonly settings: Pick<MemberSettings, "heartbeatMs" | "electionTimeoutMs">;
   readonly clock: Clock;
@@ -130,6 +132,7 @@ export class EntryApplier implements Applier {
     else if (operation.kind === "auth")
       auth.applied(operation.auth, state.current.machine.appliedIndex);
     else if (operation.kind === "v2FromEtcd" && operation.isWrite) this.#warnOfV2();
+    else if (operation.kind === "memberAttributesSet") this.#options.features.requireSupport();
     else if (operation.kind === "downgradeInfoSet") cluster.versions.wake();
     else if (operation.kind === "alarm" && proposer.isOfEarlierRun(header)) {
       repair.recheckSpaceAlarm();

@@ -31,6 +31,7 @@ import { RangeReader, type Wal } from "../wal/index.ts";
 import type { Message, Snapshot } from "../wire/index.ts";
 import { AuthService, type AuthSettings } from "./auth/auth-service.ts";
 import { ClusterService } from "./cluster/cluster-service.ts";
+import { Features } from "./cluster/features.ts";
 import { EntryApplier } from "./entry-applier.ts";
 import { LeaseService } from "./leases/lease-service.ts";
 import { StallDetector } from "./leases/stall-detector.ts";
@@ -121,6 +122,7 @@ export class MemberParts {
   readonly network: PeerNetwork;
   readonly driver: Driver;
   readonly proposer: Proposer;
+  readonly features: Features;
   readonly alarms: AlarmRaiser;
   readonly cluster: ClusterService;
   readonly releaser: LogReleaser;
@@ -173,6 +175,7 @@ export class MemberParts {
     this.driver = this.#newDriver();
     this.proposer = this.#newProposer();
     const { driver, proposer, lifecycle } = this;
+    this.features = this.#newFeatures();
     this.alarms = new AlarmRaiser({ ...environment, state, proposer });
     const forwarder = this.#newForwarder();
     this.cluster = this.#newCluster(forwarder);
@@ -332,7 +335,7 @@ export class MemberParts {
     const { state, driver, storage, cluster, proposer, repair, watch, auth } = this;
     const { consistency } = this.stateRepair;
     const parts = { state, driver, storage, cluster, proposer, consistency, repair, watch, auth };
-    return new EntryApplier({ ...this.environment, ...parts });
+    return new EntryApplier({ ...this.environment, ...parts, features: this.features });
   }
 
   /* Membership and leadership */
@@ -350,6 +353,12 @@ export class MemberParts {
       mayVote: () => this.rollback.detector.mayVote,
       onRemoved: () => this.#removed(),
     });
+  }
+
+  #newFeatures(): Features {
+    const { state, driver, network, proposer } = this;
+    const onUnsupported = (error: Error): void => this.lifecycle.fail(error);
+    return new Features({ ...this.environment, state, driver, network, proposer, onUnsupported });
   }
 
   #leadershipChanged(): void {
@@ -489,6 +498,7 @@ export class MemberParts {
       this.cluster.restored(confState, previous.machine.members());
       driver.reads.appliedTo(driver.applied);
       answerCovered(driver, timers, settings.heartbeatMs);
+      this.features.requireSupport();
       this.watch.hub.storeReplaced();
       this.stateRepair.storeReplaced();
       this.repair.recheckSpaceAlarm();
@@ -508,8 +518,8 @@ export class MemberParts {
   /* Authentication, watches, leases and compaction */
 
   #newAuth(): AuthService {
-    const { state, driver, proposer, barrier, network } = this;
-    const parts = { state, driver, proposer, barrier, network };
+    const { state, driver, proposer, barrier, features } = this;
+    const parts = { state, driver, proposer, barrier, features };
     return new AuthService({ ...this.environment, ...parts, auth: this.#owner.auth });
   }
 

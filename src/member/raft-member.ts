@@ -24,6 +24,7 @@ import type {
   MemberAuth,
   MemberCluster,
   MemberFinding,
+  MemberFeatures,
   MemberKv,
   MemberLeases,
   MemberMetrics,
@@ -35,6 +36,7 @@ export class RaftMember implements Member {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly auth: MemberAuth;
+  readonly features: MemberFeatures;
   readonly name: string;
   readonly kv: MemberKv;
   readonly leases: MemberLeases;
@@ -45,6 +47,7 @@ export class RaftMember implements Member {
   readonly published: Promise<boolean>;
   /** Public for tests and the simulator, which inject faults into single components. */
   readonly parts: MemberParts;
+  readonly #attributes: MemberAttributes;
   readonly #timers: Timer[];
   #isPublished = false;
   #closing: Promise<void> | undefined;
@@ -58,6 +61,8 @@ export class RaftMember implements Member {
     this.name = attributes.name;
     this.clusterId = clusterId;
     this.auth = parts.auth;
+    this.features = parts.features;
+    this.#attributes = attributes;
     this.kv = parts.reads;
     this.leases = parts.leases;
     this.cluster = cluster;
@@ -68,6 +73,7 @@ export class RaftMember implements Member {
       timers.every(settings.heartbeatMs, () => this.#onHeartbeat()),
       timers.every(TICK_INTERVAL_MS, () => this.#onTick()),
     ];
+    parts.features.requireSupport();
     parts.rollback.start();
     driver.wake();
     cluster.elections.standIfAlone();
@@ -222,6 +228,7 @@ export class RaftMember implements Member {
     watch.hub.tick(nowMs);
     reads.tick(nowMs);
     this.parts.auth.tick(nowMs);
+    if (this.#isPublished) this.parts.features.tick(nowMs, this.#attributes);
     if (driver.reads.isBusy) driver.wake();
   }
 

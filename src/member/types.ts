@@ -8,7 +8,7 @@ import type { Counter, Histogram, SlicedTask } from "../base/index.ts";
 import type { RepairEventKind, RepairEventRow } from "../integrity/index.ts";
 import type { EtcdError } from "../errors/index.ts";
 import type { HashOutcome, RangeCursor, RangeQuery } from "../mvcc/index.ts";
-import type { LeaseAnswer } from "../io/index.ts";
+import type { LeaseAnswer, PeerFeature, PeerRelease } from "../io/index.ts";
 import type { V2Reader } from "../v2store/index.ts";
 import type { WatchSink, WatchStats, WatchStream } from "../watch/index.ts";
 import type {
@@ -229,7 +229,24 @@ export interface MemberAuth {
   onChange(listener: () => void): () => void;
 }
 
+/** A member that keeps the cluster from using a feature. */
+export interface FeatureObstacle {
+  readonly id: bigint;
+  /** Empty if it has never started. */
+  readonly name: string;
+  /** Undefined if no member has been connected to it. */
+  readonly release: PeerRelease | undefined;
+}
+
+export interface MemberFeatures {
+  /** What a member runs, also while it is down; undefined if that is not known. */
+  releaseOf(id: bigint): PeerRelease | undefined;
+  /** Propose an entry of `feature` only if this is empty. */
+  obstacles(feature: PeerFeature): FeatureObstacle[];
+}
+
 export interface Member extends MemberInfo, MemberDiagnostics {
+  readonly features: MemberFeatures;
   readonly auth: MemberAuth;
   /** The v2 API's keys. A snapshot replaces this object. */
   readonly v2: V2Reader;

@@ -5,19 +5,20 @@
  * is dropped and reported; the consensus sends it again.
  */
 import { formatId } from "../datadir/index.ts";
-import type { HttpHeaders, HttpStreamResponse, SnapshotImage } from "../io/index.ts";
+import type { HttpHeaders, HttpStreamResponse, PeerRelease, SnapshotImage } from "../io/index.ts";
 import { type Message, MessageType } from "../wire/index.ts";
 import type { Context } from "./context.ts";
 import type { StreamKind } from "./frame-encoder.ts";
 import { Measures } from "./metrics.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
+import { releaseOf } from "./release.ts";
 import { ForwardedRequests } from "./forwarded-requests.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { StreamReader } from "./stream-reader.ts";
 import { StreamWriter } from "./stream-writer.ts";
 import { UrlPicker } from "./url-picker.ts";
-import { HEADER, takesStores } from "./versions.ts";
+import { takesStores } from "./versions.ts";
 
 /** What peers of one transport share. */
 export interface PeerEvents {
@@ -34,10 +35,8 @@ export class Peer {
   readonly questions: ForwardedRequests;
   /** Monotonic ms since when a stream is up, in either direction. */
   activeSinceMs: number | undefined;
-  /** One of our own kind. */
-  isHoldfast = false;
-  /** As it last announced them; undefined until it has connected. */
-  features: readonly string[] | undefined;
+  /** Undefined until a stream has been established. */
+  release: PeerRelease | undefined;
   /** Takes a store's own file as a snapshot. */
   takesStores = false;
   readonly #context: Context;
@@ -109,10 +108,16 @@ export class Peer {
     return new StreamReader(this.#context, { kind, id: this.id, picker: this.picker, events });
   }
 
-  /** What it says of itself: with another process it may become another. */
+  get isHoldfast(): boolean {
+    return this.release !== undefined && this.release.version !== "";
+  }
+
+  /**
+   * Takes the headers of an established stream. Those of a refusal say nothing about the member:
+   * it may be starting, or a proxy or another program may have responded.
+   */
   know(headers: HttpHeaders): void {
-    this.isHoldfast = headers[HEADER.holdfastVersion] !== undefined;
-    this.features = headers[HEADER.features]?.split(",") ?? [];
+    this.release = releaseOf(headers);
     this.takesStores = takesStores(headers);
   }
 

@@ -1,18 +1,19 @@
 /** rafthttp: how the members of a cluster speak to each other. */
 import { afterCallback } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
-import type {
-  LeaseAnswer,
-  LostMember,
-  PeerHash,
-  PeerMetrics,
-  PeerTraffic,
-  PeerFeature,
-  PeerMember,
-  PeerNetwork,
-  PeerVersions,
-  SnapshotImage,
-  Timer,
+import {
+  type LeaseAnswer,
+  type LostMember,
+  PEER_FEATURES,
+  type PeerHash,
+  type PeerMember,
+  type PeerMetrics,
+  type PeerNetwork,
+  type PeerRelease,
+  type PeerTraffic,
+  type PeerVersions,
+  type SnapshotImage,
+  type Timer,
 } from "../io/index.ts";
 import type { Message } from "../wire/index.ts";
 import { type Context, makeContext } from "./context.ts";
@@ -157,8 +158,9 @@ class Network implements PeerNetwork {
     return this.#peers.get(id)?.takesStores ?? false;
   }
 
-  supports(id: bigint, feature: PeerFeature): boolean | undefined {
-    return this.#peers.get(id)?.features?.includes(feature);
+  releaseOf(id: bigint): PeerRelease | undefined {
+    const { handler, holdfastVersion: version } = this.#context;
+    return id === handler.id ? { version, features: PEER_FEATURES } : this.#peers.get(id)?.release;
   }
 
   isHoldfast(id: bigint): boolean {

@@ -26,6 +26,7 @@ import type { Peer } from "./peer.ts";
 import { REPLACE_TARGET } from "./forwarded-requests.ts";
 import type { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { areCompatible, HEADER, parseId } from "./versions.ts";
+import { skewError } from "./release.ts";
 import { callerOf, reportHeaders } from "./report.ts";
 
 export interface RouterOptions {
@@ -112,6 +113,8 @@ export class Router {
     if (!areCompatible(headers, this.#context.serverVersion)) {
       throw new Refused(412, "incompatible version");
     }
+    const skew = skewError(this.#context.holdfastVersion, headers);
+    if (skew !== undefined) throw new Refused(412, skew);
     this.#checkCluster(headers[HEADER.clusterId] ?? "");
   }
 

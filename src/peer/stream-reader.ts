@@ -19,6 +19,7 @@ import {
   REDIAL_MS,
   REDIAL_REMOVED_MS,
 } from "./limits.ts";
+import { skewError } from "./release.ts";
 import type { UrlPicker } from "./url-picker.ts";
 import { HEADER, speaksStreams } from "./versions.ts";
 
@@ -29,7 +30,7 @@ export interface StreamReaderEvents {
   onRefused(): void;
   onMessage(message: Message): void;
   onBytes(count: number): void;
-  /** The peer shows what it is. */
+  /** The peer accepted the stream with these headers. */
   onKnown(headers: HttpHeaders): void;
   onRemoved(): void;
 }
@@ -92,7 +93,7 @@ export class StreamReader {
 
   async #dial(): Promise<void> {
     const { clock, dialTimeoutMs, handler, http } = this.#context;
-    const { events, id, picker } = this.#options;
+    const { id, picker } = this.#options;
     const url = picker.pick();
     this.#dialledAtMs = clock.monotonicMs();
     if (url === undefined) return this.#dialAfter(REDIAL_MS);
@@ -107,7 +108,6 @@ export class StreamReader {
         isAlone: true,
         signal: this.#stop.signal,
       });
-      events.onKnown(answer.headers);
       await this.#accept(answer);
     } catch (error) {
       if (!this.#stop.signal.aborted) this.#onFailure(url, error);
@@ -115,16 +115,20 @@ export class StreamReader {
   }
 
   async #accept(answer: HttpClientResponse): Promise<void> {
-    const { handler, readTimeoutMs, serverVersion } = this.#context;
+    const { handler, holdfastVersion, readTimeoutMs, serverVersion } = this.#context;
     const { status, headers, body } = answer;
     if (status !== 200) {
       const text = (await readAll(body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
       throw new Refusal(`status ${status}: ${text.trim().slice(0, 200)}`, status === 410);
     }
-    if (!speaksStreams(headers, serverVersion)) {
+    const mismatch = speaksStreams(headers, serverVersion)
+      ? skewError(holdfastVersion, headers)
+      : `version ${headers[HEADER.serverVersion]} does not support Raft streams`;
+    if (mismatch !== undefined) {
       body.destroy();
-      throw new Refusal(`version ${headers[HEADER.serverVersion]} does not support Raft streams`);
+      throw new Refusal(mismatch);
     }
+    this.#options.events.onKnown(headers);
     this.#told = "";
     this.#body = body;
     this.#isFreshlyLost = false;

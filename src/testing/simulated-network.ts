@@ -8,7 +8,14 @@
  * anywhere; the sender then asks where to go on, some times.
  */
 import type { Prng } from "../base/index.ts";
-import type { Digests, PeerHandler, PeerNetwork, SnapshotImage } from "../io/index.ts";
+import {
+  type Digests,
+  PEER_FEATURES,
+  type PeerHandler,
+  type PeerNetwork,
+  type PeerRelease,
+  type SnapshotImage,
+} from "../io/index.ts";
 import {
   decodeRaftMessage,
   encodeRaftMessage,
@@ -439,8 +446,9 @@ class EndpointNetwork implements PeerNetwork {
     sendSimulatedSnapshot(this.#network, this.#endpoint, message, image);
   }
 
-  supports(id: bigint): boolean {
-    return this.isHoldfast(id);
+  releaseOf(id: bigint): PeerRelease | undefined {
+    const isKnown = id === this.#endpoint.handler.id || this.isHoldfast(id);
+    return isKnown ? { version: "simulated", features: PEER_FEATURES } : undefined;
   }
 
   isHoldfast(id: bigint): boolean {

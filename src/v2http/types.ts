@@ -3,8 +3,6 @@ import type { Member } from "../member/index.ts";
 
 export interface V2Options {
   readonly member: Member;
-  /** Whether another member can apply v2 entries; undefined until it has connected. */
-  readonly supportsV2: (id: bigint) => boolean | undefined;
   /** Of all other members. */
   readonly traffic: () => readonly PeerTraffic[];
   /** A verified client certificate's common name is a user. */

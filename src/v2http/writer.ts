@@ -1,9 +1,6 @@
 /**
  * Proposes v2 log entries, but only to a cluster in which every member applies them. etcd 3.6 and
  * later would crash on one, and Holdfast 0.1.0 would skip it and diverge.
- *
- * The first entry needs every member to have announced the feature. Once one has been applied, a
- * member that is merely unreachable does not stop writes; one that lacks the feature does.
  */
 import type { Caller } from "../auth/index.ts";
 import { Code, EtcdError } from "../errors/index.ts";
@@ -61,17 +58,14 @@ export class V2Writer {
   }
 
   #checkMembers(): EtcdError | undefined {
-    const { member, supportsV2 } = this.#options;
-    for (const { id } of member.members()) {
-      const isSupported = id === member.id || supportsV2(id);
-      if (isSupported ?? member.v2.isActive) continue;
-      const message =
-        isSupported === undefined
-          ? `member ${id.toString(16)} has not been reached yet; the first v2 write needs all members`
-          : `member ${id.toString(16)} cannot apply v2 writes; upgrade or remove it`;
-      return new EtcdError("V2NotSupported", Code.FAILED_PRECONDITION, message);
-    }
-    return undefined;
+    const [obstacle] = this.#options.member.features.obstacles("v2");
+    if (obstacle === undefined) return undefined;
+    const problem =
+      obstacle.release === undefined
+        ? "has not been reached yet; the first v2 write needs all members"
+        : "cannot apply v2 writes; upgrade or remove it";
+    const message = `member ${obstacle.id.toString(16)} ${problem}`;
+    return new EtcdError("V2NotSupported", Code.FAILED_PRECONDITION, message);
   }
 
   /** A SYNC entry expires keys by the leader's clock. The first one also activates the store. */

@@ -55,6 +55,7 @@ import { encodeV2Request, isV2Request, readV2Request } from "./v2-request.ts";
 const TWO_32 = 0x1_0000_0000;
 const INCARNATION_TAG = 100 * 8 + 2;
 const FLEET_TAG = 101 * 8 + 2;
+const FEATURES_TAG = 102 * 8 + 2;
 const HEADER_FIELD = 100;
 
 /** Field numbers of the operations. */
@@ -176,9 +177,14 @@ function encodeOperation(writer: ByteWriter, operation: V3Operation): void {
       return;
     case "memberAttributesSet":
       encodeMemberAttributesSet(writer, operation.memberId, operation.attributes);
-      if (operation.fleet === undefined) return;
-      writer.uint(FLEET_TAG); // 101, not etcd's
-      writer.utf8(operation.fleet);
+      if (operation.fleet !== undefined) {
+        writer.uint(FLEET_TAG); // 101, not etcd's
+        writer.utf8(operation.fleet);
+      }
+      if (operation.features !== undefined) {
+        writer.uint(FEATURES_TAG); // 102, not etcd's
+        writer.utf8(operation.features);
+      }
       return;
     case "downgradeInfoSet":
       fieldBool(writer, 8, operation.enabled); // 1 enabled
@@ -453,7 +459,7 @@ function readDowngradeInfoSet(
 
 function readMemberAttributesSet(
   reader: ByteReader,
-  set: { memberId: bigint; attributes: MemberAttributes; fleet?: string },
+  set: RaftOperation & { kind: "memberAttributesSet" },
 ): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
@@ -461,6 +467,8 @@ function readMemberAttributesSet(
       set.memberId = reader.bigUint();
     } else if (tag === FLEET_TAG) {
       set.fleet = reader.utf8();
+    } else if (tag === FEATURES_TAG) {
+      set.features = reader.utf8();
     } else if (tag === 18) {
       const outer = reader.enter();
       while (reader.pos < reader.end) {

@@ -223,7 +223,13 @@ export type RaftOperation =
   /** The incarnation, 16 hex digits, is beside what etcd knows: it comes with the first version. */
   | { kind: "clusterVersionSet"; version: string; incarnation?: string }
   /** `fleet` is the agents' record, in a field that etcd and the first release skip. */
-  | { kind: "memberAttributesSet"; memberId: bigint; attributes: MemberAttributes; fleet?: string }
+  | {
+      kind: "memberAttributesSet";
+      memberId: bigint;
+      attributes: MemberAttributes;
+      fleet?: string;
+      features?: string;
+    }
   | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
   | { kind: "auth"; auth: AuthRequest }
   | { kind: "v2"; request: V2Request }

@@ -1,27 +1,19 @@
 /** Holdfast 0.1.0 skips v2 entries, so none may be written while it runs a member. */
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
-import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ClusterMember } from "../harness/cluster.ts";
 import { fetchJson, v2 } from "../harness/http-api.ts";
 import { LoopbackNetwork, type Place } from "../harness/network.ts";
-import { poll, ROOT, temporaryDirectory } from "../harness/process.ts";
+import { poll, temporaryDirectory } from "../harness/process.ts";
+import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 
-const RELEASE = "6ad8924";
-const hasRelease = spawnSync("git", ["cat-file", "-e", RELEASE], { cwd: ROOT }).status === 0;
-const skip = hasRelease ? false : `commit ${RELEASE} is not in this checkout`;
+const skip = skipWithoutRelease("0.1.0");
 
 test("v2: writes are refused while a member runs the release, before and after its upgrade", {
   skip,
 }, async (t) => {
-  const release = temporaryDirectory("release");
-  const archive = join(release, "source.tar");
-  execFileSync("git", ["archive", "-o", archive, RELEASE, "src", "package.json"], { cwd: ROOT });
-  execFileSync("tar", ["-xf", archive, "-C", release]);
-  symlinkSync(join(ROOT, "node_modules"), join(release, "node_modules"));
-
+  const release = checkOutRelease("0.1.0");
   const network = new LoopbackNetwork();
   const places = { a: await network.place(), b: await network.place() };
   const peerUrl = ({ peerHost, peerPort }: Place) => `http://${peerHost}:${peerPort}`;

@@ -72,7 +72,7 @@ const LONELY: PeerNetwork = {
   flush: () => undefined,
   sendSnapshot: (_message, image) => image.close(),
   isHoldfast: () => false,
-  supports: () => undefined,
+  releaseOf: () => undefined,
   connectedSinceMs: () => undefined,
   versions: refuse,
   keepAlive: refuse,

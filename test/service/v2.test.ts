@@ -15,7 +15,7 @@ const QUIET: Logger = {
 };
 
 function apiOf({ member, time }: Service, isServed = true): V2Api {
-  const peers = { supportsV2: () => undefined, traffic: () => [], trustsCertificates: false };
+  const peers = { traffic: () => [], trustsCertificates: false };
   return openV2Api({ member, ...peers, clock: time, timers: time, logger: QUIET }, isServed);
 }
 

@@ -6,6 +6,7 @@ import { errors } from "../../errors/index.ts";
 import { systemDigests, systemEntropy } from "../../host/index.ts";
 import { ManualTime, plainHasher } from "../../testing/index.ts";
 import type { AuthRequest } from "../../wire/index.ts";
+import type { FeatureObstacle } from "../types.ts";
 import { AuthService, type AuthServiceOptions } from "./auth-service.ts";
 import { PASSWORD_CHECKS_WAITING_MAX, Passwords } from "./passwords.ts";
 
@@ -13,7 +14,7 @@ const never = (): boolean => false;
 
 /** Member 1 of two; proposals are applied at once, after `world.beforeApply`. */
 function setUp() {
-  const world = { supports: true as boolean | undefined, nowMs: 0, beforeApply: () => {} };
+  const world = { obstacles: [] as FeatureObstacle[], nowMs: 0, beforeApply: () => {} };
   const members = () => [1n, 2n].map((id) => ({ id, name: `m${id}` }));
   const machine = { auth: new AuthStore(new MemoryBackend()), appliedIndex: 0, members };
   let replaced = (_replacement: unknown): void => {};
@@ -43,7 +44,7 @@ function setUp() {
       },
     },
     barrier: { readIndex: (waiter: { done(): void }) => waiter.done() },
-    network: { supports: () => world.supports, isHoldfast: () => true },
+    features: { obstacles: () => world.obstacles },
     clock: new ManualTime(),
     digests: systemDigests,
     entropy: systemEntropy,
@@ -70,17 +71,18 @@ function setUp() {
 test("auth service: a member lacks authentication, or was never reached → no change is proposed", async () => {
   const { world, service } = setUp();
   const addRole = (name: string) => service.change({ type: "roleAdd", name }, ANONYMOUS);
-  world.supports = false;
+  const obstacle = { id: 2n, name: "m2" };
+  world.obstacles = [{ ...obstacle, release: { version: "0.1.0", features: [] } }];
   await assert.rejects(
     service.change({ type: "enable" }, ANONYMOUS),
     /m2 \(2\) runs a Holdfast without/,
   );
-  world.supports = undefined;
+  world.obstacles = [{ ...obstacle, release: undefined }];
   await assert.rejects(addRole("a"), /m2 \(2\) has not been reached/);
-  world.supports = true;
+  world.obstacles = [];
   await addRole("a");
-  // From then on a member that is down holds nothing up.
-  world.supports = undefined;
+  // etcd has authentication without announcing it.
+  world.obstacles = [{ ...obstacle, release: { version: "", features: [] } }];
   await addRole("b");
   assert.deepEqual(service.store.roleNames(), ["a", "b"]);
 });

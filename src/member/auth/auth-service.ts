@@ -18,14 +18,13 @@ import type {
   Entropy,
   Logger,
   PasswordHasher,
-  PeerNetwork,
   TokenSigner,
 } from "../../io/index.ts";
 import type { AuthRequest } from "../../wire/index.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import type { ReadBarrier } from "../replication/read-barrier.ts";
 import type { StateRef } from "../state/state-ref.ts";
-import type { MemberAuth } from "../types.ts";
+import type { MemberAuth, MemberFeatures } from "../types.ts";
 import { promised } from "../waiter.ts";
 import { Passwords } from "./passwords.ts";
 import { SignedTokens } from "./signed-tokens.ts";
@@ -47,7 +46,7 @@ export interface AuthServiceOptions {
   readonly driver: { readonly nowMs: number };
   readonly proposer: Pick<Proposer, "propose">;
   readonly barrier: Pick<ReadBarrier, "readIndex">;
-  readonly network: Pick<PeerNetwork, "isHoldfast" | "supports">;
+  readonly features: Pick<MemberFeatures, "obstacles">;
   readonly clock: Clock;
   readonly digests: Digests;
   readonly entropy: Entropy;
@@ -162,28 +161,18 @@ export class AuthService implements MemberAuth {
     await this.#propose(request, caller);
   }
 
+  /** Holdfast 0.1.0 would skip the entry, and enforce nothing. */
   #requireSupport(): void {
-    const { id: self, state } = this.#options;
-    for (const { id, name } of state.current.machine.members()) {
-      const problem = id === self || name === "" ? undefined : this.#obstacleAt(id);
-      if (problem === undefined) continue;
+    for (const { id, name, release } of this.#options.features.obstacles("auth")) {
+      // etcd announces no features, but has this one.
+      if (name === "" || release?.version === "") continue;
+      const problem =
+        release === undefined
+          ? "has not been reached, so it may lack authentication; start it or remove it first"
+          : "runs a Holdfast without authentication; upgrade it first";
       const message = `etcdserver: not capable: member ${name} (${formatId(id)}) ${problem}`;
       throw new EtcdError("AuthNotSupported", Code.FAILED_PRECONDITION, message);
     }
-  }
-
-  /** Why a peer would not apply a change as this member does. */
-  #obstacleAt(id: bigint): string | undefined {
-    const { network } = this.#options;
-    const isSupported = network.supports(id, "auth");
-    if (isSupported ?? this.store.isUsed) return undefined;
-    if (isSupported === undefined) {
-      return "has not been reached, so it may lack authentication; start it or remove it first";
-    }
-    // etcd announces no features. Holdfast 0.1.0 would skip the entry, and enforce nothing.
-    return network.isHoldfast(id)
-      ? "runs a Holdfast without authentication; upgrade it first"
-      : undefined;
   }
 
   /** Resolves to the index of the entry. */

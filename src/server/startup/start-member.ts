@@ -317,7 +317,6 @@ function startV2Api(
 ): V2Api {
   const options = {
     member,
-    supportsV2: (id: bigint) => peers?.network.supports(id, "v2"),
     traffic: () => peers?.measures() ?? [],
     trustsCertificates: flags["client-cert-auth"],
     clock: systemClock,

@@ -1,0 +1,64 @@
+/**
+ * The replicated record of which release each member runs and which features the cluster uses,
+ * and the rules that read it. It is stored as JSON; later releases may add fields.
+ */
+import { formatId } from "../../datadir/index.ts";
+import type { PeerRelease } from "../../io/index.ts";
+
+export interface FeatureRecord {
+  /** By member ID in hex. A member that no leader has been connected to is missing. */
+  readonly members: Readonly<Record<string, PeerRelease>>;
+  /** Features that the cluster's state depends on. */
+  readonly inUse: readonly string[];
+}
+
+/** What one member knows about another's release. */
+export interface ReleaseFacts {
+  /** From the last Raft stream that was established since this process started. */
+  readonly announced: PeerRelease | undefined;
+  readonly isConnected: boolean;
+  readonly recorded: PeerRelease | undefined;
+}
+
+/**
+ * Whether the member can apply the feature's entries; undefined if nothing is known about it.
+ * While it is connected, its announcement is current. Otherwise either source may be the older
+ * one, and a wrong "yes" would make it diverge, so both must agree.
+ */
+export function decideSupport(facts: ReleaseFacts, feature: string): boolean | undefined {
+  const { announced, isConnected, recorded } = facts;
+  const sources = isConnected && announced !== undefined ? [announced] : [announced, recorded];
+  const known = sources.filter((release) => release !== undefined);
+  if (known.length === 0) return undefined;
+  return known.every(({ features }) => features.includes(feature));
+}
+
+/** The best estimate of what the member runs, which is also what a leader records. */
+export function decideRelease(facts: ReleaseFacts): PeerRelease | undefined {
+  const { announced, isConnected, recorded } = facts;
+  return isConnected ? (announced ?? recorded) : (recorded ?? announced);
+}
+
+/** Equal records give equal text, if `members` is in the same order. */
+export function encodeFeatureRecord(
+  members: readonly (readonly [id: bigint, release: PeerRelease | undefined])[],
+  inUse: readonly string[],
+): string {
+  const rows = members.map(([id, release]) => [formatId(id), release] as const);
+  return JSON.stringify({ members: Object.fromEntries(rows), inUse });
+}
+
+/** Ignores parts of another shape; the leader then overwrites them. Throws on invalid JSON. */
+export function decodeFeatureRecord(text: string): FeatureRecord {
+  const { members, inUse } = Object(JSON.parse(text)) as Record<string, unknown>;
+  const rows = Object.entries(Object(members) as object).flatMap(([id, row]) => {
+    const { version, features } = Object(row) as Record<string, unknown>;
+    if (typeof version !== "string") return [];
+    return [[id, { version, features: stringsOf(features) }] as const];
+  });
+  return { members: Object.fromEntries(rows), inUse: stringsOf(inUse) };
+}
+
+function stringsOf(value: unknown): string[] {
+  return Array.isArray(value) ? value.filter((item) => typeof item === "string") : [];
+}

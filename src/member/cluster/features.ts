@@ -1,0 +1,140 @@
+/**
+ * Feature negotiation: which members can apply which kinds of log entry.
+ *
+ * A member announces its release when it opens a Raft stream. The leader copies the announcements
+ * into the replicated feature record, so they survive restarts and are known while a member is
+ * down. It always writes the whole record, because releases before 0.3.0 skip it: their upgrade
+ * changes the record, and so gives them all of it.
+ */
+import type { Machine } from "../../apply/index.ts";
+import { errorText } from "../../base/index.ts";
+import { formatId } from "../../datadir/index.ts";
+import {
+  type Logger,
+  PEER_FEATURES,
+  type PeerFeature,
+  type PeerNetwork,
+  type PeerRelease,
+} from "../../io/index.ts";
+import type { MemberAttributes } from "../../wire/index.ts";
+import type { Proposer } from "../replication/proposer.ts";
+import type { StateRef } from "../state/state-ref.ts";
+import type { FeatureObstacle, MemberFeatures } from "../types.ts";
+import {
+  decideRelease,
+  decideSupport,
+  decodeFeatureRecord,
+  encodeFeatureRecord,
+  type FeatureRecord,
+  type ReleaseFacts,
+} from "./feature-record.ts";
+
+/** How often the leader compares the record with the announcements. */
+const UPDATE_PERIOD_MS = 500;
+const EMPTY: FeatureRecord = { members: {}, inUse: [] };
+
+const IS_IN_USE: Readonly<Record<PeerFeature, (machine: Machine) => boolean>> = {
+  auth: (machine) => machine.auth.isUsed,
+  v2: (machine) => machine.v2.isActive,
+};
+
+export interface FeaturesOptions {
+  readonly id: bigint;
+  readonly state: Pick<StateRef, "current">;
+  readonly driver: { readonly isLeader: boolean };
+  readonly network: Pick<PeerNetwork, "releaseOf" | "connectedSinceMs">;
+  readonly proposer: Pick<Proposer, "propose">;
+  readonly logger: Logger;
+  /** The cluster uses a feature that this release lacks, so the member must stop. */
+  readonly onUnsupported: (error: Error) => void;
+}
+
+export class Features implements MemberFeatures {
+  readonly #options: FeaturesOptions;
+  /** The stored text that `#decoded` was made from. */
+  #text: string | undefined;
+  #decoded = EMPTY;
+  #updateAtMs = 0;
+  #isProposing = false;
+
+  constructor(options: FeaturesOptions) {
+    this.#options = options;
+  }
+
+  releaseOf(id: bigint): PeerRelease | undefined {
+    return decideRelease(this.#factsOf(id));
+  }
+
+  obstacles(feature: PeerFeature): FeatureObstacle[] {
+    const { machine } = this.#options.state.current;
+    const obstacles: FeatureObstacle[] = [];
+    for (const { id, name } of machine.members()) {
+      if (id === this.#options.id) continue;
+      const isSupported = decideSupport(this.#factsOf(id), feature);
+      // A member that was added and has not started yet must not stop a feature that is in use.
+      if (isSupported ?? IS_IN_USE[feature](machine)) continue;
+      obstacles.push({ id, name, release: this.releaseOf(id) });
+    }
+    return obstacles;
+  }
+
+  /**
+   * Stops a downgraded member before it serves state that it does not understand. Called at start
+   * and whenever the record may have changed.
+   */
+  requireSupport(): void {
+    const known: readonly string[] = PEER_FEATURES;
+    const missing = this.#record.inUse.filter((feature) => !known.includes(feature));
+    if (missing.length === 0) return;
+    const message =
+      `the cluster uses features that this release of Holdfast lacks (${missing.join(", ")}); ` +
+      "upgrade this member; its data is intact";
+    this.#options.onUnsupported(new Error(message));
+  }
+
+  /** On the leader, updates the record. It travels with this member's own `attributes`. */
+  tick(nowMs: number, attributes: MemberAttributes): void {
+    const { id, state, driver, proposer } = this.#options;
+    if (!driver.isLeader || this.#isProposing || nowMs < this.#updateAtMs) return;
+    this.#updateAtMs = nowMs + UPDATE_PERIOD_MS;
+    const { machine } = state.current;
+    const members = machine.members();
+    const inUse = PEER_FEATURES.filter((feature) => IS_IN_USE[feature](machine));
+    // A single member that uses no feature has nothing to negotiate.
+    if (members.length === 1 && inUse.length === 0 && machine.featureRecord === undefined) return;
+    const releases = members.map((member) => [member.id, this.releaseOf(member.id)] as const);
+    const features = encodeFeatureRecord(releases, inUse);
+    if (features === machine.featureRecord) return;
+    this.#isProposing = true;
+    // After a refusal the record still differs, so a later tick proposes it again.
+    const settled = (): void => void (this.#isProposing = false);
+    proposer.propose(
+      { kind: "memberAttributesSet", memberId: id, attributes, features },
+      { done: settled, refused: settled },
+    );
+  }
+
+  #factsOf(id: bigint): ReleaseFacts {
+    const { network, id: self } = this.#options;
+    return {
+      announced: network.releaseOf(id),
+      isConnected: id === self || network.connectedSinceMs(id) !== undefined,
+      recorded: this.#record.members[formatId(id)],
+    };
+  }
+
+  get #record(): FeatureRecord {
+    const text = this.#options.state.current.machine.featureRecord;
+    if (text === this.#text) return this.#decoded;
+    this.#text = text;
+    this.#decoded = EMPTY;
+    try {
+      if (text !== undefined) this.#decoded = decodeFeatureRecord(text);
+    } catch (error) {
+      this.#options.logger.warn("ignoring an invalid feature record; the leader will replace it", {
+        error: errorText(error),
+      });
+    }
+    return this.#decoded;
+  }
+}

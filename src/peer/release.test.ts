@@ -1,0 +1,59 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { startConnectedPair, startTestMember, streamsOf } from "./fixture.test.ts";
+import { releaseOf, skewError } from "./release.ts";
+import { HEADER } from "./versions.ts";
+
+test("releaseOf: tells etcd, 0.1.0 and 0.2.0, which calls itself 0.1.0, apart", () => {
+  const first = { [HEADER.holdfastVersion]: "0.1.0" };
+  assert.deepEqual(releaseOf({}), { version: "", features: [] });
+  assert.deepEqual(releaseOf(first), { version: "0.1.0", features: [] });
+  assert.deepEqual(releaseOf({ ...first, [HEADER.features]: "auth,v2" }), {
+    version: "0.2.0",
+    features: ["auth", "v2"],
+  });
+});
+
+test("skewError: accepts etcd, two minor releases either way, and a later major release", () => {
+  const isAccepted = (own: string, other: string) =>
+    skewError(own, { [HEADER.holdfastVersion]: other }) === undefined;
+  assert.equal(skewError("0.9.0", {}), undefined);
+  for (const other of ["0.1.0", "0.3.7", "0.5.9", "1.0.0"])
+    assert.ok(isAccepted("0.3.0", other), other);
+  assert.ok(!isAccepted("0.3.0", "0.6.0"));
+  assert.ok(!isAccepted("0.4.0", "0.1.0"));
+  assert.ok(!isAccepted("1.0.0", "0.1.0"));
+});
+
+test("peer release: the 503 of a starting member leaves its announcement as it was", async (t) => {
+  const [a, b] = await startConnectedPair(t, { holdfastVersion: "0.3.0" });
+  const announced = a.peers.network.releaseOf(b.id);
+  assert.ok(announced?.features.includes("v2"));
+  b.route = (_request, response) => response.send(503, {}, "starting\n");
+  b.gate.destroyAll();
+  await a.log.until(() => a.log.lines.some((line) => line.includes("status 503")));
+  assert.deepEqual(a.peers.network.releaseOf(b.id), announced);
+  assert.ok(a.peers.network.isHoldfast(b.id));
+  assert.ok(a.peers.network.takesStores?.(b.id));
+});
+
+test("version skew: members three minor releases apart open no stream, and both say why", async (t) => {
+  const a = await startTestMember(t, 0xan, { holdfastVersion: "0.3.0" });
+  const b = await startTestMember(t, 0xbn, { holdfastVersion: "0.6.0" });
+  a.peers.network.add(b.id, [b.url]);
+  b.peers.network.add(a.id, [a.url]);
+  for (const { log } of [a, b]) {
+    await log.until(() => log.lines.some((line) => /cannot be in one cluster; upgrade/.test(line)));
+  }
+  assert.equal(streamsOf(a, b.id) + streamsOf(b, a.id), 0);
+});
+
+test("version skew: a peer that does not enforce the limit is refused all the same", async (t) => {
+  const a = await startTestMember(t, 0xan, { holdfastVersion: "0.4.0" });
+  const b = await startTestMember(t, 0xbn);
+  b.route = (_request, response) =>
+    response.writeHead(200, { [HEADER.serverVersion]: "3.7.1", [HEADER.holdfastVersion]: "0.1.0" });
+  a.peers.network.add(b.id, [b.url]);
+  await a.log.until(() => a.log.lines.some((line) => line.includes("0.4.0 and 0.1.0")));
+  assert.equal(a.peers.network.releaseOf(b.id), undefined);
+});

@@ -1,0 +1,30 @@
+/** Which release a peer runs, and the limit on version skew between members. */
+import type { HttpHeaders, PeerRelease } from "../io/index.ts";
+import { HEADER, parseVersion } from "./versions.ts";
+
+/** Members of one cluster may be this many minor releases apart. */
+const MINOR_SKEW_MAX = 2;
+
+/** From the headers of a request for a Raft stream, or of the response that accepted one. */
+export function releaseOf(headers: HttpHeaders): PeerRelease {
+  const features = headers[HEADER.features]?.split(",") ?? [];
+  const version = headers[HEADER.holdfastVersion] ?? "";
+  // 0.2.0 reports itself as 0.1.0, which announced no features.
+  return { version: version === "0.1.0" && features.length > 0 ? "0.2.0" : version, features };
+}
+
+/**
+ * Why this member must not exchange Raft messages with the peer; undefined if it may. etcd has its
+ * own rules (versions.ts). A later major release decides by itself which earlier ones it accepts.
+ */
+export function skewError(ownVersion: string, headers: HttpHeaders): string | undefined {
+  if (headers[HEADER.holdfastVersion] === undefined) return undefined;
+  const { version } = releaseOf(headers);
+  const [ours, theirs] = [parseVersion(ownVersion), parseVersion(version)];
+  if (ours === undefined || theirs === undefined || theirs[0] > ours[0]) return undefined;
+  if (theirs[0] === ours[0] && Math.abs(theirs[1] - ours[1]) <= MINOR_SKEW_MAX) return undefined;
+  return (
+    `incompatible version: Holdfast ${ownVersion} and ${version} cannot be in one cluster; ` +
+    `upgrade all members by at most ${MINOR_SKEW_MAX} minor releases at a time`
+  );
+}

@@ -1,0 +1,35 @@
+/** Feature negotiation in simulated clusters. test/release/ has the same with earlier releases. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Cluster } from "./harness.ts";
+import type { ClusterNode } from "./node.ts";
+
+const recordOf = (node: ClusterNode) => node.running.parts.state.current.machine.featureRecord;
+
+function writeRecord(cluster: Cluster, node: ClusterNode, features: string) {
+  const attributes = { name: node.host, clientUrls: [...node.clientUrls] };
+  return cluster.propose(node, {
+    kind: "memberAttributesSet",
+    memberId: node.id,
+    attributes,
+    features,
+  });
+}
+
+test("features: the leader records every member once, and repairs an invalid record", async (t) => {
+  const cluster = await Cluster.start({ seed: 1, size: 3 });
+  t.after(() => cluster.close());
+  await cluster.run(2_000);
+  const leader = await cluster.untilLeader();
+  const record = recordOf(leader);
+  assert.equal(Object.keys(JSON.parse(record ?? "{}").members).length, 3);
+  for (const node of cluster.nodes) assert.equal(recordOf(node), record);
+
+  const { machine } = leader.running.parts.state.current;
+  const { appliedIndex } = machine;
+  await cluster.run(5_000);
+  assert.equal(machine.appliedIndex, appliedIndex);
+
+  await cluster.settled(writeRecord(cluster, leader, "{"));
+  await cluster.until(() => recordOf(leader) === record, "the record is rewritten");
+});
