@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Contender } from "./contender.ts";
-import { grantAnswer, headerAnswer, rangeAnswer, type WatchEnd, World } from "./fixture.test.ts";
+import {
+  grantAnswer,
+  headerAnswer,
+  rangeAnswer,
+  txnAnswer,
+  type WatchEnd,
+  World,
+} from "./fixture.test.ts";
 
 /** The watch on the server's `count`th stream is ended: a compaction has overtaken it. */
 async function overtake(world: World, count: number): Promise<void> {
@@ -15,18 +21,16 @@ test("lock: who waits is overtaken by a compaction → looks again, and has its 
   // Nothing had happened to the key that was waited for. After a compaction and a restart of the
   // server the watch of it could not go on, and whoever waited was told "compacted".
   const world = new World(1);
-  world.server(0).fate = (path) => {
-    return path.endsWith("LeaseGrant") ? grantAnswer(7n, 60) : rangeAnswer("holder");
-  };
+  const server = world.server(0);
+  server.fate = () => grantAnswer(7n, 60);
   const session = await world.end(world.client.session());
-  const contender = new Contender(world.client, session, "lock");
-  contender.revision = 5;
-  const turn = contender.waitForTurn({});
-  turn.catch(() => undefined);
-  await overtake(world, 1);
-  await overtake(world, 2);
-  world.server(0).fate = () => headerAnswer(30);
-  assert.equal((await world.end(turn)).revision, 30);
+  const answers = [txnAnswer(undefined, 5), txnAnswer(5, 10), txnAnswer(undefined, 10)];
+  server.fate = () => answers.shift() ?? "silence";
+  const lock = world.client.lock("lock", session);
+  await world.untilTrue(() => server.watches[0]?.creates.length === 2);
+  server.watches[0]?.created(1);
+  server.watches[0]?.send({ watchId: 1, canceled: true, compactRevision: 20 });
+  assert.equal((await world.end(lock)).revision, 10);
   world.client.close();
 });
 

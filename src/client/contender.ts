@@ -1,15 +1,19 @@
 /**
- * What locks and elections have in common, laid out as etcd's own recipes do it, so that both kinds
- * of clients can contend with each other: each contender has the key `<name>/<lease in hex>`, the
- * one created first holds, and each waits for those created before it to go.
+ * The queue behind locks and elections, laid out as etcd's clients lay it out: each contender has
+ * the key `<name>/<lease in hex>`, and the oldest key wins.
+ *
+ * Calls with the same lease share a key, and a request that timed out may still be applied later.
+ * So, as in src/rpc/wait-queue.ts, a call that finds the key in place writes it again (adoption),
+ * and every delete compares the key's mod revision.
  */
-import { errors } from "../errors/index.ts";
+import { Code, errors } from "../errors/index.ts";
 import { cancelled, ClientError, isRefusal } from "./error.ts";
 import { valueOf } from "./kv-messages.ts";
 import type { Kv } from "./kv.ts";
 import type { Session } from "./session.ts";
-import { compare, op } from "./txn.ts";
-import type { Bytes, KeyValue, ResponseHeader } from "./types.ts";
+import { compare, op, type TxnParts } from "./txn.ts";
+import type { Bytes, KeyValue, ResponseHeader, TxnResponse } from "./types.ts";
+import type { UnaryOptions } from "./unary-call.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
 
 /** What recipes need of a client. */
@@ -27,112 +31,244 @@ export function refusal(id: "SessionExpired" | "ElectionNotLeader" | "ElectionNo
   return new ClientError(errors[id].code, errors[id].message);
 }
 
-/** One contender's key, and the revision at which it was created. */
+export function lockedByAnother(): ClientError {
+  return new ClientError(Code.ABORTED, "mutex: Locked by another session");
+}
+
+/** What the calls of one session know about one key. It exists while one of them waits or holds. */
+interface Claim {
+  waiters: number;
+  isGranted: boolean;
+  /** Of their latest write of the key. 0 = none; undefined = a write has an unknown outcome. */
+  modRevision: number | undefined;
+  createRevision: number;
+  /** They created the key, or may have. If not, another user of the lease may hold the lock. */
+  isCreator: boolean;
+}
+
+const CLAIMS = new WeakMap<Session, Map<string, Claim>>();
+const OLDEST = { prefix: true, sortTarget: "create", sortOrder: "ascend", limit: 1 } as const;
+
+/** One call's place in the queue. */
 export class Contender {
-  /** `<name>/`, before every contender's key. */
-  readonly prefix: Buffer;
   readonly key: Buffer;
   readonly session: Session;
-  /** Of the key's creation: a proof of the right that others can compare. */
+  /** The key's create revision, which is the fencing token. */
   revision = 0;
+  #modRevision = 0;
+  readonly #prefix: Buffer;
   readonly #client: RecipeClient;
+  readonly #claims: Map<string, Claim>;
+  readonly #id: string;
 
   constructor(client: RecipeClient, session: Session, name: Bytes) {
     this.#client = client;
     this.session = session;
-    this.prefix = Buffer.concat([valueOf(name), Buffer.from("/")]);
-    this.key = Buffer.concat([this.prefix, Buffer.from(session.lease.toString(16))]);
+    this.#prefix = Buffer.concat([valueOf(name), Buffer.from("/")]);
+    this.key = Buffer.concat([this.#prefix, Buffer.from(session.lease.toString(16))]);
+    this.#id = this.key.toString("latin1");
+    this.#claims = CLAIMS.get(session) ?? new Map<string, Claim>();
+    CLAIMS.set(session, this.#claims);
   }
 
   /**
-   * Creates the key unless it is there. Returns who holds: the key created first, and what was
-   * there before under ours. Aborting is heeded only after it: whoever leaves in the middle cannot
-   * know whether its key is still to come.
+   * Joins the queue and resolves at its head. On failure it leaves the queue. Without a `value`, a
+   * key that exists keeps its own.
    */
-  async enter(
-    value: Bytes,
-    options: WaitOptions,
-  ): Promise<{ own: KeyValue | undefined; holder: KeyValue | undefined }> {
-    const { kv } = this.#client;
-    const first = op.get(this.prefix, {
-      prefix: true,
-      sortOrder: "ascend",
-      sortTarget: "create",
-      limit: 1,
-    });
-    const put = op.put(this.key, value, { lease: this.session.lease });
-    const answer = await kv
-      .txn()
-      .if(compare.createRevision(this.key, "=", 0))
-      .andThen(put, first)
-      .orElse(op.get(this.key), first)
-      .commit({ isRepeatable: true });
-    const [mine, holders] = answer.responses;
-    const own = mine?.kind === "range" ? mine.range.kvs[0] : undefined;
-    this.revision = own?.createRevision ?? answer.header.revision;
-    if (options.signal?.aborted === true) throw cancelled();
-    return { own, holder: holders?.kind === "range" ? holders.range.kvs[0] : undefined };
+  async acquire(
+    value: Bytes | undefined,
+    options: WaitOptions & { readonly tryOnly?: boolean | undefined },
+  ): Promise<void> {
+    const { signal } = withSession(this.session, options);
+    const fresh = {
+      waiters: 0,
+      isGranted: false,
+      modRevision: 0,
+      createRevision: 0,
+      isCreator: false,
+    };
+    const claim = this.#claims.get(this.#id) ?? fresh;
+    this.#claims.set(this.#id, claim);
+    claim.waiters += 1;
+    try {
+      while (!(await this.#join(claim, value, signal))) {
+        if (options.tryOnly === true) throw lockedByAnother();
+        if (await this.#waitForTurn(signal)) break;
+      }
+    } catch (error) {
+      claim.waiters -= 1;
+      if (this.#forget(claim)) await this.#withdraw(claim);
+      throw failureOf(this.session, error);
+    }
+    claim.waiters -= 1;
+    claim.isGranted = true;
   }
 
-  /** Resolves when no key that was created before ours is left; the header of the last look. */
-  async waitForTurn(options: WaitOptions): Promise<ResponseHeader> {
+  /** Deletes the key, unless it has been deleted and created again since it was granted. */
+  async release(): Promise<ResponseHeader> {
+    const claim = this.#claims.get(this.#id);
     for (;;) {
-      const before = await this.#client.kv.get(this.prefix, {
-        prefix: true,
-        sortOrder: "descend",
-        sortTarget: "create",
-        limit: 1,
-        maxCreateRevision: this.revision - 1,
-        signal: options.signal,
+      const response = await this.#commit({
+        compare: [compare.modRevision(this.key, "=", this.#modRevision)],
+        success: [op.delete(this.key)],
+        failure: [op.get(this.key)],
       });
-      const next = before.kvs[0];
-      if (next === undefined) return before.header;
-      const startRevision = before.header.revision + 1;
-      await untilDeleted(this.#client, next.key, startRevision, options).catch(unlessCompacted);
+      const found = pairAt(response, 0);
+      if (found === undefined && claim !== undefined) {
+        claim.isGranted = false;
+        this.#forget(claim);
+      }
+      if (found?.createRevision !== this.revision) return response.header;
+      this.#modRevision = found.modRevision;
     }
   }
 
-  /** Whether the key is still the one that was created. */
-  async isThere(): Promise<boolean> {
-    const { kvs } = await this.#client.kv.get(this.key);
-    return kvs[0]?.createRevision === this.revision;
+  /** Drops a claim that no call uses any more; false if one does. */
+  #forget(claim: Claim): boolean {
+    if (claim.waiters > 0 || claim.isGranted) return false;
+    if (this.#claims.get(this.#id) === claim) this.#claims.delete(this.#id);
+    return true;
   }
 
-  async remove(): Promise<ResponseHeader> {
-    const { header } = await this.#client.kv
-      .txn()
-      .if(compare.createRevision(this.key, "=", this.revision))
-      .andThen(op.delete(this.key))
-      .commit({ isRepeatable: true });
-    return header;
+  /**
+   * Creates or adopts the key; true if it is first. A write is not aborted in flight, since its
+   * outcome would be unknown.
+   */
+  async #join(claim: Claim, value: Bytes | undefined, signal: AbortSignal): Promise<boolean> {
+    let found: KeyValue | undefined;
+    for (;;) {
+      if (signal.aborted) throw cancelled();
+      const response = await this.#write(claim, found, value);
+      if (response.succeeded) {
+        this.#modRevision = response.header.revision;
+        this.revision = found?.createRevision ?? this.#modRevision;
+        const isForeign =
+          claim.modRevision !== undefined && claim.modRevision !== found?.modRevision;
+        if (isForeign) claim.isCreator = false;
+        claim.modRevision = this.#modRevision;
+        claim.createRevision = this.revision;
+        if (found === undefined) Object.assign(claim, { isCreator: true, isGranted: false });
+        if (signal.aborted) throw cancelled();
+        return pairAt(response, 1)?.createRevision === this.revision;
+      }
+      found = pairAt(response, 0);
+    }
   }
 
-  /** Removes the key after a wait that failed; when that fails too, the lease's end does it. */
-  async giveUp(): Promise<void> {
-    // With no revision known, the key may be there all the same.
-    const removed =
-      this.revision === 0
-        ? this.#client.kv.delete(this.key, { isRepeatable: true })
-        : this.remove();
-    await removed.catch(() => undefined);
+  /** Writes the key if it is still as `found`. Notes in `claim` when the outcome is uncertain. */
+  async #write(
+    claim: Claim,
+    found: KeyValue | undefined,
+    value: Bytes | undefined,
+  ): Promise<TxnResponse> {
+    const ignoreValue = found !== undefined && value === undefined;
+    const put = op.put(this.key, value ?? "", { lease: this.session.lease, ignoreValue });
+    const txn = {
+      compare: [compare.modRevision(this.key, "=", found?.modRevision ?? 0)],
+      success: [put, op.get(this.#prefix, OLDEST)],
+      failure: [op.get(this.key)],
+    };
+    let attempts = 0;
+    let isUncertain = false;
+    try {
+      return await this.#commit(txn, { onSent: () => (attempts += 1) });
+    } catch (error) {
+      isUncertain = attempts > 0 && isTransient(error);
+      throw error;
+    } finally {
+      if (isUncertain || attempts > 1) {
+        claim.modRevision = undefined;
+        claim.isCreator ||= found === undefined;
+      }
+    }
+  }
+
+  /**
+   * True when no older key is left. False when the key was deleted while another call shared it,
+   * which may have been that call leaving. Rejects when it was deleted otherwise.
+   */
+  async #waitForTurn(signal: AbortSignal): Promise<boolean> {
+    const older = {
+      ...OLDEST,
+      sortOrder: "descend",
+      maxCreateRevision: this.revision - 1,
+    } as const;
+    const success = [op.get(this.#prefix, older), op.get(this.key)];
+    let wasShared = this.#modRevision !== this.revision;
+    for (;;) {
+      const response = await this.#commit({ compare: [], success, failure: [] }, { signal });
+      const [previous, own] = [pairAt(response, 0), pairAt(response, 1)];
+      if (own?.createRevision !== this.revision) {
+        if (wasShared) return false;
+        throw refusal("SessionExpired");
+      }
+      if (previous === undefined) return true;
+      wasShared ||= own.version > 1;
+      const startRevision = response.header.revision + 1;
+      const watches = [previous.key, this.key].map((key) =>
+        this.#client.watch(key, { startRevision, signal }),
+      );
+      const deletions = watches.map(async (watch) => {
+        for await (const { events } of watch) {
+          wasShared ||= events.some(({ type, kv }) => type === "put" && kv.key.equals(this.key));
+          if (events.some(({ type }) => type === "delete")) return;
+        }
+      });
+      await Promise.race(deletions)
+        .catch(unlessCompacted)
+        .finally(() => {
+          for (const watch of watches) watch.cancel();
+        });
+    }
+  }
+
+  /**
+   * Leaves the queue, and resolves after the first attempt. While the cluster is unavailable more
+   * follow in the background. After any other failure the key stays until the lease ends; the
+   * caller is told why the wait failed, not this.
+   */
+  async #withdraw(claim: Claim, options: WaitOptions = {}): Promise<void> {
+    try {
+      if (claim.modRevision === undefined) {
+        const { kvs } = await this.#client.kv.get(this.key, options);
+        // A later call has begun, and the key that was read may be its own.
+        if (this.#claims.has(this.#id)) return;
+        claim.modRevision = kvs[0]?.modRevision ?? 0;
+        claim.createRevision = kvs[0]?.createRevision ?? 0;
+      }
+      if (claim.modRevision === 0) return;
+      const remove = op.delete(this.key);
+      const isFirst = compare.createRevision(this.#prefix, ">", claim.createRevision - 1, {
+        prefix: true,
+      });
+      const unlessFirst = op.txn({ compare: [isFirst], success: [], failure: [remove] });
+      const isUnchanged = compare.modRevision(this.key, "=", claim.modRevision);
+      const success = [claim.isCreator ? remove : unlessFirst];
+      await this.#commit({ compare: [isUnchanged], success, failure: [] }, options);
+    } catch (error) {
+      if (isTransient(error)) void this.#withdraw(claim, { signal: this.session.over });
+    }
+  }
+
+  #commit(txn: TxnParts, options: UnaryOptions = {}): Promise<TxnResponse> {
+    return this.#client.kv.commit(txn, { ...options, isRepeatable: true });
   }
 }
 
-async function untilDeleted(
-  client: RecipeClient,
-  key: Buffer,
-  startRevision: number,
-  { signal }: WaitOptions,
-): Promise<void> {
-  const watch = client.watch(key, { startRevision, signal, filters: ["noPut"] });
-  for await (const { events } of watch) {
-    if (events.some(({ type }) => type === "delete")) return;
-  }
+/** The first pair that the operation at `index` read. */
+function pairAt({ responses }: TxnResponse, index: number): KeyValue | undefined {
+  const response = responses[index];
+  return response?.kind === "range" ? response.range.kvs[0] : undefined;
+}
+
+function isTransient(error: unknown): boolean {
+  const code = error instanceof ClientError ? error.code : undefined;
+  return code === Code.UNAVAILABLE || code === Code.DEADLINE_EXCEEDED;
 }
 
 /**
- * Where nothing happens for long a watch stays behind, and a compaction may overtake it while its
- * server is away. Recipes need no history: they look at the keys anew, and watch from there.
+ * An idle watch can be overtaken by a compaction while its server is away. Locks and elections need
+ * no history: they read the keys again, and watch from there.
  */
 export function unlessCompacted(error: unknown): void {
   if (!isRefusal(error, "Compacted")) throw error;

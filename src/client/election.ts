@@ -1,11 +1,9 @@
 import {
   Contender,
-  failureOf,
   type RecipeClient,
   refusal,
   unlessCompacted,
   type WaitOptions,
-  withSession,
 } from "./contender.ts";
 import { valueOf } from "./kv-messages.ts";
 import type { Session } from "./session.ts";
@@ -53,7 +51,7 @@ export class Leadership {
 
   /** Steps down; nothing happens when it was over already. */
   resign(): Promise<ResponseHeader> {
-    return this.#contender.remove();
+    return this.#contender.release();
   }
 }
 
@@ -71,18 +69,8 @@ export class Election {
   /** Lines up with `value` and resolves when it leads. */
   async campaign(session: Session, value: Bytes, options: WaitOptions = {}): Promise<Leadership> {
     const contender = new Contender(this.#client, session, this.#name);
-    const leadership = new Leadership(this.#client, contender);
-    const wait = withSession(session, options);
-    try {
-      const { own } = await contender.enter(value, wait);
-      if (own !== undefined && !own.value.equals(valueOf(value))) await leadership.proclaim(value);
-      await contender.waitForTurn(wait);
-      if (!(await contender.isThere())) throw refusal("SessionExpired");
-    } catch (error) {
-      await contender.giveUp();
-      throw failureOf(session, error);
-    }
-    return leadership;
+    await contender.acquire(value, { signal: options.signal });
+    return new Leadership(this.#client, contender);
   }
 
   /** The leader's key and value. Rejects with "election: no leader". */

@@ -17,6 +17,7 @@ import {
   encodeLeaseGrantResponse,
   encodeLeaseKeepAliveResponse,
   encodeRangeResponse,
+  encodeTxnResponse,
   encodeWatchResponse,
   marshal,
   marshalKeyValue,
@@ -69,6 +70,17 @@ export function rangeAnswer(value: string): Buffer {
     encodeRangeResponse(writer, HEADER, { revision: 10, kvs: [kv], more: false, count: 1 });
   };
   return marshal(write, undefined);
+}
+
+/** A transaction that succeeded at revision 10. Each read finds a key of that create revision. */
+export function txnAnswer(...createRevisions: readonly (number | undefined)[]): Buffer {
+  const responses = createRevisions.map((createRevision) => {
+    const pair = { key: "lock/1", modRevision: 10, version: 1, value: Buffer.alloc(0), lease: 1n };
+    const kvs = createRevision === undefined ? [] : [marshalKeyValue({ ...pair, createRevision })];
+    return { kind: "range" as const, range: { revision: 10, kvs, more: false, count: kvs.length } };
+  });
+  const answer = { revision: 10, succeeded: true, responses };
+  return marshal((writer) => encodeTxnResponse(writer, HEADER, answer), undefined);
 }
 
 export function headerAnswer(revision = 10): Buffer {

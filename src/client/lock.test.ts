@@ -1,36 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeTxnResponse, marshal, marshalKeyValue } from "../wire/index.ts";
 import { isRefusal } from "./error.ts";
-import { grantAnswer, HEADER, rangeAnswer, World } from "./fixture.test.ts";
+import { grantAnswer, txnAnswer, World } from "./fixture.test.ts";
 import type { Lock } from "./lock.ts";
 import type { Session } from "./session.ts";
-
-/** What who enters the line is told: its key is of revision 10, the first one of `holder`. */
-function entered(holder: number): Buffer {
-  const kv = marshalKeyValue({
-    key: "lock/1",
-    createRevision: holder,
-    modRevision: holder,
-    version: 1,
-    value: Buffer.alloc(0),
-    lease: 1n,
-  });
-  const range = { revision: 10, kvs: [kv], more: false, count: 1 };
-  const responses = [
-    { kind: "put" as const, put: { revision: 10, prevKv: undefined } },
-    { kind: "range" as const, range },
-  ];
-  const answer = { revision: 10, succeeded: true, responses };
-  return marshal((writer) => encodeTxnResponse(writer, HEADER, answer), undefined);
-}
 
 /** A session at a server where the lock is held since `holder`. */
 async function open(holder: number): Promise<{ world: World; session: Session }> {
   const world = new World(1);
   world.server(0).fate = (path) => {
     if (path.endsWith("LeaseGrant")) return grantAnswer(7n, 3_600);
-    return path.endsWith("Txn") ? entered(holder) : rangeAnswer("holder");
+    const isJoin = world.asked.filter((name) => name === "Txn").length === 1;
+    return isJoin || holder === 10 ? txnAnswer(undefined, holder) : txnAnswer(holder, 10);
   };
   return { world, session: await world.end(world.client.session()) };
 }

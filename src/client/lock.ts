@@ -1,13 +1,11 @@
-import { Code } from "../errors/index.ts";
 import {
   Contender,
   failureOf,
+  lockedByAnother,
   type RecipeClient,
-  refusal,
   type WaitOptions,
   withSession,
 } from "./contender.ts";
-import { ClientError } from "./error.ts";
 import type { Session } from "./session.ts";
 import type { Bytes, ResponseHeader } from "./types.ts";
 
@@ -39,23 +37,15 @@ export class Lock {
   ): Promise<Lock> {
     const contender = new Contender(client, session, name);
     const wait = withSession(session, options);
-    if (options.tryOnly === true && session.isTaken(contender.key)) throw isLocked();
+    if (options.tryOnly === true && session.isTaken(contender.key)) throw lockedByAnother();
     const endTurn = await session.takeTurn(contender.key, wait.signal).catch((error: unknown) => {
       throw failureOf(session, error);
     });
     try {
-      const { holder } = await contender.enter("", wait);
-      const isHeld = holder !== undefined && holder.createRevision !== contender.revision;
-      if (isHeld && options.tryOnly === true) throw isLocked();
-      if (isHeld) {
-        await contender.waitForTurn(wait);
-        // The lease may have ended while others were waited for.
-        if (!(await contender.isThere())) throw refusal("SessionExpired");
-      }
+      await contender.acquire(undefined, options);
     } catch (error) {
-      await contender.giveUp();
       endTurn();
-      throw failureOf(session, error);
+      throw error;
     }
     return new Lock(contender, endTurn);
   }
@@ -79,12 +69,8 @@ export class Lock {
   }
 
   async unlock(): Promise<ResponseHeader> {
-    const header = await this.#contender.remove();
+    const header = await this.#contender.release();
     this.#endTurn();
     return header;
   }
-}
-
-function isLocked(): ClientError {
-  return new ClientError(Code.ABORTED, "mutex: Locked by another session");
 }
