@@ -12,6 +12,11 @@ const EXACT_DIGITS_MAX = 15;
 /** Longer numbers are out of range for every field, and costly to convert. */
 const NUMBER_LENGTH_MAX = 32;
 
+/** Put before a name that its object has had already, where JSON.parse would drop the first. */
+export const REPEATED_NAME = "\0repeated:";
+const STRING_OR_BRACE = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|[{}]/g;
+const BYTE_ORDER_MARK = /^(?:efbbbf|fffe|feff)/;
+
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -25,6 +30,8 @@ export class JsonReader {
   readonly #bytes: Buffer;
   #at = 0;
   #hasLongNumber = false;
+  /** Names in the object that was measured last, at all depths. */
+  #names = 0;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
@@ -39,11 +46,18 @@ export class JsonReader {
     while (isSpace(bytes[this.#at])) this.#at += 1;
     const start = this.#at;
     if (start === bytes.length) return undefined;
-    if (bytes[start] !== 0x7b) throw new InvalidJson(`expected a JSON object at byte ${start}`);
+    if (bytes[start] !== 0x7b) {
+      const hasMark = BYTE_ORDER_MARK.test(bytes.toString("hex", start, start + 3));
+      const cause = hasMark ? ", not a byte order mark; send UTF-8 without one" : "";
+      throw new InvalidJson(`expected a JSON object at byte ${start}${cause}`);
+    }
     this.#at = this.#endOfObject(start);
     try {
       const text = utf8.decode(bytes.subarray(start, this.#at));
-      return JSON.parse(text, this.#hasLongNumber ? exactIntegers : undefined) as object;
+      const reviver = this.#hasLongNumber ? exactIntegers : undefined;
+      const parsed = JSON.parse(text, reviver) as object;
+      if (countNames(parsed) === this.#names) return parsed;
+      return JSON.parse(markRepeatedNames(text), reviver) as object;
     } catch (error) {
       // The parser's own message quotes the input, which may hold a password.
       const position = /at position (\d+)/.exec(String(error))?.[1];
@@ -59,12 +73,15 @@ export class JsonReader {
     let values = 0;
     let digits = 0;
     this.#hasLongNumber = false;
+    this.#names = 0;
     for (let at = start; at < bytes.length; at += 1) {
       const byte = bytes[at] as number;
       digits = byte >= 0x30 && byte <= 0x39 ? digits + 1 : 0;
       if (digits > EXACT_DIGITS_MAX) this.#hasLongNumber = true;
       if (byte === QUOTE) {
         at = endOfString(bytes, at);
+      } else if (byte === 0x3a) {
+        this.#names += 1;
       } else if (byte === 0x7d || byte === 0x5d) {
         if (--depth === 0) return at + 1;
       } else if (byte === 0x7b || byte === 0x5b || byte === 0x2c) {
@@ -76,6 +93,29 @@ export class JsonReader {
     }
     throw new InvalidJson("unexpected EOF");
   }
+}
+
+function countNames(value: unknown): number {
+  if (typeof value !== "object" || value === null) return 0;
+  const children = Object.values(value);
+  let count = Array.isArray(value) ? 0 : children.length;
+  for (const child of children) count += countNames(child);
+  return count;
+}
+
+/** `json` must be valid. */
+function markRepeatedNames(json: string): string {
+  const objects: Set<string>[] = [];
+  return json.replace(STRING_OR_BRACE, (token: string, quoted?: string, colon?: string) => {
+    if (token === "{") objects.push(new Set());
+    else if (token === "}") objects.pop();
+    if (quoted === undefined || colon === undefined) return token;
+    const name = JSON.parse(quoted) as string;
+    const seen = objects.at(-1);
+    if (seen?.has(name) === true) return `${JSON.stringify(REPEATED_NAME + name)}:`;
+    seen?.add(name);
+    return token;
+  });
 }
 
 function isSpace(byte: number | undefined): boolean {

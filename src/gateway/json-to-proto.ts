@@ -1,9 +1,9 @@
 /**
  * Encodes a parsed JSON object as a protobuf message, by the proto3 JSON mapping. As in etcd,
- * unknown fields, unknown enum names and nulls are ignored.
+ * unknown fields, unknown enum names and nulls are ignored, and a field may be named only once.
  */
 import { ByteWriter } from "../base/index.ts";
-import { InvalidJson } from "./json-reader.ts";
+import { InvalidJson, REPEATED_NAME } from "./json-reader.ts";
 import type { Field, MessageType } from "./schema.ts";
 
 const RANGES = {
@@ -29,10 +29,16 @@ export function jsonToProto(type: MessageType, json: object): Buffer {
 
 function writeMessage(type: MessageType, json: object): void {
   let oneof: Field | undefined;
+  const seen: Field[] = [];
   for (const name in json) {
-    const field = type.byName.get(name);
+    const field = type.byName.get(
+      name.startsWith(REPEATED_NAME) ? name.slice(REPEATED_NAME.length) : name,
+    );
+    if (field === undefined) continue;
+    if (seen.includes(field)) throw new InvalidJson(`duplicate field "${field.name}"`);
+    seen.push(field);
     const value: unknown = (json as Record<string, unknown>)[name];
-    if (field === undefined || value === null) continue;
+    if (value === null) continue;
     if (field.isOneof) {
       if (oneof !== undefined) {
         throw new InvalidJson(`only one of the fields ${oneof.name} and ${field.name} may be set`);

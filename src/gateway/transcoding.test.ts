@@ -151,3 +151,21 @@ test("gateway fuzz: mutated JSON is refused as invalid, or encodes to a valid me
   }
   assert.ok(counts.accepted > ROUNDS && counts.refused > ROUNDS, JSON.stringify(counts));
 });
+
+test("json: a field named twice, in any spelling or depth → rejected; unknown ones may repeat", () => {
+  const { input } = methodTypes("/etcdserverpb.KV/Txn") ?? assert.fail("no Txn");
+  const convert = (text: string) =>
+    jsonToProto(input, new JsonReader(Buffer.from(text)).next() ?? {});
+  const deleting = (fields: string) =>
+    `{"success":[{"request_delete_range":{"key":"YQ==",${fields}}}]}`;
+  for (const fields of [
+    '"range_end":"Yg==","rangeEnd":"AA=="',
+    '"range_end":"Yg==","range_end":"AA=="',
+    '"range_end":null, "range\\u005fend" : "AA=="',
+  ]) {
+    assert.throws(() => convert(deleting(fields)), /duplicate field "range_end"/);
+  }
+  const comments = '"//":"a \\"{\\": b","//":{"key":1},"prev_kv":true';
+  assert.deepEqual(convert(deleting(comments)), convert(deleting('"prev_kv":true')));
+  assert.throws(() => convert("\ufeff{}"), /byte order mark/);
+});
