@@ -31,3 +31,24 @@ test("values: secrets are recognized by key or by content", () => {
   }
   assert.ok(!isSecret(bytes("config"), bytes('{"url":"http://db:5432/shop"}')));
 });
+
+test("values: YAML in the YAML view → exactly as stored", () => {
+  const text =
+    "# note\nrelease: 1.10\nmode: 0644\ncommit: 71e4520\nbase: &a {on: 'no'}\ncopy: *a\n";
+  assert.equal(render(bytes(text), "yaml"), text);
+});
+
+test("values: JSON in the YAML view → numbers as written, strings stay strings", () => {
+  const json = '{"a":[1.10,1e400,-0,null,true],"no":"on","s":"0644","t":"word","u":"a\\nb","v":{}}';
+  const yaml =
+    'a:\n  - 1.10\n  - 1e400\n  - -0\n  - null\n  - true\n"no": "on"\ns: "0644"\nt: word\nu: "a\\nb"\nv: {}\n';
+  assert.equal(render(bytes(json), "yaml"), yaml);
+  for (const odd of ['{"a":1,"a":2}', `${"[".repeat(9_000)}${"]".repeat(9_000)}`]) {
+    assert.equal(render(bytes(odd), "yaml"), odd);
+  }
+});
+
+test("values: a carriage return that would hide text → shown in hexadecimal", () => {
+  assert.deepEqual(formatsOf(bytes("deny\rallow")), ["hex"]);
+  assert.deepEqual(formatsOf(bytes("deny\r\nallow")), ["text", "hex"]);
+});

@@ -1,5 +1,5 @@
 /** Decodes values for display, and recognizes secrets. */
-import { parseDocument, stringify } from "yaml";
+import { type Document, isCollection, parseDocument, Scalar, visit } from "yaml";
 import {
   hexDump,
   kubernetesObject,
@@ -13,6 +13,9 @@ import type { ValueFormat } from "./api.ts";
 const SHOWN_CHARACTERS_MAX = 200_000;
 /** Parsing YAML is slow, and blocks every other request. */
 const YAML_BYTES_MAX = 64 * 1024;
+
+const WORD = /^[a-z][\w./-]*$/i;
+const KEYWORD = /^(?:y|n|yes|no|on|off|true|false|null|e[-+]?\d+)$/i;
 
 const SECRET_WORD = "secret|passw(?:or)?d|token|credential|(?:private|api|access)[-_]?key";
 const SECRET_KEY = new RegExp(`${SECRET_WORD}|\\.key$`, "i");
@@ -59,8 +62,9 @@ function decode(value: Buffer, format: ValueFormat): string | undefined {
   const text = readableText(value);
   if (text === undefined || format === "text") return text;
   if (format === "json") return prettyJson(text, plain);
-  const data = parseYaml(text);
-  return data === undefined ? undefined : stringify(data);
+  // YAML is shown as stored: writing it again could turn 1.10 into 1.1.
+  const document = prettyJson(text, plain) === undefined ? undefined : parseYaml(text);
+  return document === undefined ? text : jsonAsYaml(document);
 }
 
 function asProtobuf(value: Buffer): string | undefined {
@@ -70,15 +74,26 @@ function asProtobuf(value: Buffer): string | undefined {
   return `Kubernetes ${object.apiVersion} ${object.kind}\n${fields}`;
 }
 
-/** Undefined unless the text is a YAML map or list, which JSON objects and arrays are too. */
-function parseYaml(text: string): object | undefined {
+/** Changes only the layout, and drops quotes that no version of YAML needs. */
+function jsonAsYaml(document: Document): string {
+  visit(document, {
+    Collection: (_, node) => {
+      node.flow = node.items.length === 0;
+    },
+    Scalar: (_, node) => {
+      const text = String(node.value);
+      if (WORD.test(text) && !KEYWORD.test(text)) node.type = Scalar.PLAIN;
+    },
+  });
+  return document.toString({ lineWidth: 0, doubleQuotedAsJSON: true });
+}
+
+/**
+ * Undefined unless the text is a YAML map or list, which JSON objects and arrays are too. Every
+ * scalar stays the text that it was written as.
+ */
+function parseYaml(text: string): Document | undefined {
   if (text.length > YAML_BYTES_MAX) return undefined;
-  try {
-    const document = parseDocument(text, { intAsBigInt: true });
-    const data: unknown = document.errors.length > 0 ? null : document.toJS({ mapAsMap: true });
-    return typeof data === "object" && data !== null ? data : undefined;
-  } catch {
-    // Too many aliases, or nested too deeply: it is shown as text.
-    return undefined;
-  }
+  const document = parseDocument(text, { schema: "failsafe", logLevel: "silent" });
+  return document.errors.length === 0 && isCollection(document.contents) ? document : undefined;
 }

@@ -11,7 +11,9 @@ export function readableText(bytes: Uint8Array): string | undefined {
   } catch {
     return undefined;
   }
-  return /[\p{Cc}\p{Cs}\u2028\u2029\u202a-\u202e\u2066-\u2069]/u.test(text.replace(/[\t\n\r]/g, ""))
+  return /[\p{Cc}\p{Cs}\u2028\u2029\u202a-\u202e\u2066-\u2069]/u.test(
+    text.replace(/[\t\n]|\r\n/g, ""),
+  )
     ? undefined
     : text;
 }

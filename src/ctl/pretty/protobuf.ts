@@ -7,6 +7,7 @@ import { readableText } from "./bytes.ts";
 import type { Paint } from "./paint.ts";
 
 const DEPTH_MAX = 24;
+const SHOWN_BYTES_MAX = 32;
 const FIELD_MAX = 100_000;
 
 type Value =
@@ -41,7 +42,9 @@ function shown(value: Value, paint: Paint, depth: number): string {
       if (text !== undefined) return `: ${paint("text", JSON.stringify(text))}`;
       const inner = prettyProtobuf(bytes, paint, depth + 1);
       if (inner !== undefined) return ` {\n${inner}\n${"  ".repeat(depth)}}`;
-      return `: ${paint("note", `<${bytes.length} bytes> ${bytes.toString("hex").slice(0, 64)}`)}`;
+      const more = bytes.length > SHOWN_BYTES_MAX ? "..." : "";
+      const hex = bytes.toString("hex", 0, SHOWN_BYTES_MAX);
+      return `: ${paint("note", `<${bytes.length} bytes> ${hex}${more}`)}`;
     }
   }
 }
