@@ -26,3 +26,4 @@ export { TransferChecksum } from "./transfer-checksum.ts";
 export { errorText, toError } from "./error-text.ts";
 export { quorumSize } from "./quorum-size.ts";
 export { LogBudget } from "./log-budget.ts";
+export { userLines, userPem, userText, UserTextDecoder } from "./user-text.ts";

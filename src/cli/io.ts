@@ -16,9 +16,9 @@ export interface CliIo extends CliOutput {
   readonly isTerminal: boolean;
   readonly columns: number;
   readonly rows: number;
-  /** All of stdin. Rejects when it cannot be read. */
+  /** All of stdin, unchanged; `userText` decodes it. Rejects when it cannot be read. */
   readStdin(): Promise<Buffer>;
-  /** Lines of stdin with their newline; the last may have none. */
+  /** Lines of stdin as `userLines` reads them. */
   stdinLines(): AsyncIterable<string>;
   /** Asks at the terminal without showing what is typed. */
   readPassword(prompt: string): Promise<string>;

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { processIo, startChild } from "./process-io.ts";
 
@@ -31,4 +32,17 @@ test("CT signals: handled until it is called off", () => {
   assert.equal(process.listenerCount("SIGTERM"), before + 1);
   stop();
   assert.equal(process.listenerCount("SIGTERM"), before);
+});
+
+test("stdin: a password line as Windows saves it → the password, and the rest is left", () => {
+  const program = `
+    const io = (await import(${JSON.stringify(import.meta.resolve("./process-io.ts"))})).processIo();
+    io.stdout(JSON.stringify([await io.readPassword(""), ...(await Array.fromAsync(io.stdinLines()))]));`;
+  for (const encoding of ["utf8", "utf16le"] as const) {
+    const input = Buffer.from("\ufeffplüm tree\r\nput a b\r\n", encoding);
+    const output = execFileSync(process.execPath, ["--input-type=module", "-e", program], {
+      input,
+    });
+    assert.deepEqual(JSON.parse(output.toString()), ["plüm tree", "put a b\n"]);
+  }
 });

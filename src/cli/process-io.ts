@@ -1,6 +1,7 @@
 /** The process's own streams, environment and signals. */
 import { readSync, writeSync } from "node:fs";
 import { constants } from "node:os";
+import { userLines, UserTextDecoder } from "../base/index.ts";
 import type { Child, ChildEnd, CliIo } from "./io.ts";
 
 const STDOUT = 1;
@@ -20,7 +21,7 @@ export function processIo(): CliIo {
       return process.stdout.rows ?? 24;
     },
     readStdin,
-    stdinLines,
+    stdinLines: () => userLines(process.stdin, "stdin", LINE_BYTES_MAX),
     readPassword,
     onTyped,
     onInterrupt,
@@ -59,22 +60,9 @@ async function readStdin(): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-async function* stdinLines(): AsyncGenerator<string> {
-  let rest = "";
-  process.stdin.setEncoding("utf8");
-  for await (const chunk of process.stdin) {
-    rest += chunk as string;
-    if (rest.length > LINE_BYTES_MAX) throw new Error("input line too long");
-    const lines = rest.split("\n");
-    rest = lines.pop() ?? "";
-    for (const line of lines) yield `${line}\n`;
-  }
-  if (rest !== "") yield rest;
-}
-
 /** Without a terminal the first line of stdin is the password. */
-function readPassword(prompt: string): Promise<string> {
-  if (!process.stdin.isTTY) return Promise.resolve(firstLine());
+async function readPassword(prompt: string): Promise<string> {
+  if (!process.stdin.isTTY) return firstLine();
   write(STDERR, prompt);
   const { stdin } = process;
   stdin.setRawMode(true);
@@ -91,7 +79,10 @@ function readPassword(prompt: string): Promise<string> {
       for (const letter of text) {
         if (letter === "\r" || letter === "\n") return end(), resolve(typed);
         if (letter === "\u0003") return end(), reject(new Error("interrupted"));
-        typed = letter === "\u007f" || letter === "\b" ? typed.slice(0, -1) : typed + letter;
+        if (letter === "\u0015")
+          typed = ""; // Ctrl-U
+        else if (letter === "\u007f" || letter === "\b") typed = typed.replace(/.$/su, "");
+        else typed += letter;
       }
     };
     stdin.on("data", take);
@@ -115,10 +106,11 @@ function onTyped(take: (text: string) => void): (() => void) | undefined {
 
 /** Byte by byte, so that what follows is left for the command. */
 function firstLine(): string {
-  const bytes: number[] = [];
+  const decoder = new UserTextDecoder("the password on stdin");
   const one = Buffer.alloc(1);
-  while (readByte(one) === 1 && one[0] !== 10) bytes.push(one[0] as number);
-  return Buffer.from(bytes).toString("utf8").replace(/\r$/, "");
+  let line = "";
+  while (!line.endsWith("\n") && readByte(one) === 1) line += decoder.push(one);
+  return (line + decoder.end()).replace(/\r?\n?$/, "");
 }
 
 function readByte(one: Buffer): number {

@@ -1,4 +1,5 @@
 /** The client library on Node's sockets, clocks and randomness. */
+import { userPem } from "../base/index.ts";
 import {
   bootClock,
   connect as openConnection,
@@ -32,10 +33,17 @@ export function connect(options: ClientOptions): Client {
 function tlsOf(options: TlsOptions): NonNullable<ConnectOptions["tls"]> {
   const { ca, cert, key, insecureSkipVerify, serverName } = options;
   return {
-    ...(ca !== undefined && { ca }),
-    ...(cert !== undefined && { cert }),
-    ...(key !== undefined && { key }),
+    ...(ca !== undefined && { ca: pem(ca, "ca") }),
+    ...(cert !== undefined && { cert: pem(cert, "cert") }),
+    ...(key !== undefined && { key: pem(key, "key") }),
     ...(insecureSkipVerify === true && { rejectUnauthorized: false }),
     ...(serverName !== undefined && { servername: serverName }),
   };
+}
+
+/** JavaScript callers may also pass what Node.js accepts here, such as a list. */
+function pem(given: string | Buffer, name: string): string | Buffer {
+  if (given === "") return given;
+  if (typeof given !== "string" && !Buffer.isBuffer(given)) return given;
+  return userPem(Buffer.from(given), `tls.${name}`);
 }

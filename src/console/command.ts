@@ -1,6 +1,12 @@
 /** The command line of `holdfast console`. */
 import { randomBytes } from "node:crypto";
-import { endpointsOf, openClient, readPem, tlsOf } from "../cli/connection/open-client.ts";
+import {
+  endpointsOf,
+  openClient,
+  readPem,
+  readTextFile,
+  tlsOf,
+} from "../cli/connection/open-client.ts";
 import {
   applyEnvironment,
   CliError,
@@ -108,7 +114,7 @@ function authOf(flags: Flags, needsLogin: boolean): Auth {
   const file = flags.text("access-token-file");
   const mode = flags.text("auth") || (needsLogin || file !== "" ? "token" : "none");
   if (mode === "token") {
-    const token = file === "" ? randomBytes(24).toString("hex") : readPem(file).toString().trim();
+    const token = file === "" ? randomBytes(24).toString("hex") : readTextFile(file).trim();
     if (token.length >= TOKEN_LENGTH_MIN) return { mode, token };
     throw new FlagError(`the token in ${file} must have at least ${TOKEN_LENGTH_MIN} characters`);
   }

@@ -4,7 +4,7 @@
  * next; it keeps the locks of the directories for as long as it works on them.
  */
 import { resolve } from "node:path";
-import { createInterface } from "node:readline";
+import { userLines } from "../base/index.ts";
 import {
   CliExit,
   type CliOutput,
@@ -155,9 +155,9 @@ async function withAgent(
 
 async function askYes(question: string): Promise<boolean> {
   process.stdout.write(`${question} Type "yes": `);
-  const lines = createInterface({ input: process.stdin });
-  const { value } = await lines[Symbol.asyncIterator]().next();
-  lines.close();
+  const lines = userLines(process.stdin, "stdin");
+  const { value } = await lines.next();
+  await lines.return(undefined);
   if (!process.stdin.isTTY) process.stdout.write("\n");
   return String(value).trim() === "yes";
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -43,6 +43,13 @@ test("jwt: each of etcd's methods → its own tokens are accepted until they exp
       undefined,
     );
   }
+});
+
+test("jwt: a key file in UTF-16 → the same key", async () => {
+  const text = `\ufeff${readFileSync(rsa, "utf8")}`;
+  writeFileSync(`${rsa}.utf16`, text, "utf16le");
+  const token = await (await open("RS256", `${rsa}.utf16`)).sign(claims);
+  assert.deepEqual(await (await open("RS256", rsa)).verify(token), claims);
 });
 
 test("jwt: a token of another method, or with random damage → invalid, and never an error", async () => {

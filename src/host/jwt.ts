@@ -1,7 +1,7 @@
 /** JSON Web Tokens with etcd's claims and signing methods (AR-02). */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { errorText } from "../base/index.ts";
+import { errorText, userPem } from "../base/index.ts";
 import type { TokenClaims, TokenSigner } from "../io/index.ts";
 import { HostError } from "./host-error.ts";
 
@@ -64,8 +64,12 @@ async function readKeys({ method, privateKeyFile, publicKeyFile }: JwtOptions): 
     }
     return { signing: secret, verifying: secret };
   }
-  const signing = await readKey("priv-key", privateKeyFile, createPrivateKey);
-  const given = await readKey("pub-key", publicKeyFile, createPublicKey);
+  const signing = await readKey("priv-key", privateKeyFile, (bytes) =>
+    createPrivateKey(userPem(bytes, "it")),
+  );
+  const given = await readKey("pub-key", publicKeyFile, (bytes) =>
+    createPublicKey(userPem(bytes, "it")),
+  );
   const verifying = signing === undefined ? given : createPublicKey(signing);
   if (verifying === undefined) throw keyError(`${method} needs priv-key, pub-key or both`);
   if (given?.equals(verifying) === false) {

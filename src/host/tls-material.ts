@@ -14,6 +14,7 @@ import {
   type SecureContextOptions,
   type TLSSocket,
 } from "node:tls";
+import { userPem } from "../base/index.ts";
 import type { Logger } from "../io/index.ts";
 import { warnOfExpiry } from "./certificate-expiry.ts";
 import { commonNameOf, isValidForHost } from "./certificate-names.ts";
@@ -218,7 +219,11 @@ async function load(
   const { certFile, keyFile, trustedCaFile, crlFile } = options;
   const [cert, key, ca, crl] = (await Promise.all(
     pathsOf(options).map(async (path) =>
-      path === "" ? undefined : await readFile(path).catch(unreadable(path)),
+      path === ""
+        ? undefined
+        : await readFile(path)
+            .then((bytes) => userPem(bytes, "it"))
+            .catch(unreadable(path)),
     ),
   )) as [Buffer, Buffer, Buffer | undefined, Buffer | undefined];
   refuseEncryptedKey(key, `the private key ${keyFile}`);

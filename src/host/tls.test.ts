@@ -490,3 +490,14 @@ test("self-signed: valid beyond 2049 → GeneralizedTime, still read by others (
     new Date().getUTCFullYear() + 100,
   );
 });
+
+test("tls: certificate, key and CA in UTF-16 → loaded; in UTF-32 → the error says so", async () => {
+  const saved = (name: string): string => {
+    writeFileSync(pki.path(`${name}.utf16`), `\ufeff${pki.read(name).toString()}`, "utf16le");
+    return pki.path(`${name}.utf16`);
+  };
+  const files = { certFile: saved("server.pem"), keyFile: saved("server.key") };
+  await TlsMaterial.load({ ...files, trustedCaFile: saved("ca.pem") }, logger);
+  writeFileSync(files.keyFile, Buffer.from("fffe00002d000000", "hex"));
+  await assert.rejects(TlsMaterial.load(files, logger), /server.key.utf16 .* UTF-32/);
+});

@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
+import { userText } from "../base/index.ts";
 import { HostError } from "./host-error.ts";
 
 /** Where Linux distributions keep their CA bundle. The first one that exists counts. */
@@ -34,7 +35,10 @@ export function systemCertificates(env: NodeJS.ProcessEnv = process.env): string
 }
 
 function addCertificates(found: Set<string>, path: string): void {
-  const text = ifReadable(() => readFileSync(path, "latin1"), "");
+  const bytes = ifReadable(() => readFileSync(path), Buffer.alloc(0));
+  // The directories also hold binary files, which need no error.
+  const isPem = /B\0?E\0?G\0?I\0?N/.test(bytes.toString("latin1"));
+  const text = isPem ? userText(bytes, path, { replacesInvalid: true }) : "";
   for (const [pem] of text.matchAll(CERTIFICATE)) found.add(pem);
 }
 

@@ -4,7 +4,7 @@
  * be read shows the usage and ends with 2.
  */
 import { readFileSync } from "node:fs";
-import { errorText } from "../base/index.ts";
+import { errorText, userText } from "../base/index.ts";
 import { failureOf, type HostLogger, openLog, systemTimers } from "../host/index.ts";
 import type { Logger } from "../io/index.ts";
 import { readCommandLine, readEnvironment, type Settings } from "./config/command-line.ts";
@@ -61,7 +61,7 @@ async function allSettings(
   }
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = userText(readFileSync(path), "it", { replacesInvalid: true });
   } catch (error) {
     throw new ConfigError(`--config-file ${path} cannot be read: ${failureOf(error)}`);
   }

@@ -82,7 +82,7 @@ describe("CT auth, user and role: etcdctl and ours on etcd", { skip }, () => {
     for (const [args, input] of [
       [["user", "add", "alice:pw"]],
       [["user", "add", "alice:pw"]],
-      [["user", "add", "bob", "--interactive=false"], "pw rest\n"],
+      [["user", "add", "bob", "--interactive=false"], "pw\n"],
       [["user", "add", "carol", "--new-user-password=pw", "-w", "json"]],
       [["user", "add", "dave", "--no-password", "-w", "fields"]],
       [["user", "add"]],

@@ -1,4 +1,5 @@
 /** `holdfast ctl` inside this process: no start to wait for, and its output in hand. */
+import { userLines } from "../../src/base/index.ts";
 import { type CliIo, startChild } from "../../src/cli/index.ts";
 import { runCtl } from "../../src/ctl/index.ts";
 
@@ -72,7 +73,7 @@ export class CtlRun {
       rows: 24,
       readStdin: () => Promise.resolve(input),
       stdinLines: async function* () {
-        yield* input.toString("utf8").match(/[^\n]*\n|[^\n]+$/g) ?? [];
+        yield* userLines([input], "stdin");
         await options.endsAfter;
       },
       readPassword: () => Promise.resolve(options.password ?? ""),

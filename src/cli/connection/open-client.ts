@@ -1,5 +1,6 @@
 /** Opens the client that the connection flags describe. */
 import { readFileSync } from "node:fs";
+import { userPem, userText } from "../../base/index.ts";
 import { type Client, type ClientOptions, connect, type TlsOptions } from "../../client/index.ts";
 import { CliError, Exit } from "../exit.ts";
 import type { Flags } from "../flags.ts";
@@ -103,6 +104,14 @@ export function tlsOf(flags: Flags, endpoints: readonly string[]): TlsOptions | 
 }
 
 export function readPem(path: string): Buffer {
+  return userPem(readFile(path), path);
+}
+
+export function readTextFile(path: string): string {
+  return userText(readFile(path), path);
+}
+
+function readFile(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {

@@ -1,15 +1,15 @@
 /** `user add`, `delete`, `get`, `list`, `passwd`, `grant-role` and `revoke-role` (CT-23). */
 import { AUTH } from "../auth/methods.ts";
+import { askNewPassword, emptyPassword } from "../auth/new-password.ts";
 import { printDone, printRole, printUser, printUsers } from "../auth/print.ts";
 import { CliError, Exit, type FlagSpec, switchFlag, textFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
-import type { Context } from "../context.ts";
 
 const INTERACTIVE: FlagSpec = {
   name: "interactive",
   kind: "bool",
   initial: "true",
-  help: "prompt for the password; with =false, read it from stdin",
+  help: "prompt for the password; with =false, read one line from stdin",
 };
 
 export const userAdd: Command = {
@@ -35,7 +35,11 @@ export const userAdd: Command = {
     if (colon === 0) throw new CliError("empty user name is not allowed", Exit.BAD_ARGS);
     let password = colon === -1 ? said : given.slice(colon + 1);
     if (!noPassword && colon === -1 && said === "") {
-      password = await askPassword(context, name, flags.on("interactive"));
+      password = await askNewPassword(context.io, name, flags.on("interactive"));
+    }
+    if (!noPassword && password === "") throw emptyPassword(`after "${name}:"`);
+    if (noPassword && said !== "") {
+      context.err("Warning: --new-user-password is ignored because of --no-password\n");
     }
     const client = await context.client();
     const { timeoutMs } = context;
@@ -97,7 +101,7 @@ export const userPasswd: Command = {
   flags: [INTERACTIVE],
   run: async (context, args, flags) => {
     const [name] = exactly(args, 1, "user passwd command requires user name as its argument");
-    const password = await askPassword(context, name, flags.on("interactive"));
+    const password = await askNewPassword(context.io, name, flags.on("interactive"));
     const client = await context.client();
     const { timeoutMs } = context;
     const answer = await client.unary(AUTH.userPassword, { name, password }, { timeoutMs });
@@ -147,14 +151,4 @@ export const userRevokeRole: Command = {
 export function exactly(args: readonly string[], count: number, need: string): [string, string] {
   if (args.length !== count) throw new CliError(need, Exit.BAD_ARGS);
   return [args[0] ?? "", args[1] ?? ""];
-}
-
-/** Twice at the terminal, or once from stdin. */
-async function askPassword({ io }: Context, name: string, isAsked: boolean): Promise<string> {
-  if (!isAsked) return /\S*/.exec((await io.readStdin()).toString("utf8").trimStart())?.[0] ?? "";
-  const first = await io.readPassword(`Password of ${name}: `);
-  if (first === "") throw new CliError("empty password", Exit.BAD_ARGS);
-  const second = await io.readPassword(`Type password of ${name} again for confirmation: `);
-  if (first !== second) throw new CliError("given passwords are different", Exit.BAD_ARGS);
-  return first;
 }

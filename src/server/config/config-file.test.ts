@@ -223,3 +223,11 @@ test("config file: mistakes are told with line and column", () => {
   refused("client-transport-security: yes\n", /"client-transport-security" must be a mapping/);
   refused("name: {a: b}\n", /"name" must be a string/);
 });
+
+test("config file: bytes that were not UTF-8 → ignored in a comment, refused in a value", () => {
+  assert.deepEqual(read("# Z\ufffdrich\nname: a\n").settings, { name: "a" });
+  assert.throws(
+    () => read("data-dir: /z\ufffdrich\n"),
+    /x.yml:1:1: .*"data-dir" is not valid UTF-8/,
+  );
+});

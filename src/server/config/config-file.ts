@@ -182,6 +182,10 @@ class Reader {
     if (text === undefined || !isValue(flag, text)) {
       throw new ConfigError(`${this.#place(pair)}: "${key}" must be ${WANTED[flag.kind]}`);
     }
+    if (text.includes("\ufffd")) {
+      const problem = "is not valid UTF-8; save the file as UTF-8";
+      throw new ConfigError(`${this.#place(pair)}: the value of "${key}" ${problem}`);
+    }
     if (flag.kind === "duration") this.#checkUnit(flag, key, pair);
     this.#settings.set(flag.name, text);
   }

@@ -1,5 +1,6 @@
 /** `holdfast subnet init`. */
 import { readFile } from "node:fs/promises";
+import { userText } from "../../base/index.ts";
 import {
   CliError,
   type CliIo,
@@ -33,9 +34,7 @@ async function configText(flags: Flags, io: CliIo): Promise<string> {
     const clash = CONFIG_FLAGS.find(({ name }) => flags.isGiven(name));
     if (clash) throw new FlagError(`--file and --${clash.name} cannot be combined`);
     const bytes = path === "-" ? await io.readStdin() : await readFile(path);
-    // PowerShell saves UTF-16. The decoder also drops the byte order mark, which flanneld rejects.
-    const encoding = { fffe: "utf-16le", feff: "utf-16be" }[bytes.toString("hex", 0, 2)];
-    return new TextDecoder(encoding).decode(bytes).trim();
+    return userText(bytes, path === "-" ? "stdin" : path).trim();
   }
   if (flags.text("network") === "") throw new FlagError("give --network or --file");
   const ipv6Network = flags.text("ipv6-network");

@@ -1,0 +1,32 @@
+/** The password that `user add` and `user passwd` set. It is never cut or left empty in silence. */
+import { userText } from "../../base/index.ts";
+import { CliError, type CliIo, Exit } from "../../cli/index.ts";
+
+/** Twice at the terminal, or once from stdin. Throws CliError. */
+export async function askNewPassword(io: CliIo, name: string, isAsked: boolean): Promise<string> {
+  if (!isAsked) return passwordFromStdin(io);
+  const first = await io.readPassword(`Password of ${name}: `);
+  if (first === "") throw new CliError("empty password", Exit.BAD_ARGS);
+  const second = await io.readPassword(`Type password of ${name} again for confirmation: `);
+  if (first !== second) throw new CliError("given passwords are different", Exit.BAD_ARGS);
+  return first;
+}
+
+export function emptyPassword(where: string): CliError {
+  const advice = "give one, or use `user add --no-password` for a user that logs in by certificate";
+  return new CliError(`empty password ${where}; ${advice}`, Exit.BAD_ARGS);
+}
+
+/** The first line that is not blank. etcdctl takes only its first word. */
+async function passwordFromStdin(io: CliIo): Promise<string> {
+  const text = userText(await io.readStdin(), "the password on stdin");
+  const [line, ...others] = text.split("\n").filter((one) => one.trim() !== "");
+  if (line === undefined) throw emptyPassword("on stdin");
+  const password = line.trim();
+  const warn = (what: string): void => io.stderr(`Warning: ${what}\n`);
+  if (password !== line) warn("white space before or after the password was removed");
+  if (/\s/.test(password))
+    warn("the password is the whole line; etcdctl takes only its first word");
+  if (others.some((other) => other !== line)) warn("only the first line of stdin is the password");
+  return password;
+}
