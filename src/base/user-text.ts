@@ -1,6 +1,6 @@
 /**
- * The one reader of text that people supply in files and streams. It takes UTF-8 and UTF-16, with or
- * without a byte order mark, and any line ends. Anything else is an error that names the cause.
+ * The one reader of text that people supply in files and streams. It takes UTF-8 and UTF-16, with
+ * or without a byte order mark, and any line ends. Anything else is an error that names the cause.
  * Data is not text: values and HMAC secrets are used byte for byte.
  */
 
@@ -83,8 +83,8 @@ export function userText(bytes: Uint8Array, source: string, options?: TextOption
 }
 
 /**
- * The lines of a stream as they arrive, each with "\n"; the last may have none. Throws EncodingError,
- * and RangeError for a line longer than `lengthMax`.
+ * The lines of a stream as they arrive, each with "\n"; the last may have none. Throws
+ * EncodingError, and RangeError for a line longer than `lengthMax`.
  */
 export async function* userLines(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,

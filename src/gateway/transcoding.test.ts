@@ -153,9 +153,9 @@ test("gateway fuzz: mutated JSON is refused as invalid, or encodes to a valid me
 });
 
 test("json: a field named twice, in any spelling or depth → rejected; unknown ones may repeat", () => {
-  const { input } = methodTypes("/etcdserverpb.KV/Txn") ?? assert.fail("no Txn");
+  const { request } = methodTypes("/etcdserverpb.KV/Txn");
   const convert = (text: string) =>
-    jsonToProto(input, new JsonReader(Buffer.from(text)).next() ?? {});
+    jsonToProto(request, new JsonReader(Buffer.from(text)).next() ?? {});
   const deleting = (fields: string) =>
     `{"success":[{"request_delete_range":{"key":"YQ==",${fields}}}]}`;
   for (const fields of [

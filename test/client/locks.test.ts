@@ -1,4 +1,4 @@
-/** The client library's locks and elections against a member in this process, with late requests. */
+/** The client library's locks and elections on an in-process member, with late requests. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Client } from "../../src/client/client.ts";
