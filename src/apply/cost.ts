@@ -60,3 +60,16 @@ export function deletesMany(operation: RaftOperation | RequestOp): boolean {
       return false;
   }
 }
+
+const BOOKKEEPING: ReadonlySet<RaftOperation["kind"]> = new Set([
+  "alarm",
+  "clusterVersionSet",
+  "downgradeInfoSet",
+  "leaseCheckpoint",
+  "memberAttributesSet",
+]);
+
+/** False for the cluster's own bookkeeping, which changes no key, lease, user or role. */
+export function mayChangeData({ kind }: RaftOperation): boolean {
+  return !BOOKKEEPING.has(kind);
+}

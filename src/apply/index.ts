@@ -1,4 +1,4 @@
-export { costOfOperation, deletesMany } from "./cost.ts";
+export { costOfOperation, deletesMany, mayChangeData } from "./cost.ts";
 export {
   ALREADY_APPLIED,
   CLUSTER_INCARNATION,

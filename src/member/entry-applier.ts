@@ -15,6 +15,7 @@ import type { MemberRepair } from "./repair/member-repair.ts";
 import type { Applier } from "./replication/apply-queue.ts";
 import type { Driver } from "./replication/driver.ts";
 import type { Proposer } from "./replication/proposer.ts";
+import type { AlarmRaiser } from "./state/alarm-raiser.ts";
 import type { MemberSettings } from "./settings.ts";
 import type { StateRef } from "./state/state-ref.ts";
 import type { WatchPump } from "./state/watch-pump.ts";
@@ -24,7 +25,8 @@ export interface EntryApplierOptions {
   readonly driver: Pick<Driver, "isLeader" | "leader" | "term" | "proposals" | "reads">;
   readonly storage: Pick<RaftStorage, "setApplied">;
   readonly cluster: Pick<ClusterService, "changes" | "elections" | "leadership" | "versions">;
-  readonly proposer: Pick<Proposer, "isOfEarlierRun">;
+  readonly proposer: Pick<Proposer, "isOfEarlierRun" | "releaseHeld">;
+  readonly alarms: Pick<AlarmRaiser, "applied">;
   readonly consistency: Pick<Consistency, "entry">;
   readonly repair: Pick<MemberRepair, "recheckSpaceAlarm">;
   readonly auth: Pick<AuthService, "applied">;
@@ -134,8 +136,10 @@ export class EntryApplier implements Applier {
     else if (operation.kind === "v2FromEtcd" && operation.isWrite) this.#warnOfV2();
     else if (operation.kind === "memberAttributesSet") this.#options.features.requireSupport();
     else if (operation.kind === "downgradeInfoSet") cluster.versions.wake();
-    else if (operation.kind === "alarm" && proposer.isOfEarlierRun(header)) {
-      repair.recheckSpaceAlarm();
+    else if (operation.kind === "clusterVersionSet") proposer.releaseHeld();
+    else if (operation.kind === "alarm") {
+      if (proposer.isOfEarlierRun(header)) repair.recheckSpaceAlarm();
+      else this.#options.alarms.applied(operation.alarm);
     }
   }
 

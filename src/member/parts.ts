@@ -299,6 +299,7 @@ export class MemberParts {
       driver: this.driver,
       lifecycle: this.lifecycle,
       timers,
+      hasClusterVersion: () => this.state.current.machine.clusterVersion !== undefined,
       onQuotaExceeded: (quotaBytes, inUseBytes) => this.alarms.noSpace(quotaBytes, inUseBytes),
     });
   }
@@ -335,7 +336,12 @@ export class MemberParts {
     const { state, driver, storage, cluster, proposer, repair, watch, auth } = this;
     const { consistency } = this.stateRepair;
     const parts = { state, driver, storage, cluster, proposer, consistency, repair, watch, auth };
-    return new EntryApplier({ ...this.environment, ...parts, features: this.features });
+    return new EntryApplier({
+      ...this.environment,
+      alarms: this.alarms,
+      ...parts,
+      features: this.features,
+    });
   }
 
   /* Membership and leadership */
@@ -502,6 +508,7 @@ export class MemberParts {
       this.watch.hub.storeReplaced();
       this.stateRepair.storeReplaced();
       this.repair.recheckSpaceAlarm();
+      this.proposer.releaseHeld();
     });
   }
 

@@ -16,6 +16,8 @@ const VERSION_MIN = "3.0.0";
 /** Between two looks at the members' versions. */
 const MONITOR_PERIOD_MS = 4_000;
 const ANSWER_TIMEOUT_MS = 3_000;
+/** Writes wait for the first decision, so that one waits less for a silent member. */
+const FIRST_ANSWER_TIMEOUT_MS = 1_000;
 /** A first decision without all members is put off for this long. */
 const FIRST_DECISION_DELAY_MS = 1_000;
 const VERSION = /^(\d{1,5})\.(\d{1,5})(?:\.\d{1,5})?(?:[-+].*)?$/;
@@ -220,7 +222,10 @@ export class ClusterVersionMonitor {
   /** A peer that says nothing must not hold up the next look. */
   #bounded(answer: Promise<PeerVersions>): Promise<PeerVersions | undefined> {
     return new Promise((resolve) => {
-      const timer = this.#options.timers.after(ANSWER_TIMEOUT_MS, () => resolve(undefined));
+      const { clusterVersion, timers } = this.#options;
+      const timeoutMs =
+        clusterVersion() === undefined ? FIRST_ANSWER_TIMEOUT_MS : ANSWER_TIMEOUT_MS;
+      const timer = timers.after(timeoutMs, () => resolve(undefined));
       const settle = (version: PeerVersions | undefined) => {
         timer.cancel();
         resolve(version);

@@ -20,7 +20,7 @@ export interface DiskMonitorOptions {
   readonly paths: readonly string[];
   readonly timers: Timers;
   readonly driver: Pick<Driver, "committed" | "heldSinceMs" | "isLeader" | "leader" | "ownMatch">;
-  readonly alarms: Pick<AlarmRaiser, "hasNoSpace" | "noRoom" | "roomBack">;
+  readonly alarms: Pick<AlarmRaiser, "hasNoSpace" | "needsOperator" | "noRoom" | "roomBack">;
   /** Whether the quota leaves room; else the alarm is not this one's to clear. */
   readonly hasQuota: () => boolean;
   /** Enough others go on when this member can take no more writes. */
@@ -163,9 +163,9 @@ export class DiskMonitor {
   #back(): void {
     const { hasQuota, eventLog, alarms } = this.#options;
     this.#hasRoom = true;
-    if (!this.#isLow && !alarms.hasNoSpace) return;
+    if (!this.#isLow && (!alarms.hasNoSpace || alarms.needsOperator)) return;
     this.#isLow = false;
-    const isOurs = hasQuota();
+    const isOurs = hasQuota() && !alarms.needsOperator;
     this.#startClearing(isOurs);
     eventLog.note({
       kind: "room",
@@ -173,7 +173,7 @@ export class DiskMonitor {
       why: "free space is at least 1.5 times the reserve",
       done: isOurs
         ? "the NOSPACE alarm is cleared"
-        : "the NOSPACE alarm stays: the quota is used up",
+        : "the NOSPACE alarm stays: the quota is used up, or it was raised by hand",
     });
   }
 }

@@ -46,6 +46,8 @@ export interface ProposalBatch {
 export class Proposals {
   readonly #memberPrefix: number;
   #waiting: Proposal[] = [];
+  /** Not to be proposed before `release`. They time out like the others. */
+  #held: Proposal[] = [];
   #forwarded: Forwarded[] = [];
   #forwardedBytes = 0;
   /** Waiting and handed over, by the request's sequence. */
@@ -73,6 +75,17 @@ export class Proposals {
   add(proposal: Proposal): void {
     this.#waiting.push(proposal);
     this.#open.set(proposal.request.header.sequence, proposal);
+  }
+
+  hold(proposal: Proposal): void {
+    this.#held.push(proposal);
+    this.#open.set(proposal.request.header.sequence, proposal);
+  }
+
+  /** Queues the held proposals for the next batch. */
+  release(): void {
+    this.#waiting = [...this.#waiting, ...this.#held];
+    this.#held = [];
   }
 
   /** Data of normal entries that a follower passed on. False: there is no room for more. */
@@ -148,6 +161,7 @@ export class Proposals {
       const from = this.#waiting.findIndex(({ waiter }) => waiter !== undefined);
       this.#waiting = from < 0 ? [] : this.#waiting.slice(from);
     }
+    if (this.#held.length > 0) this.#held = this.#held.filter(({ waiter }) => waiter !== undefined);
     const oldest = this.#forwarded[0];
     if (oldest === undefined || oldest.atMs > deadlineMs) return;
     this.#forwarded = this.#forwarded.filter(({ atMs }) => atMs > deadlineMs);
@@ -173,6 +187,7 @@ export class Proposals {
   refuseAll(error: EtcdError): void {
     const open = this.#open.select();
     this.#waiting = [];
+    this.#held = [];
     this.#forwarded = [];
     this.#forwardedBytes = 0;
     for (const proposal of open) this.refuse(proposal, error);

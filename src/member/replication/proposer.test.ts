@@ -43,6 +43,7 @@ function setUp() {
     onQuotaExceeded: () => {
       world.alarms += 1;
     },
+    hasClusterVersion: () => true,
     timers: time,
     lifecycle: world,
   });

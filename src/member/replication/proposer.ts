@@ -1,8 +1,11 @@
 /**
  * Turns an operation into a proposal for the next batch: gives it a request id, and rejects it
  * early when the quota, the queue or the size limit is exceeded, or the member is stopping.
+ *
+ * Writes are held until a new or restored cluster has set its first version, because that entry
+ * carries the incarnation. Data without one could not be told from another cluster's.
  */
-import { type ApplyResponse, costOfOperation } from "../../apply/index.ts";
+import { type ApplyResponse, costOfOperation, mayChangeData } from "../../apply/index.ts";
 import { ANONYMOUS, type Caller } from "../../auth/index.ts";
 import { Code, EtcdError, errors } from "../../errors/index.ts";
 import type { Timers } from "../../io/index.ts";
@@ -24,6 +27,7 @@ export interface ProposerOptions {
   readonly wallMs: number;
   readonly requestBytesMax: number;
   readonly state: CurrentState<"quota" | "backend" | "hasRoomForLease">;
+  readonly hasClusterVersion: () => boolean;
   readonly driver: Pick<Driver, "nowMs" | "proposals" | "wake">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
   readonly timers: Timers;
@@ -100,7 +104,19 @@ export class Proposer {
     };
     const data = marshalRaftRequest(request);
     if (data.length > requestBytesMax) return this.#refuse(waiter, errors.RequestTooLarge);
-    proposals.add({ data, request, waiter, atMs: nowMs, isLeaders, term: 0 });
+    const proposal = { data, request, waiter, atMs: nowMs, isLeaders, term: 0 };
+    if (!this.#options.hasClusterVersion() && mayChangeData(operation)) {
+      return proposals.hold(proposal);
+    }
+    proposals.add(proposal);
+    driver.wake();
+  }
+
+  /** Call it when the cluster version may have been set. */
+  releaseHeld(): void {
+    const { driver, hasClusterVersion } = this.#options;
+    if (!hasClusterVersion()) return;
+    driver.proposals.release();
     driver.wake();
   }
 

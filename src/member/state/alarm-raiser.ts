@@ -1,6 +1,6 @@
 /** Raises and clears alarms through the log, with one proposal in flight for each alarm. */
 import type { Logger } from "../../io/index.ts";
-import { AlarmAction, type AlarmMember, AlarmType } from "../../wire/index.ts";
+import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "../../wire/index.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import type { CurrentState } from "./state-ref.ts";
 
@@ -15,8 +15,10 @@ export class AlarmRaiser {
   readonly #options: AlarmRaiserOptions;
   /** On their way: type and member. */
   readonly #raising = new Set<string>();
-  /** NOSPACE was raised for the quota last: that is an operator's to disarm, as in etcd. */
-  #isOfQuota = false;
+  /** NOSPACE was last raised for the quota or by hand: an operator disarms it, as in etcd. */
+  #needsOperator = false;
+  /** A proposal of the disk's NOSPACE failed, and may still be committed. */
+  #mayRaiseLate = false;
 
   constructor(options: AlarmRaiserOptions) {
     this.#options = options;
@@ -29,7 +31,7 @@ export class AlarmRaiser {
       "quota-size-bytes": quotaBytes,
       "in-use-bytes": inUseBytes,
     });
-    this.#isOfQuota = true;
+    this.#needsOperator = true;
     this.#raise({ memberId: id, alarm: AlarmType.NOSPACE });
   }
 
@@ -41,14 +43,28 @@ export class AlarmRaiser {
     const { id } = this.#options;
     const known = this.#noSpaceRow;
     if (this.#isRaising(AlarmType.NOSPACE, id)) return;
-    if (known !== undefined && (this.#isOfQuota || (known.isScoped ?? false) === isScoped)) return;
-    this.#isOfQuota = false;
+    if (known !== undefined && (this.#needsOperator || (known.isScoped ?? false) === isScoped))
+      return;
+    this.#needsOperator = false;
     const alarm = { memberId: id, alarm: AlarmType.NOSPACE };
     const raise = (): void => this.#raise({ ...alarm, isScoped });
     // etcd members do not see a scoped alarm, so it would not end a cluster-wide one for them.
     // One may be in the log even if it is not applied here yet.
     if (isScoped) this.#propose(AlarmAction.DEACTIVATE, alarm, raise);
     else raise();
+  }
+
+  /** An alarm entry was applied that this member did not propose before its restart. */
+  applied({ action, alarm, memberId }: AlarmRequest): void {
+    const isOwn = alarm === AlarmType.NOSPACE && memberId === this.#options.id;
+    if (!isOwn || this.#isRaising(alarm, memberId)) return;
+    if (action === AlarmAction.DEACTIVATE) this.#needsOperator = false;
+    if (action === AlarmAction.ACTIVATE && !this.#mayRaiseLate) this.#needsOperator = true;
+  }
+
+  /** NOSPACE stands for this member, and free disk space does not clear it. */
+  get needsOperator(): boolean {
+    return this.#needsOperator && this.hasNoSpace;
   }
 
   /** NOSPACE stands for this member. */
@@ -65,7 +81,7 @@ export class AlarmRaiser {
   /** There is room again. True when the disk's alarm is gone; else to be called again. */
   roomBack(): boolean {
     const { id } = this.#options;
-    if (this.#isOfQuota) return true;
+    if (this.#needsOperator) return true;
     // One that is on its way would come after it was found gone.
     if (this.#isRaising(AlarmType.NOSPACE, id)) return false;
     if (!this.hasNoSpace) return true;
@@ -142,7 +158,12 @@ export class AlarmRaiser {
       settled();
       onApplied?.();
     };
-    const waiter = { done, refused: settled };
+    const isOfDisk = alarm.alarm === AlarmType.NOSPACE && !this.#needsOperator;
+    const refused = (): void => {
+      this.#mayRaiseLate ||= isOfDisk && action === AlarmAction.ACTIVATE;
+      settled();
+    };
+    const waiter = { done, refused };
     this.#options.proposer.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter);
   }
 }
