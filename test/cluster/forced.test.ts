@@ -59,3 +59,23 @@ test("forced: again, after adding a voter that never started → alone again", a
   assert.equal(await cluster.get("a"), "1");
   await cluster.close();
 });
+
+test("forced: a running survivor is ahead → refused, and that one can be forced", async () => {
+  const cluster = await Cluster.start({ seed: 65, size: 3 });
+  await cluster.run(1_000);
+  const [behind, ahead, lost] = cluster.nodes;
+  assert.ok(behind !== undefined && ahead !== undefined && lost !== undefined);
+  behind.crash();
+  for (let count = 0; count < 20; count += 1) await cluster.put("a", String(count));
+  await cluster.run(1_000);
+  lost.crash();
+  await cluster.run(5_000);
+  await assert.rejects(
+    cluster.settled(behind.start(FORCED)),
+    new RegExp(`refused: ${ahead.host} is running and holds revision 21`),
+  );
+  ahead.crash();
+  await cluster.settled(ahead.start(FORCED));
+  assert.equal(await cluster.get("a"), "19");
+  await cluster.close();
+});

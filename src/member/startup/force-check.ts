@@ -1,8 +1,11 @@
-/** Refuses `--force-new-cluster` while the cluster that it would abandon has a leader. */
+/**
+ * Refuses `--force-new-cluster` while the cluster that it would abandon has a leader, or a running
+ * member that is certainly ahead. A silent peer may be lost or only unreachable, so it is named.
+ */
 import { quorumSize } from "../../base/index.ts";
 import { DataDirectoryError, formatId } from "../../datadir/index.ts";
-import type { Clock, PeerMember, PeerReport, Timers } from "../../io/index.ts";
-import { discover, type Discovery, peerUrlsOf } from "./discovery.ts";
+import type { Clock, Logger, PeerMember, PeerReport, Timers } from "../../io/index.ts";
+import { bestReport, discover, type Discovery, peerUrlsOf } from "./discovery.ts";
 
 /** Peers that could elect a leader get this many election timeouts to do so. */
 const ELECTION_TIMEOUTS = 3;
@@ -11,15 +14,19 @@ const POLL_MS = 200;
 export interface ForceCheckOptions {
   /** Undefined when the data directory does not say. */
   readonly clusterId: bigint | undefined;
+  readonly incarnation: string | undefined;
+  /** The highest revision that this member's store and WAL can reach together. */
+  readonly revisionMax: () => Promise<number>;
   readonly knownMembers: readonly PeerMember[];
   readonly discovery: Discovery;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly logger: Logger;
 }
 
 /** Throws DataDirectoryError. */
-export async function refuseForceBesideLeader(options: ForceCheckOptions): Promise<void> {
+export async function checkForce(options: ForceCheckOptions): Promise<void> {
   const { clusterId, knownMembers, discovery, electionTimeoutMs, clock, timers } = options;
   const deadlineMs = clock.monotonicMs() + ELECTION_TIMEOUTS * electionTimeoutMs;
   for (;;) {
@@ -29,9 +36,45 @@ export async function refuseForceBesideLeader(options: ForceCheckOptions): Promi
     // A follower names its leader for a while after that one has stopped.
     const led = reports.find(({ isLeader, leader }) => isLeader || (isLate && leader !== 0n));
     if (led !== undefined) throw refusal(led);
-    if (isLate || !mayGetLeader(reports)) return;
+    if (isLate || !mayGetLeader(reports)) {
+      await refuseIfBehind(options, reports);
+      return warnOfSilentPeers(options, all);
+    }
     await new Promise<void>((resolve) => void timers.after(POLL_MS, resolve));
   }
+}
+
+async function refuseIfBehind(
+  { incarnation, revisionMax }: ForceCheckOptions,
+  reports: readonly PeerReport[],
+): Promise<void> {
+  const best = bestReport(reports.filter((report) => report.incarnation === incarnation));
+  if (best?.data === undefined) return;
+  const own = await revisionMax();
+  if (best.data.revision <= own) return;
+  const name = best.members.find(({ id }) => id === best.id)?.name || formatId(best.id);
+  throw new DataDirectoryError(
+    `--force-new-cluster is refused: ${name} is running and holds revision ${best.data.revision}, ` +
+      `but this member has at most ${own}; use the flag on ${name} instead, or stop it first if ` +
+      "its newer writes are to be given up",
+  );
+}
+
+function warnOfSilentPeers(
+  { knownMembers, discovery, logger }: ForceCheckOptions,
+  reports: readonly PeerReport[],
+): void {
+  const silent = knownMembers.filter(
+    ({ id, peerUrls }) =>
+      !peerUrls.some((url) => discovery.peerUrls.includes(url)) &&
+      !reports.some((report) => report.id === id),
+  );
+  if (silent.length === 0) return;
+  logger.warn(
+    "--force-new-cluster: these members cannot be reached; if they are still running, stop them " +
+      "now, or they go on as a second cluster",
+    { "peer-urls": [...new Set(peerUrlsOf(silent))] },
+  );
 }
 
 function mayGetLeader(reports: readonly PeerReport[]): boolean {

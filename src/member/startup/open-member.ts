@@ -54,7 +54,7 @@ import type { MemberSettings } from "../settings.ts";
 import type { SnapshotsOptions } from "../snapshot/snapshots.ts";
 import type { AuthSettings } from "../auth/auth-service.ts";
 import { type Discovery, rejoinNote } from "./discovery.ts";
-import { refuseForceBesideLeader } from "./force-check.ts";
+import { checkForce } from "./force-check.ts";
 import { planJoinIncarnation } from "./join-incarnation.ts";
 
 export interface OpenMemberOptions {
@@ -183,10 +183,11 @@ async function open(
  */
 async function followOperator(
   options: OpenMemberOptions,
-  { local: { machine, backend } }: OpenedStore,
+  { local }: OpenedStore,
   { paths, rejoin }: Pick<BootState, "paths" | "rejoin">,
 ): Promise<string | undefined> {
   const { disk, discovery, settings, logger, joinIncarnation: wanted } = options;
+  const { machine, backend } = local;
   const known = await readPeers(disk, paths);
   const own = machine.incarnation ?? known?.incarnation;
   if (discovery === undefined) return own;
@@ -194,7 +195,9 @@ async function followOperator(
   const asking = { ...options, discovery, knownMembers };
   if (options.forceNewCluster) {
     const { electionTimeoutMs } = settings;
-    await refuseForceBesideLeader({ ...asking, electionTimeoutMs, clusterId: known?.clusterId });
+    const revisionMax = () => reachableRevision(options, paths, local);
+    const { clusterId } = known ?? {};
+    await checkForce({ ...asking, electionTimeoutMs, clusterId, incarnation: own, revisionMax });
   }
   // A member that waits to be replaced is asked again: its cluster may have lost the quorum since.
   const isWaiting = rejoin?.recovery === "replace" && known !== undefined;
@@ -209,6 +212,18 @@ async function followOperator(
     path: `${paths.root}/member.quarantine-${note.label}`,
   });
   throw new Rejoining();
+}
+
+/** An entry raises the revision by one at most. */
+async function reachableRevision(
+  { disk, logger }: OpenMemberOptions,
+  { wal }: DataDirectory,
+  { store, backend }: LocalStore,
+): Promise<number> {
+  if (!(await walExists(disk, wal))) return store.currentRevision;
+  const { applied } = backend;
+  const log = await readRaftLog({ disk, walDirectory: wal, applied, catchUpEntries: 0, logger });
+  return store.currentRevision + log.entries.length;
 }
 
 /** Undefined for a member that has a WAL. */
