@@ -2,9 +2,10 @@
  * One host of a fleet. It polls the other hosts, starts and stops its own member as host/decide.ts
  * says, and manages the cluster while that member leads. All I/O is injected.
  */
-import { errorText, toError } from "../base/index.ts";
+import { assert, errorText, toError } from "../base/index.ts";
 import { errors } from "../errors/index.ts";
 import type { Timer } from "../io/index.ts";
+import { DuplicateLog } from "./duplicate-ids.ts";
 import { decideHost, type HostDecision } from "./host/decide.ts";
 import { Neighbors } from "./host/neighbors.ts";
 import { type HostState, HostStorage } from "./host/storage.ts";
@@ -15,13 +16,15 @@ import { type FleetCommand, FleetRefusal } from "./plan/commands.ts";
 import { plan } from "./plan/plan.ts";
 import { type AgentOptions, type HostedMember, NothingToResume, type Start } from "./ports.ts";
 import { type ClusterRef, isSameCluster } from "./record.ts";
-import { type HostReport, leaderAmong } from "./report.ts";
+import { type HostReport, leaderAmong, type StoredMember } from "./report.ts";
 import { type FleetStatus, NO_LEADER, statusOf, statusWithoutMembers } from "./status.ts";
 
 /** A report is valid for this many election timeouts. */
 const REPORT_TIMEOUTS = 3;
 /** Of the directories moved aside, a report names the newest. */
 const ASIDE_REPORTED_MAX = 8;
+/** Of its own peer URLs, a host remembers the newest. */
+const OWN_URLS_MAX = 8;
 
 interface Running {
   readonly hosted: HostedMember;
@@ -36,10 +39,12 @@ export class Agent {
   readonly #storage: HostStorage;
   readonly #neighbors: Neighbors;
   readonly #observer: Observer;
+  readonly #duplicates: DuplicateLog;
   #ticket: string;
   #state: HostState = { peerUrls: [] };
   /** True until the directory has been read, so that nobody takes this host for an empty one. */
   #hasData = true;
+  #stored: StoredMember | undefined;
   #backups: HostReport["backups"] = "none";
   #setAside: readonly string[] = [];
   #note: string | undefined;
@@ -55,10 +60,12 @@ export class Agent {
     this.#boot = this.#random();
     this.#ticket = this.#random();
     this.#storage = new HostStorage(disk, settings.dataDirectory, settings.walDirectory);
+    const validMs = REPORT_TIMEOUTS * settings.electionTimeoutMs;
+    this.#duplicates = new DuplicateLog(logger, validMs);
     this.#neighbors = new Neighbors({
       boot: this.#boot,
       peerUrls: settings.peerUrls,
-      validMs: REPORT_TIMEOUTS * settings.electionTimeoutMs,
+      validMs,
       fetch: (url) => transport.report(url),
       clock,
       logger,
@@ -73,6 +80,7 @@ export class Agent {
     await this.#exclusively(async () => {
       this.#state = await this.#storage.open();
       await this.#readDirectory();
+      await this.#rememberIdentity();
       for (const url of this.#state.peerUrls) this.#neighbors.learn(url);
       // Before the member starts: its cluster may have been replaced while this host was away.
       await this.#poll();
@@ -100,10 +108,12 @@ export class Agent {
     const cluster = this.#cluster();
     return {
       ...{ id, name, zone, version, peerUrls, bootstrapExpect },
+      formerUrls: this.#state.ownUrls?.filter((url) => !peerUrls.includes(url)) ?? [],
       boot: this.#boot,
       ticket: this.#ticket,
       cluster,
       hasData: this.#hasData,
+      stored: local === undefined ? this.#stored : undefined,
       member: local?.report(others),
       pledge: this.#state.pledge?.ticket,
       backups: this.#backups,
@@ -199,7 +209,9 @@ export class Agent {
 
   #tick(): void {
     void this.#poll();
-    this.#observer.tick(this.#scene());
+    const scene = this.#scene();
+    this.#observer.tick(scene);
+    this.#duplicates.update(scene.hosts, this.#options.clock.monotonicMs());
     this.#running?.local.followAddresses(this.#neighbors.reports());
     this.#running?.manager.tick();
     if (this.#task === undefined) void this.#exclusively(() => this.#act()).catch(this.#fail);
@@ -245,7 +257,13 @@ export class Agent {
         return this.#startMember({ kind: decision.kind });
       case "join":
         return this.#startMember(joinMode(decision));
+      case "suspend":
+        logger.warn("stopping the member", { reason: decision.reason });
+        return this.#stopMember();
+      case "give-up-copy":
+        return this.#leave("copy");
       case "pledge":
+        assert(!this.#hasData && this.#cluster() === undefined, "pledge of a host in a cluster");
         this.#ticket = this.#random();
         return this.#save({ pledge: decision.pledge });
       case "retire":
@@ -264,6 +282,12 @@ export class Agent {
   async #startMember(start: Start): Promise<void> {
     const { host, settings, clock, logger } = this.#options;
     if (this.#isClosed) return;
+    assert(this.#running === undefined, "second member on one host");
+    assert(start.kind === "resume" || !this.#hasData, "new member over existing data", start.kind);
+    if (start.kind === "bootstrap") {
+      assert(this.#cluster() === undefined, "bootstrap by a host in a cluster");
+      assert(this.#state.pledge === undefined, "bootstrap by a host that has pledged");
+    }
     this.#hasData = true;
     this.#ticket = this.#random();
     let hosted: HostedMember;
@@ -279,7 +303,8 @@ export class Agent {
       const { isServing, record } = scene.hosts[0].member ?? {};
       return scene.local === local && isServing && record ? this.#observer.view(scene) : undefined;
     };
-    const manager = new Manager({ local, view, initialSize: settings.size, clock, logger });
+    const fail = this.#fail;
+    const manager = new Manager({ local, view, initialSize: settings.size, clock, logger, fail });
     const running: Running = { hosted, local, manager };
     this.#running = running;
     void hosted.ended.then((end) => {
@@ -295,7 +320,9 @@ export class Agent {
   async #stopMember(): Promise<void> {
     const running = this.#running;
     this.#running = undefined;
-    await running?.hosted.close();
+    if (running === undefined) return;
+    await running.hosted.close();
+    this.#stored = await this.#storage.storedMember();
   }
 
   async #leave(reason: string): Promise<void> {
@@ -309,7 +336,19 @@ export class Agent {
 
   async #readDirectory(): Promise<void> {
     this.#setAside = (await this.#storage.listAside()).slice(-ASIDE_REPORTED_MAX);
+    this.#stored = await this.#storage.storedMember();
     this.#hasData = await this.#storage.hasData();
+  }
+
+  async #rememberIdentity(): Promise<void> {
+    const {
+      usesMachineId,
+      peerUrls: [url = ""],
+    } = this.#options.settings;
+    const { ownUrls = [] } = this.#state;
+    if (ownUrls.at(-1) === url && this.#state.usesMachineId === usesMachineId) return;
+    const urls = [...ownUrls.filter((other) => other !== url), url];
+    await this.#save({ usesMachineId, ownUrls: urls.slice(-OWN_URLS_MAX) });
   }
 
   /** Stores the cluster and the peers' URLs, which outlive a --join list that has gone stale. */

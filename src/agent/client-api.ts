@@ -5,6 +5,7 @@ import type { MethodTable } from "../grpc/index.ts";
 import type { HttpHandler, HttpResponse } from "../io/index.ts";
 import { exposition, gauge, type Metric } from "../monitoring/exposition.ts";
 import type { Agent } from "./agent.ts";
+import { duplicatesAmong } from "./duplicate-ids.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { parseAs } from "./shape.ts";
 import { type FleetStatus, stopObjection } from "./status.ts";
@@ -88,6 +89,11 @@ export function fleetMetrics(agent: Agent): Metric[] {
       "foreign_hosts",
       "Reachable hosts that belong to another cluster.",
       ({ hosts }) => hosts.filter(({ role }) => role === "foreign").length,
+    ),
+    of(
+      "duplicate_hosts",
+      "Hosts that share their host id with another.",
+      ({ hosts }) => duplicatesAmong(hosts).flat().length,
     ),
     of("restart_stopped", "Whether the last fleet restart stopped early.", ({ restart }) =>
       Number(restart?.state === "stopped"),

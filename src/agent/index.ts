@@ -1,6 +1,7 @@
 export { Agent } from "./agent.ts";
 export { clientRoutes, fleetMethods, fleetMetrics, standbyRoutes } from "./client-api.ts";
 export { checkDisaster, type DisasterCheck } from "./disaster-check.ts";
+export { usedMachineId } from "./host/storage.ts";
 export { httpTransport, peerRoutes } from "./peer-api.ts";
 export { type FleetCommand, SIZE_MAX } from "./plan/commands.ts";
 export {

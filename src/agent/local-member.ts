@@ -1,11 +1,18 @@
 /** The running member, as far as the agent reads and changes it. Ids are in hex on this side. */
 import { formatId } from "../datadir/index.ts";
-import { promised, type RaftMember } from "../member/index.ts";
+import { promised } from "../member/index.ts";
 import { NONE } from "../raft/index.ts";
-import { AlarmAction, AlarmType } from "../wire/index.ts";
+import { AlarmType } from "../wire/index.ts";
 import type { Action } from "./plan/step.ts";
+import type { ManagedMember } from "./ports.ts";
 import { type ClusterRef, type FleetRecord, isSameCluster, readRecord } from "./record.ts";
-import { hasSameUrls, type HostReport, type MemberReport, type MemberRow } from "./report.ts";
+import {
+  hasSameUrls,
+  hostRunning,
+  type HostReport,
+  type MemberReport,
+  type MemberRow,
+} from "./report.ts";
 
 export function parseId(hex: string): bigint {
   return BigInt(`0x${hex}`);
@@ -13,13 +20,13 @@ export function parseId(hex: string): bigint {
 
 export class LocalMember {
   readonly id: string;
-  readonly #member: RaftMember;
+  readonly #member: ManagedMember;
   /** By member id: its listed and its actual URLs when the connection was last pointed there. */
   readonly #redirected = new Map<string, string>();
   #isPublished = false;
   #parsed: { row: string | undefined; record: FleetRecord } | undefined;
 
-  constructor(member: RaftMember) {
+  constructor(member: ManagedMember) {
     this.id = formatId(member.id);
     this.#member = member;
     void member.published.then((isPublished) => {
@@ -38,7 +45,7 @@ export class LocalMember {
   }
 
   get committed(): number {
-    return this.#member.parts.driver.committed;
+    return this.#member.fleet.logPosition().committed;
   }
 
   get isQuarantined(): boolean {
@@ -53,22 +60,21 @@ export class LocalMember {
 
   /** On the leader: since the member last took part in Raft. */
   silentMs(id: string): number {
-    return id === this.id ? 0 : this.#member.parts.rollback.detector.silentMs(parseId(id));
+    return this.#member.fleet.silentMs(parseId(id));
   }
 
   isConnected(id: string): boolean {
-    return this.#member.parts.network.connectedSinceMs(parseId(id)) !== undefined;
+    return this.#member.fleet.isConnected(parseId(id));
   }
 
   /** On the leader: the last index that the member has stored. */
   match(id: string): number {
-    return this.#member.parts.driver.progressOf(parseId(id))?.match ?? 0;
+    return this.#member.fleet.matchIndex(parseId(id));
   }
 
   report(others: readonly HostReport[]): MemberReport {
-    const { leader, raftTerm, currentRevision, incarnation, parts } = this.#member;
-    const { machine } = parts.state.current;
-    const { applied, lastTerm, lastIndex } = parts.driver;
+    const { leader, raftTerm, currentRevision, incarnation, clusterVersion, fleet } = this.#member;
+    const { applied, lastTerm, lastIndex } = fleet.logPosition();
     const ids = others.flatMap(({ member }) => member?.id ?? []);
     return {
       id: this.id,
@@ -78,11 +84,11 @@ export class LocalMember {
       lastTerm,
       lastIndex,
       revision: currentRevision,
+      clusterVersion,
       isServing: this.#isPublished && !this.isQuarantined,
       members: this.#rows(),
-      removed: ids.filter((id) => machine.isRemovedMember(parseId(id))),
-      record:
-        incarnation === undefined ? undefined : this.#record(machine.fleetRecord, incarnation),
+      removed: ids.filter((id) => this.#member.isRemovedMember(parseId(id))),
+      record: incarnation === undefined ? undefined : this.#record(fleet.record(), incarnation),
     };
   }
 
@@ -100,18 +106,20 @@ export class LocalMember {
   /** Dials members where their agents are, so that a leader is elected even if all have moved. */
   followAddresses(others: readonly HostReport[]): void {
     const rows = this.#rows();
-    for (const { cluster, member, peerUrls } of others) {
+    const own = others.filter(({ cluster }) => isSameCluster(cluster, this.cluster));
+    for (const host of own) {
+      const { member, peerUrls } = host;
       if (member === undefined || member.id === this.id) continue;
       const row = rows.find(({ id }) => id === member.id);
       // A joining member has no list yet, and the URLs that it was given may be out of date.
-      if (!isSameCluster(cluster, this.cluster) || (row === undefined && this.#isPublished))
-        continue;
+      if (row === undefined && this.#isPublished) continue;
+      if (host !== hostRunning(row ?? { id: member.id, peerUrls: [] }, own)) continue;
       const isMoved = !hasSameUrls(peerUrls, row?.peerUrls ?? []);
       const state = JSON.stringify([row?.peerUrls, peerUrls]);
       const last = this.#redirected.get(member.id);
       if (state === last || (last === undefined && !isMoved)) continue;
       this.#redirected.set(member.id, state);
-      this.#member.parts.network.update(parseId(member.id), peerUrls);
+      this.#member.fleet.redirect(parseId(member.id), peerUrls);
     }
   }
 
@@ -122,41 +130,28 @@ export class LocalMember {
 
   /** Resolves when it is applied here, and with it all that the log held before. Leader only. */
   async commit(record: FleetRecord): Promise<void> {
-    const { id: memberId, parts } = this.#member;
     const { name = "", clientUrls = [] } = this.#rows().find(({ id }) => id === this.id) ?? {};
     const attributes = { name, clientUrls: [...clientUrls] };
-    const fleet = JSON.stringify(record);
-    await promised((waiter) =>
-      parts.proposer.proposeAsLeader(
-        { kind: "memberAttributesSet", memberId, attributes, fleet },
-        waiter,
-      ),
-    );
+    const json = JSON.stringify(record);
+    await promised((waiter) => this.#member.fleet.commitRecord(json, attributes, waiter));
   }
 
-  /** The planner has checked the quorum, so the delay of --strict-reconfig-check is skipped. */
   async perform(action: Action): Promise<void> {
-    const { cluster, proposer } = this.#member.parts;
+    const { fleet } = this.#member;
     await promised<unknown>((waiter) => {
-      if (action.kind === "add") return cluster.changes.add(action.peerUrls, true, waiter, true);
+      if (action.kind === "add") return fleet.addLearner(action.peerUrls, waiter);
       const id = parseId(action.id);
       switch (action.kind) {
         case "update":
-          return cluster.changes.update(id, action.peerUrls, waiter);
+          return fleet.setPeerUrls(id, action.peerUrls, waiter);
         case "promote":
-          return cluster.changes.promote(id, waiter);
+          return fleet.promote(id, waiter);
         case "remove":
-          return cluster.changes.removeLost(id, waiter);
+          return fleet.remove(id, waiter);
         case "transfer":
-          return cluster.moveLeader(id, waiter);
-        case "clear-alarm": {
-          const alarm = {
-            action: AlarmAction.DEACTIVATE,
-            memberId: id,
-            alarm: AlarmType.TIME_TRAVEL,
-          };
-          return proposer.proposeAsLeader({ kind: "alarm", alarm }, waiter);
-        }
+          return fleet.transferLeadership(id, waiter);
+        case "clear-alarm":
+          return fleet.clearRollbackAlarm(id, waiter);
       }
     });
   }

@@ -1,9 +1,10 @@
 /** Carries out the plan while this host's member leads, one step at a time. */
-import { errorText } from "../base/index.ts";
+import { assert, AssertionError, errorText } from "../base/index.ts";
 import { errors } from "../errors/index.ts";
 import type { Clock, Logger } from "../io/index.ts";
 import type { LocalMember } from "./local-member.ts";
 import { type FleetCommand, planCommand } from "./plan/commands.ts";
+import { assertSafe } from "./plan/invariants.ts";
 import { plan } from "./plan/plan.ts";
 import type { Step } from "./plan/step.ts";
 import type { FleetView } from "./plan/view.ts";
@@ -19,6 +20,8 @@ export interface ManagerOptions {
   readonly initialSize: number;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Called with a failed assertion. Every other failure of a step is retried. */
+  readonly fail: (error: Error) => void;
 }
 
 export class Manager {
@@ -44,7 +47,7 @@ export class Manager {
     if (!isSettled || this.#isConverging) return;
     this.#isConverging = true;
     void this.#inTurn(() => this.#converge(term))
-      .catch((error: unknown) => this.#failed(errorText(error)))
+      .catch((error: unknown) => this.#failed(error))
       .finally(() => {
         this.#isConverging = false;
       });
@@ -82,6 +85,7 @@ export class Manager {
       const view = this.#viewIn(term);
       const next = view && plan(view, initialSize);
       if (view === undefined || next?.state !== "acting") return;
+      if (next.action !== undefined) assertSafe(next.action, view);
       await this.#record(next, view);
       if (next.action === undefined) continue;
       // Committing the record has applied any change that timed out earlier, so look again.
@@ -96,11 +100,15 @@ export class Manager {
   async #record({ text, changes = {}, isQuiet }: Step, { record }: FleetView): Promise<void> {
     const { local, clock, logger } = this.#options;
     const event = isQuiet ? undefined : { at: new Date(clock.wallMs()).toISOString(), text };
-    await local.commit(amend({ ...record, ...changes }, {}, event));
+    const amended = amend({ ...record, ...changes }, {}, event);
+    assert(amended.revision > record.revision, "the fleet record's revision must grow", text);
+    await local.commit(amended);
     if (!isQuiet) logger.info("fleet decision", { decision: text });
   }
 
-  #failed(error: string): void {
+  #failed(failure: unknown): void {
+    if (failure instanceof AssertionError) return this.#options.fail(failure);
+    const error = errorText(failure);
     if (error !== this.#lastFailure)
       this.#options.logger.warn("fleet step failed; retrying", { error });
     this.#lastFailure = error;

@@ -7,6 +7,8 @@ import type { FleetStatus } from "./status.ts";
 
 export interface AgentSettings {
   readonly hostId: string;
+  /** The id is the machine ID itself, as the default was up to 0.2.0. */
+  readonly usesMachineId: boolean;
   readonly name: string;
   readonly zone: string;
   readonly version: string;
@@ -33,8 +35,27 @@ export class NothingToResume extends Error {
   }
 }
 
+/** All that the agent may use of its member. */
+export type ManagedMember = Pick<
+  RaftMember,
+  | "id"
+  | "clusterId"
+  | "incarnation"
+  | "clusterVersion"
+  | "published"
+  | "leader"
+  | "raftTerm"
+  | "currentRevision"
+  | "isQuarantined"
+  | "members"
+  | "isRemovedMember"
+  | "alarms"
+  | "readIndex"
+  | "fleet"
+>;
+
 export interface HostedMember {
-  readonly member: RaftMember;
+  readonly member: ManagedMember;
   /** "replaced": it has repaired itself and is to be started again. An error is fatal. */
   readonly ended: Promise<"removed" | "replaced" | Error>;
   close(): Promise<void>;

@@ -25,6 +25,8 @@ export interface HostRun {
   readonly host: string;
   readonly name: string;
   readonly boot: string;
+  /** Set if another host has the same id. */
+  readonly peerUrl?: string | undefined;
 }
 
 export interface Restart {
@@ -59,7 +61,7 @@ export interface FleetRecord {
 }
 
 export const CLUSTER_REF = object<ClusterRef>({ id: hexId, incarnation: optional(text) });
-const HOST_RUN = object<HostRun>({ host: text, name: text, boot: text });
+const HOST_RUN = object<HostRun>({ host: text, name: text, boot: text, peerUrl: optional(text) });
 
 export const FLEET_RECORD = object<FleetRecord>({
   revision: count,
@@ -80,6 +82,13 @@ export const FLEET_RECORD = object<FleetRecord>({
   predecessors: list(CLUSTER_REF),
   events: list(object<FleetEvent>({ at: text, text })),
 });
+
+export function isRunOn(
+  { host, peerUrl }: HostRun,
+  { id, peerUrls }: { readonly id: string; readonly peerUrls: readonly string[] },
+): boolean {
+  return id === host && (peerUrl === undefined || peerUrls.includes(peerUrl));
+}
 
 /** An unknown incarnation matches any: a member learns it only with its first entries. */
 export function isSameCluster(a: ClusterRef | undefined, b: ClusterRef | undefined): boolean {

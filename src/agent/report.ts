@@ -20,6 +20,8 @@ export interface MemberReport {
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly revision: number;
+  /** Undefined until the cluster has decided it, and up to 0.2.0. */
+  readonly clusterVersion?: string | undefined;
   /** It answers clients, and is not quarantined. */
   readonly isServing: boolean;
   readonly members: readonly MemberRow[];
@@ -29,12 +31,21 @@ export interface MemberReport {
   readonly record?: FleetRecord | undefined;
 }
 
+/** The member whose data a host has. */
+export interface StoredMember {
+  readonly memberId: string;
+  /** Its URLs in the member list of that data. */
+  readonly peerUrls: readonly string[];
+}
+
 export interface HostReport {
   readonly id: string;
   readonly name: string;
   readonly zone: string;
   readonly version: string;
   readonly peerUrls: readonly string[];
+  /** Where earlier runs with this data directory were. It tells a moved host from a clone. */
+  readonly formerUrls?: readonly string[] | undefined;
   /** Random for each run of the agent. */
   readonly boot: string;
   /**
@@ -45,6 +56,8 @@ export interface HostReport {
   /** The cluster that it belongs to, as a member or as a standby. */
   readonly cluster?: ClusterRef | undefined;
   readonly hasData: boolean;
+  /** Only while its member is not running. */
+  readonly stored?: StoredMember | undefined;
   /** Undefined unless its member is running. */
   readonly member?: MemberReport | undefined;
   /** 0 if it takes no part in a bootstrap. */
@@ -81,6 +94,7 @@ const MEMBER_REPORT = object<MemberReport>({
   lastTerm: count,
   lastIndex: count,
   revision: count,
+  clusterVersion: optional(text),
   isServing: flag,
   members: list(MEMBER_ROW),
   removed: list(hexId),
@@ -93,10 +107,12 @@ export const HOST_REPORT = object<HostReport>({
   zone: text,
   version: text,
   peerUrls: (value): value is readonly string[] => list(text)(value) && value.length > 0,
+  formerUrls: optional(list(text)),
   boot: text,
   ticket: text,
   cluster: optional(CLUSTER_REF),
   hasData: flag,
+  stored: optional(object<StoredMember>({ memberId: hexId, peerUrls: list(text) })),
   member: optional(MEMBER_REPORT),
   bootstrapExpect: count,
   pledge: optional(text),
@@ -116,6 +132,32 @@ export function isLeader({ member }: HostReport): boolean {
 export function leaderAmong(hosts: readonly HostReport[]): HostReport | undefined {
   const term = ({ member }: HostReport): number => member?.term ?? 0;
   return hosts.filter(isLeader).sort((a, b) => term(b) - term(a))[0];
+}
+
+/**
+ * Of hosts that have the same member's data, the one that is to run it: the one at the listed
+ * address, else one that runs it. Every host makes the same choice.
+ */
+export function preferredHost(
+  hosts: readonly HostReport[],
+  listedUrls: readonly string[],
+): HostReport | undefined {
+  const rank = ({ peerUrls, member }: HostReport): number =>
+    sharesUrl(peerUrls, listedUrls) ? 0 : 1 + Number(member === undefined);
+  return hosts.toSorted(
+    (a, b) => rank(a) - rank(b) || compareText(a.peerUrls.join(), b.peerUrls.join()),
+  )[0];
+}
+
+/** Several hosts report a member if one is a clone, or if its host has just moved. */
+export function hostRunning(
+  { id, peerUrls }: Pick<MemberRow, "id" | "peerUrls">,
+  hosts: readonly HostReport[],
+): HostReport | undefined {
+  return preferredHost(
+    hosts.filter(({ member }) => member?.id === id),
+    peerUrls,
+  );
 }
 
 export function sharesUrl(a: readonly string[], b: readonly string[]): boolean {

@@ -1,8 +1,15 @@
 /** The fleet as operators and orchestrators see it: the JSON of `GET /fleet/status`. Pure. */
 import { quorumSize } from "../base/index.ts";
+import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
 import { blocked, type Plan, type Rule } from "./plan/step.ts";
-import { type FleetView, isHealthy, type MemberView, votersOf } from "./plan/view.ts";
-import { type ClusterRef, type FleetEvent, isSameCluster, type Restart } from "./record.ts";
+import { type FleetView, hostsWithId, isHealthy, type MemberView, votersOf } from "./plan/view.ts";
+import {
+  type ClusterRef,
+  type FleetEvent,
+  isRunOn,
+  isSameCluster,
+  type Restart,
+} from "./record.ts";
 import { compareText, type HostReport, sharesUrl } from "./report.ts";
 
 export interface HostStatus {
@@ -71,7 +78,7 @@ export function statusOf(
     healthyVoters,
     standbys: view.standbys.length,
     failureTolerance: Math.max(0, healthyVoters - quorumSize(voters.length)),
-    hosts: rows.sort((a, b) => compareText(a.name, b.name)),
+    hosts: finish(rows),
     plan: { state: plan.state, ...("rule" in plan && { rule: plan.rule }), text: plan.text },
     restart: record.restart,
     events: record.events,
@@ -89,10 +96,23 @@ export function statusWithoutMembers(self: HostReport, hosts: readonly HostRepor
     healthyVoters: 0,
     standbys: rows.filter(({ role }) => role === "standby").length,
     failureTolerance: 0,
-    hosts: rows.sort((a, b) => compareText(a.name, b.name)),
+    hosts: finish(rows),
     plan: blocked(cluster === undefined ? "bootstrap" : "quorum", note),
     events: [],
   };
+}
+
+/** Sorts the rows, and notes on each host which others have its id. */
+function finish(rows: readonly HostStatus[]): HostStatus[] {
+  const groups = duplicatesAmong(rows);
+  const noted = rows.map((row) => {
+    const group = groups.find((hosts) => hosts.includes(row));
+    if (group === undefined) return row;
+    const text = duplicateText(group);
+    const isNoted = row.note?.includes(text) === true;
+    return isNoted ? row : { ...row, note: row.note === undefined ? text : `${row.note}; ${text}` };
+  });
+  return noted.sort((a, b) => compareText(a.name, b.name));
 }
 
 function memberStatus(member: MemberView, lag: number | undefined): HostStatus {
@@ -118,10 +138,13 @@ function memberStatus(member: MemberView, lag: number | undefined): HostStatus {
 function otherStatus(host: HostReport, view: FleetView): HostStatus {
   const status = hostStatus(host, view.cluster);
   const isDrained = view.record.drained.includes(host.id);
-  const twin = view.hosts.find((other) => other !== host && other.id === host.id);
-  if (twin === undefined || view.standbys.includes(host)) return { ...status, isDrained };
-  const note = `it has the host id of ${twin.name}, and a host gets one member; set --host-id`;
-  return { ...status, isDrained, role: "waiting", note };
+  // A host id gets one member, so a clone is no standby.
+  const isClone = !view.standbys.includes(host) && hostsWithId(host.id, view).length > 1;
+  return {
+    ...status,
+    isDrained,
+    role: isClone && status.role === "standby" ? "waiting" : status.role,
+  };
 }
 
 function hostStatus(host: HostReport, cluster: ClusterRef | undefined): HostStatus {
@@ -153,7 +176,7 @@ export function stopObjection(
   if (status.leader === undefined) return "the cluster has no leader";
   if (own === undefined || own.role === "learner") return undefined;
   const restarting = status.restart?.current;
-  if (restarting !== undefined && restarting.host !== own.id) {
+  if (restarting !== undefined && !isRunOn(restarting, own)) {
     return `${restarting.name} is restarting`;
   }
   const others = status.healthyVoters - Number(own.health === "healthy");

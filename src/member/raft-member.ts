@@ -10,6 +10,7 @@ import type { RepairEventRow } from "../integrity/index.ts";
 import type { Timer } from "../io/index.ts";
 import { NONE } from "../raft/index.ts";
 import type { AlarmMember, MemberAttributes, RaftOperation, StateDigest } from "../wire/index.ts";
+import { type FleetAccess, fleetAccessOf } from "./fleet-access.ts";
 import { CLOSE_WAIT_MS, TICK_INTERVAL_MS } from "./limits.ts";
 import type { AppliedLog } from "./log/applied-log.ts";
 import { collectMetrics } from "./metrics.ts";
@@ -43,6 +44,7 @@ export class RaftMember implements Member {
   readonly cluster: MemberCluster;
   readonly maintenance: Maintenance;
   readonly appliedLog: AppliedLog;
+  readonly fleet: FleetAccess;
   /** Resolves when the cluster has applied this member's attributes; false if it stopped first. */
   readonly published: Promise<boolean>;
   /** Public for tests and the simulator, which inject faults into single components. */
@@ -68,6 +70,7 @@ export class RaftMember implements Member {
     this.cluster = cluster;
     this.maintenance = parts.maintenance;
     this.appliedLog = parts.appliedLog;
+    this.fleet = fleetAccessOf(parts);
     cluster.connect(parts.recovered.knownPeers);
     this.#timers = [
       timers.every(settings.heartbeatMs, () => this.#onHeartbeat()),

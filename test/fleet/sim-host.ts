@@ -9,6 +9,7 @@ import {
 } from "../../src/agent/index.ts";
 import { Prng } from "../../src/base/index.ts";
 import type { Disk, LogFields, Logger } from "../../src/io/index.ts";
+import { JoinAddresses } from "../../src/server/agent/join-addresses.ts";
 import { SimulatedProcess } from "../../src/testing/index.ts";
 import type { Cluster } from "../cluster/harness.ts";
 import type { ClusterNode } from "../cluster/node.ts";
@@ -17,7 +18,10 @@ export interface World {
   readonly cluster: Cluster;
   readonly hosts: readonly SimulatedHost[];
   readonly settings: Pick<AgentSettings, "size" | "bootstrapExpect" | "deadAfterMs">;
-  readonly joinUrls: readonly string[];
+  /** The peer URLs in the fleet's SRV records; undefined while DNS is down. */
+  srvRecords(): readonly string[] | undefined;
+  /** Called with each decision that a leader logs. */
+  decided(text: string): void;
   canReach(from: string, to: string): boolean;
   breach(text: string): void;
 }
@@ -25,6 +29,8 @@ export interface World {
 const DATA = "/data/member.etcd";
 const LATENCY_MS_MAX = 20;
 const DISK_MS_MAX = 30;
+const DNS_PERIOD_MS = 5_000;
+const DNS_LATE_MS_MAX = 8_000;
 
 /** Each call waits first, so that a crash can come between any two of them. */
 function delayed(disk: Disk, wait: () => Promise<void>): Disk {
@@ -41,6 +47,8 @@ function delayed(disk: Disk, wait: () => Promise<void>): Disk {
 export class SimulatedHost {
   readonly name: string;
   readonly zone: string;
+  /** From the next start on. */
+  hostId: string;
   node: ClusterNode;
   agent: Agent | undefined;
   restarts = 0;
@@ -51,6 +59,7 @@ export class SimulatedHost {
   constructor(world: World, name: string, zone: string) {
     this.name = name;
     this.zone = zone;
+    this.hostId = `id-${name}`;
     this.#world = world;
     this.node = world.cluster.addHost(name);
     this.#process = new SimulatedProcess(world.cluster.time);
@@ -71,10 +80,12 @@ export class SimulatedHost {
       if (!process.hasEnded) world.breach(`${this.name} failed: ${error.stack}`);
     };
     this.#process = process;
+    const join = this.#joinAddresses(process, entropy);
     const agent = new Agent({
       settings: {
         ...world.settings,
-        hostId: `id-${this.name}`,
+        hostId: this.hostId,
+        usesMachineId: false,
         name: this.name,
         zone: this.zone,
         version: "1",
@@ -96,7 +107,7 @@ export class SimulatedHost {
         command: (url, command: FleetCommand) =>
           this.#call(url, (other) => other.command(command, false)),
       },
-      listings: () => world.joinUrls.map((url) => ({ name: url, urls: [url], hosts: 1 })),
+      listings: () => join.listings,
       disk,
       clock: process,
       timers: process,
@@ -107,10 +118,34 @@ export class SimulatedHost {
     const prepare = async (): Promise<void> => {
       await disk.makeDirectory(DATA);
       for (const directory of ["/data", "/"]) await disk.syncDirectory(directory);
+      await join.refresh();
+      process.every(DNS_PERIOD_MS, () => void join.refresh());
     };
     void prepare()
       .then(() => agent.start())
       .catch(fail);
+  }
+
+  /** In one start of four, DNS fails for the first seconds. */
+  #joinAddresses(process: SimulatedProcess, prng: Prng): JoinAddresses {
+    const readyMs = process.monotonicMs() + (prng.below(4) === 0 ? prng.below(DNS_LATE_MS_MAX) : 0);
+    const services = async (): Promise<{ name: string; port: number }[]> => {
+      await process.sleep(prng.below(prng.below(10) === 0 ? 2_000 : LATENCY_MS_MAX));
+      const urls = process.monotonicMs() < readyMs ? undefined : this.#world.srvRecords();
+      if (urls === undefined) throw new Error("the name server does not respond");
+      return urls
+        .map((url) => new URL(url))
+        .map((url) => ({ name: url.hostname, port: Number(url.port) }));
+    };
+    return new JoinAddresses({
+      entries: [{ kind: "srv", scheme: "http", host: "fleet" }],
+      isLocalFleet: false,
+      dns: {
+        services,
+        addresses: () => Promise.reject(new Error("only SRV records are simulated")),
+      },
+      logger: this.#logger(),
+    });
   }
 
   /** The machine loses its power. */
@@ -188,8 +223,10 @@ export class SimulatedHost {
   }
 
   #logger(): Logger {
-    const write = (message: string, fields?: LogFields): void =>
+    const write = (message: string, fields?: LogFields): void => {
       this.#world.cluster.note(`${this.name} agent: ${message} ${JSON.stringify(fields ?? {})}`);
+      if (message === "fleet decision") this.#world.decided(String(fields?.["decision"]));
+    };
     const logger: Logger = {
       debug: () => undefined,
       info: write,

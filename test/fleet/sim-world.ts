@@ -1,7 +1,8 @@
 /**
- * A seeded run of a fleet under faults. Hosts crash, return, move, lose their disk or die for good,
- * the network splits, and an operator resizes, drains and restarts. Faults that destroy data are
- * only injected where a cluster can survive them; crashes and partitions come at any time.
+ * A seeded run of a fleet under faults. Hosts crash, return, change their address, are cloned, lose
+ * their disk or die for good, the network splits, DNS is late, stale or down, and an operator adds
+ * hosts, resizes, drains and restarts. Faults that destroy data are only injected where a cluster
+ * can survive them; crashes and partitions come at any time.
  */
 import assert from "node:assert/strict";
 import type { FleetCommand, FleetStatus } from "../../src/agent/index.ts";
@@ -14,6 +15,7 @@ const FAULTS_MS = 40_000;
 const SETTLE_MS_MAX = 120_000;
 /** A leader takes a member for healthy for up to an election timeout after it died. */
 const NOTICE_MS = 1_500;
+const HOSTS_MAX = 7;
 
 interface Row {
   readonly id: string;
@@ -33,6 +35,11 @@ export class SimulatedFleet implements World {
   readonly #data = new Map<SimulatedHost, string>();
   readonly #clusters = new Set<string>();
   readonly #acknowledged: string[] = [];
+  /** Names of hosts that were drained, or had a drained host's id where the leader could not know. */
+  readonly #drainable = new Set<string>();
+  readonly #drainedIds = new Set<string>();
+  /** Until then DNS gives these outdated records, or no answer. */
+  #dns: { untilMs: number; records?: readonly string[] | undefined } = { untilMs: 0 };
   #cut = new Set<string>();
   #config: { applied: number; rows: readonly Row[] } = { applied: 0, rows: [] };
   #size: number;
@@ -53,16 +60,24 @@ export class SimulatedFleet implements World {
     this.#size = count >= 5 && prng.below(2) === 0 ? 5 : 3;
     this.#sizeMin = this.#size;
     this.settings = { size: this.#size, bootstrapExpect: quorumSize(count), deadAfterMs: 5_000 };
-    for (let at = 1; at <= count; at += 1) {
-      const host = new SimulatedHost(this, `h${at}`, `z${prng.below(zones)}`);
-      this.hosts.push(host);
-      this.#unaware.add(host);
-    }
+    for (let at = 1; at <= count; at += 1) this.#addHost(`z${prng.below(zones)}`);
   }
 
-  /** As from DNS names that follow the hosts. */
-  get joinUrls(): readonly string[] {
+  #addHost(zone: string): SimulatedHost {
+    const host = new SimulatedHost(this, `h${this.hosts.length + 1}`, zone);
+    this.hosts.push(host);
+    this.#unaware.add(host);
+    return host;
+  }
+
+  srvRecords(): readonly string[] | undefined {
+    if (this.cluster.nowMs < this.#dns.untilMs) return this.#dns.records;
     return this.hosts.flatMap(({ node }) => node.peerUrls);
+  }
+
+  decided(text: string): void {
+    const name = /^remove (\w+): it is drained/.exec(text)?.[1];
+    if (name !== undefined && !this.#drainable.has(name)) this.breach(`${name} was never drained`);
   }
 
   canReach(from: string, to: string): boolean {
@@ -86,7 +101,11 @@ export class SimulatedFleet implements World {
     }
     this.#partition([]);
     const alive = this.hosts.filter((host) => !this.#gone.has(host));
-    for (const host of alive) host.start();
+    for (const host of alive) {
+      // The operator gives each clone an id of its own.
+      if (host.hostId !== `id-${host.name}`) this.#changeId(host, `id-${host.name}`);
+      host.start();
+    }
     await this.#settle(alive);
     for (const key of this.#acknowledged) {
       assert.equal(cluster.read(await cluster.untilLeader(), key), key, `lost the write of ${key}`);
@@ -201,7 +220,7 @@ export class SimulatedFleet implements World {
     const host =
       (prng.below(3) === 0 && this.#leader()) || (alive[prng.below(alive.length)] as SimulatedHost);
     const kind = FAULTS[prng.below(FAULTS.length)] as Fault;
-    if ((kind === "wipe" || kind === "lose") && !this.#mayLose(host)) return;
+    if (!this.#mayInject(kind, host)) return;
     this.cluster.note(`fault: ${kind} ${host.name}`);
     this.faults.set(kind, (this.faults.get(kind) ?? 0) + 1);
     switch (kind) {
@@ -233,11 +252,105 @@ export class SimulatedFleet implements World {
         this.#sizeMin = Math.min(this.#sizeMin, this.#size);
         return this.#command({ kind: "resize", size: this.#size });
       case "drain":
-        this.#sizeMin = 0;
-        return this.#command({ kind: "drain", host: host.name, undo: false });
+        return this.#drain(host);
+      case "dns": {
+        const records = prng.below(2) === 0 ? this.srvRecords() : undefined;
+        this.#dns = { untilMs: this.cluster.nowMs + prng.below(15_000), records };
+        return;
+      }
+      case "clone":
+        return this.#changeId(this.#addClone(host), host.hostId);
+      case "clone-disk":
+        return this.#cloneWithDisk(host);
+      case "same-id":
+        this.#changeId(host, (alive[prng.below(alive.length)] as SimulatedHost).hostId);
+        await this.#pass(prng.below(4_000));
+        return prng.below(2) === 0 ? this.#drain(host) : undefined;
+      case "scale":
+        return this.#scaleDuringOutage(alive);
       case "restart":
         return this.#command({ kind: "restart", cancel: false });
     }
+  }
+
+  #mayInject(kind: Fault, host: SimulatedHost): boolean {
+    const { bootstrapExpect } = this.settings;
+    const room = HOSTS_MAX - this.hosts.length;
+    const isEstablished = this.#unaware.size === 0;
+    switch (kind) {
+      case "wipe":
+      case "lose":
+        return this.#mayLose(host);
+      case "clone":
+        return room > 0 && (isEstablished || this.#clusters.size === 0);
+      case "clone-disk":
+        // A copy that starts out of the original's sight is a disk rollback, as in test/sim.
+        return room > 0 && isEstablished && this.#cut.size === 0 && this.#isListedVoter(host);
+      case "same-id":
+        return isEstablished;
+      case "scale":
+        return room >= bootstrapExpect && isEstablished;
+      default:
+        return true;
+    }
+  }
+
+  #isListedVoter({ agent, node }: SimulatedHost): boolean {
+    const member = agent?.report().member;
+    const row = member?.members.find(({ id }) => id === member.id);
+    const isServing = member?.isServing === true && this.#leader() !== undefined;
+    return isServing && row?.isLearner === false && row.peerUrls[0] === node.peerUrls[0];
+  }
+
+  #drain(host: SimulatedHost): void {
+    const known = this.#leader()?.agent?.localStatus().hosts ?? [];
+    const id = known.find(({ name }) => name === host.name)?.id ?? host.hostId;
+    const isUnknownClone = ({ name, hostId }: SimulatedHost): boolean =>
+      hostId === id && !known.some((row) => row.name === name && row.id === id);
+    for (const { name } of [host, ...this.hosts.filter(isUnknownClone)]) this.#drainable.add(name);
+    this.#drainedIds.add(id);
+    this.#sizeMin = 0;
+    this.#command({ kind: "drain", host: host.name, undo: false });
+  }
+
+  #changeId(host: SimulatedHost, hostId: string): void {
+    if (this.#drainedIds.has(hostId)) this.#drainable.add(host.name);
+    host.crash();
+    host.hostId = hostId;
+    host.start();
+  }
+
+  #addClone({ name, zone }: SimulatedHost): SimulatedHost {
+    const clone = this.#addHost(zone);
+    this.#partition([...this.#cut, ...(this.#cut.has(name) ? [clone.name] : [])]);
+    return clone;
+  }
+
+  /** The original keeps running, or is switched off for the copy and starts with its clone. */
+  async #cloneWithDisk(original: SimulatedHost): Promise<void> {
+    const id = this.#data.get(original);
+    if (this.cluster.prng.below(2) === 0) original.crash();
+    const clone = this.#addClone(original);
+    clone.node.putBack(original.node.image());
+    this.#changeId(clone, original.hostId);
+    original.start();
+    const endMs = this.cluster.nowMs + SETTLE_MS_MAX;
+    while (clone.agent?.report().setAside.some((path) => path.endsWith("-copy")) !== true) {
+      await this.#pass(SAMPLE_MS);
+      // The original may leave the cluster meanwhile, and its clone then finds itself removed.
+      if (!this.#voters().includes(id ?? "")) return;
+      assert.equal(clone.agent?.report().member, undefined, "the clone runs the original's member");
+      assert.ok(this.cluster.nowMs < endMs, "the clone keeps its copy");
+      for (const host of this.hosts) if (!this.#gone.has(host)) host.start();
+    }
+  }
+
+  /** Enough new hosts for a bootstrap arrive while they cannot reach the others. */
+  async #scaleDuringOutage(alive: readonly SimulatedHost[]): Promise<void> {
+    const added = Array.from({ length: this.settings.bootstrapExpect }, () => this.#addHost("z0"));
+    this.#partition(alive.map(({ name }) => name));
+    for (const host of added) host.start();
+    await this.#pass(5_000);
   }
 
   async #destroy(host: SimulatedHost, kind: "wipe" | "lose"): Promise<void> {
@@ -256,7 +369,8 @@ export class SimulatedFleet implements World {
 export const FAULTS = [
   ...(["crash", "crash", "return", "return", "return", "blackout", "move"] as const),
   ...(["wipe", "wipe", "wipe", "lose", "partition", "partition", "heal", "heal"] as const),
-  ...(["resize", "drain", "restart"] as const),
+  ...(["resize", "drain", "restart", "scale"] as const),
+  ...(["dns", "clone", "clone-disk", "clone-disk", "same-id"] as const),
 ] as const;
 type Fault = (typeof FAULTS)[number];
 

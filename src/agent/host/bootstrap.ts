@@ -10,12 +10,15 @@
  * do not respond are enough to have created a cluster by themselves.
  */
 import { quorumSize } from "../../base/index.ts";
+import { duplicatesAmong, duplicateText } from "../duplicate-ids.ts";
 import { compareText, type HostReport, namesOf } from "../report.ts";
 
 export interface Pledge {
   readonly host: string;
   readonly name: string;
   readonly ticket: string;
+  /** The candidate's first peer URL. Absent up to 0.2.0. */
+  readonly peerUrl?: string | undefined;
 }
 
 export type BootstrapDecision =
@@ -62,7 +65,8 @@ export function decideBootstrap(
   }
   const expected = Math.max(quorumSize(hosts.length), ...hosts.map((host) => host.bootstrapExpect));
   if (hosts.length < expected) {
-    return wait(`waiting for ${expected} hosts to bootstrap; found ${namesOf(hosts)}`);
+    const found = `waiting for ${expected} hosts to bootstrap; found ${namesOf(hosts)}`;
+    return wait([found, ...duplicatesAmong(all).map(duplicateText)].join("; "));
   }
   const silent = all.map((host) => host.silent ?? []).sort((a, b) => b.length - a.length)[0] ?? [];
   // With --bootstrap-expect=1 the operator asks for a cluster before any other host runs.
@@ -72,9 +76,10 @@ export function decideBootstrap(
         `have one (${[...new Set(silent)].sort().join(", ")}); start them, or take them out of --join`,
     );
   }
-  if (first.id === self.id && first !== self) return wait(`${first.name} has the same --host-id`);
+  if (first.id === self.id && first !== self) return wait(duplicateText([first, self]));
   if (first !== self) {
-    return { kind: "pledge", pledge: { host: first.id, name: first.name, ticket: first.ticket } };
+    const { id, name, ticket, peerUrls } = first;
+    return { kind: "pledge", pledge: { host: id, name, ticket, peerUrl: peerUrls[0] } };
   }
   const pledged = hosts.filter((host) => host === self || host.pledge === self.ticket);
   if (pledged.length >= expected) return { kind: "bootstrap" };
@@ -96,7 +101,15 @@ function candidatesAmong(all: readonly HostReport[]): HostReport[] {
 }
 
 function keepOrRelease(pledge: Pledge, others: readonly HostReport[]): BootstrapDecision {
-  const reports = others.filter(({ id }) => id === pledge.host);
+  const { host, peerUrl } = pledge;
+  // A clone has the candidate's id and another ticket, but was never at the candidate's address.
+  const reports = others.filter(
+    ({ id, peerUrls, formerUrls }) =>
+      id === host &&
+      (peerUrl === undefined ||
+        formerUrls === undefined ||
+        [...peerUrls, ...formerUrls].includes(peerUrl)),
+  );
   if (reports.length === 0) {
     return wait(
       `waiting for ${pledge.name}, which may have created the cluster; if it is lost for good, ` +

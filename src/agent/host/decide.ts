@@ -9,9 +9,11 @@ import {
   namesOf,
 } from "../report.ts";
 import { type BootstrapDecision, decideBootstrap, type Pledge } from "./bootstrap.ts";
+import { type CopyDecision, decideCopy } from "./copies.ts";
 
 export type HostDecision =
   | BootstrapDecision
+  | CopyDecision
   | { readonly kind: "none" | "resume" | "restart" | "retire" }
   /** Becomes a standby of the cluster. Any data is moved aside first. */
   | { readonly kind: "enter"; readonly cluster: ClusterRef }
@@ -29,6 +31,8 @@ export function decideHost(
 ): HostDecision {
   const successor = others.find((other) => isLeader(other) && succeeds(other, self.cluster));
   if (successor?.cluster !== undefined) return { kind: "enter", cluster: successor.cluster };
+  const copy = decideCopy(self, others);
+  if (copy !== undefined) return copy;
   if (self.hasData && self.member === undefined) return { kind: "resume" };
   if (self.cluster === undefined) return findCluster(self, others, pledge);
 

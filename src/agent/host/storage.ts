@@ -1,7 +1,7 @@
 /**
  * The agent's files in the data directory:
  *
- *   agent.json      the cluster that the host belongs to, and where its peers were
+ *   agent.json      the cluster that the host belongs to, and where it and its peers were
  *   agent.moving    the suffix of the data that is being moved aside, until all of it has been
  *   member.quarantine-<time>-incarnation-<id>-<reason>    a former member's data
  *
@@ -21,22 +21,50 @@ import {
 } from "../../datadir/index.ts";
 import type { Disk } from "../../io/index.ts";
 import { CLUSTER_REF, type ClusterRef } from "../record.ts";
-import { list, object, optional, parseAs, text } from "../shape.ts";
+import type { StoredMember } from "../report.ts";
+import { flag, list, object, optional, parseAs, text } from "../shape.ts";
 import type { Pledge } from "./bootstrap.ts";
 
 export interface HostState {
   readonly cluster?: ClusterRef | undefined;
   readonly pledge?: Pledge | undefined;
+  /** Of other hosts. */
   readonly peerUrls: readonly string[];
+  /** This host's first peer URL in recent runs, the newest last. */
+  readonly ownUrls?: readonly string[] | undefined;
+  /** Absent up to 0.2.0, where the machine ID was the default host id. */
+  readonly usesMachineId?: boolean | undefined;
 }
 
 const HOST_STATE = object<HostState>({
   cluster: optional(CLUSTER_REF),
-  pledge: optional(object<Pledge>({ host: text, name: text, ticket: text })),
+  pledge: optional(
+    object<Pledge>({ host: text, name: text, ticket: text, peerUrl: optional(text) }),
+  ),
   peerUrls: list(text),
+  ownUrls: optional(list(text)),
+  usesMachineId: optional(flag),
 });
 
 const ASIDE = ".quarantine-";
+
+/** Undefined if no agent has used the directory. Throws DataDirectoryError. */
+async function readState(disk: Disk, dataDirectory: string): Promise<HostState | undefined> {
+  const path = `${dataDirectory}/agent.json`;
+  const bytes = await readWhole(disk, path);
+  if (bytes === undefined) return undefined;
+  const state = parseAs(HOST_STATE, bytes.toString());
+  if (state !== undefined) return state;
+  throw new DataDirectoryError(
+    `${path} is damaged; remove it, and the agent finds its cluster again`,
+  );
+}
+
+/** Whether this directory's host has the machine ID itself as its default id. */
+export async function usedMachineId(disk: Disk, dataDirectory: string): Promise<boolean> {
+  const state = await readState(disk, dataDirectory);
+  return state !== undefined && (state.usesMachineId ?? true);
+}
 
 export class HostStorage {
   readonly #disk: Disk;
@@ -53,20 +81,20 @@ export class HostStorage {
   async open(): Promise<HostState> {
     const unfinished = await readWhole(this.#disk, `${this.#root}/agent.moving`);
     if (unfinished !== undefined) await this.#move(unfinished.toString());
-    const path = `${this.#root}/agent.json`;
-    const bytes = await readWhole(this.#disk, path);
-    const state = bytes === undefined ? { peerUrls: [] } : parseAs(HOST_STATE, bytes.toString());
-    if (state === undefined) {
-      throw new DataDirectoryError(
-        `${path} is damaged; remove it, and the agent finds its cluster again`,
-      );
-    }
+    const state = (await readState(this.#disk, this.#root)) ?? { peerUrls: [] };
     if (!(await this.hasData())) return state;
     // The data decides: an operator may have restored a snapshot while the agent was stopped.
     const known = await readPeers(this.#disk, pathsOf(this.#root));
     const cluster = known && { id: formatId(known.clusterId), incarnation: known.incarnation };
     const peerUrls = [...state.peerUrls, ...(known?.members.flatMap((row) => row.peerUrls) ?? [])];
-    return { cluster, peerUrls };
+    return { ...state, cluster, pledge: undefined, peerUrls };
+  }
+
+  async storedMember(): Promise<StoredMember | undefined> {
+    const known = await readPeers(this.#disk, pathsOf(this.#root));
+    if (known === undefined) return undefined;
+    const { peerUrls = [] } = known.members.find(({ id }) => id === known.id) ?? {};
+    return { memberId: formatId(known.id), peerUrls };
   }
 
   save(state: HostState): Promise<void> {

@@ -1,7 +1,8 @@
 /** What the operator's commands change in the fleet record. The planner does the rest. Pure. */
+import { duplicateText } from "../duplicate-ids.ts";
 import { count, flag, object, oneOf, type Shape, text } from "../shape.ts";
 import { type Step, step } from "./step.ts";
-import { type FleetView, votersOf } from "./view.ts";
+import { type FleetView, hostsWithId, votersOf } from "./view.ts";
 
 /** Every write waits for a majority, so more voters only slow the cluster down. */
 export const SIZE_MAX = 9;
@@ -68,6 +69,10 @@ function drain(wanted: string, undo: boolean, view: FleetView): Step {
   }
   const others = record.drained.filter((id) => id !== host.id);
   if (undo) return step(`stop draining ${host.name}`, undefined, { drained: others });
+  const affected = hostsWithId(host.id, view);
+  if (affected.length > 1) {
+    throw new FleetRefusal(`cannot drain ${wanted}: ${duplicateText(affected)}`);
+  }
   const remains =
     votersOf(view).some(({ hostId, isDrained }) => hostId !== host.id && !isDrained) ||
     standbys.some(({ id }) => id !== host.id);

@@ -3,11 +3,19 @@
  * so a new leader needs no hand-over. The first rule that applies decides.
  */
 import { quorumSize } from "../../base/index.ts";
+import { duplicateText } from "../duplicate-ids.ts";
 import type { Placement } from "../record.ts";
 import { hasSameUrls, namesOf, sharesUrl } from "../report.ts";
 import { awaitRestart, nextRestart } from "./restart.ts";
 import { blocked, type Plan, seconds, step } from "./step.ts";
-import { type FleetView, isDead, isHealthy, type MemberView, votersOf } from "./view.ts";
+import {
+  type FleetView,
+  hostsWithId,
+  isDead,
+  isHealthy,
+  type MemberView,
+  votersOf,
+} from "./view.ts";
 import { bestStandby, improvesSpread, surplusVoter } from "./zones.ts";
 
 /**
@@ -34,6 +42,7 @@ export function plan(view: FleetView, initialSize: number): Plan {
     awaitRestart(view) ??
     requireAgents(view) ??
     keepRecord(view, initialSize) ??
+    cancelSharedDrain(view) ??
     requireQuorum(all) ??
     awaitRepair(view) ??
     updateAddress(view) ??
@@ -71,6 +80,16 @@ function keepRecord(view: FleetView, initialSize: number): Plan | undefined {
   );
   if (JSON.stringify(placements) === JSON.stringify(record.placements)) return undefined;
   return { ...step("record the members' hosts", undefined, { placements }), isQuiet: true };
+}
+
+/** The second member may have got the id after the command, or the command is from 0.2.0. */
+function cancelSharedDrain(view: FleetView): Plan | undefined {
+  const { drained } = view.record;
+  const id = drained.find((one) => view.members.filter(({ hostId }) => hostId === one).length > 1);
+  if (id === undefined) return undefined;
+  return step(`cancel the drain: ${duplicateText(hostsWithId(id, view))}`, undefined, {
+    drained: drained.filter((other) => other !== id),
+  });
 }
 
 function requireQuorum(voters: readonly MemberView[]): Plan | undefined {

@@ -1,5 +1,5 @@
 /** The order of `fleet restart`: standbys, followers, the leader last; one host at a time. Pure. */
-import type { HostRun, Restart } from "../record.ts";
+import { type HostRun, isRunOn, type Restart } from "../record.ts";
 import { type HostReport, namesOf } from "../report.ts";
 import { blocked, type Plan, seconds, step } from "./step.ts";
 import { type FleetView, isDead, isHealthy, type MemberView, votersOf } from "./view.ts";
@@ -8,11 +8,12 @@ import { type FleetView, isDead, isHealthy, type MemberView, votersOf } from "./
 export function awaitRestart(view: FleetView): Plan | undefined {
   const { restart } = view.record;
   if (restart?.current === undefined) return undefined;
-  const { host, name, boot } = restart.current;
-  const reports = view.hosts.filter(({ id }) => id === host);
+  const { current } = restart;
+  const { host, name, boot } = current;
+  const reports = view.hosts.filter((report) => isRunOn(current, report));
   const back = reports.some((report) => report.boot === boot) ? undefined : reports[0];
-  const member = view.members.find(({ hostId }) => hostId === host);
-  if (back !== undefined && (member === undefined || isHealthy(member))) {
+  const members = view.members.filter(({ hostId }) => hostId === host);
+  if (back !== undefined && members.every(isHealthy)) {
     const changes = { restart: { ...restart, current: undefined } };
     return step(`${name} is back with version ${back.version}`, undefined, changes);
   }
@@ -62,5 +63,7 @@ export function nextRestart(view: FleetView): Plan | undefined {
     const text = `transfer the leadership to ${successor.name} before ${current.name} restarts`;
     return step(text, { kind: "transfer", id: successor.id });
   }
-  return step(`restart ${current.name}`, undefined, { restart: { ...restart, pending, current } });
+  const hasClone = view.hosts.some(({ id, boot }) => id === current.host && boot !== current.boot);
+  const run = hasClone ? { ...current, peerUrl: reportOf(current)?.peerUrls[0] } : current;
+  return step(`restart ${run.name}`, undefined, { restart: { ...restart, pending, current: run } });
 }

@@ -1,6 +1,6 @@
 /** Joins the member list, the fleet record and the hosts' reports into the planner's input. */
 import { type ClusterRef, type FleetRecord, isSameCluster } from "../record.ts";
-import { compareText, type HostReport, type MemberRow, sharesUrl } from "../report.ts";
+import { compareText, type HostReport, hostRunning, type MemberRow, sharesUrl } from "../report.ts";
 
 /** What Raft knows about a member. Only the leader knows it first-hand. */
 export interface Progress {
@@ -61,28 +61,26 @@ export function viewOf(observation: Observation): FleetView {
 }
 
 /** The member runs, or used to run, on this host or at its address. */
-export function isPlaceOf(
-  member: Pick<MemberView, "hostId" | "peerUrls">,
-  host: HostReport,
-): boolean {
+function isPlaceOf(member: Pick<MemberView, "hostId" | "peerUrls">, host: HostReport): boolean {
   return member.hostId === host.id || sharesUrl(member.peerUrls, host.peerUrls);
 }
 
 function memberView(
   row: MemberRow,
   hosts: readonly HostReport[],
-  { record, leader, progress }: Observation,
+  { record, leader, progress, deadAfterMs }: Observation,
 ): MemberView {
-  const agent = hosts.find(({ member }) => member?.id === row.id);
+  const agent = hostRunning(row, hosts);
   const placement = record.placements.find(({ memberId }) => memberId === row.id);
   const isNew = row.isLearner && row.name === "";
   const starting = isNew ? hosts.find((host) => sharesUrl(host.peerUrls, row.peerUrls)) : undefined;
   const host = agent ?? starting;
   const hostId = host?.id ?? placement?.host;
   const { isActive, isCaughtUp, downMs } = progress(row.id, agent);
+  // An empty host with this id at another address may be a clone, while the original only reboots.
   const isEmptied = (other: HostReport): boolean =>
     !other.hasData &&
-    isPlaceOf({ hostId, peerUrls: row.peerUrls }, other) &&
+    (sharesUrl(row.peerUrls, other.peerUrls) || (other.id === hostId && downMs >= deadAfterMs)) &&
     !(isNew && other === starting && other.ticket === record.invited?.ticket);
   return {
     ...row,
@@ -97,6 +95,18 @@ function memberView(
     isLost: agent === undefined && !isActive && hosts.some(isEmptied),
     isDrained: hostId !== undefined && record.drained.includes(hostId),
   };
+}
+
+/** The members on hosts with this id, and the responding hosts with it that have none. */
+export function hostsWithId(
+  id: string,
+  { members, hosts }: FleetView,
+): Pick<HostReport, "id" | "name" | "peerUrls">[] {
+  const placed = members.filter(({ hostId }) => hostId === id);
+  const isPlaced = (host: HostReport): boolean =>
+    placed.some(({ agent, peerUrls }) => agent === host || sharesUrl(peerUrls, host.peerUrls));
+  const others = hosts.filter((host) => host.id === id && !isPlaced(host));
+  return [...placed, ...others].map(({ name, peerUrls }) => ({ id, name, peerUrls }));
 }
 
 export function votersOf({ members }: FleetView): MemberView[] {

@@ -1,6 +1,6 @@
 /** Fills in the flags that differ from host to host, so that all can run the same command. */
 import { createSocket } from "node:dgram";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
@@ -12,6 +12,7 @@ import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { readBool, readList } from "../config/flag-value.ts";
 import { HOLDFAST_VERSION } from "../config/versions.ts";
+import { hostIdentityOf, readMachineId } from "./host-id.ts";
 import {
   type Dns,
   hostOf,
@@ -110,8 +111,8 @@ export function joinEntriesOf({
   return texts.map((text) => parseJoinEntry(text, { scheme, port: Number(port) }));
 }
 
-/** Throws ConfigError. */
-export function agentSettingsOf(config: ServerConfig): AgentSettings {
+/** `usedMachineId`: see `HostIdSources`. Throws ConfigError. */
+export function agentSettingsOf(config: ServerConfig, usedMachineId = false): AgentSettings {
   const { flags, name, dataDirectory, walDirectory, advertisePeerUrls: peerUrls } = config;
   if (flags.size > SIZE_MAX) throw new ConfigError(`--size must be at most ${SIZE_MAX}`);
   const electionTimeoutMs = flags["election-timeout"];
@@ -132,7 +133,7 @@ export function agentSettingsOf(config: ServerConfig): AgentSettings {
     );
   }
   return {
-    hostId: flags["host-id"] || machineId() || hostname(),
+    ...hostIdentityOf({ flag: flags["host-id"], usedMachineId, machineId: readMachineId() }),
     name,
     zone: flags.zone,
     version: HOLDFAST_VERSION,
@@ -157,9 +158,4 @@ function bootstrapExpectOf({ flags, name }: ServerConfig): number {
     );
   }
   return hosts.includes(name) ? expected : 0;
-}
-
-function machineId(): string {
-  const path = "/etc/machine-id";
-  return existsSync(path) ? readFileSync(path, "latin1").trim() : "";
 }

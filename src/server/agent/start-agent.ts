@@ -1,6 +1,6 @@
 /** Puts `holdfast agent` together. It holds the data directory and the peer ports until it ends. */
 import { accessSync, constants } from "node:fs";
-import { Agent, checkDisaster, httpTransport } from "../../agent/index.ts";
+import { Agent, checkDisaster, httpTransport, usedMachineId } from "../../agent/index.ts";
 import { pathsOf, resumeConversion } from "../../datadir/index.ts";
 import { finishRecovery, recoverStopped, serveAgentSocket } from "../../disaster/index.ts";
 import {
@@ -32,7 +32,7 @@ export interface RunningAgent {
 /** If it rejects, the process has to end. */
 export async function startAgent(config: ServerConfig, parent: Logger): Promise<RunningAgent> {
   const logger = parent.child("agent");
-  const settings = agentSettingsOf(config);
+  const settings = agentSettingsOf(config, await usedMachineId(hostDisk, config.dataDirectory));
   const join = new JoinAddresses({
     entries: joinEntriesOf(config),
     isLocalFleet: settings.peerUrls.some((url) => isLoopback(hostOf(url))),
@@ -41,6 +41,12 @@ export async function startAgent(config: ServerConfig, parent: Logger): Promise<
   });
   const { dataDirectory: directory, walDirectory, hostId, zone, peerUrls } = settings;
   logger.info("starting the agent", { "host-id": hostId, zone, "peer-urls": peerUrls });
+  if (settings.usesMachineId) {
+    logger.warn(
+      "the host id is still the machine ID, as in the release that set this host up, and the " +
+        "fleet's status shows it; set --host-id to keep the machine ID private",
+    );
+  }
   await makeMemberDirectories(config);
   const lock = await lockMemberDirectories(config);
   // Until these are finished, the directory could be taken for an empty one.

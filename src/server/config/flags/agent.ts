@@ -22,7 +22,7 @@ export const AGENT_FLAGS = {
   },
   "host-id": {
     kind: "string",
-    help: "Identifies the machine; it gets at most one member. The default is /etc/machine-id, or else the host name.",
+    help: "Identifies the machine; it gets at most one member. The default is derived from /etc/machine-id, or else is the host name.",
   },
   zone: { kind: "string", help: "Failure domain of this host. Voters are spread over zones." },
   "dead-after": {

@@ -1,0 +1,70 @@
+/**
+ * A machine that is cloned with its data directory gives two hosts the data of one member. Decides
+ * which of them runs it: the one at the address in the member list. Pure.
+ */
+import { isSameCluster } from "../record.ts";
+import {
+  type HostReport,
+  isLeader,
+  type MemberReport,
+  preferredHost,
+  sharesUrl,
+} from "../report.ts";
+
+export type CopyDecision =
+  /** Stops the member and keeps its data. */
+  | { readonly kind: "suspend"; readonly reason: string }
+  /** Moves the data aside. */
+  | { readonly kind: "give-up-copy" }
+  | { readonly kind: "wait"; readonly reason: string };
+
+function memberIdOf({ member, stored }: HostReport): string | undefined {
+  return member?.id ?? stored?.memberId;
+}
+
+/** Undefined if nothing keeps this host from running its member. */
+export function decideCopy(
+  self: HostReport,
+  others: readonly HostReport[],
+): CopyDecision | undefined {
+  const id = memberIdOf(self);
+  if (id === undefined) return undefined;
+  const storedUrls = self.stored?.peerUrls ?? [];
+  const own = others.filter(({ cluster }) => isSameCluster(cluster, self.cluster));
+  // The original may have just started too, and not have read its data directory yet.
+  const starting = others.filter(
+    (host) =>
+      self.member === undefined &&
+      host.hasData &&
+      memberIdOf(host) === undefined &&
+      sharesUrl(host.peerUrls, storedUrls),
+  );
+  const rivals = [...own.filter((host) => memberIdOf(host) === id), ...starting];
+  const [rival] = rivals;
+  if (rival === undefined) return undefined;
+
+  const newest = newestMember([self, ...own]);
+  const listedUrls = newest?.members.find((row) => row.id === id)?.peerUrls ?? storedUrls;
+  const keeper = preferredHost([self, ...rivals], listedUrls) ?? self;
+  const reasonFor = ({ name, peerUrls }: HostReport): string =>
+    `${name} at ${peerUrls.join(",")} also has the data of member ${id}, which can run on one ` +
+    "host only; on the clone, stop the agent, empty the data directory and set --host-id";
+  if (keeper === self) {
+    const running = self.member === undefined ? rivals.find(({ member }) => member) : undefined;
+    return running && { kind: "wait", reason: reasonFor(running) };
+  }
+  const reason = reasonFor(keeper);
+  if (self.member !== undefined) {
+    // Two copies of a single voter may both have accepted writes. Only an operator can choose.
+    return isLeader(self) && isLeader(keeper) ? undefined : { kind: "suspend", reason };
+  }
+  const { isServing, leader, members = [] } = keeper.member ?? {};
+  const mayHaveOwnWrites =
+    sharesUrl(self.peerUrls, storedUrls) && members.filter((row) => !row.isLearner).length < 2;
+  const isSettled = isServing && leader !== undefined && sharesUrl(keeper.peerUrls, listedUrls);
+  return isSettled && !mayHaveOwnWrites ? { kind: "give-up-copy" } : { kind: "wait", reason };
+}
+
+function newestMember(hosts: readonly HostReport[]): MemberReport | undefined {
+  return hosts.flatMap(({ member }) => member ?? []).sort((a, b) => b.applied - a.applied)[0];
+}

@@ -1,0 +1,47 @@
+/**
+ * What every step of the leader must satisfy, whichever rule chose it. The planner guarantees this
+ * for any view, so a failure is a bug in the planner, and never the fault of a host's report.
+ */
+import { assert, quorumSize } from "../../base/index.ts";
+import { sharesUrl } from "../report.ts";
+import type { Action } from "./step.ts";
+import { type FleetView, isHealthy, votersOf } from "./view.ts";
+
+export function assertSafe(action: Action, view: FleetView): void {
+  const { members, record } = view;
+  assert(record.restart?.current === undefined, "fleet step during a host's restart", action);
+  assert(hasQuorum(view), "fleet step without a quorum", action);
+  if (action.kind === "add") {
+    assert(!members.some(({ isLearner }) => isLearner), "second learner", action);
+    const isTaken = members.some(({ peerUrls }) => sharesUrl(peerUrls, action.peerUrls));
+    return assert(!isTaken, "learner at a member's address", action);
+  }
+  const target = members.find(({ id }) => id === action.id);
+  if (action.kind === "clear-alarm") {
+    return assert(target === undefined, "clearing the alarm of a present member", action);
+  }
+  assert(target !== undefined, "fleet step for an unknown member", action);
+  switch (action.kind) {
+    case "update": {
+      const others = members.filter((member) => member !== target);
+      const isTaken = others.some(({ peerUrls }) => sharesUrl(peerUrls, action.peerUrls));
+      return assert(!isTaken, "two members at one address", action);
+    }
+    case "promote":
+      return assert(target.isLearner && isHealthy(target), "promoting no healthy learner", action);
+    case "transfer":
+      return assert(
+        !target.isLearner && !target.isLeader && isHealthy(target),
+        "transferring the leadership to no healthy follower",
+        action,
+      );
+    case "remove":
+      assert(!target.isLeader, "removing the leader", action);
+      return assert(hasQuorum(view, target.id), "removal would lose the quorum", action);
+  }
+}
+
+function hasQuorum(view: FleetView, withoutId?: string): boolean {
+  const voters = votersOf(view).filter(({ id }) => id !== withoutId);
+  return voters.filter(({ isActive }) => isActive).length >= quorumSize(voters.length);
+}

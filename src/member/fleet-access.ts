@@ -1,0 +1,66 @@
+/** What the fleet agent reads and changes in its member, beyond the client-facing `Member`. */
+import type { ApplyResponse } from "../apply/index.ts";
+import { AlarmAction, AlarmType, type MemberAttributes } from "../wire/index.ts";
+import type { MemberParts } from "./parts.ts";
+import type { Waiter } from "./types.ts";
+
+export interface LogPosition {
+  readonly committed: number;
+  readonly applied: number;
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+}
+
+export interface FleetAccess {
+  logPosition(): LogPosition;
+  /** The fleet record as it is stored; undefined if there is none. */
+  record(): string | undefined;
+  isConnected(id: bigint): boolean;
+  /** Dials a peer at these URLs. The member list does not change. */
+  redirect(id: bigint, peerUrls: readonly string[]): void;
+
+  /* Only on the leader */
+
+  /** Time since the peer last took part in Raft. */
+  silentMs(id: bigint): number;
+  /** The last index that the peer has stored. */
+  matchIndex(id: bigint): number;
+  /** The record travels in an entry that sets this member's attributes, which etcd can apply. */
+  commitRecord(record: string, attributes: MemberAttributes, waiter: Waiter<ApplyResponse>): void;
+  clearRollbackAlarm(id: bigint, waiter: Waiter<ApplyResponse>): void;
+  /** Membership changes skip the delay of --strict-reconfig-check: the caller checks the quorum. */
+  addLearner(peerUrls: readonly string[], waiter: Waiter<unknown>): void;
+  remove(id: bigint, waiter: Waiter<unknown>): void;
+  promote(id: bigint, waiter: Waiter<unknown>): void;
+  setPeerUrls(id: bigint, peerUrls: readonly string[], waiter: Waiter<unknown>): void;
+  transferLeadership(id: bigint, waiter: Waiter<unknown>): void;
+}
+
+export function fleetAccessOf(parts: MemberParts): FleetAccess {
+  const { environment, driver, state, network, rollback, proposer, cluster } = parts;
+  return {
+    logPosition: () => {
+      const { committed, applied, lastTerm, lastIndex } = driver;
+      return { committed, applied, lastTerm, lastIndex };
+    },
+    record: () => state.current.machine.fleetRecord,
+    isConnected: (id) => network.connectedSinceMs(id) !== undefined,
+    redirect: (id, peerUrls) => network.update(id, peerUrls),
+    silentMs: (id) => (id === environment.id ? 0 : rollback.detector.silentMs(id)),
+    matchIndex: (id) => driver.progressOf(id)?.match ?? 0,
+    commitRecord: (fleet, attributes, waiter) =>
+      proposer.proposeAsLeader(
+        { kind: "memberAttributesSet", memberId: environment.id, attributes, fleet },
+        waiter,
+      ),
+    clearRollbackAlarm: (memberId, waiter) => {
+      const alarm = { action: AlarmAction.DEACTIVATE, memberId, alarm: AlarmType.TIME_TRAVEL };
+      proposer.proposeAsLeader({ kind: "alarm", alarm }, waiter);
+    },
+    addLearner: (peerUrls, waiter) => cluster.changes.add(peerUrls, true, waiter, true),
+    remove: (id, waiter) => cluster.changes.removeLost(id, waiter),
+    promote: (id, waiter) => cluster.changes.promote(id, waiter),
+    setPeerUrls: (id, peerUrls, waiter) => cluster.changes.update(id, peerUrls, waiter),
+    transferLeadership: (id, waiter) => cluster.moveLeader(id, waiter),
+  };
+}

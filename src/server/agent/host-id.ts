@@ -1,0 +1,34 @@
+/** The host id: --host-id, else one that is derived from the machine ID, else the host name. */
+import { createHmac } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import { hostname } from "node:os";
+import type { AgentSettings } from "../../agent/index.ts";
+
+/** Changing it would change every default host id. */
+const APPLICATION = "holdfast fleet host id";
+
+export type HostIdentity = Pick<AgentSettings, "hostId" | "usesMachineId">;
+
+export interface HostIdSources {
+  readonly flag: string;
+  /** The data directory comes from a release whose default was the machine ID itself. */
+  readonly usedMachineId: boolean;
+  readonly machineId: string;
+}
+
+export function hostIdentityOf({ flag, usedMachineId, machineId }: HostIdSources): HostIdentity {
+  if (flag !== "") return { hostId: flag, usesMachineId: false };
+  // The fleet record knows the host by this id, for example if it is drained.
+  if (usedMachineId && machineId !== "") return { hostId: machineId, usesMachineId: true };
+  // Images ship the file empty, or with the word "uninitialized".
+  if (!/^[\da-f]{32}$/i.test(machineId)) return { hostId: hostname(), usesMachineId: false };
+  // machine-id(5): the ID is confidential, and programs are to use a keyed hash of it.
+  const hash = createHmac("sha256", machineId).update(APPLICATION).digest("hex");
+  return { hostId: hash.slice(0, 32), usesMachineId: false };
+}
+
+/** Empty if the host has none. */
+export function readMachineId(): string {
+  const path = "/etc/machine-id";
+  return existsSync(path) ? readFileSync(path, "latin1").trim() : "";
+}
