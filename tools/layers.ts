@@ -63,7 +63,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   cli: {
     layer: 7,
     friends: ["client"],
-    only: ["base", "client"],
+    only: ["base", "client", "host"],
     usesNode: true,
     touchesWorld: true,
   },
@@ -116,6 +116,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
 export const HOST_USERS: readonly string[] = [
   "server",
   "client",
+  "cli",
   "ctl",
   "utl",
   "disaster",

@@ -3,18 +3,18 @@ import { errorText } from "../base/index.ts";
 import { Code } from "../errors/index.ts";
 import type { MethodTable } from "../grpc/index.ts";
 import type { HttpHandler, HttpResponse } from "../io/index.ts";
-import { exposition, gauge, type Metric } from "../monitoring/exposition.ts";
+import { gauge, type Metric } from "../monitoring/exposition.ts";
 import type { Agent } from "./agent.ts";
 import { duplicatesAmong } from "./duplicate-ids.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { parseAs } from "./shape.ts";
 import { type FleetStatus, stopObjection } from "./status.ts";
 
-function respond(status: number, type: string, body: string): HttpResponse {
+export function respond(status: number, type: string, body: string): HttpResponse {
   return { status, headers: { "content-type": type, "cache-control": "no-store" }, body };
 }
 
-function plain(status: number, line: string): HttpResponse {
+export function plain(status: number, line: string): HttpResponse {
   return respond(status, "text/plain; charset=utf-8", `${line}\n`);
 }
 
@@ -29,22 +29,6 @@ export function clientRoutes(agent: Agent, next: HttpHandler): HttpHandler {
     const objection = stopObjection(status, agent.report().member?.id);
     return objection === undefined ? plain(200, "ok") : plain(409, objection);
   };
-}
-
-/** A host without a member is alive, and not ready. */
-export function standbyRoutes(agent: Agent): HttpHandler {
-  const metrics = fleetMetrics(agent);
-  return clientRoutes(agent, ({ path }) => {
-    const reason = agent.report().note ?? "this host is a standby and has no member";
-    const pages: Readonly<Record<string, () => HttpResponse>> = {
-      "/livez": () => plain(200, "ok"),
-      "/metrics": () =>
-        respond(200, "text/plain; version=0.0.4; charset=utf-8", exposition(metrics)),
-      "/health": () =>
-        respond(503, "application/json", JSON.stringify({ health: "false", reason })),
-    };
-    return Promise.resolve(pages[path]?.() ?? plain(503, reason));
-  });
 }
 
 /** Request and response are JSON. With authentication on it needs root, as any unlisted method. */

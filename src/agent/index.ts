@@ -1,5 +1,5 @@
 export { Agent } from "./agent.ts";
-export { clientRoutes, fleetMethods, fleetMetrics, standbyRoutes } from "./client-api.ts";
+export { clientRoutes, fleetMethods, fleetMetrics } from "./client-api.ts";
 export { checkDisaster, type DisasterCheck } from "./disaster-check.ts";
 export { usedMachineId } from "./host/storage.ts";
 export { httpTransport, peerRoutes } from "./peer-api.ts";
@@ -13,4 +13,5 @@ export {
   type Start,
 } from "./ports.ts";
 export { recordAfterDisaster } from "./record.ts";
+export { standbyRoutes } from "./standby-routes.ts";
 export type { FleetStatus, HostStatus } from "./status.ts";

@@ -78,6 +78,7 @@ export class Http1Server {
     try {
       const request = this.#requestOf(message, EMPTY, undefined);
       const answer = request === undefined ? BAD_TARGET : await this.#handler(request);
+      if (answer.hangsUp === true) return void socket.destroy();
       if (answer.status === 101 && answer.stream !== undefined) {
         const { acceptWebSocket } = await import("./websocket.ts");
         return acceptWebSocket(upgrade, this.#bodyBytesMax, answer.stream);
@@ -210,6 +211,7 @@ const BAD_TARGET = plain(400, "400 bad request target\n");
 const NO_WEBSOCKET = plain(400, "400 this path is not served over WebSocket\n");
 
 function send(response: ServerResponse, answer: HttpResponse): void {
+  if (answer.hangsUp === true) return void response.destroy();
   if (answer.stream === undefined) {
     const length =
       answer.status === 204 ? {} : { "content-length": Buffer.byteLength(answer.body) };

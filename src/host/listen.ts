@@ -43,6 +43,8 @@ export interface ListenOptions {
   readonly gate: ConnectionGate;
   readonly logger: Logger;
   readonly reusePort?: boolean;
+  /** A TLS client that offers both protocols gets HTTP/1.1. By default it gets HTTP/2. */
+  readonly prefersHttp1?: boolean;
   readonly headersTimeoutMs?: number;
   /** For the first bytes of a connection; by default as for headers. */
   readonly firstBytesTimeoutMs?: number;
@@ -141,10 +143,11 @@ class Front {
   }
 
   async #secure(socket: Socket): Promise<void> {
-    const { tls, onConnection, logger, handshakeTimeoutMs } = this.#options;
+    const { tls, onConnection, logger, handshakeTimeoutMs, prefersHttp1 } = this.#options;
+    const protocols = [...(onConnection ? ["h2"] : []), ...(this.#http1 ? ["http/1.1"] : [])];
     const secured = await acceptTls(socket, {
       material: tls as TlsMaterial,
-      alpnProtocols: [...(onConnection ? ["h2"] : []), ...(this.#http1 ? ["http/1.1"] : [])],
+      alpnProtocols: prefersHttp1 === true ? protocols.toReversed() : protocols,
       timeoutMs: handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
       logger,
     });

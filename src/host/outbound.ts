@@ -6,4 +6,5 @@ export { bootClock } from "./boot-clock.ts";
 export { systemClock } from "./clock.ts";
 export { connect, type ConnectOptions } from "./connect.ts";
 export { systemEntropy } from "./entropy.ts";
+export { lookupSrv } from "./srv-lookup.ts";
 export { holdingTimers, systemTimers } from "./timers.ts";

@@ -49,6 +49,8 @@ export interface HttpResponse {
    * called and `onClose` follows; only a failed WebSocket handshake never calls it.
    */
   readonly stream?: (channel: HttpChannel) => void;
+  /** HTTP/1.1 only: the connection is closed, and nothing of this response is sent. */
+  readonly hangsUp?: true;
 }
 
 /** A rejection is answered with 500. */

@@ -30,6 +30,8 @@ const LAST_EXIT_SECONDS = 0.4;
 interface Plan {
   readonly config: ServerConfig;
   readonly warnings: readonly string[];
+  /** The agent has chosen the address that it advertises. */
+  readonly isAddressDerived: boolean;
 }
 
 async function plan(parts: readonly string[], isAgent: boolean): Promise<Plan> {
@@ -41,12 +43,14 @@ async function plan(parts: readonly string[], isAgent: boolean): Promise<Plan> {
     throw new UsageError(`--${agentFlag} is a flag of "holdfast agent"`);
   }
   let given = await allSettings(settings, warn);
-  if (isAgent) given = await (await import("./agent/agent-flags.ts")).withAgentDefaults(given);
+  const agentFlags = isAgent ? await import("./agent/agent-flags.ts") : undefined;
+  const isAddressDerived = agentFlags?.derivesAddress(given) === true;
+  if (agentFlags !== undefined) given = await agentFlags.withAgentDefaults(given);
   for (const name of isAgent ? [] : Object.keys(AGENT_FLAGS)) {
     if (given.delete(name)) warn('option ignored because only "holdfast agent" takes it', name);
   }
   const { config, warnings } = resolveConfig(given);
-  return { config, warnings: [...early, ...warnings] };
+  return { config, warnings: [...early, ...warnings], isAddressDerived };
 }
 
 /** A file replaces flags and environment; else the two join. */
@@ -90,12 +94,12 @@ function logStart(config: ServerConfig, logger: Logger): void {
   });
 }
 
-async function runAgent(config: ServerConfig, logger: HostLogger): Promise<void> {
+async function runAgent({ config, isAddressDerived }: Plan, logger: HostLogger): Promise<void> {
   const { execInstalled, startAgent } = await import("./agent/start-agent.ts");
   letThreadsLimitTheirHeaps();
   // After a restart in place the watchdog is already running.
   keepWatchdogQuiet(process.env, process.pid, systemTimers);
-  const agent = await startAgent(config, logger);
+  const agent = await startAgent(config, logger, isAddressDerived);
   let isStopping = false;
   stopAtSignal((signal) => {
     isStopping = true;
@@ -253,7 +257,7 @@ export async function serve(parts: readonly string[], isAgent: boolean): Promise
   process.on("uncaughtException", (error) => void giveUp(logger, "uncaught exception", error));
   try {
     logStart(config, logger);
-    await (isAgent ? runAgent : run)(config, logger);
+    await (isAgent ? runAgent(planned, logger) : run(config, logger));
   } catch (error) {
     await giveUp(logger, "failed to start the member", error);
   }

@@ -35,7 +35,7 @@ export class SimulatedFleet implements World {
   readonly #data = new Map<SimulatedHost, string>();
   readonly #clusters = new Set<string>();
   readonly #acknowledged: string[] = [];
-  /** Names of hosts that were drained, or had a drained host's id where the leader could not know. */
+  /** Names of hosts that were drained, or had such a host's id unknown to the leader. */
   readonly #drainable = new Set<string>();
   readonly #drainedIds = new Set<string>();
   /** Until then DNS gives these outdated records, or no answer. */

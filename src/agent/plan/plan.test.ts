@@ -4,7 +4,9 @@ import { checkDisaster } from "../disaster-check.ts";
 import { decideHost } from "../host/decide.ts";
 import { type FleetRecord, readRecord, recordAfterDisaster } from "../record.ts";
 import type { HostReport, MemberReport } from "../report.ts";
+import { statusOf, stopObjection } from "../status.ts";
 import { planCommand } from "./commands.ts";
+import { assertSafe } from "./invariants.ts";
 import { plan } from "./plan.ts";
 import { type FleetView, viewOf } from "./view.ts";
 
@@ -31,14 +33,27 @@ function member(id: string, more: Partial<MemberReport> = {}): MemberReport {
   return { id, ...log, isServing: true, members: [], removed: [], ...more };
 }
 
-/** Hosts as "name:zone:traits", of learner, standby, behind, down, dead, wiped. The first leads. */
+/**
+ * Hosts as "name:zone:traits", of learner, standby, behind, down, dead, wiped, and clone, which has
+ * the host id of b. The first leads.
+ */
 function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs = 0): FleetView {
   const all = hosts.split(" ").map((text) => {
     const [name = "", zone = "", traits = ""] = text.split(":");
-    return { name, zone, is: (pattern: RegExp) => pattern.test(traits) };
+    return {
+      name,
+      zone,
+      id: /clone/.test(traits) ? "b" : name,
+      is: (pattern: RegExp) => pattern.test(traits),
+    };
   });
   const members = all.filter(({ is }) => !is(/standby/));
-  const placements = members.map(({ name, zone }) => ({ memberId: name, host: name, name, zone }));
+  const placements = members.map(({ name, zone, id }) => ({
+    memberId: name,
+    host: id,
+    name,
+    zone,
+  }));
   return viewOf({
     cluster: CLUSTER,
     leader: all[0]?.name,
@@ -52,8 +67,9 @@ function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs
     })),
     hosts: all
       .filter(({ is }) => !is(/down|dead/))
-      .map(({ name, zone, is }) =>
+      .map(({ name, zone, id, is }) =>
         host(name, {
+          id,
           zone,
           cluster: CLUSTER,
           ...(!is(/standby|wiped/) && { hasData: true, member: member(name) }),
@@ -76,6 +92,7 @@ function view(hosts: string, changes: Partial<FleetRecord> = {}, restartWaitedMs
 
 function next(...parts: Parameters<typeof view>): string {
   const result = plan(view(...parts), 0);
+  if (result.state === "acting" && result.action) assertSafe(result.action, view(...parts));
   return result.state === "blocked" ? `[${result.rule}]` : result.text.replace(/:.*/, "");
 }
 
@@ -103,6 +120,10 @@ test("plan: the next step, or the rule that blocks it", () => {
     ["a b c d::standby", "add d as a learner", { drained: ["b"] }],
     ["a b c::down", "[quorum]", { drained: ["b"] }],
     ["a b c d", "transfer the leadership to b before a is removed", { drained: ["a"] }],
+    ["a b c::clone", "cancel the drain", { drained: ["b"] }],
+    ["a b c::standby,clone", "[no-standby]"],
+    ["a b::down c d::standby,clone", "[dead-after]"],
+    ["a b::dead c d::standby,clone", "remove b"],
     ["a b::standby c::standby", "add c as a learner", { failedHost: "b" }],
   ];
   for (const [hosts, expected, changes] of cases)
@@ -134,6 +155,90 @@ test("plan: the last host cannot be drained", () => {
   assert.throws(
     () => planCommand({ kind: "drain", host: "a", undo: false }, view("a")),
     /last host/,
+  );
+});
+
+test("assertSafe: rejects steps that no rule may take", () => {
+  for (const [hosts, action, message] of [
+    ["a b c", { kind: "remove", id: "a" }, /removing the leader/],
+    ["a b c::down", { kind: "remove", id: "b" }, /lose the quorum/],
+    ["a b::learner", { kind: "add", peerUrls: urlsOf("c") }, /second learner/],
+    ["a b::learner,behind", { kind: "promote", id: "b" }, /no healthy learner/],
+    ["a b", { kind: "update", id: "b", peerUrls: urlsOf("a") }, /one address/],
+  ] as const) {
+    assert.throws(() => assertSafe(action, view(hosts)), message);
+  }
+});
+
+test("clones: are named in the status, and neither can be drained", () => {
+  const named = /b \(http:..b:2380\) and c \(http:..c:2380\) have the same host id/;
+  for (const hosts of ["a b c::clone", "a b c::clone,down", "a b c::clone,standby"]) {
+    const fleet = view(hosts);
+    const status = statusOf(fleet, plan(fleet, 0), fleet.hosts, () => 0);
+    assert.deepEqual(
+      status.hosts.map(({ note }) => named.test(note ?? "")),
+      [false, true, true],
+    );
+    for (const host of ["b", "c"]) {
+      assert.throws(() => planCommand({ kind: "drain", host, undo: false }, fleet), named);
+    }
+  }
+});
+
+test("clones: one does not stand in for the other during a restart", () => {
+  const pending = [{ host: "b", name: "c", boot: "boot-c" }];
+  const first = plan(view("a b c::clone", { restart: { state: "running", pending } }), 0);
+  assert.ok(first.state === "acting" && first.changes !== undefined);
+  assert.equal(next("a b c::clone,down", first.changes), "[restarting]");
+  const fleet = view("a b c::clone", first.changes);
+  const status = statusOf(fleet, first, fleet.hosts, () => 0);
+  assert.equal(stopObjection(status, "b"), "c is restarting");
+});
+
+test("clones: a pledge to a host that is out of sight is not ended by its clone", () => {
+  const pledge = { host: "a", name: "a", ticket: "ticket-a", peerUrl: "http://a:2380" };
+  const kindBeside = (formerUrls: string[]): string =>
+    decideHost(host("b", { bootstrapExpect: 2 }), [host("c", { id: "a", formerUrls })], pledge)
+      .kind;
+  assert.equal(kindBeside([]), "wait");
+  assert.equal(kindBeside(urlsOf("a")), "pledge", "the candidate itself has moved");
+});
+
+test("clones: of two hosts with one member's data, the one at the listed address runs it", () => {
+  const rows = (ids: string) =>
+    ids
+      .split("")
+      .map((id) => ({ id, name: id, peerUrls: urlsOf(id), clientUrls: [], isLearner: false }));
+  const stopped = (name: string, storedAt = "a") =>
+    host(name, {
+      cluster: CLUSTER,
+      hasData: true,
+      stored: { memberId: "a", peerUrls: urlsOf(storedAt) },
+    });
+  const running = (name: string, leader?: string, voters = "abc") =>
+    host(name, {
+      cluster: CLUSTER,
+      hasData: true,
+      member: member("a", { leader, members: rows(voters) }),
+    });
+  const cases: [HostReport, HostReport[], string][] = [
+    [stopped("x"), [], "resume"],
+    [stopped("x"), [stopped("a")], "wait"],
+    [stopped("x"), [host("a", { hasData: true })], "wait"],
+    [stopped("a"), [stopped("x")], "resume"],
+    [stopped("x"), [running("a")], "wait"],
+    [stopped("x"), [running("a", "b")], "give-up-copy"],
+    [stopped("a"), [running("x")], "wait"],
+    [running("x"), [stopped("a")], "suspend"],
+    [running("x"), [running("a", "b")], "suspend"],
+    [running("a", "b"), [running("x")], "none"],
+    // Copies of a single voter that may both have accepted writes are left to the operator.
+    [running("x", "a", "a"), [running("a", "a", "a")], "none"],
+    [stopped("x", "x"), [running("a", "a", "a")], "wait"],
+  ];
+  assert.deepEqual(
+    cases.map(([self, others]) => decideHost(self, others, undefined).kind),
+    cases.map(([, , expected]) => expected),
   );
 });
 

@@ -1,5 +1,5 @@
 /** Endpoints by the SRV records of a domain, as etcd's clients look for them. */
-import { resolveSrv } from "node:dns/promises";
+import { lookupSrv } from "../../host/outbound.ts";
 import { CliError } from "../exit.ts";
 
 /** `service` distinguishes clusters of one domain; "" = the only one. Those with TLS come first. */
@@ -18,6 +18,6 @@ export async function discover(domain: string, service: string): Promise<string[
 }
 
 async function urls(scheme: string, name: string): Promise<string[]> {
-  const records = await resolveSrv(name);
-  return records.map((record) => `${scheme}://${record.name.replace(/\.$/, "")}:${record.port}`);
+  const records = await lookupSrv(name);
+  return records.map((record) => `${scheme}://${record.name}:${record.port}`);
 }

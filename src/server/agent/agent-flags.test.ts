@@ -4,6 +4,7 @@ import { readCommandLine } from "../config/command-line.ts";
 import { resolveConfig } from "../config/server-config.ts";
 import { agentSettingsOf, withAgentDefaults } from "./agent-flags.ts";
 import type { Dns } from "./join-addresses.ts";
+import { SYSTEM_NETWORK } from "./own-address.ts";
 
 const DNS: Dns = {
   addresses: async (name) => (name === "known" ? ["127.0.0.1"] : Promise.reject(new Error(name))),
@@ -12,11 +13,11 @@ const DNS: Dns = {
 
 async function configOf(line: string) {
   const { settings } = readCommandLine(line.split(" "));
-  return resolveConfig(await withAgentDefaults(settings, DNS)).config;
+  return resolveConfig(await withAgentDefaults(settings, { ...SYSTEM_NETWORK, dns: DNS })).config;
 }
 
 test("agent flags: the URLs follow from the address that leads to --join", async () => {
-  for (const join of ["127.0.0.1", "unknown,known", "srv+any"]) {
+  for (const join of ["127.0.0.1", "known", "srv+any"]) {
     const config = await configOf(`--join ${join} --peer-auto-tls`);
     assert.deepEqual(config.advertisePeerUrls, ["https://127.0.0.1:2380"]);
     assert.deepEqual(config.listenClientUrls, ["http://127.0.0.1:2379"]);
@@ -47,6 +48,7 @@ test("agent flags: what cannot work is refused, with the flag to change", async 
   for (const [line, message] of [
     ["--size 3", /--join is not set; set --advertise-address/],
     ["--join unknown", /no entry of --join resolves/],
+    ["--join unknown,known", /no entry of --join resolves to another host/],
     ["--join known --size 10", /--size must be at most 9/],
     ["--join known --dead-after 1s", /--dead-after must be at least twice/],
     ["--join known --force-new-cluster", /holdfast disaster/],

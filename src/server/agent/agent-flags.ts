@@ -1,5 +1,4 @@
 /** Fills in the flags that differ from host to host, so that all can run the same command. */
-import { createSocket } from "node:dgram";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { hostname } from "node:os";
@@ -13,15 +12,8 @@ import type { ServerConfig } from "../config/config.ts";
 import { readBool, readList } from "../config/flag-value.ts";
 import { HOLDFAST_VERSION } from "../config/versions.ts";
 import { hostIdentityOf, readMachineId } from "./host-id.ts";
-import {
-  type Dns,
-  hostOf,
-  isLoopback,
-  type JoinEntry,
-  parseJoinEntry,
-  SYSTEM_DNS,
-  urlOf,
-} from "./join-addresses.ts";
+import { hostOf, isLoopback, type JoinEntry, parseJoinEntry, urlOf } from "./join-addresses.ts";
+import { addressToward, SYSTEM_NETWORK } from "./own-address.ts";
 
 const CLIENT_PORT = 2379;
 const PEER_PORT = 2380;
@@ -29,7 +21,10 @@ const PEER_PORT = 2380;
 const DEAD_AFTER_ELECTIONS_MIN = 2;
 
 /** Returns a copy of `given` with the agent's defaults. Throws ConfigError. */
-export async function withAgentDefaults(given: Settings, dns: Dns = SYSTEM_DNS): Promise<Settings> {
+export async function withAgentDefaults(
+  given: Settings,
+  network = SYSTEM_NETWORK,
+): Promise<Settings> {
   const settings = new Map(given);
   const isSet = (name: string): boolean => (given.get(name) ?? "") !== "";
   const fill = (name: string, value: string): void => {
@@ -48,10 +43,11 @@ export async function withAgentDefaults(given: Settings, dns: Dns = SYSTEM_DNS):
   if (!needsPeer && !needsClient) return settings;
 
   const [peerUrl = ""] = readList(given.get("initial-advertise-peer-urls") ?? "");
+  const join = readList(given.get("join") ?? "").map((text) =>
+    parseJoinEntry(text, { scheme: "http", port: PEER_PORT }),
+  );
   const address =
-    given.get("advertise-address") ||
-    hostOf(peerUrl) ||
-    (await addressToward(readList(given.get("join") ?? ""), dns));
+    given.get("advertise-address") || hostOf(peerUrl) || (await addressToward(join, network));
   const bound = isIP(address) === 0 && address !== "localhost" ? "0.0.0.0" : address;
   if (needsPeer) {
     fill("initial-advertise-peer-urls", urlOf(schemeOf("peer-"), address, PEER_PORT));
@@ -68,35 +64,9 @@ export async function withAgentDefaults(given: Settings, dns: Dns = SYSTEM_DNS):
   return settings;
 }
 
-/** The source address that the kernel would use for the hosts of --join. Nothing is sent. */
-async function addressToward(join: readonly string[], dns: Dns): Promise<string> {
-  const entries = join.map((text) => parseJoinEntry(text, { scheme: "http", port: PEER_PORT }));
-  const lookups = await Promise.allSettled(entries.map((entry) => addressesOf(entry, dns)));
-  const targets = lookups.flatMap((lookup) => (lookup.status === "fulfilled" ? lookup.value : []));
-  // A host's own name often resolves to a loopback address.
-  for (const target of targets.toSorted((a, b) => Number(isLoopback(a)) - Number(isLoopback(b)))) {
-    const source = await sourceFor(target);
-    if (source !== undefined) return source;
-  }
-  const why =
-    join.length === 0 ? "--join is not set" : "no entry of --join resolves and has a route";
-  throw new ConfigError(`cannot tell this host's address, because ${why}; set --advertise-address`);
-}
-
-async function addressesOf(entry: JoinEntry, dns: Dns): Promise<string[]> {
-  if (entry.kind === "socket") return [];
-  const host = entry.kind === "srv" ? (await dns.services(entry.host))[0]?.name : entry.host;
-  if (host === undefined) return [];
-  return isIP(host) === 0 ? dns.addresses(host) : [host];
-}
-
-function sourceFor(target: string): Promise<string | undefined> {
-  const socket = createSocket(isIP(target) === 6 ? "udp6" : "udp4");
-  return new Promise<string | undefined>((done) => {
-    socket.on("error", () => done(undefined));
-    socket.on("connect", () => done(socket.address().address));
-    socket.connect(PEER_PORT, target);
-  }).finally(() => socket.close());
+/** No flag gives this host's address, so it is the one that leads to --join. */
+export function derivesAddress(given: Settings): boolean {
+  return !given.get("advertise-address") && !given.get("initial-advertise-peer-urls");
 }
 
 /** --join, and the other members of --initial-cluster if the flags are an adopted member's. */

@@ -1,8 +1,9 @@
 /** Turns the entries of --join into peer URLs. DNS is asked again and again, since hosts change. */
-import { lookup, resolveSrv } from "node:dns/promises";
+import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import type { Listing } from "../../agent/index.ts";
 import { errorText } from "../../base/index.ts";
+import { lookupSrv } from "../../host/index.ts";
 import type { Logger } from "../../io/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 
@@ -13,7 +14,7 @@ export interface Dns {
 
 export const SYSTEM_DNS: Dns = {
   addresses: async (name) => (await lookup(name, { all: true })).map(({ address }) => address),
-  services: resolveSrv,
+  services: lookupSrv,
 };
 
 export type JoinEntry =

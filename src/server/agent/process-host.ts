@@ -13,10 +13,12 @@ import {
 } from "../../agent/index.ts";
 import { hasBackups } from "../../backup/index.ts";
 import { isRestoreUnfinished } from "../../datadir/index.ts";
+import { withAccessControl } from "../../gateway/index.ts";
 import { hostDisk, systemEntropy } from "../../host/index.ts";
 import type { HttpStreamHandler, Logger } from "../../io/index.ts";
 import type { StartMode } from "../../member/index.ts";
 import type { ServerConfig } from "../config/config.ts";
+import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { MemberRemoved, MemberReplaced, startOnce } from "../startup/start-member.ts";
@@ -106,12 +108,16 @@ export class ProcessHost implements MemberHost {
   async standBy(): Promise<void> {
     if (this.#standbyPorts !== undefined) return;
     const { config, logger, agent } = this.#options;
-    this.#standbyPorts = await bindClientPorts(config, logger);
-    for (const door of [this.#standbyPorts.door, this.#standbyPorts.metricsDoor]) {
-      door.answer(standbyRoutes(agent()));
-      // A gRPC client then tries its next endpoint.
-      door.open((connection) => connection.destroy());
-    }
+    // HTTP/2 connections are closed before their handshake, so that a gRPC client never takes this
+    // host for ready and sends it a write. Monitors that offer both protocols must get HTTP/1.1.
+    this.#standbyPorts = await bindClientPorts(config, logger, { prefersHttp1: true });
+    const { door, metricsDoor } = this.#standbyPorts;
+    const etcdserver = serverVersionOf(config.minorVersion);
+    const routes = standbyRoutes(agent(), { etcdserver, holdfast: HOLDFAST_VERSION });
+    const { cors: corsOrigins, "host-whitelist": hostWhitelist } = config.flags;
+    door.answer(withAccessControl({ corsOrigins, hostWhitelist }, routes));
+    metricsDoor.answer(routes);
+    for (const listener of [door, metricsDoor]) listener.open((connection) => connection.destroy());
   }
 
   async releaseClientPorts(): Promise<void> {

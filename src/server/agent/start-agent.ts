@@ -1,6 +1,7 @@
 /** Puts `holdfast agent` together. It holds the data directory and the peer ports until it ends. */
 import { accessSync, constants } from "node:fs";
 import { Agent, checkDisaster, httpTransport, usedMachineId } from "../../agent/index.ts";
+import { errorText } from "../../base/index.ts";
 import { pathsOf, resumeConversion } from "../../datadir/index.ts";
 import { finishRecovery, recoverStopped, serveAgentSocket } from "../../disaster/index.ts";
 import {
@@ -17,6 +18,7 @@ import type { ServerConfig } from "../config/config.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
 import { hostOf, isLoopback, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
+import { nextAddress, SYSTEM_NETWORK } from "./own-address.ts";
 import { ProcessHost } from "./process-host.ts";
 
 const DNS_PERIOD_MS = 5_000;
@@ -29,12 +31,20 @@ export interface RunningAgent {
   close(): Promise<void>;
 }
 
-/** If it rejects, the process has to end. */
-export async function startAgent(config: ServerConfig, parent: Logger): Promise<RunningAgent> {
+/**
+ * With `isAddressDerived`, the agent restarts when the host gets another address. If it rejects,
+ * the process has to end.
+ */
+export async function startAgent(
+  config: ServerConfig,
+  parent: Logger,
+  isAddressDerived: boolean,
+): Promise<RunningAgent> {
   const logger = parent.child("agent");
   const settings = agentSettingsOf(config, await usedMachineId(hostDisk, config.dataDirectory));
+  const entries = joinEntriesOf(config);
   const join = new JoinAddresses({
-    entries: joinEntriesOf(config),
+    entries,
     isLocalFleet: settings.peerUrls.some((url) => isLoopback(hostOf(url))),
     dns: SYSTEM_DNS,
     logger,
@@ -77,7 +87,20 @@ export async function startAgent(config: ServerConfig, parent: Logger): Promise<
   });
   host.answerPeers();
   await join.refresh();
-  const dns = systemTimers.every(DNS_PERIOD_MS, () => void join.refresh());
+  const followAddress = async (): Promise<void> => {
+    const from = hostOf(peerUrls[0] ?? "");
+    const to = await nextAddress(from, entries, SYSTEM_NETWORK);
+    if (to === undefined) return;
+    logger.warn("this host's address has changed; restarting", { from, to });
+    ended.resolve("restart");
+  };
+  const dns = systemTimers.every(DNS_PERIOD_MS, () => {
+    void join.refresh();
+    if (!isAddressDerived) return;
+    followAddress().catch((error: unknown) =>
+      logger.warn("cannot check this host's address", { error: errorText(error) }),
+    );
+  });
   const socket = await serveAgentSocket(directory, {
     check: () => checkDisaster(agent.hosts()),
     recover: async () => {

@@ -29,7 +29,11 @@ export interface ClientPorts {
   close(): Promise<void>;
 }
 
-export async function bindClientPorts(config: ServerConfig, logger: Logger): Promise<ClientPorts> {
+export async function bindClientPorts(
+  config: ServerConfig,
+  logger: Logger,
+  { prefersHttp1 = false } = {},
+): Promise<ClientPorts> {
   const { clients, metrics } = connectionsMaxOf(descriptorLimit());
   const gate = new ConnectionGate(clients.open, logger, clients.waiting);
   const metricsGate = new ConnectionGate(metrics.open, logger, metrics.waiting);
@@ -50,6 +54,7 @@ export async function bindClientPorts(config: ServerConfig, logger: Logger): Pro
       gate,
       logger,
       reusePort,
+      prefersHttp1,
       ...(tls && { tls }),
       ...doors,
     });

@@ -1,6 +1,7 @@
 /** `--discovery-srv`: the initial cluster from a domain's DNS SRV records. */
 import dns from "node:dns/promises";
 import { errorText } from "../../base/index.ts";
+import { lookupSrv } from "../../host/index.ts";
 import type { Logger } from "../../io/index.ts";
 import { isFounded } from "../config/bootstrap-checks.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -56,8 +57,8 @@ async function peerUrlsIn(domain: string, suffix: string, failures: string[]): P
   for (const { scheme, service } of SERVICES) {
     const query = `_${service}${suffix === "" ? "" : `-${suffix}`}._tcp.${domain}`;
     try {
-      for (const record of await dns.resolveSrv(query)) {
-        urls.push(`${scheme}://${record.name.replace(/\.$/, "")}:${record.port}`);
+      for (const record of await lookupSrv(query)) {
+        urls.push(`${scheme}://${record.name}:${record.port}`);
       }
     } catch (error) {
       // Most domains have only one of the two services.

@@ -1,0 +1,49 @@
+/** The client and metrics URLs of a host without a member. It is alive, and not ready. */
+import type { HttpHandler, HttpRequest, HttpResponse } from "../io/index.ts";
+import { exposition } from "../monitoring/exposition.ts";
+import type { Agent } from "./agent.ts";
+import { clientRoutes, fleetMetrics, plain, respond } from "./client-api.ts";
+import { isSameCluster } from "./record.ts";
+
+/** What the member would report on /version. */
+export interface ServerVersions {
+  readonly etcdserver: string;
+  readonly holdfast: string;
+}
+
+const API_PATH = /^\/(v2|v3|v3beta|v3alpha)(\/|$)/;
+
+/** Every client tries its next endpoint if the connection fails. Only some do so after a 503. */
+const HANG_UP: HttpResponse = { status: 503, headers: {}, body: "", hangsUp: true };
+
+export function standbyRoutes(agent: Agent, versions: ServerVersions): HttpHandler {
+  const metrics = fleetMetrics(agent);
+  const answer = ({ path, query }: HttpRequest): HttpResponse => {
+    if (API_PATH.test(path)) return HANG_UP;
+    const reason = agent.report().note ?? "this host is a standby and has no member";
+    switch (path) {
+      case "/version":
+        return version(agent, versions);
+      case "/metrics":
+        return respond(200, "text/plain; version=0.0.4; charset=utf-8", exposition(metrics));
+      case "/health":
+        return respond(503, "application/json", JSON.stringify({ health: "false", reason }));
+      case "/livez":
+      case "/livez/serializable_read":
+        return plain(200, query.has("verbose") ? "[+]agent ok\nok" : "ok");
+      default:
+        return plain(503, path.startsWith("/readyz") ? `[-]member failed: ${reason}` : reason);
+    }
+  };
+  return clientRoutes(agent, (request) => Promise.resolve(answer(request)));
+}
+
+/** Clients choose their API by the cluster's version, so a standby must not guess it. */
+function version(agent: Agent, { etcdserver, holdfast }: ServerVersions): HttpResponse {
+  const [self, ...others] = agent.hosts();
+  const etcdcluster = others
+    .filter(({ cluster }) => isSameCluster(cluster, self.cluster))
+    .find(({ member }) => member?.clusterVersion !== undefined)?.member?.clusterVersion;
+  if (etcdcluster === undefined) return HANG_UP;
+  return respond(200, "application/json", JSON.stringify({ etcdserver, etcdcluster, holdfast }));
+}

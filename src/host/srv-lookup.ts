@@ -1,0 +1,85 @@
+/** SRV lookups with resolv.conf's search list, which Node.js applies to address lookups only. */
+import { readFileSync } from "node:fs";
+import { hostname } from "node:os";
+
+export interface SrvTarget {
+  /** Without a trailing dot. */
+  readonly name: string;
+  readonly port: number;
+}
+
+export interface ResolverConfig {
+  /** The text of resolv.conf. */
+  readonly file: string;
+  /** LOCALDOMAIN and RES_OPTIONS override the file. */
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly hostname: string;
+}
+
+/** Answers after which the next name is tried. After a timeout, it would only time out too. */
+const NEGATIVE = new Set<unknown>(["ENOTFOUND", "ENODATA", "ESERVFAIL", "EREFUSED", "EBADNAME"]);
+
+/** The names to ask for, in order, as resolv.conf(5) describes. */
+export function searchNames(name: string, config: ResolverConfig): string[] {
+  if (name.endsWith(".")) return [name];
+  const { file, env } = config;
+  const lines = file.split("\n").map((line) => wordsOf(line.replace(/[#;].*/, "")));
+  const listed = lines.findLast(([key]) => key === "search" || key === "domain")?.slice(1);
+  const ownDomain = /\.(.+)/.exec(config.hostname)?.[1] ?? "";
+  const local = env["LOCALDOMAIN"];
+  const domains = local === undefined ? (listed ?? wordsOf(ownDomain)) : wordsOf(local);
+  const options = [
+    ...lines.filter(([key]) => key === "options").flat(),
+    ...wordsOf(env["RES_OPTIONS"] ?? ""),
+  ];
+  const ndots = Number(options.findLast((word) => /^ndots:\d+$/.test(word))?.slice(6) ?? 1);
+  const searched = domains.map((domain) => `${name}.${domain}`.replace(/\.+$/, ""));
+  const dots = name.split(".").length - 1;
+  return [...new Set(dots >= ndots ? [name, ...searched] : [...searched, name])];
+}
+
+function wordsOf(text: string): string[] {
+  return text.split(/\s+/).filter((word) => word !== "");
+}
+
+/** Read for each lookup: DHCP may write the file after the program has started. */
+function systemConfig(): ResolverConfig {
+  const rest = { env: process.env, hostname: hostname() };
+  try {
+    return { file: readFileSync("/etc/resolv.conf", "latin1"), ...rest };
+  } catch (error) {
+    // As the C library does, it takes the defaults then.
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT" || code === "EACCES") return { file: "", ...rest };
+    throw error;
+  }
+}
+
+/** The name servers of Node.js's default resolver, and the file, when that was first used. */
+let initial: { readonly servers: string; readonly file: string } | undefined;
+
+/** The default resolver, which a program may have configured, never reads resolv.conf again. */
+function resolverFor(file: string): { resolveSrv(name: string): Promise<SrvTarget[]> } {
+  const dns = process.getBuiltinModule("node:dns/promises");
+  const servers = dns.getServers().join();
+  initial ??= { servers, file };
+  return file === initial.file || servers !== initial.servers ? dns : new dns.Resolver();
+}
+
+/** If no name of the search list has records, rejects with the error for `name` itself. */
+export async function lookupSrv(name: string, config = systemConfig()): Promise<SrvTarget[]> {
+  const resolver = resolverFor(config.file);
+  let failure: unknown;
+  for (const candidate of searchNames(name, config)) {
+    try {
+      const records = await resolver.resolveSrv(candidate);
+      const targets = records.map(({ name, port }) => ({ name: name.replace(/\.$/, ""), port }));
+      // The target "." says that the service is not offered (RFC 2782).
+      return targets.filter((target) => target.name !== "");
+    } catch (error) {
+      if (!NEGATIVE.has((error as NodeJS.ErrnoException).code)) throw error;
+      if (candidate === name) failure = error;
+    }
+  }
+  throw failure;
+}

@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isLoopback, parseJoinEntry } from "./join-addresses.ts";
+import { addressToward, type Network, nextAddress } from "./own-address.ts";
+
+const NAMES: Record<string, string[]> = { self: ["127.0.1.1"], other: ["192.0.2.2"] };
+
+/** A host with this address, or with none besides loopback. The name "late" does not resolve. */
+function hostAt(own: string | undefined): Network {
+  return {
+    dns: {
+      addresses: async (name) => NAMES[name] ?? Promise.reject(new Error(`no ${name}`)),
+      services: async (names) => names.split("-").map((name) => ({ name, port: 1 })),
+    },
+    sourceFor: async (target) => (isLoopback(target) ? "127.0.0.1" : own),
+    hasAddress: (address) => address === own,
+  };
+}
+
+function join(list: string) {
+  return list.split(",").map((text) => parseJoinEntry(text, { scheme: "http", port: 1 }));
+}
+
+test("addressToward: is a loopback address only if all of --join is", async () => {
+  const up = hostAt("192.0.2.1");
+  for (const list of ["self,other", "self,late,other", "srv+self-other"]) {
+    assert.equal(await addressToward(join(list), up), "192.0.2.1", list);
+  }
+  assert.equal(await addressToward(join("self,127.0.0.1:2"), up), "127.0.0.1");
+  for (const list of ["self,late", "srv+self-late"]) {
+    await assert.rejects(addressToward(join(list), up), /\(no late\).*--advertise-address/);
+  }
+  await assert.rejects(addressToward(join("self,other"), hostAt(undefined)), /no route to 192/);
+});
+
+test("nextAddress: moves off an address that is gone, and never to loopback", async () => {
+  const cases = [
+    ["192.0.2.1", "other", "192.0.2.1", undefined],
+    ["192.0.2.1", "other", "192.0.2.9", "192.0.2.9"],
+    ["192.0.2.1", "other", undefined, undefined],
+    ["192.0.2.1", "self", undefined, undefined],
+    ["127.0.0.1", "self", "192.0.2.9", undefined],
+    ["127.0.0.1", "self,other", "192.0.2.9", "192.0.2.9"],
+  ] as const;
+  for (const [current, list, own, expected] of cases) {
+    assert.equal(await nextAddress(current, join(list), hostAt(own)), expected);
+  }
+});

@@ -1,0 +1,84 @@
+/** The address that this host advertises if no flag gives one: the one that leads to --join. */
+import { createSocket } from "node:dgram";
+import { isIP } from "node:net";
+import { networkInterfaces } from "node:os";
+import { errorText } from "../../base/index.ts";
+import { ConfigError } from "../config/config-error.ts";
+import { type Dns, isLoopback, type JoinEntry, SYSTEM_DNS } from "./join-addresses.ts";
+
+export interface Network {
+  readonly dns: Dns;
+  /** The local address that the kernel would send from. Undefined if there is no route. */
+  sourceFor(target: string): Promise<string | undefined>;
+  hasAddress(address: string): boolean;
+}
+
+/** Any port will do: connecting a UDP socket sends nothing. */
+const PROBE_PORT = 2380;
+
+export const SYSTEM_NETWORK: Network = {
+  dns: SYSTEM_DNS,
+  sourceFor: (target) => {
+    const socket = createSocket(isIP(target) === 6 ? "udp6" : "udp4");
+    return new Promise<string | undefined>((done) => {
+      socket.on("error", () => done(undefined));
+      socket.on("connect", () => done(socket.address().address));
+      socket.connect(PROBE_PORT, target);
+    }).finally(() => socket.close());
+  },
+  hasAddress: (address) =>
+    Object.values(networkInterfaces()).some((list) => list?.some((one) => one.address === address)),
+};
+
+/**
+ * A host's own name often resolves to a loopback address, even before DNS is up. So the result is
+ * a loopback address only if all of --join resolves, and to nothing else. Throws ConfigError.
+ */
+export async function addressToward(join: readonly JoinEntry[], network: Network): Promise<string> {
+  const failures: string[] = [];
+  const orNothing = <T>(lookup: Promise<T[]>): Promise<T[]> =>
+    lookup.catch((error: unknown) => {
+      failures.push(errorText(error));
+      return [];
+    });
+  const hostsOf = async (entry: JoinEntry): Promise<string[]> => {
+    if (entry.kind !== "srv") return entry.kind === "host" ? [entry.host] : [];
+    return (await orNothing(network.dns.services(entry.host))).map(({ name }) => name);
+  };
+  const addressesOf = async (host: string): Promise<string[]> =>
+    isIP(host) === 0 ? orNothing(network.dns.addresses(host)) : [host];
+  const hosts = (await Promise.all(join.map(hostsOf))).flat();
+  const targets = (await Promise.all(hosts.map(addressesOf))).flat();
+  const remote = targets.filter((target) => !isLoopback(target));
+  for (const target of remote.length === 0 && failures.length === 0 ? targets : remote) {
+    const source = await network.sourceFor(target);
+    if (source !== undefined && isLoopback(source) === isLoopback(target)) return source;
+    failures.push(`no route to ${target}`);
+  }
+  const details = failures.length === 0 ? "" : ` (${failures.join("; ")})`;
+  const why =
+    join.length === 0
+      ? "--join is not set;"
+      : `no entry of --join resolves to another host and has a route${details}; ` +
+        "start again when the network and DNS are up, or";
+  throw new ConfigError(`cannot tell this host's address, because ${why} set --advertise-address`);
+}
+
+/**
+ * The address to move to, if the host has lost `current` or only had a loopback address. Undefined
+ * while it has no better one. A change of routes alone is no reason to move.
+ */
+export async function nextAddress(
+  current: string,
+  join: readonly JoinEntry[],
+  network: Network,
+): Promise<string | undefined> {
+  if (!isLoopback(current) && network.hasAddress(current)) return undefined;
+  try {
+    const address = await addressToward(join, network);
+    return address === current || isLoopback(address) ? undefined : address;
+  } catch (error) {
+    if (error instanceof ConfigError) return undefined;
+    throw error;
+  }
+}

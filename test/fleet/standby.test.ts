@@ -1,0 +1,74 @@
+/** What clients, monitors and operators see of hosts that have no member. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { cpSync } from "node:fs";
+import { test } from "node:test";
+import { connect } from "node:tls";
+import { ctl } from "../harness/ctl.ts";
+import { http, poll } from "../harness/process.ts";
+import { Fleet } from "./harness.ts";
+
+test("fleet: hosts without a member", async (t) => {
+  const fleet = await Fleet.create(t, 2, ["--size=1"]);
+  const [voter, standby] = [fleet.host(1), fleet.host(2)];
+  const urls = `${standby.url},${standby.url.replace("http", "https")}`;
+  standby.start({ flags: ["--auto-tls", `--listen-client-urls=${urls}`] });
+  await poll("the standby listens", async () => (await standby.page("/livez")).status === 200);
+
+  await t.test("a host without a cluster does not guess the version", async () => {
+    await assert.rejects(http(`${standby.url}/version`));
+  });
+
+  voter.start({ flags: ["--bootstrap-expect=1"] });
+  await fleet.settled(1, 1);
+
+  await t.test("a standby responds as a member does, or closes the connection", async () => {
+    await poll("it knows the version", async () => (await standby.page("/version")).status === 200);
+    const [own, members] = await Promise.all(
+      [standby, voter].map(async ({ url }) => JSON.parse((await http(`${url}/version`)).body)),
+    );
+    assert.match(own.etcdcluster, /^3\./);
+    assert.deepEqual([own.etcdserver, own.etcdcluster], [members.etcdserver, members.etcdcluster]);
+    for (const path of ["/v2/keys/a", "/v3/kv/range", "/v3beta/watch"]) {
+      await assert.rejects(http(standby.url + path), path);
+    }
+    assert.equal((await standby.page("/livez/serializable_read")).status, 200);
+    assert.match((await standby.page("/readyz")).body, /^\[-\]member failed: /);
+  });
+
+  await t.test("a monitor that offers HTTP/2 to a standby gets HTTP/1.1", async () => {
+    const socket = connect({
+      host: "127.0.0.1",
+      port: standby.ports.client,
+      ALPNProtocols: ["h2", "http/1.1"],
+      rejectUnauthorized: false,
+    });
+    await once(socket, "secureConnect");
+    const { alpnProtocol } = socket;
+    socket.destroy();
+    assert.equal(alpnProtocol, "http/1.1");
+  });
+
+  await t.test("a clone gives up its copy of the data, is named, and blocks a drain", async () => {
+    await Promise.all([standby.destroy(), voter.server?.stop()]);
+    cpSync(voter.directory, standby.directory, { recursive: true });
+    voter.start();
+    await fleet.settled(1);
+    standby.start({ flags: ["--host-id=id-h1"] });
+    const named = /h1 \(\S+\) and h2 \(\S+\) have the same host id/;
+    await voter.server?.says(named);
+    const { hosts } = await fleet.until("the clone is empty", (status) =>
+      status.hosts.some(({ setAside }) => setAside.at(-1)?.endsWith("-copy")),
+    );
+    assert.deepEqual(
+      hosts.map(({ role, note }) => [role, named.test(note ?? "")]),
+      [
+        ["leader", true],
+        ["waiting", true],
+      ],
+    );
+    const { code, stderr } = await ctl([fleet.endpoints, "fleet", "drain", "h2"]);
+    assert.equal(code, 1);
+    assert.match(stderr, named);
+  });
+});
