@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter, MalformedError } from "../base/index.ts";
+import { ByteReader, ByteWriter, MalformedError } from "../base/index.ts";
 import { decodeHeaderOf } from "./header.ts";
 import { emptyPutRequest, emptyRangeRequest } from "./kv.ts";
 import { marshal } from "./marshal.ts";
@@ -11,6 +11,7 @@ import {
   emptyTxnRequest,
   encodeTxnRequest,
   encodeTxnResponse,
+  readTxnRequest,
   sizeTxnResponseBody,
 } from "./txn.ts";
 
@@ -64,6 +65,14 @@ test("txn: a million empty parts in two megabytes → refused, not built", () =>
   const bytes = Buffer.alloc(2_000_000);
   for (let at = 0; at < bytes.length; at += 2) bytes[at] = 10;
   assert.throws(() => decodeTxnRequest(bytes), /transaction has too many operations/);
+});
+
+test("txn: a log entry with more parts than a request may have → read, since etcd proposes it", () => {
+  const bytes = Buffer.alloc(600_000);
+  for (let at = 0; at < bytes.length; at += 2) bytes[at] = 10;
+  const request = emptyTxnRequest();
+  readTxnRequest(new ByteReader(bytes), request);
+  assert.equal(request.compare.length, 300_000);
 });
 
 test("txn: an operation sent twice in one → merged; another kind → the last one (TX-01)", () => {

@@ -2,9 +2,9 @@
  * Transactions: the only messages that nest in themselves.
  *
  * A client decides how deep and how many, so both are bounded while decoding: TXN_DEPTH_MAX levels
- * keep the stack small, TXN_ITEMS_MAX compares and operations in one message keep its objects in
- * proportion to a request's size. Both lie far beyond what any limit on operations (TX-02) lets
- * pass, so what such a limit refuses is still refused with its own error.
+ * keep the stack small, TXN_ITEMS_MAX compares and operations in one request keep its objects in
+ * proportion to its size. A log entry has no limit on items: its proposer has validated it, and an
+ * etcd member with default limits accepts more.
  */
 import { ByteReader, type ByteWriter, MalformedError, sizeOfUint } from "../base/index.ts";
 import { fieldBool, fieldInt, fieldLatin1, sizeFieldInt } from "./fields.ts";
@@ -54,7 +54,7 @@ interface Budget {
 /** Values are views into `bytes`. */
 export function decodeTxnRequest(bytes: Buffer, lo = 0, hi = bytes.length): TxnRequest {
   const request = emptyTxnRequest();
-  readTxnRequest(new ByteReader(bytes, lo, hi), request);
+  readTxnLevel(new ByteReader(bytes, lo, hi), request, { items: TXN_ITEMS_MAX }, 1);
   return request;
 }
 
@@ -62,8 +62,9 @@ export function emptyTxnRequest(): TxnRequest {
   return { compare: [], success: [], failure: [] };
 }
 
+/** The transaction of a log entry. */
 export function readTxnRequest(reader: ByteReader, request: TxnRequest): void {
-  readTxnLevel(reader, request, { items: TXN_ITEMS_MAX }, 1);
+  readTxnLevel(reader, request, { items: reader.end - reader.pos }, 1);
 }
 
 function readTxnLevel(
