@@ -60,13 +60,16 @@ export class Authorizer {
   }
 
   /** Call it from the apply only, for every put. */
-  checkPut(caller: Caller, { key, lease, prevKv }: PutRequest): Denial {
+  checkPut(caller: Caller, put: PutRequest): Denial {
     if (!this.#store.isEnabled) return undefined;
-    const denial =
-      this.checkRange(caller, "write", key, "") ?? this.checkLease(caller, "write", lease);
-    if (denial !== undefined) return denial;
-    if (lease !== 0n) this.#noteChecked(caller, lease);
-    return prevKv ? this.checkRange(caller, "read", key, "") : undefined;
+    const denial = this.#checkPutKey(caller, put) ?? this.checkLease(caller, "write", put.lease);
+    if (denial === undefined && put.lease !== 0n) this.#noteChecked(caller, put.lease);
+    return denial;
+  }
+
+  #checkPutKey(caller: Caller, { key, prevKv }: PutRequest): Denial {
+    const denial = this.checkRange(caller, "write", key, "");
+    return denial ?? (prevKv ? this.checkRange(caller, "read", key, "") : undefined);
   }
 
   checkDelete(caller: Caller, { key, rangeEnd, prevKv }: DeleteRangeRequest): Denial {
@@ -74,34 +77,48 @@ export class Authorizer {
     return denial ?? (prevKv ? this.checkRange(caller, "read", key, rangeEnd) : undefined);
   }
 
-  /** Both branches at every depth, whichever of them would run. */
-  checkTxn(caller: Caller, { compare, success, failure }: TxnRequest): Denial {
-    if (!this.#store.isEnabled) return undefined;
-    for (const { key, rangeEnd } of compare) {
+  /** Both branches at every depth, whichever of them would run. Apply only, as `checkPut`. */
+  checkTxn(caller: Caller, txn: TxnRequest): Denial {
+    return this.#store.isEnabled ? this.#checkTxn(caller, txn, true) : undefined;
+  }
+
+  /**
+   * The keys that an operation names, without those of its leases. It reads users and roles only,
+   * and may be called outside the apply.
+   */
+  checkKeys(caller: Caller, op: RequestOp): Denial {
+    return this.#store.isEnabled ? this.#checkOp(caller, op, false) : undefined;
+  }
+
+  #checkTxn(caller: Caller, txn: TxnRequest, withLeases: boolean): Denial {
+    for (const { key, rangeEnd } of txn.compare) {
       const denial = this.checkRange(caller, "read", key, rangeEnd);
       if (denial !== undefined) return denial;
     }
-    return this.#checkOps(caller, success) ?? this.#checkOps(caller, failure);
+    return (
+      this.#checkOps(caller, txn.success, withLeases) ??
+      this.#checkOps(caller, txn.failure, withLeases)
+    );
   }
 
-  #checkOps(caller: Caller, ops: readonly RequestOp[]): Denial {
+  #checkOps(caller: Caller, ops: readonly RequestOp[], withLeases: boolean): Denial {
     for (const op of ops) {
-      const denial = this.#checkOp(caller, op);
+      const denial = this.#checkOp(caller, op, withLeases);
       if (denial !== undefined) return denial;
     }
     return undefined;
   }
 
-  #checkOp(caller: Caller, op: RequestOp): Denial {
+  #checkOp(caller: Caller, op: RequestOp, withLeases: boolean): Denial {
     switch (op.kind) {
       case "range":
         return this.checkRange(caller, "read", op.range.key, op.range.rangeEnd);
       case "put":
-        return this.checkPut(caller, op.put);
+        return withLeases ? this.checkPut(caller, op.put) : this.#checkPutKey(caller, op.put);
       case "deleteRange":
         return this.checkDelete(caller, op.deleteRange);
       case "txn":
-        return this.checkTxn(caller, op.txn);
+        return this.#checkTxn(caller, op.txn, withLeases);
       case "none":
         return undefined;
     }

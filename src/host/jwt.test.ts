@@ -38,10 +38,9 @@ test("jwt: each of etcd's methods → its own tokens are accepted until they exp
   for (const method of JWT_METHODS) {
     const signer = await open(method, KEYS[method] ?? KEYS[method.slice(0, 2)] ?? "");
     assert.deepEqual(await signer.verify(await signer.sign(claims)), claims, method);
-    assert.equal(
-      await signer.verify(await signer.sign({ ...claims, expiresAtMs: 1_000 })),
-      undefined,
-    );
+    assert.deepEqual(await signer.verify(await signer.sign({ ...claims, expiresAtMs: 1_000 })), {
+      cause: "it has expired",
+    });
   }
 });
 
@@ -54,7 +53,9 @@ test("jwt: a key file in UTF-16 → the same key", async () => {
 
 test("jwt: a token of another method, or with random damage → invalid, and never an error", async () => {
   const signer = await open("RS256", rsa);
-  assert.equal(await signer.verify(await (await open("PS256", rsa)).sign(claims)), undefined);
+  assert.deepEqual(await signer.verify(await (await open("PS256", rsa)).sign(claims)), {
+    cause: "it is not signed with RS256, the sign-method in --auth-token",
+  });
   const token = await signer.sign(claims);
   const prng = new Prng(1);
   const nested = Buffer.from("[".repeat(3_000)).toString("base64url");
@@ -64,7 +65,7 @@ test("jwt: a token of another method, or with random damage → invalid, and nev
       token.slice(0, at) +
       prng.pick(["", ".", "%", "é", nested]) +
       token.slice(at + 1 + prng.below(5));
-    if (damaged !== token) assert.equal(await signer.verify(damaged), undefined, damaged);
+    if (damaged !== token) assert.ok("cause" in (await signer.verify(damaged)), damaged);
   }
 });
 
@@ -75,6 +76,13 @@ test("jwt: a key that is missing, unreadable or of the wrong kind → says which
     open("RS256", join(directory, "none")),
     /cannot read a key from priv-key=.*none/,
   );
+  for (const [label, cause] of [
+    ["OPENSSH PRIVATE KEY", /OpenSSH's format; convert it/],
+    ["ENCRYPTED PRIVATE KEY", /is encrypted.*decrypt it/],
+    ["CERTIFICATE REQUEST", /must be a PEM private key/],
+  ] as const) {
+    await assert.rejects(open("RS256", file("wrong", `-----BEGIN ${label}-----\n`)), cause);
+  }
   await assert.rejects(open("ES256", rsa), /does not fit sign-method=ES256/);
   await assert.rejects(
     open("RS256", rsa, file("other", curve("P-256").publicKey)),

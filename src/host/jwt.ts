@@ -2,8 +2,9 @@
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { errorText, userPem } from "../base/index.ts";
-import type { TokenClaims, TokenSigner } from "../io/index.ts";
+import type { TokenClaims, TokenRejection, TokenSigner } from "../io/index.ts";
 import { HostError } from "./host-error.ts";
+import { refuseEncryptedKey } from "./trust-store.ts";
 
 export const JWT_METHODS: readonly string[] = [
   ...["HS", "RS", "PS", "ES"].flatMap((family) => [256, 384, 512].map((bits) => family + bits)),
@@ -36,15 +37,17 @@ export async function openJwtSigner(options: JwtOptions): Promise<TokenSigner> {
       .setExpirationTime(Math.floor(expiresAtMs / 1_000))
       .sign(signing);
   };
-  const verify = async (token: string): Promise<TokenClaims | undefined> => {
+  const verify = async (token: string): Promise<TokenClaims | TokenRejection> => {
     try {
       const { payload } = await jose.jwtVerify(token, verifying, { algorithms: [method] });
       const { username, revision, exp = Number.POSITIVE_INFINITY } = payload;
-      if (typeof username !== "string" || typeof revision !== "number") return undefined;
-      if (!Number.isSafeInteger(revision) || revision < 0) return undefined;
+      if (typeof username !== "string") return { cause: 'it has no "username" claim' };
+      if (typeof revision !== "number" || !Number.isSafeInteger(revision) || revision < 0) {
+        return { cause: 'its "revision" claim is missing or not a whole number' };
+      }
       return { username, revision, expiresAtMs: exp * 1_000 };
     } catch (error) {
-      if (error instanceof jose.errors.JOSEError) return undefined;
+      if (error instanceof jose.errors.JOSEError) return { cause: causeOf(error.code, method) };
       throw error;
     }
   };
@@ -54,6 +57,22 @@ export async function openJwtSigner(options: JwtOptions): Promise<TokenSigner> {
     throw keyError(`the key does not fit sign-method=${method}: ${errorText(error)}`);
   });
   return { ttlMs, canSign: signing !== undefined, sign, verify };
+}
+
+/** From jose's error code. Its messages may quote the token. */
+function causeOf(code: string, method: string): string {
+  switch (code) {
+    case "ERR_JWS_SIGNATURE_VERIFICATION_FAILED":
+      return "its signature does not match the key in --auth-token; give all members the same key";
+    case "ERR_JOSE_ALG_NOT_ALLOWED":
+      return `it is not signed with ${method}, the sign-method in --auth-token`;
+    case "ERR_JWT_EXPIRED":
+      return "it has expired";
+    case "ERR_JWT_CLAIM_VALIDATION_FAILED":
+      return 'it is not valid yet ("nbf"), or a time claim is not a number';
+    default:
+      return "it is not a well-formed JWT; if it is a simple token, check the members' --auth-token";
+  }
 }
 
 async function readKeys({ method, privateKeyFile, publicKeyFile }: JwtOptions): Promise<Keys> {
@@ -84,10 +103,20 @@ async function readKey<T>(
   parse: (bytes: Buffer) => T,
 ): Promise<T | undefined> {
   if (path === "") return undefined;
+  const unreadable = (why: string): HostError =>
+    keyError(`cannot read a key from ${option}=${path}: ${why}`);
+  const bytes = await readFile(path).catch((error: unknown) => {
+    throw unreadable(errorText(error));
+  });
+  refuseEncryptedKey(bytes, `--auth-token: the key in ${option}=${path}`);
   try {
-    return parse(await readFile(path));
+    return parse(bytes);
   } catch (error) {
-    throw keyError(`cannot read a key from ${option}=${path}: ${errorText(error)}`);
+    throw unreadable(
+      bytes.includes("OPENSSH PRIVATE KEY")
+        ? 'it is in OpenSSH\'s format; convert it with "ssh-keygen -p -m PKCS8 -f KEY"'
+        : `it must be a PEM ${option === "pub-key" ? "public" : "private"} key (${errorText(error)})`,
+    );
   }
 }
 

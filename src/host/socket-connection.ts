@@ -25,8 +25,7 @@ export function peerOf(socket: Socket): PeerInfo {
   if (!isTls || !socket.authorized) return { address, isTls };
   const name = socket.getPeerCertificate().subject?.CN as string | string[] | undefined;
   const commonName = Array.isArray(name) ? name.at(-1) : name;
-  if (commonName === undefined) return { address, isTls };
-  return { address, isTls, certificateCommonName: commonName };
+  return { address, isTls, certificateCommonName: commonName ?? "" };
 }
 
 /**

@@ -67,8 +67,9 @@ export async function acceptTls(
   socket.off("close", onEnd);
   if (refusal === undefined) return socket.destroyed ? undefined : socket;
   // Port probes, and clients that abandon a connection before using it, send nothing at all.
-  const level = raw.bytesRead === 0 ? "debug" : "warn";
-  logger[level]("rejected connection", { "remote-addr": remoteAddress, error: refusal });
+  const fields = { "remote-addr": remoteAddress, error: refusal };
+  const isWarning = raw.bytesRead > 0 && material.rejectionWarnings.take(performance.now());
+  logger[isWarning ? "warn" : "debug"]("rejected connection", fields);
   socket.destroy();
   return undefined;
 }

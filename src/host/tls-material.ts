@@ -14,7 +14,7 @@ import {
   type SecureContextOptions,
   type TLSSocket,
 } from "node:tls";
-import { userPem } from "../base/index.ts";
+import { LogBudget, userPem } from "../base/index.ts";
 import type { Logger } from "../io/index.ts";
 import { warnOfExpiry } from "./certificate-expiry.ts";
 import { commonNameOf, isValidForHost } from "./certificate-names.ts";
@@ -58,6 +58,8 @@ interface Loaded {
 export class TlsMaterial {
   readonly asksForCertificate: boolean;
   readonly checksClientAddress: boolean;
+  /** Beyond it, rejected connections are logged at debug level. */
+  readonly rejectionWarnings = new LogBudget();
   readonly #options: TlsOptions;
   readonly #logger: Logger;
   readonly #protocol: SecureContextOptions;

@@ -16,12 +16,17 @@ export interface TokenClaims {
   readonly expiresAtMs: number;
 }
 
+export interface TokenRejection {
+  /** For the log. It quotes nothing from the token. */
+  readonly cause: string;
+}
+
 /** Signs and verifies JSON Web Tokens with the key of `--auth-token`. */
 export interface TokenSigner {
   readonly ttlMs: number;
   /** False when only a public key is configured. */
   readonly canSign: boolean;
   sign(claims: TokenClaims): Promise<string>;
-  /** Undefined for a token that is malformed, expired, or signed with another key or method. */
-  verify(token: string): Promise<TokenClaims | undefined>;
+  /** A rejection for a token that is malformed, expired, or signed with another key or method. */
+  verify(token: string): Promise<TokenClaims | TokenRejection>;
 }

@@ -36,5 +36,5 @@ export type {
   SnapshotFormat,
   SnapshotImage,
 } from "./peers.ts";
-export type { PasswordHasher, TokenClaims, TokenSigner } from "./credentials.ts";
+export type { PasswordHasher, TokenClaims, TokenRejection, TokenSigner } from "./credentials.ts";
 export { PEER_FEATURES, type PeerFeature } from "./peers.ts";

@@ -2,7 +2,7 @@
 export interface PeerInfo {
   /** `host:port`, or the path of a unix socket. */
   readonly address: string;
-  /** Subject common name of a verified client certificate. */
+  /** Subject common name of a verified client certificate; empty if it has none. */
   readonly certificateCommonName?: string;
   readonly isTls: boolean;
 }

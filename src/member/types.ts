@@ -214,8 +214,10 @@ export interface MemberAuth {
   /** Users and roles as applied on this member. */
   readonly store: AuthReader;
   readonly authorizer: Authorizer;
-  /** Undefined for an invalid token. Call `prepare` first. */
-  callerOf(token: string): Caller | undefined;
+  /** Undefined for an invalid token, whose cause is logged. Call `prepare` first. */
+  callerOf(token: string, remoteAddress: string): Caller | undefined;
+  /** Logs that a request was refused because its token is of another auth revision. */
+  logOutdated(caller: Caller, remoteAddress: string): void;
   /** Verifies the signature of a new token, or waits for the entry that issued it, if need be. */
   prepare(token: string): Promise<void> | undefined;
   /** Resolves to a new token. `isAbandoned` lets a queued password check be skipped. */

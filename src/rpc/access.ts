@@ -1,6 +1,6 @@
 /**
- * Who is calling, and whether they may. Writes carry the caller into the log and are authorized
- * when they are applied; everything else is authorized here. Denials are thrown as EtcdErrors.
+ * Who is calling, and whether they may. Writes also carry the caller into the log, and are
+ * authorized again when they are applied. Denials are thrown as EtcdErrors.
  */
 import { ANONYMOUS, type Caller } from "../auth/index.ts";
 import type { Key } from "../base/index.ts";
@@ -11,11 +11,13 @@ import {
   AlarmAction,
   decodeAlarmRequest,
   type RangeRequest,
+  type RequestOp,
   type TxnRequest,
 } from "../wire/index.ts";
 
 /** "handler": the method is public, or its handler or its apply checks the keys that it touches. */
 type Requirement = "handler" | "user" | "root";
+type Range = Pick<RangeRequest, "key" | "rangeEnd">;
 
 /** By method, or by service with a trailing slash. Whatever is missing here needs root. */
 const REQUIREMENTS: ReadonlyMap<string, Requirement> = new Map([
@@ -53,7 +55,7 @@ export class Access {
 
   /** Undefined when `callerOf` can answer now; otherwise it can once this has resolved. */
   prepare(call: ServerCall): Promise<void> | undefined {
-    const token = this.#auth.store.isEnabled ? tokenOf(call) : undefined;
+    const token = tokenOf(call);
     return token === undefined ? undefined : this.#auth.prepare(token);
   }
 
@@ -63,7 +65,7 @@ export class Access {
     if (!store.isEnabled) return ANONYMOUS;
     const token = tokenOf(call);
     if (token !== undefined) {
-      const caller = this.#auth.callerOf(token);
+      const caller = this.#auth.callerOf(token, call.peer.address);
       if (caller === undefined) throw errors.InvalidAuthToken;
       return caller;
     }
@@ -83,6 +85,11 @@ export class Access {
     else if (requirement === "root") deny(this.#auth.authorizer.checkRoot(this.callerOf(call)));
   }
 
+  /** Authentication is on, and the call has no credentials. */
+  isStranger(call: ServerCall): boolean {
+    return this.#auth.store.isEnabled && this.callerOf(call) === ANONYMOUS;
+  }
+
   requireUser(call: ServerCall): Caller {
     const caller = this.callerOf(call);
     if (caller === ANONYMOUS && this.#auth.store.isEnabled) throw errors.UserEmpty;
@@ -90,18 +97,39 @@ export class Access {
   }
 
   /** Call it right before the read: after the ReadIndex round, if there is one. */
-  requireRange(
-    call: ServerCall,
-    { key, rangeEnd }: Pick<RangeRequest, "key" | "rangeEnd">,
-  ): Caller {
+  requireRange(call: ServerCall, { key, rangeEnd }: Range): void {
     const caller = this.callerOf(call);
-    deny(this.#auth.authorizer.checkRange(caller, "read", key, rangeEnd));
-    return caller;
+    const denial = this.#auth.authorizer.checkRange(caller, "read", key, rangeEnd);
+    this.#deny(call, caller, denial ?? this.#checkRevision(caller));
   }
 
   /** For a transaction that only reads. */
-  requireTxn(call: ServerCall, request: TxnRequest): void {
-    deny(this.#auth.authorizer.checkTxn(this.callerOf(call), request));
+  requireTxn(call: ServerCall, txn: TxnRequest): void {
+    const caller = this.callerOf(call);
+    const denial = this.#auth.authorizer.checkKeys(caller, { kind: "txn", txn });
+    this.#deny(call, caller, denial ?? this.#checkRevision(caller));
+  }
+
+  /**
+   * A JWT from before a restore can name a later auth revision than the store's. etcd refuses it
+   * for reads, and takes it for writes and watches.
+   */
+  #checkRevision({ authRevision }: Caller): EtcdError | undefined {
+    const isCurrent = authRevision === 0 || authRevision === this.#auth.store.revision;
+    return isCurrent ? undefined : errors.AuthOldRevision;
+  }
+
+  requireWatch(call: ServerCall, { key, rangeEnd }: Range): Caller {
+    const caller = this.callerOf(call);
+    this.#deny(call, caller, this.#auth.authorizer.checkRange(caller, "read", key, rangeEnd));
+    return caller;
+  }
+
+  /** The keys that the write names. The apply checks those of its leases. */
+  requireWrite(call: ServerCall, write: RequestOp): Caller {
+    const caller = this.callerOf(call);
+    this.#deny(call, caller, this.#auth.authorizer.checkKeys(caller, write));
+    return caller;
   }
 
   /** The caller may read each of these keys, which are attached to a lease (LE-05). */
@@ -109,13 +137,20 @@ export class Access {
     const { authorizer } = this.#auth;
     const caller = this.requireUser(call);
     if (authorizer.checkRoot(caller) === undefined) return;
-    for (const key of keys) deny(authorizer.checkRange(caller, "read", key, ""));
+    for (const key of keys)
+      this.#deny(call, caller, authorizer.checkRange(caller, "read", key, ""));
   }
 
   /** The caller may read, or write, every key of these leases (LE-06, LE-12). */
   requireLeases(call: ServerCall, access: "read" | "write", ids: readonly bigint[]): void {
     const caller = this.requireUser(call);
-    for (const id of ids) deny(this.#auth.authorizer.checkLease(caller, access, id));
+    const { authorizer } = this.#auth;
+    for (const id of ids) this.#deny(call, caller, authorizer.checkLease(caller, access, id));
+  }
+
+  #deny(call: ServerCall, caller: Caller, denial: EtcdError | undefined): void {
+    if (denial === errors.AuthOldRevision) this.#auth.logOutdated(caller, call.peer.address);
+    deny(denial);
   }
 }
 

@@ -38,6 +38,7 @@ import {
 } from "./context.ts";
 import { gatherRange } from "./gather-range.ts";
 import { isStreamable, serveLargeRange } from "./large-range.ts";
+import { proposeWrite } from "./propose-write.ts";
 import { serveRangeStream } from "./range-stream.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validate.ts";
 
@@ -113,11 +114,7 @@ function put(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodePutRequest(bytes);
   const refusal = checkPut(request);
   if (refusal !== undefined) return failCall(call, refusal);
-  context.member.propose(
-    { kind: "put", put: request },
-    new WriteCall(context, call),
-    context.access.callerOf(call),
-  );
+  proposeWrite(context, call, { kind: "put", put: request }, new WriteCall(context, call));
 }
 
 function deleteRange(context: RpcContext, call: ServerStream, bytes: Buffer): void {
@@ -125,11 +122,7 @@ function deleteRange(context: RpcContext, call: ServerStream, bytes: Buffer): vo
   const refusal = checkDeleteRange(request);
   if (refusal !== undefined) return failCall(call, refusal);
   const waiter = new WriteCall(context, call);
-  context.member.propose(
-    { kind: "deleteRange", deleteRange: request },
-    waiter,
-    context.access.callerOf(call),
-  );
+  proposeWrite(context, call, { kind: "deleteRange", deleteRange: request }, waiter);
 }
 
 function range(context: RpcContext, call: ServerStream, bytes: Buffer): void {
@@ -184,17 +177,33 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const request = decodeTxnRequest(bytes);
   const refusal = checkTxn(request, context.txnOpsMax);
   if (refusal !== undefined) return failCall(call, refusal);
-  if (!isReadOnlyTxn(request)) {
-    context.member.propose(
-      { kind: "txn", txn: request },
-      new WriteCall(context, call),
-      context.access.callerOf(call),
-    );
-    return;
-  }
+  if (!isReadOnlyTxn(request)) return writeTxn(context, call, request);
   const serve = () => serveReadTxn(context, call, request);
   if (isSerializable(request)) return serve();
   context.member.readIndex(answering(context, call, serve));
+}
+
+function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
+  const { access, member } = context;
+  if (!access.isStranger(call) || namesKey(request)) {
+    return proposeWrite(context, call, { kind: "txn", txn: request }, new WriteCall(context, call));
+  }
+  // Nested empty transactions need no permission in etcd. They succeed, but stay out of the log.
+  const respond = (): void =>
+    respondTxn(context, call, { ...emptyResponseTo(request), revision: member.currentRevision });
+  member.readIndex(answering(context, call, respond));
+}
+
+function namesKey({ compare, success, failure }: TxnRequest): boolean {
+  const hasKey = (op: RequestOp): boolean => op.kind !== "txn" || namesKey(op.txn);
+  return compare.length > 0 || success.some(hasKey) || failure.some(hasKey);
+}
+
+function emptyResponseTo({ success }: TxnRequest): TxnResponse {
+  const responses = success.flatMap((op) =>
+    op.kind === "txn" ? [{ kind: op.kind, txn: emptyResponseTo(op.txn) }] : [],
+  );
+  return { revision: 0, succeeded: true, responses };
 }
 
 function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {

@@ -78,7 +78,7 @@ class WatchCall implements WatchSink {
     const { access, member } = this.#context;
     const range = { key: request.key === "" ? "\0" : request.key, rangeEnd: request.rangeEnd };
     try {
-      this.#creating = { ...range, username: access.requireRange(this.#call, range).username };
+      this.#creating = { ...range, username: access.requireWatch(this.#call, range).username };
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
       this.refused(statusText(error), member.currentRevision);

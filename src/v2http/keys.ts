@@ -98,12 +98,15 @@ export class KeysApi {
     return new V2Permissions(member.v2, member.auth.authorizer);
   }
 
+  #catchUp(): Promise<EtcdError | void> {
+    const { member } = this.#options;
+    return new Promise((resolve) => member.readIndex({ done: resolve, refused: resolve }));
+  }
+
   async #read(request: KeyRequest, caller: Caller, isHead: boolean): Promise<Result> {
     const { member, clock, timers } = this.#options;
     if (request.quorum) {
-      const refusal = await new Promise<EtcdError | void>((resolve) =>
-        member.readIndex({ done: resolve, refused: resolve }),
-      );
+      const refusal = await this.#catchUp();
       if (refusal !== undefined) return refusal;
     }
     if (member.isQuarantined) return errors.MemberQuarantined;
@@ -124,6 +127,12 @@ export class KeysApi {
   }
 
   async #write(request: KeyRequest & V2Request, caller: Caller): Promise<Result> {
+    // The apply decides finally. This check keeps a caller without permission out of the log.
+    const check = (): EtcdError | undefined => this.#permissions().checkWrite(caller, request);
+    if (this.#options.member.auth.store.isEnabled && check() !== undefined) {
+      const denial = (await this.#catchUp()) ?? check();
+      if (denial !== undefined) return denial;
+    }
     const outcome = (await this.#writer.write(request, caller)) ?? errors.Stopped;
     if (outcome instanceof EtcdError) return outcome;
     this.#stats.count(actionOf(request), !(outcome instanceof V2Failure));

@@ -1,4 +1,5 @@
 /** All mutants. */
+import { AUTH } from "./auth.ts";
 import { CONSENSUS } from "./consensus.ts";
 import { LOCKS } from "./locks.ts";
 import { MEMBER } from "./member.ts";
@@ -6,7 +7,14 @@ import type { Mutant } from "./mutant.ts";
 import { STORE } from "./store.ts";
 import { WATCH } from "./watch.ts";
 
-export const MUTANTS: readonly Mutant[] = [...CONSENSUS, ...MEMBER, ...STORE, ...WATCH, ...LOCKS];
+export const MUTANTS: readonly Mutant[] = [
+  ...AUTH,
+  ...CONSENSUS,
+  ...MEMBER,
+  ...STORE,
+  ...WATCH,
+  ...LOCKS,
+];
 
 export function mutantNamed(name: string): Mutant {
   const found = MUTANTS.find((mutant) => mutant.name === name);

@@ -98,6 +98,7 @@ export type Answer =
 
 export interface ServiceOptions {
   readonly settings?: Partial<MemberSettings>;
+  readonly logger?: Logger;
 }
 
 export class Service {
@@ -152,7 +153,7 @@ export class Service {
         timers: this.time,
         entropy: { bytes: (count) => this.#entropy.bytes(count) },
         digests: systemDigests,
-        logger: SILENT,
+        logger: this.#options.logger ?? SILENT,
         openBackend: () => Promise.resolve(this.backend),
         openNetwork: () => LONELY,
         onFatal: (error) => this.fatal.push(error),

@@ -93,7 +93,7 @@ test("auth service: a simple token → lasts while it is used, and expires when 
   const token = await service.login("root", "pw", never);
   assert.match(token, /^[a-zA-Z]{16}\.3$/);
   const users = [900, 1_800, 2_900].map(
-    (nowMs) => ((world.nowMs = nowMs), service.callerOf(token)?.username),
+    (nowMs) => ((world.nowMs = nowMs), service.callerOf(token, "client")?.username),
   );
   assert.deepEqual(users, ["root", "root", undefined]);
 });
@@ -116,7 +116,7 @@ test("auth service: a snapshot brings a new password → old tokens end, and wat
   let changes = 0;
   service.onChange(() => void (changes += 1));
   replace(other.service.store as AuthStore);
-  assert.deepEqual([service.callerOf(token), changes], [undefined, 1]);
+  assert.deepEqual([service.callerOf(token, "client"), changes], [undefined, 1]);
 });
 
 test("passwords: a flood of guesses → one check at a time, a bounded queue, none for those who left", async () => {

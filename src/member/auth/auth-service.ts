@@ -18,6 +18,7 @@ import type {
   Entropy,
   Logger,
   PasswordHasher,
+  TokenRejection,
   TokenSigner,
 } from "../../io/index.ts";
 import type { AuthRequest } from "../../wire/index.ts";
@@ -27,6 +28,7 @@ import type { StateRef } from "../state/state-ref.ts";
 import type { MemberAuth, MemberFeatures } from "../types.ts";
 import { promised } from "../waiter.ts";
 import { Passwords } from "./passwords.ts";
+import { RejectionLog } from "./rejection-log.ts";
 import { SignedTokens } from "./signed-tokens.ts";
 import { newTokenPrefix, simpleTokenOf, SimpleTokens, tokenIndexOf } from "./simple-tokens.ts";
 
@@ -63,6 +65,7 @@ export class AuthService implements MemberAuth {
   readonly #passwords: Passwords;
   readonly #simple: SimpleTokens;
   readonly #signed: SignedTokens | undefined;
+  readonly #rejections: RejectionLog;
   readonly #listeners = new Set<() => void>();
   #sweepAtMs = 0;
 
@@ -72,6 +75,7 @@ export class AuthService implements MemberAuth {
     this.#passwords = new Passwords(auth.hasher, digests, entropy);
     this.#simple = new SimpleTokens(auth.simpleTokenTtlMs);
     this.#signed = auth.signer && new SignedTokens(auth.signer, clock);
+    this.#rejections = new RejectionLog(options.logger, clock);
     state.onReplaced(({ previous }) => this.#stateReplaced(previous.machine.auth));
     this.#warnIfSuspended();
   }
@@ -91,19 +95,43 @@ export class AuthService implements MemberAuth {
 
   /* Tokens */
 
-  callerOf(token: string): Caller | undefined {
-    if (this.#signed !== undefined) return this.#signed.callerOf(token);
+  callerOf(token: string, remoteAddress: string): Caller | undefined {
+    const found = this.#signed?.callerOf(token) ?? this.#simpleCallerOf(token);
+    if (!("cause" in found)) return found;
+    this.#rejections.warn("invalid auth token", { ...found, "remote-addr": remoteAddress });
+    return undefined;
+  }
+
+  #simpleCallerOf(token: string): Caller | TokenRejection {
     const username = this.#simple.use(token, this.#options.driver.nowMs);
-    return username === undefined ? undefined : { username, authRevision: this.store.revision };
+    if (username === undefined) return this.#simple.rejectionOf(token);
+    return { username, authRevision: this.store.revision };
+  }
+
+  logOutdated({ username, authRevision }: Caller, remoteAddress: string): void {
+    const { revision } = this.store;
+    this.#rejections.warn("outdated auth token", {
+      cause:
+        authRevision < revision
+          ? "users or roles have changed since it was issued"
+          : "it was issued before a restore, by another cluster, or by a member that is ahead",
+      user: username,
+      "token-auth-revision": authRevision,
+      "auth-revision": revision,
+      "remote-addr": remoteAddress,
+    });
   }
 
   prepare(token: string): Promise<void> | undefined {
     const signed = this.#signed;
     if (signed !== undefined) {
+      // Also while authentication is off: it may be on by the time the call is authorized.
       return signed.needsVerification(token) ? signed.verify(token) : undefined;
     }
     const { state, driver } = this.#options;
-    if (this.#simple.use(token, driver.nowMs) !== undefined) return undefined;
+    if (!this.store.isEnabled || this.#simple.use(token, driver.nowMs) !== undefined) {
+      return undefined;
+    }
     // Another member may have issued it in an entry that this one has not applied yet.
     const isAhead = (tokenIndexOf(token) ?? 0) > state.current.machine.appliedIndex;
     return isAhead ? this.#catchUp() : undefined;
@@ -136,7 +164,8 @@ export class AuthService implements MemberAuth {
       const hash = user?.passwordHash;
       if (hash === undefined || !(await this.#passwords.matches(password, hash, isAbandoned))) {
         // An unknown name is not logged: people type their password into the wrong field.
-        this.#options.logger.warn("invalid authentication was requested", {
+        this.#rejections.warn("invalid authentication was requested", {
+          cause: user === undefined ? "no such user" : "wrong password",
           user: user?.name ?? "(unknown)",
         });
         throw errors.AuthFailed;

@@ -1,11 +1,13 @@
 /** JSON Web Tokens whose signature was verified, so that a request costs one lookup. */
 import type { Caller } from "../../auth/index.ts";
 import { errors } from "../../errors/index.ts";
-import type { Clock, TokenSigner } from "../../io/index.ts";
+import type { Clock, TokenRejection, TokenSigner } from "../../io/index.ts";
 import { BoundedQueue } from "./bounded-queue.ts";
 
 /** Beyond it the oldest token is forgotten, and verified again when it is next used. */
 const VERIFIED_MAX = 20_000;
+/** A rejection is kept only until the call that brought the token has asked for its cause. */
+const REJECTED_MAX = 64;
 const TOKEN_CHARACTERS_MAX = 8_192;
 const VERIFICATIONS_WAITING_MAX = 4_096;
 
@@ -13,6 +15,7 @@ export class SignedTokens {
   readonly #signer: TokenSigner;
   readonly #clock: Clock;
   readonly #verified = new Map<string, { readonly caller: Caller; readonly expiresAtMs: number }>();
+  readonly #rejected = new Map<string, TokenRejection>();
   readonly #queue = new BoundedQueue(1, VERIFICATIONS_WAITING_MAX);
 
   constructor(signer: TokenSigner, clock: Clock) {
@@ -26,12 +29,16 @@ export class SignedTokens {
     return this.#signer.sign({ username, revision, expiresAtMs: this.#clock.wallMs() + ttlMs });
   }
 
-  /** Undefined until `verify` has accepted the token, and after it has expired. */
-  callerOf(token: string): Caller | undefined {
+  /** Rejects a token until `verify` has accepted it, and after it has expired. */
+  callerOf(token: string): Caller | TokenRejection {
     const known = this.#verified.get(token);
-    return known !== undefined && this.#clock.wallMs() < known.expiresAtMs
-      ? known.caller
-      : undefined;
+    if (known !== undefined) {
+      return this.#clock.wallMs() < known.expiresAtMs ? known.caller : { cause: "it has expired" };
+    }
+    if (token.length > TOKEN_CHARACTERS_MAX) {
+      return { cause: `it is longer than ${TOKEN_CHARACTERS_MAX} characters` };
+    }
+    return this.#rejected.get(token) ?? { cause: "newer tokens have displaced it on this member" };
   }
 
   needsVerification(token: string): boolean {
@@ -42,13 +49,18 @@ export class SignedTokens {
     return this.#queue.run(async () => {
       if (!this.needsVerification(token)) return;
       const claims = await this.#signer.verify(token);
-      if (claims === undefined) return;
-      if (this.#verified.size >= VERIFIED_MAX) {
-        const [oldest = ""] = this.#verified.keys();
-        this.#verified.delete(oldest);
-      }
+      if ("cause" in claims) return remember(this.#rejected, REJECTED_MAX, token, claims);
       const caller = { username: claims.username, authRevision: claims.revision };
-      this.#verified.set(token, { caller, expiresAtMs: claims.expiresAtMs });
+      remember(this.#verified, VERIFIED_MAX, token, { caller, expiresAtMs: claims.expiresAtMs });
     });
   }
+}
+
+function remember<T>(map: Map<string, T>, sizeMax: number, token: string, value: T): void {
+  map.delete(token);
+  if (map.size >= sizeMax) {
+    const [oldest = ""] = map.keys();
+    map.delete(oldest);
+  }
+  map.set(token, value);
 }

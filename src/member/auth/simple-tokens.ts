@@ -3,7 +3,7 @@
  * one that issued it. Every member creates the token when it applies the issuing entry, keeps it in
  * memory, and drops it after it has gone unused there for the TTL.
  */
-import type { Entropy } from "../../io/index.ts";
+import type { Entropy, TokenRejection } from "../../io/index.ts";
 
 /** About 30 MB. Beyond it the oldest token is dropped, and its client logs in again. */
 export const SIMPLE_TOKENS_MAX = 200_000;
@@ -56,6 +56,19 @@ export class SimpleTokens {
     if (session === undefined || this.#isExpired(session, nowMs)) return undefined;
     session.usedAtMs = nowMs;
     return session.username;
+  }
+
+  /** Why `use` does not take the token. */
+  rejectionOf(token: string): TokenRejection {
+    if (this.#sessions.has(token)) return { cause: "it went unused for --auth-token-ttl" };
+    if (tokenIndexOf(token) === undefined) {
+      return {
+        cause: "it is not a simple token; if it is a JWT, check this member's --auth-token",
+      };
+    }
+    return {
+      cause: "it is unknown: it expired, its password changed, or it predates this member's start",
+    };
   }
 
   revoke(isRevoked: (username: string) => boolean): void {

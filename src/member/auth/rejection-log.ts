@@ -1,0 +1,26 @@
+/** Logs rejected credentials with their cause, at a rate that cannot fill a disk. */
+import { LogBudget } from "../../base/index.ts";
+import type { Clock, LogFields, Logger } from "../../io/index.ts";
+
+export class RejectionLog {
+  readonly #logger: Logger;
+  readonly #clock: Clock;
+  readonly #budget = new LogBudget();
+  #suppressed = 0;
+
+  constructor(logger: Logger, clock: Clock) {
+    this.#logger = logger;
+    this.#clock = clock;
+  }
+
+  /** `fields` must hold no token or password. The next line counts those that were left out. */
+  warn(message: string, fields: LogFields): void {
+    if (!this.#budget.take(this.#clock.monotonicMs())) {
+      this.#suppressed += 1;
+      return;
+    }
+    const suppressed = this.#suppressed;
+    this.#suppressed = 0;
+    this.#logger.warn(message, suppressed === 0 ? fields : { ...fields, suppressed });
+  }
+}

@@ -1,0 +1,39 @@
+/**
+ * Proposes a client's write only if the caller may touch its keys. The apply decides again, and
+ * finally; this check keeps a caller without permission from growing the log or testing the quota.
+ */
+import type { ApplyResponse } from "../apply/index.ts";
+import type { ServerCall } from "../grpc/index.ts";
+import type { Waiter } from "../member/index.ts";
+import type { RequestOp } from "../wire/index.ts";
+import { answering, type RpcContext } from "./context.ts";
+
+type Write = Extract<RequestOp, { kind: "put" | "deleteRange" | "txn" }>;
+
+export function proposeWrite(
+  context: RpcContext,
+  call: ServerCall,
+  write: Write,
+  waiter: Waiter<ApplyResponse>,
+): void {
+  const { access, member } = context;
+  const caller = access.callerOf(call);
+  if (member.auth.authorizer.checkKeys(caller, write) === undefined) {
+    member.propose(write, waiter, caller);
+  } else {
+    proposeWhenCurrent(context, call, write, waiter);
+  }
+}
+
+/** This member may not have applied a grant yet, so only a linearizable check may deny. */
+function proposeWhenCurrent(
+  context: RpcContext,
+  call: ServerCall,
+  write: Write,
+  waiter: Waiter<ApplyResponse>,
+): void {
+  const { access, member } = context;
+  member.readIndex(
+    answering(context, call, () => member.propose(write, waiter, access.requireWrite(call, write))),
+  );
+}

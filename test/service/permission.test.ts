@@ -1,0 +1,86 @@
+/** Permission comes first: what a caller without it cannot make a member do, and what is logged. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { LogFields, Logger } from "../../src/io/index.ts";
+import { decodeTxnResponse } from "../../src/wire/index.ts";
+import {
+  BAD_TOKEN,
+  DENIED,
+  grant,
+  loginRequest,
+  NO_USER,
+  request,
+  WRITE,
+} from "../harness/auth.ts";
+import { METHODS } from "../harness/client.ts";
+import { GuardedStore } from "./guarded-store.ts";
+import { nestedTxn, TXN } from "./random-requests.ts";
+
+const key = Buffer.from("secret");
+
+test("permission: writes without it → no log entry, and no alarm from the quota", async () => {
+  const store = await GuardedStore.open({ settings: { quotaBytes: 64 * 1024 } });
+  const { member } = store.service;
+  const before = member.status().raftIndex;
+  const put = { key, value: Buffer.alloc(100 * 1024) };
+  for (const sent of [
+    request(METHODS.put, put),
+    request(METHODS.deleteRange, { key }),
+    request(METHODS.txn, { failure: [{ put }] }),
+  ]) {
+    assert.equal((await store.send(sent, undefined)).status, NO_USER);
+    assert.equal((await store.send(sent, store.ann)).status, DENIED);
+  }
+  assert.equal((await store.send({ path: TXN, bytes: nestedTxn(5) }, undefined)).status, "OK");
+  await store.service.pass(200);
+  assert.deepEqual([member.status().raftIndex, member.alarms()], [before, []]);
+});
+
+test("permission: the member applies a grant while it catches up → the write is allowed", async (t) => {
+  const store = await GuardedStore.open();
+  const { member } = store.service;
+  const held = t.mock.method(member, "readIndex", () => undefined);
+  const write = store.start(request(METHODS.put, { key }), store.ann);
+  held.mock.restore();
+  await store.must(grant("ann", WRITE, "secret"));
+  const [waiter] = held.mock.calls[0]?.arguments ?? [];
+  waiter?.done();
+  await store.service.untilTrue(() => write.status !== undefined);
+  assert.equal(write.status, "OK");
+});
+
+test("txn: nested as deep as validation allows → applied, and the same for a stranger (TX-02)", async () => {
+  const store = await GuardedStore.open();
+  const deepest = { path: TXN, bytes: nestedTxn(128) };
+  const applied = await store.must(deepest);
+  assert.equal(decodeTxnResponse(applied.bytes).succeeded, true);
+  assert.deepEqual(await store.send(deepest, undefined), applied);
+  const deeper = await store.send({ path: TXN, bytes: nestedTxn(129) }, store.root);
+  assert.match(deeper.status, /too many operations/);
+});
+
+test("rejected credentials → logged with their cause, ten lines a second, the rest counted", async () => {
+  const lines: LogFields[] = [];
+  const logger: Logger = {
+    debug: () => undefined,
+    info: () => undefined,
+    warn: (message, fields) => void lines.push({ message, ...fields }),
+    error: () => undefined,
+    isEnabled: () => false,
+    child: () => logger,
+  };
+  const store = await GuardedStore.open({ logger });
+  const get = request(METHODS.range, { key, serializable: true });
+  lines.length = 0;
+  await store.send(loginRequest("ann", "guess"), undefined);
+  for (let count = 0; count < 50; count += 1) {
+    assert.equal((await store.send(get, "a.b.c")).status, BAD_TOKEN);
+  }
+  await store.service.pass(1_000);
+  await store.send(get, "forged.1");
+  assert.equal(lines.length, 11);
+  assert.equal(lines[0]?.["cause"], "wrong password");
+  assert.match(JSON.stringify(lines[1]), /invalid auth token.*not a simple token.*127\.0\.0\.1:1/);
+  assert.match(JSON.stringify(lines[10]), /it is unknown.*"suppressed":41/);
+  assert.doesNotMatch(JSON.stringify(lines), /guess|forged|a\.b\.c/);
+});
