@@ -38,6 +38,7 @@ import {
 } from "./context.ts";
 import { gatherRange } from "./gather-range.ts";
 import { isStreamable, serveLargeRange } from "./large-range.ts";
+import { emptyResponseTo, isTooDeepForSomeMember, namesKey } from "./nested-txn.ts";
 import { proposeWrite } from "./propose-write.ts";
 import { serveRangeStream } from "./range-stream.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./validate.ts";
@@ -185,25 +186,14 @@ function txn(context: RpcContext, call: ServerStream, bytes: Buffer): void {
 
 function writeTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {
   const { access, member } = context;
-  if (!access.isStranger(call) || namesKey(request)) {
-    return proposeWrite(context, call, { kind: "txn", txn: request }, new WriteCall(context, call));
+  if (access.isStranger(call) && !namesKey(request)) {
+    // Nested empty transactions need no permission in etcd. They succeed, but stay out of the log.
+    const respond = (): void =>
+      respondTxn(context, call, { ...emptyResponseTo(request), revision: member.currentRevision });
+    return member.readIndex(answering(context, call, respond));
   }
-  // Nested empty transactions need no permission in etcd. They succeed, but stay out of the log.
-  const respond = (): void =>
-    respondTxn(context, call, { ...emptyResponseTo(request), revision: member.currentRevision });
-  member.readIndex(answering(context, call, respond));
-}
-
-function namesKey({ compare, success, failure }: TxnRequest): boolean {
-  const hasKey = (op: RequestOp): boolean => op.kind !== "txn" || namesKey(op.txn);
-  return compare.length > 0 || success.some(hasKey) || failure.some(hasKey);
-}
-
-function emptyResponseTo({ success }: TxnRequest): TxnResponse {
-  const responses = success.flatMap((op) =>
-    op.kind === "txn" ? [{ kind: op.kind, txn: emptyResponseTo(op.txn) }] : [],
-  );
-  return { revision: 0, succeeded: true, responses };
+  if (isTooDeepForSomeMember(context, request)) return failCall(call, errors.TooManyOps);
+  proposeWrite(context, call, { kind: "txn", txn: request }, new WriteCall(context, call));
 }
 
 function serveReadTxn(context: RpcContext, call: ServerStream, request: TxnRequest): void {

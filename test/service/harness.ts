@@ -99,6 +99,7 @@ export type Answer =
 export interface ServiceOptions {
   readonly settings?: Partial<MemberSettings>;
   readonly logger?: Logger;
+  readonly txnOpsMax?: number;
 }
 
 export class Service {
@@ -167,7 +168,7 @@ export class Service {
       member: this.member,
       timers: this.time,
       logger: SILENT,
-      txnOpsMax: 128,
+      txnOpsMax: this.#options.txnOpsMax ?? 128,
       requestBytesMax: settings.requestBytesMax,
       serverVersion: "3.7.1",
       keysOnlyWithLease: settings.keysOnlyWithLease,

@@ -25,6 +25,7 @@ const STEPS = numberFromEnv("DIFF_RUNS", 900);
 const ROUNDS = 40;
 const QUOTA_BYTES = 64 * 1024;
 const WITH_KEYS = /\.(KV|Watch|Lease|Lock|Election)\//;
+const BASIC = [METHODS.range.path, METHODS.put.path, METHODS.deleteRange.path];
 
 type Side = 0 | 1;
 
@@ -106,7 +107,9 @@ async function compare(
   const withKeys = all.filter((path) => WITH_KEYS.test(path));
   const statuses = new Set<string | undefined>();
   for (let step = 0; step < steps; step += 1) {
-    const path = [all[Math.floor(step / 3) % all.length], prng.pick(withKeys), TXN][step % 3] ?? "";
+    // Every method in turn, and between them those that touch keys.
+    const inTurn = all[Math.floor(step / 4) % all.length] ?? "";
+    const path = [inTurn, prng.pick(withKeys), prng.pick(BASIC), TXN][step % 4] ?? "";
     const sent = { path, bytes: randomRequest(prng, path) };
     const isForged = prng.below(10) === 0;
     const seen = await observe(left, 0, sent, tokenOf(left, isForged));

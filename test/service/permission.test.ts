@@ -59,6 +59,24 @@ test("txn: nested as deep as validation allows → applied, and the same for a s
   assert.match(deeper.status, /too many operations/);
 });
 
+test("txn: a write below level 128 → applied, but refused while a member of 0.2.0 would skip it", async (t) => {
+  const store = await GuardedStore.open({ txnOpsMax: 200 });
+  const { member } = store.service;
+  const put = request(METHODS.txn, { success: [{ put: { key } }] }).bytes;
+  const [self] = member.members();
+  t.mock.method(member, "members", () => [self, { ...self, id: 2n }]);
+  const releaseOf = t.mock.method(member.features, "releaseOf");
+  const writes = async (levels: number, version: string): Promise<boolean> => {
+    releaseOf.mock.mockImplementation(() => ({ version, features: [] }));
+    const before = member.currentRevision;
+    const { status } = await store.send({ path: TXN, bytes: nestedTxn(levels, put) }, store.root);
+    assert.equal(status === "OK", member.currentRevision > before, status);
+    return status === "OK";
+  };
+  assert.deepEqual([await writes(127, "0.2.0"), await writes(128, "0.2.0")], [true, false]);
+  assert.deepEqual([await writes(128, "0.3.0"), await writes(128, "")], [true, true]);
+});
+
 test("rejected credentials → logged with their cause, ten lines a second, the rest counted", async () => {
   const lines: LogFields[] = [];
   const logger: Logger = {

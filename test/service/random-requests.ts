@@ -4,10 +4,10 @@ import { SCHEMA_TABLE } from "../../src/gateway/schema-table.ts";
 import type { FieldRow } from "../../src/gateway/schema-types.ts";
 
 export const REQUEST_BYTES_MAX = 16 * 1024;
-export const KEYS = ["own/a", "own/b", "pub/a", "drop/a", "secret/a", "secret/b", "secret/c"];
 export const VALUES = ["left", "right"];
 export const TXN = "/etcdserverpb.KV/Txn";
 
+const KEYS = ["own/a", "own/b", "pub/a", "drop/a", "drop/a", "secret/a", "secret/b", "secret/c"];
 const ENDS = ["\0", "own0", "pub0", "drop0", "secret0", "secret/b", "a"];
 const LOCKS = ["own/lock", "pub", "secret", "drop"];
 const NAMES = ["ann", "root", "left", "right", "n".repeat(1_025)];
@@ -25,7 +25,7 @@ export function randomRequest(prng: Prng, path: string): Buffer {
   return message(prng, type, 0);
 }
 
-export function delimited(number: number, bytes: Buffer): Buffer {
+function delimited(number: number, bytes: Buffer): Buffer {
   const writer = new ByteWriter(bytes.length + 8);
   writer.uint(number * 8 + 2);
   writer.bytes(bytes);
@@ -65,7 +65,8 @@ function message(prng: Prng, type: string, depth: number): Buffer {
     if (label === "repeated") return prng.below(3);
     // Most requests should pass validation, so that they reach authorization and the store.
     const isNeeded = /^(key|name|leader|ID|TTL)$/.test(name);
-    return Number(isNeeded ? prng.below(30) > 0 : prng.below(4) === 0);
+    if (isNeeded) return Number(prng.below(30) > 0);
+    return Number(prng.below(/^(prev_kv|keys|value)$/.test(name) ? 2 : 6) === 0);
   };
   return Buffer.concat(
     rows.flatMap((row) => Array.from({ length: countOf(row) }, () => field(prng, row, depth))),

@@ -1,0 +1,42 @@
+/** Nested transactions that pass validation, and still must not enter the log. */
+import { TXN_OPS_MAX } from "../base/index.ts";
+import type { RequestOp, TxnRequest, TxnResponse } from "../wire/index.ts";
+import type { RpcContext } from "./context.ts";
+
+/** These releases refuse, in the apply, a transaction that goes deeper than `OLD_DEPTH_MAX`. */
+const OLD_RELEASE = /^0\.[12]\./;
+const OLD_DEPTH_MAX = 128;
+
+export function namesKey({ compare, success, failure }: TxnRequest): boolean {
+  const hasKey = (op: RequestOp): boolean => op.kind !== "txn" || namesKey(op.txn);
+  return compare.length > 0 || success.some(hasKey) || failure.some(hasKey);
+}
+
+/** For a transaction that names no key. */
+export function emptyResponseTo({ success }: TxnRequest): TxnResponse {
+  const responses = success.flatMap((op) =>
+    op.kind === "txn" ? [{ kind: op.kind, txn: emptyResponseTo(op.txn) }] : [],
+  );
+  return { revision: 0, succeeded: true, responses };
+}
+
+/**
+ * Whether a member might refuse writes that the others apply. With the default `--max-txn-ops`, a
+ * path that goes so deep has no room for a write, so the members' states stay equal.
+ */
+export function isTooDeepForSomeMember(
+  { member, txnOpsMax }: RpcContext,
+  txn: TxnRequest,
+): boolean {
+  if (txnOpsMax <= TXN_OPS_MAX || !isDeeperThan(txn, OLD_DEPTH_MAX)) return false;
+  return member.members().some(({ id }) => {
+    if (id === member.id) return false;
+    const release = member.features.releaseOf(id);
+    return release === undefined || OLD_RELEASE.test(release.version);
+  });
+}
+
+function isDeeperThan({ success, failure }: TxnRequest, levels: number): boolean {
+  const goesOn = (op: RequestOp): boolean => op.kind === "txn" && isDeeperThan(op.txn, levels - 1);
+  return levels === 0 || success.some(goesOn) || failure.some(goesOn);
+}
