@@ -105,6 +105,7 @@ test("deploy: the unit's environment is a configuration that is taken without a 
   checkWarnings(warnings);
   assert.deepEqual(config.listenClientUrls, ["https://10.0.0.4:2379", "https://127.0.0.1:2379"]);
   assert.deepEqual(agentSettingsOf(config).peerUrls, ["https://10.0.0.4:2380"]);
+  assert.notEqual(config.flags["peer-trusted-ca-file"], config.flags["trusted-ca-file"]);
   assert.deepEqual(joinEntriesOf(config)[0], {
     kind: "host",
     scheme: "https",

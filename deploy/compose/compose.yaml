@@ -1,4 +1,5 @@
 # Three voters and a standby on one machine, without TLS, for trying the fleet out.
+# Never publish the peer port, 2380, or attach other containers to this network: it checks no users.
 #
 #   docker compose up -d
 #   docker compose exec h1 holdfast ctl fleet status

@@ -1,4 +1,5 @@
 export { Authorizer } from "./authorizer.ts";
+export { parseBasicAuth } from "./basic-auth.ts";
 export { applyAuthRequest, needsRoot } from "./changes.ts";
 export { migrateAuthMode, readAuthMode, writeAuthMode } from "./enforcement.ts";
 export { type AuthReader, AuthStore, wirePermissions } from "./store.ts";

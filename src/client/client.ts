@@ -139,6 +139,19 @@ export class Client {
     return response.incarnation;
   }
 
+  /**
+   * This client's password or token as HTTP headers, for a member's page at `url`. None for a URL
+   * without TLS, unless the client has such an endpoint itself.
+   */
+  credentialHeaders(url: string): Record<string, string> {
+    const { credentials, token } = this.#core.options;
+    const isPlain = (target: string): boolean => target.startsWith("http:");
+    if (isPlain(url) && !this.endpoints.some(isPlain)) return {};
+    if (credentials === undefined) return token === undefined ? {} : { authorization: token };
+    const pair = Buffer.from(`${credentials.name}:${credentials.password}`);
+    return { authorization: `Basic ${pair.toString("base64")}` };
+  }
+
   /** Calls to one member. The endpoint need not be among the client's. */
   at(endpoint: string): MemberClient {
     return new MemberClient(this.#core, endpoint);

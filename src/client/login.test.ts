@@ -41,6 +41,16 @@ test("login: one token for all calls, a new one when it is refused (FR-34)", asy
   world.client.close();
 });
 
+test("credential headers: a member advertises a URL without TLS to a client that uses it → none", () => {
+  const world = guarded(1, () => TOKEN);
+  const basic = { authorization: `Basic ${Buffer.from("root:secret").toString("base64")}` };
+  assert.deepEqual(world.client.credentialHeaders("http://s1:1/care"), basic);
+  world.client.setEndpoints(["https://s0:1"]);
+  assert.deepEqual(world.client.credentialHeaders("https://s1:1/care"), basic);
+  assert.deepEqual(world.client.credentialHeaders("http://s1:1/care"), {});
+  world.client.close();
+});
+
 test("login: where users are not enforced yet, calls go without a token", async () => {
   const world = new World(1, { user: { name: "root", password: "secret" } });
   const server = world.server(0);

@@ -105,7 +105,8 @@ export class Monitor {
 
   #get(url: string) {
     const signal = AbortSignal.any([this.#closed.signal]);
-    return httpGet(url, { tls: this.#tls, timeoutMs: MEMBER_TIMEOUT_MS, signal });
+    const headers = url.endsWith("/care") ? this.#client.credentialHeaders(url) : {};
+    return httpGet(url, { tls: this.#tls, timeoutMs: MEMBER_TIMEOUT_MS, signal, headers });
   }
 
   #asker(carePages: Map<string, string>, failures: unknown[]): Asker {

@@ -124,6 +124,17 @@ const MEMBER_STATES = {
     ),
 };
 
+/** What a member's settings show. */
+const SETTING_STATES = {
+  "peer-port-open": ({ cause }: Facts<{ cause: string }>) =>
+    warning(
+      `clients can use its peer port: ${cause}`,
+      "whoever reaches that port can read and change all data and members without a role",
+      "use https peer URLs and a --peer-trusted-ca-file whose CA signs only members, or " +
+        "restrict a shared CA with --peer-cert-allowed-cn",
+    ),
+};
+
 /** What the cluster's alarms mean. */
 const ALARM_STATES = {
   "corrupt-cluster": (_: Facts) =>
@@ -252,7 +263,13 @@ const RESOURCE_STATES = {
     warning(`${count} heartbeats were sent late`, "leader elections", "give it more CPU time"),
 };
 
-const TABLE = { ...MEMBER_STATES, ...ALARM_STATES, ...CLUSTER_STATES, ...RESOURCE_STATES };
+const TABLE = {
+  ...MEMBER_STATES,
+  ...SETTING_STATES,
+  ...ALARM_STATES,
+  ...CLUSTER_STATES,
+  ...RESOURCE_STATES,
+};
 
 export type StateName = keyof typeof TABLE;
 type FactsOf = { [State in StateName]: Parameters<(typeof TABLE)[State]>[0] };

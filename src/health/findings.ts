@@ -97,6 +97,7 @@ export function memberFindings(look: MemberLook, row: MemberRow, around: Surroun
     ...(lagEntries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries: lagEntries })] : []),
     ...(quotaShare > SHARE_MAX ? [diagnose("quota-nearly-used", { name, percent })] : []),
     ...resourceFindings(look, row, around),
+    ...(report?.warnings ?? []),
   ];
 }
 

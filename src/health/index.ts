@@ -12,4 +12,5 @@ export {
 } from "./look.ts";
 export { checkMember, clusterVerdict } from "./member-check.ts";
 export { MetricsPage } from "./metrics-page.ts";
+export { parseSelfReport } from "./self-report.ts";
 export { tlsHintOf } from "./tls-trouble.ts";

@@ -2,12 +2,13 @@
  * One look at a cluster: every member's status pages, Status and metrics are requested at once.
  * What does not arrive in time is missing, and no member delays another.
  */
-import type {
-  Client,
-  ClusterMember,
-  MemberAlarm,
-  MemberListResponse,
-  StatusResponse,
+import {
+  type Client,
+  type ClusterMember,
+  isRefusal,
+  type MemberAlarm,
+  type MemberListResponse,
+  type StatusResponse,
 } from "../client/index.ts";
 import { findingText } from "../diagnosis/index.ts";
 import { checkMember, healthByStatus, type MemberHealth } from "./member-check.ts";
@@ -34,6 +35,16 @@ export interface Look {
   readonly members: readonly MemberLook[];
   /** Of all members, as the first that answered knows them. */
   readonly alarms: readonly MemberAlarm[];
+}
+
+class CredentialsNeeded extends Error {
+  constructor() {
+    super(
+      "authentication is enabled, and listing the members needs credentials; pass --user " +
+        "(or ETCDCTL_USER), --auth-jwt-token, or a user's --cert and --key",
+    );
+    this.name = "CredentialsNeeded";
+  }
 }
 
 /** How a look asks; a test hands in answers of its own. */
@@ -77,6 +88,10 @@ async function listMembers(
     const { header, members } = await asker.list();
     return { clusterId: header.clusterId, members };
   } catch (error) {
+    const failures: unknown[] = error instanceof AggregateError ? error.errors : [error];
+    if (failures.some((failure) => isRefusal(failure, "UserEmpty"))) throw new CredentialsNeeded();
+    // Every other call would be refused too, and the members would look as if they had no leader.
+    if (failures.some(isOfWrongCredentials)) throw error;
     const pages = endpoints.map((url) =>
       asker.get(`${url}/care`).then(parseSelfReport, () => undefined),
     );
@@ -84,9 +99,13 @@ async function listMembers(
     const [newest] = reports
       .filter(({ members }) => members.some(({ clientUrls }) => clientUrls.length > 0))
       .sort((a, b) => b.revision - a.revision);
-    if (newest === undefined) throw error;
-    return newest;
+    if (newest !== undefined) return newest;
+    throw reports.some(({ needs }) => needs === "user") ? new CredentialsNeeded() : error;
   }
+}
+
+function isOfWrongCredentials(error: unknown): boolean {
+  return isRefusal(error, "AuthFailed") || isRefusal(error, "InvalidAuthToken");
 }
 
 async function lookAtMember(

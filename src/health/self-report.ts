@@ -9,6 +9,10 @@ export interface SelfReport {
   readonly revision: number;
   readonly members: readonly ClusterMember[];
   readonly findings: readonly Finding[];
+  /** Unsafe settings. */
+  readonly warnings: readonly Finding[];
+  /** Who would be shown more. For "user" the request had no credentials, and lists no members. */
+  readonly needs: "user" | "root" | undefined;
   /** Members that hold another incarnation. */
   readonly foreign: readonly Address[];
 }
@@ -23,7 +27,7 @@ export function parseSelfReport(page: string): SelfReport | undefined {
   } catch {
     return undefined;
   }
-  const { clusterId, revision, members, findings } = fields ?? {};
+  const { clusterId, revision, members, findings, warnings, needs } = fields ?? {};
   if (!isId(clusterId) || typeof revision !== "number") return undefined;
   return {
     clusterId: BigInt(`0x${clusterId}`),
@@ -35,6 +39,8 @@ export function parseSelfReport(page: string): SelfReport | undefined {
         : [];
     }),
     findings: parseFindings(findings),
+    warnings: parseFindings(warnings),
+    needs: needs === "user" || needs === "root" ? needs : undefined,
     foreign: rowsOf(findings).flatMap(({ peers }) => rowsOf(peers).map(addressOf)),
   };
 }

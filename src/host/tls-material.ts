@@ -115,6 +115,17 @@ export class TlsMaterial {
     return loaded.clientContext;
   }
 
+  /** The trusted CAs; none if the system's trust store is used. */
+  get anchors(): readonly X509Certificate[] {
+    return this.#loaded.anchors;
+  }
+
+  /** Only certificates with one of the allowed common names or hostnames pass. */
+  get restrictsNames(): boolean {
+    const { allowedCommonNames = [], allowedHostnames = [] } = this.#options;
+    return allowedCommonNames.length + allowedHostnames.length > 0;
+  }
+
   /** When our own certificate expires, in Unix milliseconds. */
   get expiresAtMs(): number {
     return Date.parse((this.#loaded.chain[0] as X509Certificate).validTo);

@@ -1,7 +1,13 @@
-/** Plain HTTP on the client port: health, checks, version, metrics, variables. */
-import { formatDigest } from "../integrity/index.ts";
+/**
+ * Plain HTTP on the client port: health, checks, version, metrics, variables. List a new route in
+ * docs/operating/auth.md, with what it gives to a client without credentials.
+ */
+import type { Finding } from "../diagnosis/index.ts";
+import { EtcdError, errors } from "../errors/index.ts";
 import type { Member } from "../member/index.ts";
 import type { HttpHandler, HttpRequest, HttpResponse, Timers } from "../io/index.ts";
+import { type Audience, audienceOf } from "./audience.ts";
+import { careOf } from "./care-page.ts";
 import { CheckCounts, type Checks, LIVE_CHECKS, READY_CHECKS, runChecks } from "./checks.ts";
 import { exposition, type MetricSource } from "./exposition.ts";
 import { HealthPage } from "./health.ts";
@@ -20,7 +26,17 @@ export interface GatewayOptions {
   readonly metrics: readonly MetricSource[];
   /** Extra fields of /debug/vars. */
   readonly variables: () => Readonly<Record<string, unknown>>;
+  /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
+  readonly trustsCertificates?: boolean;
+  /** Unsafe settings, for /care. They do not affect health, and strangers do not see them. */
+  readonly warnings?: () => readonly Finding[];
 }
+
+const WRONG_CREDENTIALS: ReadonlySet<EtcdError> = new Set([
+  errors.AuthFailed,
+  errors.NoPasswordUser,
+  errors.InvalidAuthToken,
+]);
 
 const CHECK_PAGES: readonly (readonly [string, Checks])[] = [
   ["livez", LIVE_CHECKS],
@@ -60,8 +76,8 @@ export function openGateway(options: GatewayOptions): Gateway {
   const all = new Map<string, Route>([
     ...probes,
     ["/version", () => Promise.resolve(version(options))],
-    ["/debug/vars", () => Promise.resolve(debugVariables(options))],
-    ["/care", () => Promise.resolve(json(careOf(member)))],
+    ["/debug/vars", byAudience(options, (audience) => debugVariables(options, audience))],
+    ["/care", byAudience(options, (who) => careOf(member, who, options.warnings?.() ?? []))],
   ]);
   return { handler: router(all), metricsHandler: router(probes) };
 }
@@ -88,21 +104,18 @@ function json(body: unknown): HttpResponse {
   };
 }
 
-/** What care has found and done, and how the member stands: `holdfast ctl care log` shows it. */
-function careOf(member: Member): unknown {
-  const { stateDigest: digest } = member;
-  return {
-    memberId: member.id.toString(16),
-    name: member.name,
-    clusterId: member.clusterId.toString(16),
-    incarnation: member.incarnation ?? null,
-    keys: member.measures.keys,
-    revision: member.currentRevision,
-    members: member.members().map((row) => ({ ...row, id: row.id.toString(16) })),
-    findings: member.findings(),
-    isQuarantined: member.isQuarantined,
-    digest: digest === undefined ? null : { index: digest.index, value: formatDigest(digest) },
-    log: member.repairEvents,
+/** A page whose content depends on who asks. Wrong credentials get 401. */
+function byAudience(options: GatewayOptions, page: (audience: Audience) => unknown): Route {
+  const { member, trustsCertificates = false } = options;
+  return async (request) => {
+    try {
+      return json(page(await audienceOf(member.auth, request, trustsCertificates)));
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      if (!WRONG_CREDENTIALS.has(error)) return plain(503, `${error.message}\n`);
+      const refused = plain(401, `${error.message}\n`);
+      return { ...refused, headers: { ...refused.headers, "www-authenticate": "Bearer" } };
+    }
   };
 }
 
@@ -126,12 +139,13 @@ function metricsPage(sources: readonly MetricSource[]): HttpResponse {
   };
 }
 
-/** HT-08. */
-function debugVariables({ member, variables }: GatewayOptions): HttpResponse {
+/** HT-08. The command line is for root: it may hold a cluster token or a password. */
+function debugVariables({ member, variables }: GatewayOptions, audience: Audience): object {
   const now = member.status();
   const isLeader = now.leader === member.id;
-  return json({
+  return {
     ...variables(),
+    ...(audience !== "root" && { cmdline: [] }),
     "raft.status": {
       id: member.id.toString(16),
       term: now.raftTerm,
@@ -143,5 +157,5 @@ function debugVariables({ member, variables }: GatewayOptions): HttpResponse {
       progress: {},
       leadtransferee: "0",
     },
-  });
+  };
 }

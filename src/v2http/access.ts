@@ -1,11 +1,8 @@
 /** Who is calling the v2 API. It has no users of its own: they are those of the v3 API. */
-import { ANONYMOUS, type Caller } from "../auth/index.ts";
+import { ANONYMOUS, type Caller, parseBasicAuth } from "../auth/index.ts";
 import { EtcdError, errors } from "../errors/index.ts";
 import type { HttpRequest } from "../io/index.ts";
 import type { MemberAuth } from "../member/index.ts";
-
-/** Longer credentials cannot be valid. Beyond: treated as wrong. */
-const HEADER_LENGTH_MAX = 4_096;
 
 const DENIALS: ReadonlySet<EtcdError> = new Set([
   errors.AuthFailed,
@@ -47,12 +44,4 @@ export class V2Access {
       throw error;
     }
   }
-}
-
-export function parseBasicAuth(header: string): [name: string, password: string] | undefined {
-  if (header.length > HEADER_LENGTH_MAX) return undefined;
-  const encoded = /^Basic +([A-Za-z0-9+/]+={0,2})$/i.exec(header)?.[1];
-  const text = Buffer.from(encoded ?? "", "base64").toString();
-  const colon = text.indexOf(":");
-  return colon < 0 ? undefined : [text.slice(0, colon), text.slice(colon + 1)];
 }

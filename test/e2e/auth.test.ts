@@ -312,6 +312,35 @@ test("auth: with --client-cert-auth → the certificate's name is the user (AR-0
   assert.match(await as("stranger", "a"), /permission denied/);
 });
 
+test("auth: one CA on both ports → a warning at the start and in health; a nameless certificate lists members", async (t) => {
+  const pki = new Pki();
+  const own = pki.issue("server");
+  const [secure, peer] = [await freePort(), await freePort()].map(
+    (port) => `https://127.0.0.1:${port}`,
+  );
+  const ports = { client: await freePort(), peer: await freePort() };
+  const tls = ["", "peer-"].flatMap((side) => [
+    ...[`--${side}cert-file=${own.certFile}`, `--${side}key-file=${own.keyFile}`],
+    ...[`--${side}trusted-ca-file=${pki.caFile}`, `--${side}client-cert-auth`],
+  ]);
+  const urls = [
+    `--listen-client-urls=http://127.0.0.1:${ports.client},${secure}`,
+    `--advertise-client-urls=${secure}`,
+    `--listen-peer-urls=${peer}`,
+  ];
+  const { server, client } = await serve(t, { ports, flags: [...CHEAP, ...tls, ...urls] });
+  await client.enable();
+  const warning = /clients can use its peer port: it trusts the CA that issues client cert/;
+  await server.says(warning);
+  const { certFile, keyFile } = pki.issue("");
+  const nameless = ["--cacert", pki.caFile, "--cert", certFile, "--key", keyFile];
+  const health = await ctl([`--endpoints=${secure}`, ...nameless, "health"]);
+  assert.equal(health.code, 0, health.stderr);
+  assert.match(health.stdout, warning);
+  const read = await ctl([`--endpoints=${secure}`, ...nameless, "get", "a"]);
+  assert.match(read.stderr, /permission denied/);
+});
+
 test("auth: a store that 0.1.0 restored --without-auth → stays open, with a warning, until auth enable", async (t) => {
   const dataDirectory = temporaryDirectory("auth-upgrade");
   const first = await serve(t, { dataDirectory, flags: CHEAP });

@@ -26,7 +26,13 @@ export class Pki {
   /** Good for 127.0.0.1 and other addresses, as server and as client. */
   issue(commonName: string, addresses: readonly string[] = []): Pair {
     const files = ["-keyout", `${commonName}.key`, "-out", `${commonName}.csr`];
-    this.#openssl("req", ...KEY, "-subj", `/CN=${commonName}`, ...files);
+    this.#openssl(
+      "req",
+      ...KEY,
+      "-subj",
+      commonName === "" ? "/O=nameless" : `/CN=${commonName}`,
+      ...files,
+    );
     const extensions = join(this.#directory, `${commonName}.ext`);
     const names = ["IP:127.0.0.1", "DNS:localhost", ...addresses.map((address) => `IP:${address}`)];
     writeFileSync(extensions, `subjectAltName=${names.join(",")}\n`);

@@ -2,7 +2,7 @@
 import type { ClusterMember } from "../../client/index.ts";
 import { CliError, CliExit, Exit, textFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
-import { type Asker, listByFirst } from "../../health/index.ts";
+import { type Asker, listByFirst, parseSelfReport } from "../../health/index.ts";
 import { askerOf } from "../health/asker.ts";
 import { quote } from "../../base/index.ts";
 
@@ -64,8 +64,10 @@ async function rowsOf(asker: Asker, member: ClusterMember): Promise<RepairEventR
     },
   );
   const rows = careRows(page, name);
-  if (rows === undefined) throw failed("it has no event log; is it a Holdfast server?");
-  return rows;
+  if (rows !== undefined) return rows;
+  if (parseSelfReport(page)?.needs !== undefined)
+    throw failed("they need a user with the role root");
+  throw failed("it has no event log; is it a Holdfast server?");
 }
 
 /** Undefined when it is no such page. */

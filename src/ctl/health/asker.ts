@@ -12,7 +12,10 @@ export function askerOf(context: Context, client: Client, timeoutMs: number): As
   return {
     minor: context.minor,
     list: () => listByFirst(client, timeoutMs),
-    get: async (url) => (await httpGet(url, { tls, timeoutMs })).body,
+    get: async (url) => {
+      const headers = url.endsWith("/care") ? client.credentialHeaders(url) : {};
+      return (await httpGet(url, { tls, timeoutMs, headers })).body;
+    },
     status: (endpoint) => client.at(endpoint).status(options),
     alarms: async (endpoint) => {
       const { alarms } = await client.maintenance.alarms("none", { ...options, endpoint });

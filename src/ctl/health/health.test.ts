@@ -93,6 +93,16 @@ const problems = ({ troubles }: { troubles: readonly string[] }): string[] =>
 const but = (name: string, other: Partial<Fake>): Fake[] =>
   PLAIN.map((fake) => (fake.name === name ? { ...fake, ...other } : fake));
 
+test("health: no leader, and /care wants a user → asks for credentials, and reports no outage", async () => {
+  const page = JSON.stringify({ clusterId: "1", revision: 1, findings: [], needs: "user" });
+  const asker: Asker = {
+    ...askerOf([]),
+    list: () => Promise.reject(new Error("context deadline exceeded")),
+    get: () => Promise.resolve(page),
+  };
+  await assert.rejects(lookAt(asker, ["http://a:2379"]), /needs credentials; pass --user/);
+});
+
 test("health: three members that are well → no trouble, one more may fail", async () => {
   const { verdict, leader, spare, troubles, rows } = await found(PLAIN);
   assert.deepEqual(

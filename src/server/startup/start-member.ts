@@ -5,6 +5,7 @@
 import { BackupService, ThreadImageReader } from "../../backup/index.ts";
 import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
 import { formatId, isForceLeftOver, pathsOf, requireSpaceForStore } from "../../datadir/index.ts";
+import { type Finding, findingText } from "../../diagnosis/index.ts";
 import { openGateway, peerMetrics } from "../../monitoring/index.ts";
 import { type MethodTable, GrpcServer } from "../../grpc/index.ts";
 import { HTTP2_LIMITS_DEFAULT } from "../../http2/index.ts";
@@ -50,6 +51,7 @@ import { adoptEtcdData } from "./etcd-import.ts";
 import { restoreInitially } from "./initial-restore.ts";
 import { memberOptions } from "./member-options.ts";
 import { clientHttpHandler, httpBodyBytesMax } from "../listeners/http-routes.ts";
+import { peerExposure } from "../listeners/peer-exposure.ts";
 import { bindPeerPorts, type PeerPorts } from "../listeners/peer-ports.ts";
 import { refuseSecondCopy } from "./duplicate-member.ts";
 import { systemResolve } from "./same-urls.ts";
@@ -165,6 +167,7 @@ async function start(
   const backups = startBackups(config, logger, member);
   const { drain, grpc } = serve(config, logger, member, ports, {
     peers: network.peers,
+    warnings: checkSettings(config, logger, member, ports, peerPorts),
     backups,
     supervisor,
   });
@@ -220,6 +223,21 @@ async function prepareDirectories(
   return lock;
 }
 
+/** Logs unsafe settings. The result checks again: certificates and authentication can change. */
+function checkSettings(
+  { name, listenPeerUrls }: ServerConfig,
+  logger: Logger,
+  member: RaftMember,
+  { tls: clientTls }: ClientPorts,
+  { tls: peerTls }: PeerPorts,
+): () => Finding[] {
+  const ports = { name, listenPeerUrls, clientTls, peerTls };
+  const check = (): Finding[] =>
+    peerExposure({ ...ports, isAuthEnabled: member.auth.store.isEnabled });
+  for (const finding of check()) logger.warn(findingText(finding));
+  return check;
+}
+
 function startBackups(
   config: ServerConfig,
   logger: Logger,
@@ -247,10 +265,12 @@ function serve(
   { door, metricsDoor, gate, tls }: ClientPorts,
   {
     peers,
+    warnings,
     backups,
     supervisor,
   }: {
     peers: Peers | undefined;
+    warnings: () => Finding[];
     backups: BackupService | undefined;
     supervisor: Supervisor | undefined;
   },
@@ -293,6 +313,8 @@ function serve(
       ...(supervisor?.metrics ?? []),
     ],
     variables: debugVariables,
+    trustsCertificates: flags["client-cert-auth"],
+    warnings,
   });
   const withFleet = supervisor?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;

@@ -1,0 +1,39 @@
+/** Who asks for a page that shows more to some callers than to others. */
+import { type Caller, parseBasicAuth } from "../auth/index.ts";
+import { errors } from "../errors/index.ts";
+import type { HttpRequest } from "../io/index.ts";
+import type { MemberAuth } from "../member/index.ts";
+
+/** While authentication is off, everyone is root. */
+export type Audience = "stranger" | "user" | "root";
+
+/**
+ * Takes a password, a token or a client certificate. A password is checked against the local state,
+ * so it works without a leader, when the pages are needed most. Rejects with an EtcdError.
+ */
+export async function audienceOf(
+  auth: MemberAuth,
+  request: HttpRequest,
+  trustsCertificates: boolean,
+): Promise<Audience> {
+  if (!auth.store.isEnabled) return "root";
+  const header = request.headers["authorization"];
+  const certified = trustsCertificates ? request.peer.certificateCommonName : undefined;
+  const name = header === undefined ? certified : (await callerOf(auth, request, header)).username;
+  if (name === undefined) return "stranger";
+  return auth.store.isRoot(name) ? "root" : "user";
+}
+
+async function callerOf(auth: MemberAuth, request: HttpRequest, header: string): Promise<Caller> {
+  const credentials = parseBasicAuth(header);
+  if (credentials !== undefined) {
+    let isGone = false;
+    request.onGone(() => void (isGone = true));
+    return auth.checkPassword(...credentials, () => isGone);
+  }
+  const token = header.replace(/^Bearer /, "");
+  await auth.prepare(token);
+  const caller = auth.callerOf(token, request.peer.address);
+  if (caller === undefined) throw errors.InvalidAuthToken;
+  return caller;
+}

@@ -1,0 +1,34 @@
+/** GET /care: a member's state and repairs, for `holdfast health` and `holdfast ctl care log`. */
+import { type Finding, parseFindings } from "../diagnosis/index.ts";
+import { formatDigest } from "../integrity/index.ts";
+import type { Member } from "../member/index.ts";
+import type { Audience } from "./audience.ts";
+
+/**
+ * A stranger gets what response headers, /version, /metrics and /readyz show too. As over gRPC, the
+ * members need a user and hashes of the store need root; repair events may quote hashes and keys.
+ * `needs` names who would see more.
+ */
+export function careOf(member: Member, audience: Audience, warnings: readonly Finding[]): object {
+  const open = {
+    memberId: member.id.toString(16),
+    name: member.name,
+    clusterId: member.clusterId.toString(16),
+    incarnation: member.incarnation ?? null,
+    keys: member.measures.keys,
+    revision: member.currentRevision,
+    isQuarantined: member.isQuarantined,
+  };
+  const findings = member.findings();
+  // Parsing keeps the texts, and drops the addresses of peers.
+  if (audience === "stranger") return { ...open, findings: parseFindings(findings), needs: "user" };
+  const members = member.members().map((row) => ({ ...row, id: row.id.toString(16) }));
+  const forUsers = { ...open, members, findings, warnings };
+  if (audience === "user") return { ...forUsers, needs: "root" };
+  const { stateDigest: digest } = member;
+  return {
+    ...forUsers,
+    digest: digest === undefined ? null : { index: digest.index, value: formatDigest(digest) },
+    log: member.repairEvents,
+  };
+}

@@ -1,0 +1,38 @@
+/** Whether a client can use the peer port, where no user is checked and everything is allowed. */
+import { diagnose, type Finding } from "../../diagnosis/index.ts";
+import type { TlsMaterial } from "../../host/index.ts";
+
+export interface PortSettings {
+  readonly name: string;
+  readonly listenPeerUrls: readonly string[];
+  readonly clientTls: TlsMaterial | undefined;
+  readonly peerTls: TlsMaterial | undefined;
+  readonly isAuthEnabled: boolean;
+}
+
+const IS_TLS = /^(https|unixs):/;
+const IS_LOCAL = /^unix:|^http:\/\/(localhost|127(\.\d+){3}|\[::1\]):\d+\/?$/;
+
+/** Nothing while the client port admits everyone too. */
+export function peerExposure(settings: PortSettings): Finding[] {
+  const cause = causeOf(settings);
+  return cause === undefined ? [] : [diagnose("peer-port-open", { name: settings.name, cause })];
+}
+
+function causeOf(settings: PortSettings): string | undefined {
+  const { listenPeerUrls, clientTls, peerTls, isAuthEnabled } = settings;
+  if (!isAuthEnabled && clientTls?.asksForCertificate !== true) return undefined;
+  const plain = listenPeerUrls.find((url) => !IS_TLS.test(url) && !IS_LOCAL.test(url));
+  if (plain !== undefined) return `${plain} does not use TLS`;
+  if (peerTls === undefined || !listenPeerUrls.some((url) => IS_TLS.test(url))) return undefined;
+  if (!peerTls.asksForCertificate) return "it asks for no certificate";
+  if (peerTls.restrictsNames) return undefined;
+  if (peerTls.anchors.length === 0) return "it trusts every CA of the system";
+  // A client presents an intermediate CA itself, so one that a peer CA signed counts too.
+  const isShared = clientTls?.anchors.some((client) =>
+    peerTls.anchors.some(
+      ({ publicKey }) => client.publicKey.equals(publicKey) || client.verify(publicKey),
+    ),
+  );
+  return isShared === true ? "it trusts the CA that issues client certificates" : undefined;
+}
