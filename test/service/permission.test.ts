@@ -21,6 +21,8 @@ const key = Buffer.from("secret");
 test("permission: writes without it → no log entry, and no alarm from the quota", async () => {
   const store = await GuardedStore.open({ settings: { quotaBytes: 64 * 1024 } });
   const { member } = store.service;
+  // The leader records that authentication is in use.
+  await store.service.pass(1_000);
   const before = member.status().raftIndex;
   const put = { key, value: Buffer.alloc(100 * 1024) };
   for (const sent of [
