@@ -190,10 +190,17 @@ test("listen: a client that ends its side behind the request, as `printf ... | n
 test("listen: bad HTTP/1.1 → 400 and closed, and the next connection is served", async (t) => {
   const { urls } = await running(t, {});
   const socket = connectSocket({ port: portOf(urls[0] as string), host: "127.0.0.1" });
-  socket.write("\0\0garbage\r\n\r\n");
+  socket.write("\0\0garbage / HTTP/1.1\r\n\r\n");
   await readUntil(socket, "400 Bad Request");
   await once(socket, "close");
   assert.equal((await get(`${urls[0]}/ok`)).status, 200);
+});
+
+test("listen: an invalid HTTP/2 preface → closed without an HTTP/1.1 response", async (t) => {
+  const { urls } = await running(t, {});
+  const socket = connectSocket({ port: portOf(urls[0] as string), host: "127.0.0.1" });
+  socket.write("NOT A PREFACE\r\n\r\n");
+  assert.deepEqual(await socket.toArray(), []);
 });
 
 test("listen: a body beyond the limit → 413, not held in memory", async (t) => {

@@ -5,13 +5,22 @@ const PREFACE_START = Buffer.from("PRI ");
 /** Content type of a TLS record that holds a ClientHello (RFC 8446 section 5.1). */
 const TLS_HANDSHAKE = 0x16;
 
-export type Protocol = "tls" | "h2" | "http1";
+/** A whole first line with neither a path nor an HTTP version in it. */
+const NO_REQUEST_LINE = /^[\r\n]*[^\r\n/]+\r?\n/;
+const FIRST_LINE_BYTES = 256;
+
+/** "unknown" is an invalid HTTP/2 preface, which must get no HTTP/1.1 response (RFC 9113 3.4). */
+export type Protocol = "tls" | "h2" | "http1" | "unknown";
 
 /** undefined = more bytes are needed. */
 function protocolOf(bytes: Buffer, mayBeTls: boolean): Protocol | undefined {
   if (mayBeTls && bytes[0] === TLS_HANDSHAKE) return "tls";
   const length = Math.min(bytes.length, PREFACE_START.length);
-  if (bytes.compare(PREFACE_START, 0, length, 0, length) !== 0) return "http1";
+  if (bytes.compare(PREFACE_START, 0, length, 0, length) !== 0) {
+    return NO_REQUEST_LINE.test(bytes.toString("latin1", 0, FIRST_LINE_BYTES))
+      ? "unknown"
+      : "http1";
+  }
   return bytes.length >= PREFACE_START.length ? "h2" : undefined;
 }
 

@@ -188,6 +188,20 @@ test("http2: breaches of the protocol → GOAWAY with the code of RFC 9113", () 
     ["RST_STREAM on an idle stream", PROTOCOL_ERROR, [rawFrame(RST_STREAM, 0, 1, uint32(8))]],
     ["RST_STREAM of 3 bytes", FRAME_SIZE_ERROR, [request(1), rawFrame(RST_STREAM, 0, 1, "abc")]],
     ["PRIORITY on stream 0", PROTOCOL_ERROR, [rawFrame(PRIORITY, 0, 0, "abcde")]],
+    ["PRIORITY of 4 bytes on idle", FRAME_SIZE_ERROR, [rawFrame(PRIORITY, 0, 1, "abcd")]],
+    ["PRIORITY on itself, idle", PROTOCOL_ERROR, [rawFrame(PRIORITY, 0, 1, "\0\0\0\x01w")]],
+    [
+      "HEADERS that depend on themselves",
+      PROTOCOL_ERROR,
+      [
+        rawFrame(
+          HEADERS,
+          END_HEADERS | Flag.PRIORITY,
+          1,
+          Buffer.concat([uint32(1), Buffer.of(9), GET]),
+        ),
+      ],
+    ],
     ["SETTINGS on a stream", PROTOCOL_ERROR, [rawFrame(SETTINGS, 0, 1)]],
     ["SETTINGS of 5 bytes", FRAME_SIZE_ERROR, [rawFrame(SETTINGS, 0, 0, "abcde")]],
     ["SETTINGS ACK with payload", FRAME_SIZE_ERROR, [rawFrame(SETTINGS, ACK, 0, settings(1, 1))]],
@@ -267,6 +281,7 @@ test("http2: breaches on one stream → RST_STREAM with the code, the connection
     ],
     ["stream window by 0", PROTOCOL_ERROR, [request(1), rawFrame(WINDOW_UPDATE, 0, 1, uint32(0))]],
     ["PRIORITY of 4 bytes", FRAME_SIZE_ERROR, [request(1), rawFrame(PRIORITY, 0, 1, "abcd")]],
+    ["PRIORITY on itself", PROTOCOL_ERROR, [request(1), rawFrame(PRIORITY, 0, 1, "\0\0\0\x01w")]],
     ["no :path", PROTOCOL_ERROR, [malformed(":method", "GET", ":scheme", "http")]],
     [
       "an empty :path",

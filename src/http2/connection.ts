@@ -360,9 +360,7 @@ export class Http2Connection<C> {
         this.#receiveHeaders(chunk, lo, lo + length, flags, id);
         break;
       case FrameType.PRIORITY:
-        this.#guard.overhead();
-        if (id === 0) throw protocolError("PRIORITY on stream 0");
-        if (length !== 5) this.#breakStream(id, ErrorCode.FRAME_SIZE_ERROR);
+        this.#receivePriority(chunk, lo, length, id);
         break;
       case FrameType.RST_STREAM:
         this.#receiveRstStream(chunk, lo, length, id);
@@ -534,6 +532,9 @@ export class Http2Connection<C> {
       if ((flags & Flag.PRIORITY) !== 0) lo += 5;
       if (lo > end) throw sizeError("HEADERS too short");
       if (lo > hi) throw protocolError("padding longer than its frame");
+      if ((flags & Flag.PRIORITY) !== 0 && id !== 0 && readUint31(chunk, lo - 5) === id) {
+        throw selfDependency();
+      }
     }
     if (id === 0) throw protocolError("HEADERS on stream 0");
     if ((flags & Flag.END_HEADERS) === 0) {
@@ -651,6 +652,18 @@ export class Http2Connection<C> {
   }
 
   // ---- the other frames ----
+
+  /** Priorities are checked and then ignored. */
+  #receivePriority(chunk: Buffer, lo: number, length: number, id: number): void {
+    this.#guard.overhead();
+    if (id === 0) throw protocolError("PRIORITY on stream 0");
+    if (length === 5 && readUint31(chunk, lo) !== id) return;
+    const error = length === 5 ? selfDependency() : sizeError("PRIORITY is not 5 bytes long");
+    const stream = this.#streams.get(id);
+    if (stream !== undefined) this.#streamError(stream, error.code);
+    // RFC 9113 6.4: an idle stream cannot be reset.
+    else if (this.#isIdle(id)) throw error;
+  }
 
   #receiveRstStream(chunk: Buffer, lo: number, length: number, id: number): void {
     if (length !== 4) throw sizeError("RST_STREAM is not 4 bytes long");
@@ -1212,11 +1225,6 @@ export class Http2Connection<C> {
     if (this.#isServer) this.#guard.rapidReset();
   }
 
-  #breakStream(id: number, code: number): void {
-    const stream = this.#streams.get(id);
-    if (stream !== undefined) this.#streamError(stream, code);
-  }
-
   #writeReset(id: number, code: number): void {
     this.#resetIds[this.#resetIdsNext] = id;
     this.#resetIdsNext = (this.#resetIdsNext + 1) % RESET_STREAMS_REMEMBERED;
@@ -1248,6 +1256,11 @@ export class Http2Connection<C> {
   #reserveRaw(bytes: number): number {
     return this.output.reserve(bytes);
   }
+}
+
+/** RFC 7540 5.3.1. */
+function selfDependency(): ConnectionError {
+  return protocolError("a stream depends on itself");
 }
 
 function protocolError(message: string): ConnectionError {
