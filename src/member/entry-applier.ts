@@ -1,6 +1,6 @@
 /** Applies committed entries to the state machine, then triggers what follows from them locally. */
 import type { Applying, ApplyOutcome } from "../apply/index.ts";
-import { type Sliced, SlicedTask } from "../base/index.ts";
+import { exponentialBounds, Histogram, type Sliced, SlicedTask } from "../base/index.ts";
 import { EtcdError, errors } from "../errors/index.ts";
 import type { Consistency } from "../integrity/index.ts";
 import type { Clock, Logger, Timers } from "../io/index.ts";
@@ -55,6 +55,7 @@ export class EntryApplier implements Applier {
     leasesGranted: 0,
     leasesRevoked: 0,
   };
+  readonly leaseTtlSeconds = new Histogram(exponentialBounds(1, 2, 24));
   readonly #options: EntryApplierOptions;
   #hasWarnedOfV2 = false;
   readonly #batchListeners: (() => void)[] = [];
@@ -128,7 +129,7 @@ export class EntryApplier implements Applier {
     if (outcome instanceof EtcdError) return;
     const { state, cluster, proposer, repair, auth } = this.#options;
     if (operation.kind === "txn") this.operations.txns += 1;
-    else if (operation.kind === "leaseGrant") this.operations.leasesGranted += 1;
+    else if (operation.kind === "leaseGrant") this.#granted(operation.leaseGrant.ttlSeconds);
     else if (operation.kind === "leaseRevoke") this.operations.leasesRevoked += 1;
     else if (operation.kind === "compaction") state.current.compactionWorker.wake();
     else if (operation.kind === "auth")
@@ -141,6 +142,11 @@ export class EntryApplier implements Applier {
       if (proposer.isOfEarlierRun(header)) repair.recheckSpaceAlarm();
       else this.#options.alarms.applied(operation.alarm);
     }
+  }
+
+  #granted(ttlSeconds: number): void {
+    this.operations.leasesGranted += 1;
+    this.leaseTtlSeconds.observe(ttlSeconds);
   }
 
   #warnOfV2(): void {

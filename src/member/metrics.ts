@@ -5,7 +5,7 @@ import type { MemberMetrics } from "./types.ts";
 export function collectMetrics(parts: MemberParts): MemberMetrics {
   const { driver, cluster } = parts;
   const { wal } = parts.recovered;
-  const { store, lessor, pacer } = parts.state.current;
+  const { store, lessor, pacer, compactionWorker, machine, isDefragmenting } = parts.state.current;
   return {
     fsyncSeconds: wal.metrics.fsyncSeconds,
     walWriteBytes: wal.metrics.writeBytes,
@@ -18,6 +18,15 @@ export function collectMetrics(parts: MemberParts): MemberMetrics {
     care: parts.repair.measures,
     keys: store.keyCount,
     compactRevision: store.compactRevision,
+    store: store.stats,
+    compactionPauseMs: {
+      index: compactionWorker.indexPauseMs,
+      delete: compactionWorker.deletePauseMs,
+    },
+    isDefragmenting,
+    leaseTtlSeconds: parts.applier.leaseTtlSeconds,
+    snapshotSaveSeconds: parts.snapshots.saveSeconds,
+    authRevision: machine.auth.revision,
     cluster: {
       leaderChanges: cluster.leadership.changes,
       heartbeatSendFailures: parts.stalls.lateTicks,

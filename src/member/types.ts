@@ -7,7 +7,7 @@ import type { Authorizer, AuthReader, Caller } from "../auth/index.ts";
 import type { Counter, Histogram, SlicedTask } from "../base/index.ts";
 import type { RepairEventKind, RepairEventRow } from "../integrity/index.ts";
 import type { EtcdError } from "../errors/index.ts";
-import type { HashOutcome, RangeCursor, RangeQuery } from "../mvcc/index.ts";
+import type { HashOutcome, RangeCursor, RangeQuery, Store } from "../mvcc/index.ts";
 import type { LeaseAnswer, PeerFeature, PeerRelease } from "../io/index.ts";
 import type { V2Reader } from "../v2store/index.ts";
 import type { WatchSink, WatchStats, WatchStream } from "../watch/index.ts";
@@ -85,6 +85,12 @@ export interface MemberMetrics {
   readonly proposalsFailed: number;
   readonly keys: number;
   readonly compactRevision: number;
+  readonly store: Store["stats"];
+  readonly compactionPauseMs: { readonly index: Histogram; readonly delete: Histogram };
+  readonly isDefragmenting: boolean;
+  readonly leaseTtlSeconds: Histogram;
+  readonly snapshotSaveSeconds: Histogram;
+  readonly authRevision: number;
   readonly care?: RepairMetrics;
   /** What only a cluster has to tell; the driver fills it. Absent = one member by itself. */
   readonly cluster?: ClusterMetrics;

@@ -39,6 +39,10 @@ export function counter(name: string, help: string, read: () => number): Metric 
   return { name, help, type: "counter", samples: () => [{ value: read() }] };
 }
 
+export function histogramOf(name: string, help: string, histogram: Histogram): HistogramMetric {
+  return { name, help, type: "histogram", histograms: () => [{ histogram }] };
+}
+
 export function exposition(sources: readonly MetricSource[]): string {
   const byName = [...sources].sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
   const lines: string[] = [];

@@ -3,7 +3,7 @@ import { type ErrorId, errors } from "../errors/index.ts";
 import type { Member, MemberMetrics } from "../member/index.ts";
 import { alarmName } from "../wire/index.ts";
 import type { CheckCounts } from "./checks.ts";
-import { counter, gauge, type MetricSource, type Sample } from "./exposition.ts";
+import { counter, gauge, histogramOf, type MetricSource, type Sample } from "./exposition.ts";
 
 export interface MemberMetricsOptions {
   readonly member: Member;
@@ -19,6 +19,7 @@ export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts
     ...proposalMetrics(member, measures),
     ...clusterMetrics(measures),
     ...storeMetrics(member, measures),
+    ...compactionMetrics(measures),
     ...diskMetrics(measures),
     ...watchMetrics(measures),
     ...leaseMetrics(measures),
@@ -204,6 +205,21 @@ function storeMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
     counter("etcd_mvcc_txn_total", "Transactions applied.", () => measures.operations.txns),
     counter("etcd_mvcc_range_total", "Range requests served.", () => measures.operations.ranges),
     counter("etcd_debugging_mvcc_put_total", "Keys put.", () => measures.operations.puts),
+    gauge(
+      "etcd_debugging_mvcc_total_put_size_in_bytes",
+      "Bytes of keys and values put.",
+      () => measures.store.putBytes,
+    ),
+    gauge(
+      "etcd_mvcc_db_open_read_transactions",
+      "Long reads that hold a revision against compaction.",
+      () => measures.store.pinnedReads,
+    ),
+    gauge(
+      "etcd_debugging_auth_revision",
+      "Revision of the users and roles.",
+      () => measures.authRevision,
+    ),
     gauge("etcd_debugging_mvcc_keys_total", "Keys in the store.", () => measures.keys),
     gauge(
       "etcd_debugging_mvcc_current_revision",
@@ -218,20 +234,51 @@ function storeMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
   ];
 }
 
+function compactionMetrics({ store, compactionPauseMs }: MemberMetrics): MetricSource[] {
+  return [
+    counter(
+      "etcd_debugging_mvcc_db_compaction_keys_total",
+      "Revisions of keys deleted by compaction.",
+      () => store.droppedRecords,
+    ),
+    histogramOf(
+      "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
+      "Duration of compaction steps that delete records.",
+      compactionPauseMs.delete,
+    ),
+    histogramOf(
+      "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
+      "Duration of compaction steps in the key index.",
+      compactionPauseMs.index,
+    ),
+  ];
+}
+
 function diskMetrics(measures: MemberMetrics): MetricSource[] {
   return [
-    {
-      name: "etcd_disk_wal_fsync_duration_seconds",
-      help: "Latency of durable WAL writes.",
-      type: "histogram",
-      histograms: () => [{ histogram: measures.fsyncSeconds }],
-    },
-    {
-      name: "etcd_disk_backend_commit_duration_seconds",
-      help: "Latency of backend commits.",
-      type: "histogram",
-      histograms: () => [{ histogram: measures.commitSeconds }],
-    },
+    histogramOf(
+      "etcd_disk_wal_fsync_duration_seconds",
+      "Latency of durable WAL writes.",
+      measures.fsyncSeconds,
+    ),
+    histogramOf(
+      "etcd_disk_wal_write_duration_seconds",
+      "Equal to the fsync duration: one system call writes and syncs.",
+      measures.fsyncSeconds,
+    ),
+    histogramOf(
+      "etcd_disk_backend_commit_duration_seconds",
+      "Latency of backend commits.",
+      measures.commitSeconds,
+    ),
+    histogramOf(
+      "etcd_snap_db_save_total_duration_seconds",
+      "Time to receive and save a peer's snapshot file.",
+      measures.snapshotSaveSeconds,
+    ),
+    gauge("etcd_disk_defrag_inflight", "1 during a defragmentation.", () =>
+      measures.isDefragmenting ? 1 : 0,
+    ),
     counter(
       "etcd_disk_wal_write_bytes_total",
       "Bytes written to the WAL.",
@@ -277,6 +324,11 @@ function leaseMetrics(measures: MemberMetrics): MetricSource[] {
       "etcd_debugging_lease_revoked_total",
       "Leases revoked.",
       () => measures.operations.leasesRevoked,
+    ),
+    histogramOf(
+      "etcd_debugging_lease_ttl_total",
+      "TTLs of granted leases, in seconds.",
+      measures.leaseTtlSeconds,
     ),
     counter("etcd_debugging_lease_renewed_total", "Leases renewed.", () => measures.leases.renewed),
     counter(

@@ -27,6 +27,8 @@ export class Compaction {
   scrubbedRevision = -1;
   /** Those who read at one revision in slices. */
   readonly readers = new Set<{ readonly revision: number }>();
+  /** Since the store was opened. */
+  readonly work = { indexSteps: 0, droppedRecords: 0 };
   /** Steps for which the readers were waited for. */
   #waited = 0;
   /** Called before the record of a tombstone is deleted. */
@@ -127,6 +129,7 @@ export class Compaction {
 
   /** The index first, as a whole: only then are all dropped revisions known and in order. */
   #stepIndex(recordsMax: number): void {
+    this.work.indexSteps += 1;
     const { dropped } = this.#index;
     const left = dropped.sort(recordsMax * STEPS_PER_RECORD);
     if (left <= 0) return;
@@ -139,6 +142,7 @@ export class Compaction {
   }
 
   readonly #drop = (main: number, sub: number, isTombstone: boolean): void => {
+    this.work.droppedRecords += 1;
     if (isTombstone) this.onTombstoneDropped(main);
     this.#backend.delete("key", revisionKey(main, sub, isTombstone));
   };

@@ -20,6 +20,7 @@ import type {
   ChangeCursor,
   CheckpointingStore,
   CompactOutcome,
+  StoreStats,
   HashOutcome,
   RangeCursor,
   RangeOutcome,
@@ -47,6 +48,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   readonly index: KeyIndex;
   currentRevision: number;
   keyCount: number;
+  putBytes = 0;
   readonly compaction: Compaction;
   readonly #checkpoint: CheckpointFile | undefined;
   readonly #yieldToLoop: () => Promise<void>;
@@ -74,6 +76,11 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
 
   get compactRevision(): number {
     return this.compaction.revision;
+  }
+
+  get stats(): StoreStats {
+    const { work, readers } = this.compaction;
+    return { ...work, putBytes: this.putBytes, pinnedReads: readers.size };
   }
 
   get isCompacting(): boolean {

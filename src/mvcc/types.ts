@@ -126,6 +126,17 @@ export interface RangeCursor {
   close(): void;
 }
 
+/** For metrics. Counts begin when the store is opened. */
+export interface StoreStats {
+  /** Of keys and values. */
+  readonly putBytes: number;
+  /** Reads in slices that hold a revision now. */
+  readonly pinnedReads: number;
+  /** Compaction steps that worked on the index. */
+  readonly indexSteps: number;
+  readonly droppedRecords: number;
+}
+
 export type CompactOutcome = "ok" | "compacted" | "future";
 
 export interface HashOutcome {
@@ -163,6 +174,7 @@ export interface Store {
    */
   compactStep(maxRecords: number): boolean;
   readonly isCompacting: boolean;
+  readonly stats: StoreStats;
   /**
    * History for watchers: changes with lo <= revision, whole revisions, at most about `maxChanges`
    * and CHANGES_BYTES_MAX. "compacted" when `lo` is below the compact revision. The list ends

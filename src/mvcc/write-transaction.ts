@@ -30,6 +30,8 @@ export interface TransactionHost {
   locateAt(query: RangeQuery, currentRevision: number): RecordRef[];
   countAt(query: RangeQuery, currentRevision: number): number;
   openChanges(revision: number): ChangeCursor;
+  /** Of all keys and values that were put. */
+  putBytes: number;
   /** `changeCount` 0: the transaction made no revision. */
   endTransaction(changeCount: number): void;
 }
@@ -82,6 +84,7 @@ export class StoreTransaction implements WriteTransaction {
     };
     backend.put("key", revisionKey(main, sub, false), borrowKeyValue(pair));
     this.#puts += 1;
+    this.#host.putBytes += key.length + value.length;
     if (this.#counted()) this.#list(new PutChange(pair, sub));
   }
 

@@ -5,13 +5,14 @@ import { KEYS_PATH } from "./key-request.ts";
 import { KeysApi } from "./keys.ts";
 import { MEMBERS_PATH, machines, members } from "./members.ts";
 import { jsonResponse, methodNotAllowed } from "./render.ts";
-import { MemberStats, StoreStats } from "./stats.ts";
+import { MemberStats, StoreStats, type V2Counts } from "./stats.ts";
 import type { V2Options } from "./types.ts";
 import { V2Writer } from "./writer.ts";
 
 export interface V2Api {
   /** Undefined if the path is not one of the v2 API's, or the API is not served. */
   handle(request: HttpRequest): Promise<HttpResponse> | undefined;
+  readonly counts: () => V2Counts;
   /** Ends waiting requests and stops expiring keys. */
   close(): void;
 }
@@ -19,9 +20,14 @@ export interface V2Api {
 /** With `isServed` false it serves nothing, and only expires keys while this member leads. */
 export function openV2Api(options: V2Options, isServed: boolean): V2Api {
   const writer = new V2Writer(options, isServed);
-  if (!isServed) return { handle: () => undefined, close: () => writer.close() };
-  const { member } = options;
   const storeStats = new StoreStats();
+  if (!isServed)
+    return {
+      handle: () => undefined,
+      counts: () => storeStats.counts(0),
+      close: () => writer.close(),
+    };
+  const { member } = options;
   const memberStats = new MemberStats(options);
   const access = new V2Access(member.auth, options.trustsCertificates);
   const keys = new KeysApi(options, writer, storeStats, access);
@@ -42,6 +48,7 @@ export function openV2Api(options: V2Options, isServed: boolean): V2Api {
       const page = pages.get(path);
       return page && Promise.resolve(request.method === "GET" ? page() : methodNotAllowed(["GET"]));
     },
+    counts: () => storeStats.counts(keys.watcherCount),
     close: () => {
       writer.close();
       keys.close();

@@ -157,6 +157,7 @@ export class KeysApi {
     this.#followStore();
     const hub = this.#hub;
     const { index } = this.#store;
+    this.#stats.watchRequests += 1;
     const response = new WaitResponse(stream, () => hub.remove(watcher));
     const watcher: Watcher = {
       key,

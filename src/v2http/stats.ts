@@ -16,9 +16,18 @@ const COUNTERS = {
 
 type Counted = keyof typeof COUNTERS;
 
+export interface V2Counts {
+  /** By action. */
+  readonly succeeded: ReadonlyMap<string, number>;
+  readonly expired: number;
+  readonly watchRequests: number;
+  readonly watchers: number;
+}
+
 /** Requests that this member served. */
 export class StoreStats {
   expired = 0;
+  watchRequests = 0;
   readonly #counts = new Map(
     Object.keys(COUNTERS).map((action) => [action, { succeeded: 0, failed: 0 }]),
   );
@@ -26,6 +35,11 @@ export class StoreStats {
   count(action: Counted, isSuccess: boolean): void {
     const counts = this.#counts.get(action);
     if (counts !== undefined) counts[isSuccess ? "succeeded" : "failed"] += 1;
+  }
+
+  counts(watchers: number): V2Counts {
+    const succeeded = new Map([...this.#counts].map(([action, one]) => [action, one.succeeded]));
+    return { succeeded, expired: this.expired, watchRequests: this.watchRequests, watchers };
   }
 
   response(watchers: number): HttpResponse {

@@ -3,7 +3,12 @@ import { test } from "node:test";
 import { Code } from "../../src/errors/index.ts";
 import { counter, gauge, openGateway } from "../../src/monitoring/index.ts";
 import type { HttpResponse } from "../../src/io/index.ts";
-import { encodeAlarmRequest, marshal } from "../../src/wire/index.ts";
+import {
+  encodeAlarmRequest,
+  encodeCompactionRequest,
+  encodeLeaseGrantRequest,
+  marshal,
+} from "../../src/wire/index.ts";
 import { Service } from "./harness.ts";
 
 async function setUp(minorVersion = 7) {
@@ -209,4 +214,27 @@ test("gateway: what is not there and what is not asked for with GET (HT-01)", as
   assert.equal((await get("/nothing")).status, 404);
   const refused = await get("/health", "POST");
   assert.deepEqual([refused.status, refused.headers["allow"]], [405, "GET"]);
+});
+
+test("metrics: puts, leases and a compaction → their sizes, TTLs and steps are counted", async () => {
+  const { get, service } = await setUp();
+  for (const value of ["1", "22", "333"])
+    await service.put({ key: "ab", value: Buffer.from(value) });
+  const grant = marshal(encodeLeaseGrantRequest, { id: 1n, ttlSeconds: 600 });
+  await service.ok("/etcdserverpb.Lease/LeaseGrant", grant);
+  const compaction = marshal(encodeCompactionRequest, { revision: 4, physical: false });
+  await service.ok("/etcdserverpb.KV/Compact", compaction);
+  await service.pass(1_000);
+  const lines = String((await get("/metrics")).body).split("\n");
+  for (const line of [
+    "etcd_debugging_mvcc_total_put_size_in_bytes 12",
+    "etcd_debugging_lease_ttl_total_sum 600",
+    "etcd_debugging_mvcc_db_compaction_keys_total 2",
+    "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_count 1",
+    "etcd_debugging_auth_revision 1",
+    "etcd_disk_defrag_inflight 0",
+  ]) {
+    assert.ok(lines.includes(line), line);
+  }
+  assert.ok(lines.some((line) => /index_compaction_pause\w+_count [1-9]/.test(line)));
 });

@@ -6,7 +6,7 @@
  * Raft accepts it, only a WAL record and two renames remain.
  */
 import type { AppliedPoint, Backend } from "../../backend/index.ts";
-import { errorText } from "../../base/index.ts";
+import { errorText, exponentialBounds, Histogram } from "../../base/index.ts";
 import {
   type DataDirectory,
   encodeV2Store,
@@ -97,6 +97,8 @@ export interface SnapshotsOptions {
 }
 
 export class Snapshots {
+  /** From the first byte of a snapshot until its file is complete. */
+  readonly saveSeconds = new Histogram(exponentialBounds(0.1, 2, 10));
   readonly #options: SnapshotsOptions;
   /** Members to which one is on its way. */
   readonly #sending = new Set<bigint>();
@@ -244,6 +246,7 @@ export class Snapshots {
     const metadata = message.snapshot?.metadata;
     if (metadata === undefined) throw new Error("a snapshot message without a snapshot");
     const { index, term } = metadata;
+    const startMs = this.#options.clock.monotonicMs();
     const path = await inbox.receive({
       from: message.from,
       index,
@@ -255,6 +258,7 @@ export class Snapshots {
       chunks: arrival.chunks,
       checksum: () => arrival.checksum(),
     });
+    this.saveSeconds.observe((this.#options.clock.monotonicMs() - startMs) / 1000);
     try {
       // There is one place for an incoming store: it stays with the first until that is done.
       if (this.#isTaken) throw new Error("another snapshot is being installed");

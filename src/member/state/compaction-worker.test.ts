@@ -12,6 +12,7 @@ function setUp(steps: number) {
     get isCompacting() {
       return seen.left > 0;
     },
+    stats: { indexSteps: 0, droppedRecords: 0 },
     compactStep: (records: number) => {
       seen.asked.push(records);
       seen.left -= 1;
@@ -24,6 +25,7 @@ function setUp(steps: number) {
     store: store as unknown as Store,
     backend,
     flush: () => new Promise((resolve) => commits.push(resolve)),
+    clock: time,
     timers: time,
     stepRecords: 1000,
     restMs: 10,

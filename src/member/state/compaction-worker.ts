@@ -3,9 +3,9 @@
  * stands in the way of a write (CP-04). Goes on at once after a restart that interrupted it.
  */
 import { type Backend, PAGE_BYTES } from "../../backend/index.ts";
-import { toError } from "../../base/index.ts";
+import { exponentialBounds, Histogram, toError } from "../../base/index.ts";
 import type { Store } from "../../mvcc/index.ts";
-import type { Timer, Timers } from "../../io/index.ts";
+import type { Clock, Timer, Timers } from "../../io/index.ts";
 
 /**
  * A commit copies each page that it changes, and the old pages can be reused two commits later. At
@@ -20,6 +20,7 @@ export interface CompactionWorkerOptions {
   readonly backend: Pick<Backend, "pendingOperations" | "sizeBytes">;
   /** Commits the backend. Never rejects. */
   readonly flush: () => Promise<void>;
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly stepRecords: number;
   readonly restMs: number;
@@ -30,6 +31,9 @@ export interface CompactionWorkerOptions {
 }
 
 export class CompactionWorker {
+  /** How long the steps held up the event loop, with etcd's buckets. */
+  readonly indexPauseMs = new Histogram(exponentialBounds(0.5, 2, 14));
+  readonly deletePauseMs = new Histogram(exponentialBounds(1, 2, 13));
   readonly #options: CompactionWorkerOptions;
   #timer: Timer | undefined;
   #waiters: (() => void)[] = [];
@@ -62,14 +66,21 @@ export class CompactionWorker {
 
   #step(): void {
     this.#timer = undefined;
+    const { store, clock, stepRecords } = this.#options;
+    const before = store.stats;
+    const startMs = clock.monotonicMs();
     try {
-      this.#options.store.compactStep(this.#options.stepRecords);
+      store.compactStep(stepRecords);
     } catch (error) {
       this.close();
       this.#options.onFatal(toError(error));
       return;
     }
-    if (!this.#options.store.isCompacting) this.#options.onFinished();
+    const pauseMs = clock.monotonicMs() - startMs;
+    const { indexSteps, droppedRecords } = store.stats;
+    if (indexSteps > before.indexSteps) this.indexPauseMs.observe(pauseMs);
+    if (droppedRecords > before.droppedRecords) this.deletePauseMs.observe(pauseMs);
+    if (!store.isCompacting) this.#options.onFinished();
     else if (this.#isCommitDue()) void this.#flush();
     this.wake();
   }

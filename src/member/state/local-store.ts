@@ -152,6 +152,7 @@ export class LocalStore {
       store,
       backend,
       flush: () => this.pacer.flush(),
+      clock: options.clock,
       timers,
       stepRecords: settings.compactStepRecords,
       restMs: settings.compactRestMs,
@@ -267,6 +268,10 @@ export class LocalStore {
       this.#defragmenting = undefined;
     });
     return this.#defragmenting;
+  }
+
+  get isDefragmenting(): boolean {
+    return this.#defragmenting !== undefined;
   }
 
   async #defragment(): Promise<void> {

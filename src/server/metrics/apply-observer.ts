@@ -1,7 +1,7 @@
 /** Times applies and compactions: etcd's duration metrics, and the warning for a slow apply. */
 import { exponentialBounds, Histogram, LogBudget } from "../../base/index.ts";
 import type { Clock, Logger } from "../../io/index.ts";
-import { counter, type MetricSource } from "../../monitoring/index.ts";
+import { counter, gauge, type MetricSource } from "../../monitoring/index.ts";
 
 const APPLY_BOUNDS = exponentialBounds(0.0001, 2, 20);
 
@@ -13,6 +13,7 @@ export class ApplyObserver {
   readonly #clock: Clock;
   readonly #logger: Logger;
   #slowCount = 0;
+  #compactedAtSeconds = 0;
 
   constructor(slowMs: number, clock: Clock, logger: Logger) {
     this.#slowMs = slowMs;
@@ -40,6 +41,7 @@ export class ApplyObserver {
 
   compacted(startMs: number): void {
     this.#compactionMs.observe(this.#clock.monotonicMs() - startMs);
+    this.#compactedAtSeconds = Math.floor(this.#clock.wallMs() / 1000);
   }
 
   metrics(): MetricSource[] {
@@ -57,6 +59,11 @@ export class ApplyObserver {
             }));
           }),
       },
+      gauge(
+        "etcd_debugging_mvcc_db_compaction_last",
+        "Unix time at which the last compaction finished; 0 before the first.",
+        () => this.#compactedAtSeconds,
+      ),
       counter(
         "etcd_server_slow_apply_total",
         "Applies that took longer than --warning-apply-duration.",

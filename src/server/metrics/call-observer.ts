@@ -42,6 +42,12 @@ const METHOD_METRICS = [
     bounds: exponentialBounds(0.01, 2, 17),
   },
   {
+    method: "Hash",
+    name: "etcd_mvcc_hash_duration_seconds",
+    help: "Duration of Hash requests.",
+    bounds: exponentialBounds(0.01, 2, 15),
+  },
+  {
     method: "HashKV",
     name: "etcd_mvcc_hash_rev_duration_seconds",
     help: "Duration of HashKV requests.",

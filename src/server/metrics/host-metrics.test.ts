@@ -16,6 +16,7 @@ import {
   tlsMetrics,
   transportMetrics,
 } from "./host-metrics.ts";
+import { v2Metrics } from "./v2-metrics.ts";
 
 const stats = new ServerStats(
   new Map([["/etcdserverpb.KV/Put", new MethodStats("/etcdserverpb.KV/Put", "unary")]]),
@@ -51,6 +52,12 @@ function memberAtRest(): Member {
       proposalsFailed: 0,
       keys: 0,
       compactRevision: -1,
+      store: { putBytes: 0, pinnedReads: 0, indexSteps: 0, droppedRecords: 0 },
+      compactionPauseMs: { index: histogram, delete: histogram },
+      isDefragmenting: false,
+      leaseTtlSeconds: histogram,
+      snapshotSaveSeconds: histogram,
+      authRevision: 1,
       care: { events: new Map([["damage", 1]]), mismatches: 0, verifiedBytes: 0, verifyPasses: 0 },
       cluster: {
         leaderChanges: 3,
@@ -121,6 +128,17 @@ async function metricsPage(): Promise<string> {
     ...peerMetrics(1n, () => [peerAtRest()]),
     ...tlsMetrics({ expiresAtMs: 1_800_000_000_000 }),
     ...backupMetrics(backupsAtRest()),
+    ...v2Metrics({
+      counts: () => ({
+        succeeded: new Map([
+          ["get", 0],
+          ["set", 0],
+        ]),
+        expired: 0,
+        watchRequests: 0,
+        watchers: 0,
+      }),
+    }),
   ];
   const gateway = openGateway({
     member: memberAtRest(),

@@ -30,6 +30,7 @@ import { announce, announceVersion } from "./announcement.ts";
 import { gunzip } from "../listeners/gunzip.ts";
 import { ApplyObserver } from "../metrics/apply-observer.ts";
 import { CallObserver } from "../metrics/call-observer.ts";
+import { v2Metrics } from "../metrics/v2-metrics.ts";
 import { backupMetrics } from "../metrics/backup-metrics.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
@@ -294,6 +295,7 @@ function serve(
   const applies = new ApplyObserver(flags["warning-apply-duration"], systemClock, logger);
   member.parts.applier.timer = applies;
   const grpc = serveGrpc(config, logger, rpc, calls, hasOwnHttp ? undefined : door.http);
+  const v2 = startV2Api(config, logger, member, peers);
   const monitoring = openGateway({
     member,
     timers: systemTimers,
@@ -306,6 +308,7 @@ function serve(
       ...requestMetrics(rpc),
       ...calls.metrics(),
       ...applies.metrics(),
+      ...v2Metrics(v2),
       ...connectionMetrics(gate),
       ...tlsMetrics(tls),
       ...peerMetrics(member.id, () => peers?.measures() ?? []),
@@ -318,7 +321,6 @@ function serve(
   });
   const withFleet = supervisor?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
-  const v2 = startV2Api(config, logger, member, peers);
   const routes = { v2, isAuthEnabled, methods: rpc.methods, stats: grpc.stats.methods };
   door.answer(clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }));
   metricsDoor.answer(withFleet(monitoring.metricsHandler));
