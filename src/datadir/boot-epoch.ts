@@ -1,6 +1,6 @@
 /**
- * What a member keeps of its lives (docs/design/integrity.md), in <data>/member/epoch: JSON, sealed
- * (sealed-file.ts), of the present one, durable before a word of it is said.
+ * <data>/member/epoch (docs/design/integrity.md): the current boot epoch, the recent starts, and the
+ * loss for which the member is quarantined. Sealed JSON (sealed-file.ts).
  */
 import type { Disk } from "../io/index.ts";
 import type { BootEpoch } from "../wire/index.ts";
@@ -8,9 +8,72 @@ import type { DataDirectory } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";
 
+const LOSS_REASONS = [
+  /** The disk lacks state that the member had acknowledged, or its WAL is corrupt. */
+  "rolled-back",
+  /** It was rolled back unnoticed, and has run on since. */
+  "forked",
+  /** It has served before, and started without data. */
+  "empty",
+  /** A leader lacks entries that are committed here: the loss is that leader's. */
+  "diverged",
+  /** As "diverged", after an operator chose the leader's history. */
+  "overruled",
+] as const;
+
+/** Why a member may no longer take part in Raft under its id. */
+export interface Loss {
+  readonly reason: (typeof LOSS_REASONS)[number];
+  /** For operators only. */
+  readonly evidence: string;
+  /** The leader said so. The member's own data may be from before its promotion. */
+  readonly wasVoter?: boolean;
+}
+
+export const EMPTY_DATA_DIRECTORY: Loss = {
+  reason: "empty",
+  evidence: "its data directory was empty",
+};
+
+/** One start of the member. */
+export interface BootRecord {
+  readonly epoch: number;
+  readonly nonce: number;
+  /** Where its log ended at that start. */
+  readonly lastIndex: number;
+}
+
+/** Starts that are remembered. Beyond: the oldest are forgotten. */
+const BOOTS_MAX = 256;
+
 export interface StoredBootEpoch extends BootEpoch {
-  /** Why this member is quarantined. */
+  /** Oldest first. */
+  readonly boots?: readonly BootRecord[];
+  /** These three are a `Loss`; see `lossIn`. */
   readonly lost?: string;
+  readonly lostReason?: Loss["reason"];
+  readonly wasVoter?: boolean;
+}
+
+export function withBoot(stored: StoredBootEpoch, lastIndex: number): StoredBootEpoch {
+  const { epoch, nonce, boots = [] } = stored;
+  return { ...stored, boots: [...boots, { epoch, nonce, lastIndex }].slice(-BOOTS_MAX) };
+}
+
+export function withLoss(stored: StoredBootEpoch, loss: Loss): StoredBootEpoch {
+  const { evidence, reason, wasVoter } = loss;
+  return { ...stored, lost: evidence, lostReason: reason, ...(wasVoter && { wasVoter }) };
+}
+
+export function lossIn({ lost, lostReason, wasVoter }: StoredBootEpoch): Loss | undefined {
+  if (lost === undefined) return undefined;
+  return { reason: lostReason ?? reasonOf(lost), evidence: lost, ...(wasVoter && { wasVoter }) };
+}
+
+/** Holdfast 0.2 and older stored only the evidence. These are their texts. */
+function reasonOf(evidence: string): Loss["reason"] {
+  if (evidence === "its data directory was empty") return "empty";
+  return evidence.startsWith("log diverges") ? "diverged" : "rolled-back";
 }
 
 /** Of a member that has never started. */
@@ -49,9 +112,23 @@ function lifeOf(text: string | undefined): StoredBootEpoch | undefined {
   } catch {
     return undefined;
   }
-  const { epoch, nonce, base, lost } = parsed ?? {};
+  const { epoch, nonce, base, boots, lost, wasVoter } = parsed ?? {};
   if (!isU32(epoch) || !isU32(nonce) || !isU32(base)) return undefined;
-  return { epoch, nonce, base, ...(typeof lost === "string" ? { lost } : {}) };
+  const lostReason = LOSS_REASONS.find((reason) => reason === parsed?.["lostReason"]);
+  return {
+    epoch,
+    nonce,
+    base,
+    ...(Array.isArray(boots) && { boots: boots.filter(isBootRecord) }),
+    ...(typeof lost === "string" && { lost }),
+    ...(lostReason !== undefined && { lostReason }),
+    ...(wasVoter === true && { wasVoter }),
+  };
+}
+
+function isBootRecord(value: unknown): value is BootRecord {
+  const { epoch, nonce, lastIndex } = (value ?? {}) as Record<string, unknown>;
+  return isU32(epoch) && Number.isSafeInteger(nonce) && Number.isSafeInteger(lastIndex);
 }
 
 function isU32(value: unknown): value is number {

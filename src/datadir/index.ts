@@ -23,6 +23,12 @@ export {
   readBootEpoch,
   type StoredBootEpoch,
   writeBootEpoch,
+  type BootRecord,
+  EMPTY_DATA_DIRECTORY,
+  type Loss,
+  lossIn,
+  withBoot,
+  withLoss,
 } from "./boot-epoch.ts";
 export {
   asideLabel,

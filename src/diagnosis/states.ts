@@ -73,6 +73,24 @@ const MEMBER_STATES = {
         "--accept-rollback (of several rolled-back members, the one with the highest revision), " +
         "which may give up acknowledged writes",
     ),
+  "rolled-back-forked": (facts: Facts<{ evidence: string; revision: number }>) =>
+    error(
+      `it has run on after an unnoticed disk rollback (${facts.evidence}); it holds revision ` +
+        `${facts.revision}, and the other members have no leader`,
+      "the cluster is unavailable, and this member and an intact one may each hold acknowledged " +
+        "writes that the other lacks",
+      "start any stopped members, and copy the data directories; to keep an intact member's data, " +
+        "stop the others and restart it once with --force-new-cluster; to keep the writes since " +
+        "the rollback, restart each member that reports one once with --accept-rollback",
+    ),
+  diverged: ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
+    error(
+      `the leader lacks writes that this member knows to be committed (${facts.evidence}); ` +
+        `it holds revision ${facts.revision}, and other members were probably rolled back`,
+      "it may hold the only copy of acknowledged writes, and the others go on without them",
+      `to keep the data of ${name}, stop the others and restart ${name} once with ` +
+        `--force-new-cluster; to keep theirs, restart ${name} once with --accept-rollback`,
+    ),
   "diverged-no-quorum": ({ name, ...facts }: Facts<{ evidence: string; revision: number }>) =>
     error(
       `its history conflicts with that of rolled-back members (${facts.evidence}); it holds ` +

@@ -15,17 +15,17 @@
  * Peers that never show a life are etcd's: nothing is asked of them.
  */
 import { compareShort, quorumSize } from "../base/index.ts";
+import type { Loss, StoredBootEpoch } from "../datadir/index.ts";
 import {
   decodePeerNote,
   emptyRaftMessage,
   encodePeerNote,
   type Watermark,
-  type BootEpoch,
   type Message,
   MessageType,
   type PeerNote,
 } from "../wire/index.ts";
-import { Watermarks, lossOf, MEMBERS_MAX, type Sighting } from "./watermarks.ts";
+import { earlierLossOf, Watermarks, lossOf, MEMBERS_MAX, type Sighting } from "./watermarks.ts";
 
 /** `detect`: a peer that cannot be reached is waited for a moment. `strict`: for ever. */
 export type RollbackProtection = "detect" | "strict";
@@ -48,7 +48,7 @@ export interface RollbackDetectorView {
 
 export interface RollbackDetectorOptions {
   readonly id: bigint;
-  readonly life: BootEpoch;
+  readonly life: StoredBootEpoch;
   /** What was stored of the others. */
   readonly floors: readonly Watermark[];
   readonly protection: RollbackProtection;
@@ -66,8 +66,8 @@ export interface RollbackDetectorOptions {
   readonly save: () => Promise<boolean>;
   /** What `id` promised in an earlier life counts no more. */
   readonly reborn: (id: bigint) => void;
-  /** This member's disk went back in time. Called once. */
-  readonly proven: (why: string) => void;
+  /** This member has lost Raft state. Called at most once. */
+  readonly proven: (loss: Loss) => void;
 }
 
 const { APP, APP_RESP, HEARTBEAT, HEARTBEAT_RESP, VOTE, VOTE_RESP } = MessageType;
@@ -124,7 +124,9 @@ export class RollbackDetector {
   readonly #compared = new Map<bigint, Position>();
   /** The last note of each peer that told of lives alone, all of them known. */
   readonly #heard = new Map<bigint, Heard>();
-  #why: string | undefined;
+  #isQuarantined = false;
+  /** The commit index when this member last learned that an operator had accepted a loss. */
+  #acceptedAtCommit: number | undefined;
   #ticks = 0;
   #nowMs: number;
   #hasVoted = false;
@@ -133,17 +135,26 @@ export class RollbackDetector {
     this.#options = options;
     this.#nowMs = options.nowMs;
     this.floors = new Watermarks(options.floors);
+    const { epoch, base } = options.life;
+    if (base === epoch) this.#acceptedAtCommit = options.view().committed;
     this.#lifeNote = encodePeerNote({ life: options.life, floors: [], epochs: [] });
   }
 
-  /** Why this member is quarantined; undefined = it is not. */
-  get quarantine(): string | undefined {
-    return this.#why;
+  get isQuarantined(): boolean {
+    return this.#isQuarantined;
+  }
+
+  /**
+   * An operator has accepted the loss of writes, here or on a peer, and this member has committed
+   * nothing since. A conflict with the leader's log is then what the operator chose.
+   */
+  get isLossAccepted(): boolean {
+    return this.#acceptedAtCommit === this.#options.view().committed;
   }
 
   /** It was not compared with enough others, or is not as far as they were: it does not stand. */
   get isSuspect(): boolean {
-    return this.#why === undefined && !this.mayStand;
+    return !this.#isQuarantined && !this.mayStand;
   }
 
   /**
@@ -162,22 +173,34 @@ export class RollbackDetector {
 
   /** What this member itself noted of its promises, on a disk of its own. */
   witnessed(floor: Watermark): void {
-    const { id, life, view } = this.#options;
-    const loss = floor.id === id ? lossOf({ life, ...view() }, floor) : undefined;
-    if (loss !== undefined) this.prove(loss);
+    if (floor.id === this.#options.id) this.#check(floor);
   }
 
-  /** The disk is older than what somebody remembers of it. */
-  prove(why: string): void {
-    if (this.#why !== undefined) return;
-    this.#why = why;
-    this.#options.proven(why);
+  /** Quarantines this member if it lacks what `floor` says it has promised. */
+  #check(floor: Watermark): void {
+    const { life, view } = this.#options;
+    const evidence = lossOf({ life, ...view() }, floor);
+    if (evidence !== undefined) return this.prove({ reason: "rolled-back", evidence });
+    const earlier = earlierLossOf(life, floor);
+    if (earlier !== undefined) this.prove({ reason: "forked", evidence: earlier });
+  }
+
+  /** Quarantines this member and reports the loss, unless it is quarantined already. */
+  prove(loss: Loss): void {
+    if (this.#isQuarantined) return;
+    this.silence();
+    this.#options.proven(loss);
+  }
+
+  /** From now on this member takes no part in Raft. */
+  silence(): void {
+    this.#isQuarantined = true;
   }
 
   /* Votes */
 
   get mayVote(): boolean {
-    if (this.#why !== undefined) return false;
+    if (this.#isQuarantined) return false;
     if (!this.#hasVoted) this.#hasVoted = this.#isComparedEnough();
     return this.#hasVoted;
   }
@@ -229,7 +252,7 @@ export class RollbackDetector {
 
   /** For a candidate that stands in this term, and is that far. */
   #mayVoteAt(candidate: Position): boolean {
-    if (this.#why !== undefined || this.#options.protection !== "strict") return false;
+    if (this.#isQuarantined || this.#options.protection !== "strict") return false;
     return this.#isCovered(candidate);
   }
 
@@ -238,10 +261,10 @@ export class RollbackDetector {
   /** Adds what the peer needs to know. False: it is not to be sent. */
   sends(message: Message): boolean {
     const { type } = message;
-    if (this.#why !== undefined && type !== HELLO_RESP) return false;
+    if (this.#isQuarantined && type !== HELLO_RESP) return false;
     if (type === APP) message.note = this.#lifeNote;
     else if (type === APP_RESP || type === HEARTBEAT_RESP) message.note = this.#ackNoteNow();
-    else if (TELLING.has(type)) message.note = this.#fullNote(message.to);
+    else if (TELLING.has(type)) message.note = this.#fullNote(message);
     return true;
   }
 
@@ -252,13 +275,16 @@ export class RollbackDetector {
     return this.#ackNote;
   }
 
-  #fullNote(to: bigint): Buffer {
+  #fullNote({ to, type }: Message): Buffer {
     const { id, life, view } = this.#options;
     const floors = this.floors.all().filter((floor) => floor.id !== to && floor.id !== id);
     const { isLeaderOnDisk, term, applied } = view();
     const own = { ...this.floors.of(id), ...life };
     // It has voted for itself, and what it has applied is on its disk.
     floors.push(isLeaderOnDisk ? { ...own, term, votedTerm: term, stable: applied } : own);
+    const superseded =
+      type === HELLO || type === HELLO_RESP ? this.floors.superseded(to) : undefined;
+    if (superseded !== undefined) floors.push(superseded);
     floors.push(this.floors.of(to));
     return encodePeerNote({ life, floors, epochs: [] });
   }
@@ -276,10 +302,10 @@ export class RollbackDetector {
       if (this.#ours.size < MEMBERS_MAX) this.#ours.add(from);
       const sighting = this.#learn(message, note);
       if (type === HELLO) void this.#answer(from);
-      if (sighting === "new" && this.#why === undefined) this.#greet(HELLO, from);
+      if (sighting === "new" && !this.#isQuarantined) this.#greet(HELLO, from);
       if (sighting === "stale") return false;
     }
-    if (type === HELLO || type === HELLO_RESP || this.#why !== undefined) return false;
+    if (type === HELLO || type === HELLO_RESP || this.#isQuarantined) return false;
     if (GUARDED.has(type) && this.#ours.has(from) && !this.#compared.has(from)) return false;
     if (ELECTING.has(type) && !this.#mayHelpElect(message)) return false;
     this.#remember(message);
@@ -299,6 +325,7 @@ export class RollbackDetector {
     const { id: self, reborn, isRemoved } = this.#options;
     const { from } = message;
     const before = this.floors.of(from).epoch;
+    const { acceptedLosses } = this.floors;
     const sighting = this.floors.sighted(from, note.life);
     if (sighting === "new") {
       this.#ackNote = undefined;
@@ -312,6 +339,9 @@ export class RollbackDetector {
     for (const row of note.epochs) {
       if (row.id === self || isRemoved(row.id)) continue;
       if (this.floors.raise(row)) this.#raised(row.id);
+    }
+    if (this.floors.acceptedLosses > acceptedLosses) {
+      this.#acceptedAtCommit = this.#options.view().committed;
     }
     if (note.floors.length === 0 && sighting !== "stale" && this.#ours.has(from)) {
       const { livesVersion } = this.floors;
@@ -328,11 +358,11 @@ export class RollbackDetector {
 
   /** Words from before the sender knew of this life may show a loss, never that there is none. */
   #judge(message: Message, floor: Watermark): void {
-    const { life, view } = this.#options;
-    const loss = lossOf({ life, ...view() }, floor);
-    if (loss !== undefined) return this.prove(loss);
+    const { life } = this.#options;
+    this.#check(floor);
     const isOfNow = floor.epoch === life.epoch && floor.nonce === life.nonce;
-    if (message.type !== HELLO_RESP || !isOfNow) return;
+    if (message.type !== HELLO_RESP || !isOfNow || this.#isQuarantined) return;
+    this.floors.shown(message.from);
     const { rejectHint, logTerm, index } = message;
     this.#compared.set(message.from, { term: rejectHint, lastTerm: logTerm, lastIndex: index });
   }
@@ -367,7 +397,7 @@ export class RollbackDetector {
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     this.#ticks += 1;
-    if (this.#why !== undefined) return;
+    if (this.#isQuarantined) return;
     const isEager = this.#ticks <= HANDSHAKES_EAGER || this.#ticks % HANDSHAKE_TICKS === 0;
     // A member that joins is heard before it knows who belongs to the cluster.
     const ids = new Set(this.#ours);

@@ -6,6 +6,7 @@
  * taking the higher of each. An acknowledgement alone may be taken back by a leader of a later
  * term, and counts only in its own; what was acknowledged and is committed counts for ever.
  */
+import type { BootRecord } from "../datadir/index.ts";
 import type { Watermark, BootEpoch, MemberEpoch } from "../wire/index.ts";
 
 /** A promise that was seen; what is missing was not part of it. */
@@ -39,6 +40,12 @@ export class Watermarks {
   readonly #rows = new Map<bigint, Watermark>();
   /** Something changed since it was last set to false. */
   isDirty = false;
+  /** Counts up whenever a member turns out to have been started with its loss accepted. */
+  acceptedLosses = 0;
+  /** For each member, its row as it was before its epoch rose; see `superseded`. */
+  readonly #superseded = new Map<bigint, Watermark>();
+  /** Members that have been shown their superseded row. */
+  readonly #shown = new Set<bigint>();
   /** Counts up with each change of who is known, and in which life. */
   livesVersion = 0;
 
@@ -63,8 +70,26 @@ export class Watermarks {
     const before = this.#rows.get(row.id);
     if (before === undefined && this.#rows.size >= MEMBERS_MAX) return;
     if (before?.epoch !== row.epoch || before.nonce !== row.nonce) this.livesVersion += 1;
+    if (row.base > (before?.base ?? 0)) this.acceptedLosses += 1;
+    if (before !== undefined && row.epoch > before.epoch) {
+      const isReplaced = this.#shown.delete(row.id) || !this.#superseded.has(row.id);
+      if (isReplaced) this.#superseded.set(row.id, before);
+    }
     this.#rows.set(row.id, row);
     this.isDirty = true;
+  }
+
+  /**
+   * What was known of a member before its later epochs were. Only this row still says in which
+   * epoch the promises were made, which `earlierLossOf` needs.
+   */
+  superseded(id: bigint): Watermark | undefined {
+    return this.#superseded.get(id);
+  }
+
+  /** The member has checked itself against `superseded(id)`, so a newer row may take its place. */
+  shown(id: bigint): void {
+    if (this.#rows.has(id)) this.#shown.add(id);
   }
 
   /** A member speaks. Promises from before the base of its life are forgotten. */
@@ -120,6 +145,8 @@ export class Watermarks {
     for (const id of this.#rows.keys()) {
       if (!isGone(id)) continue;
       this.#rows.delete(id);
+      this.#superseded.delete(id);
+      this.#shown.delete(id);
       this.livesVersion += 1;
       this.isDirty = true;
     }
@@ -181,6 +208,26 @@ export function lossOf(holdings: Holdings, floor: Watermark): string | undefined
   if (floor.term > term) return `peers saw term ${floor.term}, its local term is ${term}`;
   if (floor.votedTerm > votedTerm) {
     return `it voted in term ${floor.votedTerm}, but its last recorded vote is in term ${votedTerm}`;
+  }
+  return undefined;
+}
+
+/**
+ * As `lossOf`, for a rollback that later restarts and writes have covered up: compares `floor` with
+ * the member's starts. The promises of `floor` were all made in its epoch or before.
+ */
+export function earlierLossOf(
+  life: BootEpoch & { readonly boots?: readonly BootRecord[] },
+  floor: Watermark,
+): string | undefined {
+  if (floor.base < life.base) return undefined;
+  for (const { epoch, nonce, lastIndex } of life.boots ?? []) {
+    if (epoch === floor.epoch && floor.nonce !== 0 && floor.nonce !== nonce) {
+      return `boot epoch ${epoch} was used twice, by two copies of its disk`;
+    }
+    if (epoch > floor.epoch && lastIndex < floor.stable) {
+      return `it acknowledged index ${floor.stable}, but later started with its log ending at ${lastIndex}`;
+    }
   }
   return undefined;
 }

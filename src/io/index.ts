@@ -37,4 +37,4 @@ export type {
   SnapshotImage,
 } from "./peers.ts";
 export type { PasswordHasher, TokenClaims, TokenRejection, TokenSigner } from "./credentials.ts";
-export { PEER_FEATURES, type PeerFeature } from "./peers.ts";
+export { PEER_FEATURES, type PeerFeature, RUNS_ELSEWHERE } from "./peers.ts";

@@ -4,6 +4,7 @@
  * tells a member.
  */
 import type { Counter, Histogram } from "../base/index.ts";
+import { Code, EtcdError } from "../errors/index.ts";
 import type { Message } from "../wire/index.ts";
 
 /**
@@ -110,7 +111,16 @@ export interface LostMember {
   readonly peerUrls: readonly string[];
   /** As far as it knows: what it has may be old. */
   readonly isLearner: boolean;
+  /** Asks for `MemberNotLearner` if it is a voter by now. Holdfast 0.2 and older never set it. */
+  readonly staysLearner?: boolean;
 }
+
+/** The refusal to replace a member that is taking part in Raft. Peers recognize it by its text. */
+export const RUNS_ELSEWHERE = new EtcdError(
+  "MemberRunsElsewhere",
+  Code.FAILED_PRECONDITION,
+  "runs elsewhere and is healthy",
+);
 
 /**
  * Nothing here blocks or throws for a peer's fault. Questions reject with an EtcdError when the

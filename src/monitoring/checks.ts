@@ -40,7 +40,8 @@ const OWN_CHECKS: ReadonlySet<Check> = new Set([timeTravel, incarnation]);
 function timeTravel({ member }: Probe): string | undefined {
   if (member.timeTravel === undefined) return undefined;
   const states = ["rolled-back", "rolled-back-no-quorum", "empty", "empty-no-quorum"] as const;
-  return findingsText(member, [...states, "diverged-no-quorum", "duplicate-member"]);
+  const forks = ["rolled-back-forked", "diverged", "diverged-no-quorum"] as const;
+  return findingsText(member, [...states, ...forks, "duplicate-member"]);
 }
 
 function incarnation({ member }: Probe): string | undefined {

@@ -1,6 +1,13 @@
 /** What members ask each other beside the consensus, as the one who asks (PE-06 to PE-12). */
 import { type EtcdError, errors } from "../errors/index.ts";
-import type { LeaseAnswer, LostMember, PeerHash, PeerMember, PeerVersions } from "../io/index.ts";
+import {
+  type LeaseAnswer,
+  type LostMember,
+  type PeerHash,
+  type PeerMember,
+  type PeerVersions,
+  RUNS_ELSEWHERE,
+} from "../io/index.ts";
 import {
   decodeLeaseKeepAliveResponse,
   decodeMessage,
@@ -137,7 +144,7 @@ export class ForwardedRequests {
     const text = answer.body.toString("utf8");
     if (answer.status === 200) return decodeMembers(text);
     if (answer.status === 404 && text.includes("member")) throw errors.MemberNotFound;
-    throw known(text) ?? unexpected(answer);
+    throw known(text, REPLACE_REFUSALS) ?? unexpected(answer);
   }
 
   /** In its turn. When cannot reach the member, those that wait are told so with it. */
@@ -223,8 +230,15 @@ const REFUSALS: readonly EtcdError[] = [
   errors.Stopped,
 ];
 
-function known(text: string): EtcdError | undefined {
-  return REFUSALS.find((error) => text.includes(error.message.replace(/^etcdserver: /, "")));
+const REPLACE_REFUSALS = [
+  ...REFUSALS,
+  errors.MemberNotLearner,
+  errors.TooManyRequests,
+  RUNS_ELSEWHERE,
+];
+
+function known(text: string, refusals = REFUSALS): EtcdError | undefined {
+  return refusals.find((error) => text.includes(error.message.replace(/^etcdserver: /, "")));
 }
 
 function numberOf(value: unknown): number {

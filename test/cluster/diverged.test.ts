@@ -4,6 +4,8 @@ import { test } from "node:test";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode, StartOptions } from "./node.ts";
 
+const WATERMARKS = "/data/member.etcd/member/floors";
+
 async function diverged() {
   const cluster = await Cluster.start({ seed: 2, size: 3, settings: { logSegmentBytes: 65_536 } });
   // Two histories are the point here.
@@ -45,5 +47,73 @@ test("diverged: the command that keeps the others' data works", async () => {
   const isBack = () => intact.member?.id !== id && intact.member?.isLearner === false;
   await cluster.until(() => isBack() && intact.running.leader !== 0n, "the replacement");
   assert.equal(await cluster.settled(cluster.getOn(intact, "new")), "1");
+  await cluster.close();
+});
+
+/** Two of three members go back to an old disk, and outgrow the third's log while it is down. */
+async function outgrown(seed: number, hasWatermarks = true) {
+  const settings = { snapshotCount: 10, snapshotCatchUpEntries: 5, logSegmentBytes: 65_536 };
+  const cluster = await Cluster.start({ seed, size: 3, ...(hasWatermarks && { settings }) });
+  cluster.invariants.check = () => undefined;
+  await cluster.untilLeader();
+  const intact = cluster.followers()[0] as ClusterNode;
+  const others = cluster.nodes.filter((node) => node !== intact);
+  const restart = (node: ClusterNode, options: StartOptions = {}) => {
+    node.crash();
+    return cluster.settled(node.start(options));
+  };
+  await cluster.run(1_500);
+  const images = others.map((node) => ({ node, image: node.image() }));
+  for (let count = 0; count < 5; count += 1) await cluster.put("old", String(count));
+  await cluster.run(1_500);
+  await cluster.settled(intact.stop());
+  // Without its watermarks, only Raft can notice the conflict.
+  if (!hasWatermarks) await cluster.settled(intact.disk.remove(WATERMARKS));
+  for (const { node, image } of images) node.putBack(image);
+  for (let round = 0; round < 2; round += 1) {
+    for (const node of others) await restart(node);
+    for (let count = 0; count < 30; count += 1) await cluster.put("new", String(count));
+  }
+  const { id } = await cluster.settled(intact.start());
+  await cluster.run(20_000);
+  assert.equal(intact.id, id, "the intact member is not replaced");
+  const { store } = intact.running.parts.state.current;
+  assert.equal(store.currentRevision, 6, "it keeps its five writes, and takes none of the others'");
+  const isReplaced = () => intact.member?.id !== id && intact.member?.isLearner === false;
+  const rejoined = () =>
+    cluster.until(() => isReplaced() && intact.running.leader !== 0n, "the replacement");
+  return { cluster, intact, others, restart, rejoined };
+}
+
+const stateOf = ({ running }: ClusterNode) => running.findings()[0]?.state;
+
+test("rollback of a majority: it has outgrown the intact member → all stop, and that member's data can be kept", async () => {
+  const { cluster, intact, others, restart } = await outgrown(3);
+  assert.deepEqual(others.map(stateOf), ["rolled-back-forked", "rolled-back-forked"]);
+  for (const node of others) node.crash();
+  await restart(intact, { forceNewCluster: true });
+  assert.deepEqual([await cluster.get("old"), await cluster.get("new")], ["4", undefined]);
+  await cluster.close();
+});
+
+test("rollback of a majority: the operator accepts it → its writes are kept on all members", async () => {
+  const { cluster, others, restart } = await outgrown(4);
+  for (const node of others) await restart(node, { acceptsRollback: true });
+  await cluster.run(10_000);
+  for (const node of cluster.nodes) {
+    assert.equal(await cluster.settled(cluster.getOn(node, "new")), "29");
+  }
+  await cluster.close();
+});
+
+test("rollback of a majority: only the logs show it → the intact member waits, also after a restart, until the operator decides", async () => {
+  const { cluster, intact, restart, rejoined } = await outgrown(5, false);
+  assert.equal(stateOf(intact), "diverged");
+  await restart(intact);
+  await cluster.run(10_000);
+  assert.equal(stateOf(intact), "diverged");
+  await restart(intact, { acceptsRollback: true });
+  await rejoined();
+  assert.equal(await cluster.settled(cluster.getOn(intact, "new")), "29");
   await cluster.close();
 });

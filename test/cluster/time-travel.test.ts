@@ -205,6 +205,31 @@ for (const isInterrupted of [false, true]) {
   });
 }
 
+test("time travel: a voter's disk is from before its promotion, and the leader dies when it has removed it → it comes back as a voter", async () => {
+  const cluster = await Cluster.start({ seed: 403, size: 3 });
+  const workload = new Workload(cluster);
+  await cluster.run(7_000);
+  const old = await cluster.join("guest", { isLearner: true });
+  await cluster.untilEven();
+  await cluster.run(1_100);
+  const { id } = old;
+  const image = old.image();
+  await cluster.promote(id);
+  await writes(cluster, workload, 10);
+  await cluster.run(1_100);
+  old.putBack(image);
+  await cluster.settled(old.start());
+  const leader = cluster.leader() as ClusterNode;
+  // The successor is never proposed, and the member restarts before it asks the next leader.
+  leader.running.parts.cluster.changes.add = () => undefined;
+  await cluster.until(() => leader.running.members().length === 3, "its removal");
+  for (const node of [leader, old]) node.crash();
+  await cluster.untilLeader(leader);
+  for (const node of [leader, old]) await cluster.settled(node.start());
+  await recovered(cluster, old, id);
+  await cluster.close();
+});
+
 /** The third of three members is down while the other two go on; then the leader dies, too. */
 async function forgetful(
   seed: number,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "../../errors/index.ts";
+import { RUNS_ELSEWHERE } from "../../io/index.ts";
 import { AlarmType, type AlarmMember } from "../../wire/index.ts";
 import { Replacements, type ReplacementsOptions } from "./replacements.ts";
 import type { ClusterMember, MembershipChange, Waiter } from "../types.ts";
@@ -78,5 +79,5 @@ test("replacements: who asks is a copy, and the member is heard → nobody is re
     barrier: { readIndex: (waiter: Waiter<void>) => waiter.done() },
   } as unknown as ReplacementsOptions);
   const answer = replacements.replace({ id: 3n, peerUrls: [URL], isLearner: false });
-  await assert.rejects(answer, /member 3 runs elsewhere and is healthy/);
+  await assert.rejects(answer, (error) => error === RUNS_ELSEWHERE);
 });

@@ -6,7 +6,13 @@
  * one's role, so that the next leader can continue an interrupted replacement.
  */
 import { errors } from "../../errors/index.ts";
-import type { Logger, LostMember, PeerMember, PeerNetwork } from "../../io/index.ts";
+import {
+  type Logger,
+  type LostMember,
+  type PeerMember,
+  type PeerNetwork,
+  RUNS_ELSEWHERE,
+} from "../../io/index.ts";
 import { AlarmAction, AlarmType } from "../../wire/index.ts";
 import type { ApplyResponse } from "../../apply/index.ts";
 import { formatId } from "../../datadir/index.ts";
@@ -20,9 +26,6 @@ import { promised } from "../waiter.ts";
 import { quorumSize } from "../../base/index.ts";
 import { NONE } from "../../raft/index.ts";
 import type { ClusterMember, MembershipChange } from "../types.ts";
-
-/** In the refusal that a second process of a healthy member gets, which looks for these words. */
-export const RUNS_ELSEWHERE = "runs elsewhere";
 
 export interface ReplacementsOptions {
   readonly id: bigint;
@@ -80,6 +83,9 @@ export class Replacements {
     if (row === undefined && !isMarked) throw errors.MemberNotFound;
     if (row !== undefined) {
       this.#check(row);
+      // The removal erases the role, so the asker must record it first: the next leader may have
+      // only the asker's word for it.
+      if (lost.staysLearner === true && !row.isLearner) throw errors.MemberNotLearner;
       logger.warn("replacing a member that lost acknowledged state with a learner", {
         "member-id": formatId(lost.id),
         "member-peer-urls": row.peerUrls,
@@ -101,10 +107,8 @@ export class Replacements {
   #check(row: ClusterMember): void {
     const { id: self, network, detector, settings } = this.#options;
     const { electionTimeoutMs } = settings;
-    // Who asks is a copy of its data then, started a second time: nothing was lost.
-    if (detector.silentMs(row.id) < electionTimeoutMs) {
-      throw new Error(`member ${formatId(row.id)} ${RUNS_ELSEWHERE} and is healthy`);
-    }
+    // Then a second process is asking, and nothing was lost.
+    if (detector.silentMs(row.id) < electionTimeoutMs) throw RUNS_ELSEWHERE;
     const voters = this.#members().filter(({ isLearner }) => !isLearner);
     const others = voters.filter(
       ({ id }) => id !== row.id && (id === self || network.connectedSinceMs(id) !== undefined),

@@ -27,7 +27,7 @@ async function setUp({
   const sent: number[] = [];
   const nothing = (): void => undefined;
   const raft = { term: 1, vote: 1n, lastTerm: 1, lastIndex: 5, committed: 5, applied: 5 };
-  const keeper = new RollbackRecovery({
+  const recovery = new RollbackRecovery({
     id: 3n,
     clusterId: 9n,
     boot: { paths, stored: { epoch: 2, nonce: 7, base: 0 }, floors: [], rejoin: undefined },
@@ -52,27 +52,27 @@ async function setUp({
   } as unknown as RollbackRecoveryOptions);
   const tick = async (): Promise<string[]> => {
     clock.advance(REPLACE_RETRY_MS);
-    keeper.tick(clock.monotonicMs());
+    recovery.tick(clock.monotonicMs());
     for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     return told.splice(0);
   };
-  return { keeper, disk, sent, tick };
+  return { recovery, disk, sent, tick };
 }
 
 // What it had to write down before it may ask did not fit on the disk, and it never tried again.
-test("life keeper: its quarantine cannot be noted → noted later, and the others are asked then", async () => {
-  const { keeper, disk, tick } = await setUp();
+test("rollback recovery: its quarantine cannot be noted → noted later, and the others are asked then", async () => {
+  const { recovery, disk, tick } = await setUp();
   disk.failNext("writeDurable", "ENOSPC");
-  keeper.detector.prove("an old copy");
+  recovery.detector.prove({ reason: "rolled-back", evidence: "an old copy" });
   assert.deepEqual(await tick(), []);
   assert.deepEqual([await tick(), await tick()].flat(), ["asked", "replaced"]);
   assert.deepEqual(await tick(), []);
 });
 
 // The others had made a place for it, and as whom it comes back did not fit on the disk.
-test("life keeper: its new id cannot be noted → the others are asked once more", async () => {
-  const { keeper, disk, tick } = await setUp();
-  keeper.detector.prove("an old copy");
+test("rollback recovery: its new id cannot be noted → the others are asked once more", async () => {
+  const { recovery, disk, tick } = await setUp();
+  recovery.detector.prove({ reason: "rolled-back", evidence: "an old copy" });
   await tick();
   disk.failNext("writeDurable", "ENOSPC");
   assert.deepEqual(await tick(), ["asked"]);
@@ -81,19 +81,19 @@ test("life keeper: its new id cannot be noted → the others are asked once more
 });
 
 // Its disk went back to the moment of its first start: it had no members yet, and asked nobody.
-test("life keeper: an old copy without a log → the members that it was to join are asked", async () => {
+test("rollback recovery: an old copy without a log → the members that it was to join are asked", async () => {
   const knownPeers = [1n, 3n].map((id) => ({ id, peerUrls: [`http://${id}`] }));
-  const { keeper, tick } = await setUp({ voters: [], knownPeers });
-  keeper.detector.prove("an old copy");
+  const { recovery, tick } = await setUp({ voters: [], knownPeers });
+  recovery.detector.prove({ reason: "rolled-back", evidence: "an old copy" });
   assert.deepEqual([await tick(), await tick()].flat(), ["asked", "replaced"]);
 });
 
 /** The second greeting found nothing left to write down, and was answered at once. */
-test("life keeper: a peer greets twice while its new life is on its way to the disk → no answer before it is there", async () => {
+test("rollback recovery: a peer greets twice while its new life is on its way to the disk → no answer before it is there", async () => {
   const gate = Promise.withResolvers<void>();
   let isSlow = false;
   const disk = new SimulatedDisk({ delay: () => (isSlow ? gate.promise : Promise.resolve()) });
-  const { keeper, sent } = await setUp({ disk });
+  const { recovery, sent } = await setUp({ disk });
   isSlow = true;
   const note = encodePeerNote({ life: { epoch: 5, nonce: 1, base: 0 }, floors: [], epochs: [] });
   const greeting = { ...emptyRaftMessage(), type: MessageType.HELLO, from: 1n, to: 3n, note };
@@ -102,7 +102,7 @@ test("life keeper: a peer greets twice while its new life is on its way to the d
     return sent.filter((type) => type === MessageType.HELLO_RESP).length;
   };
   for (let count = 0; count < 2; count += 1) {
-    keeper.detector.takes(greeting);
+    recovery.detector.takes(greeting);
     assert.equal(await answers(), 0);
   }
   isSlow = false;
@@ -114,11 +114,14 @@ test("life keeper: a peer greets twice while its new life is on its way to the d
  * All were put back from copies of different moments: it was said to wait for the others, and later
  * to start the one with the newest data with the flag. Nobody may be able to accuse that one.
  */
-test("life keeper: the others answer, and nobody leads for long → the replacement is reported as blocked", async () => {
-  const { keeper, tick } = await setUp({ voters: [2n, 3n] });
-  keeper.detector.prove("it acknowledged index 9, and its log ends at 5");
+test("rollback recovery: the others answer, and nobody leads for long → the replacement is reported as blocked", async () => {
+  const { recovery, tick } = await setUp({ voters: [2n, 3n] });
+  recovery.detector.prove({
+    reason: "rolled-back",
+    evidence: "it acknowledged index 9, and its log ends at 5",
+  });
   for (let count = 0; count < 4; count += 1) await tick();
-  assert.equal(keeper.blockage, undefined);
+  assert.equal(recovery.blockage, undefined);
   for (let count = 0; count < 8; count += 1) await tick();
-  assert.equal(keeper.blockage, "no-quorum");
+  assert.equal(recovery.blockage, "no-quorum");
 });

@@ -18,13 +18,7 @@ export interface SelfDiagnosisOptions {
   readonly filter: Pick<IncarnationFilter, "of" | "others">;
   readonly rollback: Pick<
     RollbackRecovery,
-    | "awaited"
-    | "awaitsPromotion"
-    | "blockage"
-    | "hasDiverged"
-    | "quarantine"
-    | "refusals"
-    | "wasEmpty"
+    "awaited" | "awaitsPromotion" | "blockage" | "refusals" | "state"
   >;
   readonly stateRepair: Pick<StateRepair, "hasGivenUp" | "isQuarantined">;
   readonly logger: Logger;
@@ -59,7 +53,7 @@ export class SelfDiagnosis {
 
   #waiting(): Finding | undefined {
     const { name, rollback } = this.#options;
-    if (rollback.quarantine !== undefined) return undefined;
+    if (rollback.state.name !== "healthy") return undefined;
     if (rollback.awaitsPromotion) return diagnose("rejoining", { name });
     const missing = rollback.awaited?.map((id) => this.#nameOf(id));
     return missing && diagnose("rollback-check-pending", { name, missing });
@@ -69,21 +63,23 @@ export class SelfDiagnosis {
     const { name, rollback, state, filter, incarnations } = this.#options;
     const incarnation = incarnations.strandedFrom;
     if (incarnation !== undefined) return diagnose("stranded", { name, incarnation });
-    const evidence = rollback.quarantine;
-    if (evidence === undefined) return undefined;
-    if (rollback.blockage === "duplicate") return diagnose("duplicate-member", { name });
-    if (rollback.blockage === undefined) {
-      return rollback.wasEmpty
-        ? diagnose("empty", { name })
-        : diagnose("rolled-back", { name, evidence });
+    const { state: recovery, blockage } = rollback;
+    if (recovery.name === "healthy") return undefined;
+    if (recovery.name === "duplicate" || blockage === "duplicate") {
+      return diagnose("duplicate-member", { name });
     }
     const { machine, store } = state.current;
+    const { reason, evidence } = recovery.loss;
+    const facts = { name, evidence, revision: store.currentRevision };
+    if (reason === "diverged") return diagnose("diverged", facts);
+    if (blockage === undefined)
+      return diagnose(reason === "empty" ? "empty" : "rolled-back", facts);
     if (machine.incarnation === undefined && store.currentRevision <= 1) {
       const [peer = 0n] = filter.others;
       return diagnose("empty-no-quorum", { name, incarnation: filter.of(peer) });
     }
-    const row = rollback.hasDiverged ? "diverged-no-quorum" : "rolled-back-no-quorum";
-    return diagnose(row, { name, evidence, revision: store.currentRevision });
+    if (reason === "overruled") return diagnose("diverged-no-quorum", facts);
+    return diagnose(reason === "forked" ? "rolled-back-forked" : "rolled-back-no-quorum", facts);
   }
 
   #badStore(): Finding | undefined {

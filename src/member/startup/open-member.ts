@@ -7,6 +7,7 @@ import type { Backend } from "../../backend/index.ts";
 import { EventLog } from "../../integrity/index.ts";
 import {
   type DataDirectory,
+  EMPTY_DATA_DIRECTORY,
   finishInstall,
   formatId,
   isForceLeftOver,
@@ -22,6 +23,7 @@ import {
   SnapshotInbox,
   type StoredBootEpoch,
   unmarkForced,
+  withLoss,
   writeBootEpoch,
   writePeers,
   writeRejoin,
@@ -44,7 +46,7 @@ import type { StartMode } from "./start-mode.ts";
 import { abandonLog, checkLost, isLogLost, LogLost, knownLoss } from "./abandon-log.ts";
 import { beginLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
-import { type BootState, EMPTY_DATA_DIRECTORY } from "../repair/rollback-recovery.ts";
+import type { BootState } from "../repair/rollback-recovery.ts";
 import { LocalStore } from "../state/local-store.ts";
 import { type OpenedStore, openStore } from "./open-store.ts";
 import { readRaftLog, StoreBehindLog } from "./log-recovery.ts";
@@ -304,7 +306,7 @@ async function beginBootEpoch(
   const join = mode?.kind === "join" ? mode : undefined;
   const isForced = acceptsRollback || forceNewCluster || join?.recovery === "accept-loss";
   const epoch = isForced ? renewed(next, wallMs) : next;
-  const stored = join?.recovery === "replace" ? { ...epoch, lost: EMPTY_DATA_DIRECTORY } : epoch;
+  const stored = join?.recovery === "replace" ? withLoss(epoch, EMPTY_DATA_DIRECTORY) : epoch;
   let rejoin = found;
   if (rejoin === undefined && join?.replaces !== undefined) {
     rejoin = { ...rejoinNote(join, "empty"), stage: "joining" };

@@ -1,0 +1,67 @@
+/**
+ * The states of a member's recovery from lost Raft state, and the transitions between them (pure).
+ *
+ *   healthy -> recording -> requesting -> replaced
+ *                 ^  |          |            ^
+ *                 |  v          v            |
+ *          awaiting-operator  unknown-to-leader
+ *
+ * Every state but `healthy` is a quarantine. `duplicate` can follow any state that is not final.
+ */
+import { assert } from "../../base/index.ts";
+import type { Loss } from "../../datadir/index.ts";
+
+/** Why requests to be replaced fail. */
+export type Blockage = "no-quorum" | "duplicate";
+
+export interface Refused {
+  readonly blockage: Blockage;
+  /** Monotonic time of the first in a series of refusals. */
+  readonly sinceMs: number;
+  /** The peers' errors, for the log only. */
+  readonly messages: readonly string[];
+}
+
+export type RecoveryState =
+  | { readonly name: "healthy" }
+  /** The loss is being written to disk. Until it is there, a restart would forget it. */
+  | { readonly name: "recording"; readonly loss: Loss }
+  /** It may hold the only copy of acknowledged writes, so it does not ask to be replaced. */
+  | { readonly name: "awaiting-operator"; readonly loss: Loss }
+  | { readonly name: "requesting"; readonly loss: Loss; readonly refused?: Refused }
+  /** The leader has no such member. It keeps asking until its owner confirms the removal. */
+  | { readonly name: "unknown-to-leader"; readonly loss: Loss }
+  /** Final: the owner reopens the member under its new id. */
+  | { readonly name: "replaced"; readonly loss: Loss }
+  /** Final: another process is this member. Nothing is recorded, because nothing was lost. */
+  | { readonly name: "duplicate" };
+
+type Name = RecoveryState["name"];
+
+const SUCCESSORS: Readonly<Record<Name, readonly Name[]>> = {
+  healthy: ["recording", "duplicate"],
+  recording: ["awaiting-operator", "requesting", "duplicate"],
+  "awaiting-operator": ["recording", "duplicate"],
+  requesting: ["requesting", "recording", "unknown-to-leader", "replaced", "duplicate"],
+  "unknown-to-leader": ["recording", "replaced", "duplicate"],
+  replaced: [],
+  duplicate: [],
+};
+
+export function isFinal({ name }: RecoveryState): boolean {
+  return SUCCESSORS[name].length === 0;
+}
+
+/** Returns `to`, after asserting that it may follow `from`. */
+export function transition(from: RecoveryState, to: RecoveryState): RecoveryState {
+  const names = { from: from.name, to: to.name };
+  assert(SUCCESSORS[from.name].includes(to.name), "the recovery transition is legal", names);
+  const isAsking = to.name === "requesting" || to.name === "replaced";
+  assert(!isAsking || to.loss.reason !== "diverged", "only an operator gives up a history", names);
+  return to;
+}
+
+/** The state that follows once `loss` is on disk. */
+export function afterRecording(loss: Loss): RecoveryState {
+  return { name: loss.reason === "diverged" ? "awaiting-operator" : "requesting", loss };
+}

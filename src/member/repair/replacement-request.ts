@@ -1,0 +1,42 @@
+/** A quarantined member's side of a replacement. replacements.ts is the leader's. */
+import { errorText } from "../../base/index.ts";
+import { errors } from "../../errors/index.ts";
+import {
+  type LostMember,
+  type PeerMember,
+  type PeerNetwork,
+  RUNS_ELSEWHERE,
+} from "../../io/index.ts";
+import type { Blockage } from "./recovery-state.ts";
+
+export type ReplacementOutcome =
+  /** `members` lists the successor first. */
+  | { readonly kind: "granted"; readonly members: readonly PeerMember[] }
+  | { readonly kind: "unknown-member" }
+  /** It asked as a learner, but was promoted after the state that its disk holds. */
+  | { readonly kind: "was-voter" }
+  /** The leader is replacing another member. */
+  | { readonly kind: "busy" }
+  | { readonly kind: "refused"; readonly blockage: Blockage; readonly messages: readonly string[] };
+
+/** Asks `peers` in turn, because a quarantined member does not know the leader. Never rejects. */
+export async function requestReplacement(
+  network: Pick<PeerNetwork, "replace">,
+  peers: Iterable<bigint>,
+  lost: LostMember,
+): Promise<ReplacementOutcome> {
+  const refusals: unknown[] = [];
+  for (const peer of peers) {
+    try {
+      const members = await network.replace?.(peer, lost);
+      if (members !== undefined) return { kind: "granted", members };
+    } catch (error) {
+      if (error === errors.MemberNotFound) return { kind: "unknown-member" };
+      if (error === errors.MemberNotLearner) return { kind: "was-voter" };
+      if (error !== errors.NotLeader) refusals.push(error);
+    }
+  }
+  if (refusals.includes(errors.TooManyRequests)) return { kind: "busy" };
+  const blockage = refusals.includes(RUNS_ELSEWHERE) ? "duplicate" : "no-quorum";
+  return { kind: "refused", blockage, messages: refusals.map((error) => errorText(error)) };
+}

@@ -1,0 +1,114 @@
+/** Writes what the rollback detector needs after a restart: peers' watermarks, and the witness. */
+import { errorText } from "../../base/index.ts";
+import { writeWatermarks } from "../../datadir/index.ts";
+import type { RollbackDetector, RollbackDetectorView } from "../../integrity/index.ts";
+import type { Disk, Logger } from "../../io/index.ts";
+import type { BootEpoch, Watermark } from "../../wire/index.ts";
+import { WATERMARKS_SAVE_MS } from "../limits.ts";
+
+interface FileOptions {
+  readonly path: string;
+  readonly disk: Disk;
+  readonly logger: Logger;
+}
+
+export interface PeerWatermarkFileOptions extends FileOptions {
+  readonly detector: Pick<RollbackDetector, "floors" | "forgetRemoved">;
+  readonly nowMs: number;
+}
+
+/** What this member knows of its peers' promises. */
+export class PeerWatermarkFile {
+  readonly #options: PeerWatermarkFileOptions;
+  #saving: Promise<boolean> = Promise.resolve(true);
+  #nowMs: number;
+  #savedAtMs: number;
+  #isClosed = false;
+
+  constructor(options: PeerWatermarkFileOptions) {
+    this.#options = options;
+    this.#nowMs = options.nowMs;
+    this.#savedAtMs = options.nowMs;
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    const isDue = nowMs - this.#savedAtMs >= WATERMARKS_SAVE_MS;
+    if (isDue && this.#options.detector.floors.isDirty) void this.save();
+  }
+
+  /** Resolves to whether the current watermarks are durable. Never rejects. */
+  save(): Promise<boolean> {
+    this.#saving = this.#saving.then(() => this.#write());
+    return this.#saving;
+  }
+
+  async #write(): Promise<boolean> {
+    const { detector, disk, path, logger } = this.#options;
+    const { floors } = detector;
+    if (!floors.isDirty || this.#isClosed) return !this.#isClosed;
+    detector.forgetRemoved();
+    floors.isDirty = false;
+    this.#savedAtMs = this.#nowMs;
+    try {
+      await writeWatermarks(disk, path, floors.all());
+      return true;
+    } catch (error) {
+      floors.isDirty = true;
+      logger.warn("cannot write the peer watermark file", { error: errorText(error) });
+      return false;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.save();
+    this.#isClosed = true;
+    await this.#saving;
+  }
+}
+
+export interface WitnessFileOptions extends FileOptions {
+  readonly id: bigint;
+  readonly bootEpoch: BootEpoch;
+  readonly view: () => RollbackDetectorView;
+  /** Whether the term and vote of `view` are on disk. */
+  readonly isDurable: () => boolean;
+}
+
+/** This member's own promises, on another volume. It must never be ahead of the data directory. */
+export class WitnessFile {
+  readonly #options: WitnessFileOptions;
+  #written: Watermark | undefined;
+  #writtenAtMs = Number.NEGATIVE_INFINITY;
+  #isWriting = false;
+
+  constructor(options: WitnessFileOptions) {
+    this.#options = options;
+  }
+
+  tick(nowMs: number): void {
+    if (this.#isWriting || nowMs - this.#writtenAtMs < WATERMARKS_SAVE_MS) return;
+    const { id, bootEpoch, view, isDurable } = this.#options;
+    const now = view();
+    const before = this.#written;
+    const { term, votedTerm } = isDurable() ? now : (before ?? { term: 0, votedTerm: 0 });
+    const stable = now.applied;
+    if (before?.stable === stable && before.term === term && before.votedTerm === votedTerm) return;
+    const { epoch, nonce, base } = bootEpoch;
+    this.#writtenAtMs = nowMs;
+    void this.#write({ id, epoch, nonce, base, term, votedTerm, ackTerm: 0, match: 0, stable });
+  }
+
+  async #write(watermark: Watermark): Promise<void> {
+    const { disk, path, logger } = this.#options;
+    this.#isWriting = true;
+    try {
+      await writeWatermarks(disk, path, [watermark]);
+      this.#written = watermark;
+    } catch (error) {
+      logger.warn("cannot write the rollback witness file", { path, error: errorText(error) });
+    } finally {
+      this.#isWriting = false;
+    }
+  }
+}
