@@ -16,6 +16,7 @@ import {
   openHttpClient,
   systemClock,
   systemDigests,
+  systemEntropy,
   systemTimers,
 } from "../../src/host/index.ts";
 import { openPeers, type Peers } from "../../src/peer/index.ts";
@@ -71,6 +72,7 @@ async function open(id: bigint, onMessage: (message: Message) => void) {
     clock: systemClock,
     timers: systemTimers,
     digests: systemDigests,
+    entropy: systemEntropy,
     logger: quiet,
     serverVersion: "3.7.1",
     holdfastVersion: "0.1.0",

@@ -1,6 +1,6 @@
 /**
- * <data>/member/epoch (docs/design/integrity.md): the current boot epoch, the recent starts, and the
- * loss for which the member is quarantined. Sealed JSON (sealed-file.ts).
+ * <data>/member/epoch (docs/design/integrity.md): the current boot epoch, the recent starts, and
+ * the loss for which the member is quarantined. Sealed JSON (sealed-file.ts).
  */
 import type { Disk } from "../io/index.ts";
 import type { BootEpoch } from "../wire/index.ts";

@@ -118,7 +118,7 @@ const MEMBER_STATES = {
     error(
       "another process runs as this member and is healthy; this one has a copy of its data, or none",
       "none, since this process takes no part in the cluster",
-      "stop this process",
+      "stop this process; if it is to replace the other, stop that one and restart this one",
     ),
   "rollback-check-pending": ({ name, missing }: Facts<{ missing: readonly string[] }>) =>
     warning(

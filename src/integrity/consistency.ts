@@ -15,7 +15,7 @@ import type { DivergenceRange } from "./divergence.ts";
 import { type UnresolvedMismatches, SOME_LEADER } from "./unresolved-mismatches.ts";
 import type { RepairEvent } from "./event-log.ts";
 import { formatDigest, type StateChain } from "./state-chain.ts";
-import { type Standing, type Verdict, verdictOf } from "./verdict.ts";
+import { areKnownToDiffer, type Standing, type Verdict, verdictOf } from "./verdict.ts";
 
 /** Members report at such indexes while they are busy, so that their reports can be compared. */
 export const REPORT_ENTRIES = 64;
@@ -174,6 +174,14 @@ export class Consistency {
       if (!isVoter || id === self || id === to) return true;
       return this.#comparison.agreedAt(id) >= index || isSilent(id);
     });
+  }
+
+  /** On the leader: whether these members have different states. Quarantined ones do not count. */
+  areKnownToDiffer(ids: readonly bigint[]): boolean {
+    const { id: self, quarantined } = this.#options;
+    const counts = (id: bigint): boolean => ids.includes(id) && !quarantined().includes(id);
+    const others = this.#standings().others.filter(({ id }) => counts(id));
+    return areKnownToDiffer(others, counts(self));
   }
 
   /** Whether anybody is known to have another state, and no majority has decided. */

@@ -48,6 +48,14 @@ export function verdictOf(others: readonly Standing[], isVoter: boolean): Verdic
   return { kind: "split" };
 }
 
+/** Whether `others`, with the member that compares if `isIncluded`, are known to differ. */
+export function areKnownToDiffer(others: readonly Standing[], isIncluded: boolean): boolean {
+  const differing = others.filter(({ agrees }) => agrees === false);
+  if (differing.length === 0) return false;
+  if (isIncluded || others.some(({ agrees }) => agrees === true)) return true;
+  return areComparable(differing) && largestGroup(differing).length < differing.length;
+}
+
 /** Ids of the most members that reported one digest at one index. */
 function largestGroup(members: readonly Standing[]): bigint[] {
   let largest: bigint[] = [];

@@ -160,6 +160,8 @@ export interface PeerNetwork {
   hashKv(id: bigint, revision: number): Promise<PeerHash>;
   /** Missing = nobody can be asked. */
   replace?(id: bigint, lost: LostMember): Promise<readonly PeerMember[]>;
+  /** Asks the leader `id` which members must be removed before `member`. */
+  removalBlockers(id: bigint, member: PeerMember): Promise<readonly PeerMember[]>;
   /** Hands over what is queued for at most a moment, then ends all connections. */
   close(): Promise<void>;
 }
@@ -213,6 +215,10 @@ export interface PeerHandler {
    * may not know it, and rejects with `NotLeader` for any other asker.
    */
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]>;
+  /** The members that must be removed before `id`. Rejects with `NotLeader` on a follower. */
+  blockersForPeer(id: bigint): Promise<readonly PeerMember[]>;
+  /** A peer reaches another process at this member's URL. The network has closed itself. */
+  duplicated(): void;
   /** The last message to a member did not go. */
   unreachable(id: bigint): void;
   snapshotSent(id: bigint, isFailure: boolean): void;

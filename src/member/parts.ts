@@ -208,6 +208,7 @@ export class MemberParts {
       snapshots,
       cluster,
       leases,
+      rollback,
       replacements: this.#newReplacements(),
     });
     this.#attachDriver();
@@ -356,6 +357,8 @@ export class MemberParts {
       forwarder,
       proposer,
       confState: this.recovered.log.confState,
+      survey: this.#owner.discovery?.survey,
+      areKnownToDiffer: (ids) => this.stateRepair.consistency.areKnownToDiffer(ids),
       mayVote: () => this.rollback.detector.mayVote,
       onRemoved: () => this.#removed(),
     });

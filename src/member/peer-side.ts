@@ -18,6 +18,7 @@ import { AlarmType, type Message, MessageType } from "../wire/index.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";
 import type { LeaseService } from "./leases/lease-service.ts";
 import type { Replacements } from "./repair/replacements.ts";
+import type { RollbackRecovery } from "./repair/rollback-recovery.ts";
 import type { Driver } from "./replication/driver.ts";
 import type { Snapshots } from "./snapshot/snapshots.ts";
 import type { CurrentState } from "./state/state-ref.ts";
@@ -39,7 +40,11 @@ export interface PeerSideOptions {
 export interface PeerServices {
   readonly driver: Pick<Driver, "isLeader" | "leader" | "receive" | "snapshotSent" | "unreachable">;
   readonly snapshots: Pick<Snapshots, "offset" | "receive" | "sent">;
-  readonly cluster: Pick<ClusterService, "elections" | "promote" | "toldOfRemoval">;
+  readonly cluster: Pick<
+    ClusterService,
+    "elections" | "promote" | "removalBlockers" | "toldOfRemoval"
+  >;
+  readonly rollback: Pick<RollbackRecovery, "duplicated">;
   readonly leases: Pick<LeaseService, "renewHere" | "timesHere">;
   readonly incarnations: Pick<IncarnationMonitor, "admits" | "checkRemoval">;
   readonly replacements: Pick<Replacements, "replaceOrForward">;
@@ -164,6 +169,16 @@ export class PeerSide implements PeerHandler {
     if (theirs !== undefined && theirs !== this.incarnation)
       return Promise.reject(errors.NotLeader);
     return this.#services.replacements.replaceOrForward(lost, from);
+  }
+
+  blockersForPeer(id: bigint): Promise<readonly PeerMember[]> {
+    const { driver, cluster } = this.#services;
+    if (!driver.isLeader) return Promise.reject(errors.NotLeader);
+    return Promise.resolve(cluster.removalBlockers(id));
+  }
+
+  duplicated(): void {
+    this.#services.rollback.duplicated();
   }
 
   unreachable(id: bigint): void {

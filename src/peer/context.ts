@@ -6,6 +6,7 @@ import type { PeerOptions } from "./types.ts";
 import { HEADER, MIN_CLUSTER_VERSION, STORE_FORMAT } from "./versions.ts";
 
 export interface Context extends PeerOptions {
+  readonly processId: string;
   readonly readTimeoutMs: number;
   readonly writeTimeoutMs: number;
   readonly dialTimeoutMs: number;
@@ -16,6 +17,7 @@ export function makeContext(options: PeerOptions): Context {
   return {
     ...options,
     logger: options.logger.child("peer"),
+    processId: options.entropy.bytes(8).toString("hex"),
     readTimeoutMs: options.readTimeoutMs ?? READ_TIMEOUT_MS,
     writeTimeoutMs: options.writeTimeoutMs ?? WRITE_TIMEOUT_MS,
     dialTimeoutMs: DIAL_TIMEOUT_MS + options.electionTimeoutMs,
@@ -34,6 +36,7 @@ export function requestHeaders(context: Context): Record<string, string> {
     [HEADER.peerUrls]: peerUrls.join(","),
     [HEADER.holdfastVersion]: holdfastVersion,
     [HEADER.features]: PEER_FEATURES.join(","),
+    [HEADER.process]: context.processId,
     [HEADER.snapshotsTaken]: STORE_FORMAT,
     ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
   };
@@ -49,6 +52,7 @@ export function answerHeaders(context: Context): HttpHeaders {
     [HEADER.holdfastVersion]: holdfastVersion,
     [HEADER.memberId]: formatId(handler.id),
     [HEADER.features]: PEER_FEATURES.join(","),
+    [HEADER.process]: context.processId,
     [HEADER.snapshotsTaken]: STORE_FORMAT,
     ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
   };

@@ -50,8 +50,12 @@ export async function fetchVersions(options: FetchOptions, url: string): Promise
 
 /** Which member answers at a peer URL; 0 = one that does not say, as of etcd. */
 export async function fetchMemberId(options: FetchOptions, url: string): Promise<bigint> {
-  const { headers } = await get(options, url, "/version");
-  return parseId(headers[HEADER.memberId]);
+  return parseId((await fetchHeaders(options, url))[HEADER.memberId]);
+}
+
+/** The headers in which the process at a peer URL describes itself. */
+export async function fetchHeaders(options: FetchOptions, url: string): Promise<HttpHeaders> {
+  return (await get(options, url, "/version")).headers;
 }
 
 /** Whether a downgrade is under way; members before 3.5 do not know the question. */

@@ -7,6 +7,7 @@ import {
   openHttpClient,
   systemClock,
   systemDigests,
+  systemEntropy,
   systemTimers,
   type TlsMaterial,
 } from "../host/index.ts";
@@ -105,6 +106,7 @@ export class RecordingHandler implements PeerHandler {
   readonly unreachables = new Arrivals<bigint>();
   readonly gone = new Arrivals<bigint>();
   readonly removals = new Arrivals<true>();
+  readonly duplicates = new Arrivals<true>();
   readonly sent = new Arrivals<{ id: bigint; isFailure: boolean }>();
   readonly removed = new Set<bigint>();
   receipt: Receipt = "taken";
@@ -195,6 +197,14 @@ export class RecordingHandler implements PeerHandler {
     this.gone.add(id);
   }
 
+  blockersForPeer(): Promise<readonly PeerMember[]> {
+    return Promise.resolve(this.members());
+  }
+
+  duplicated(): void {
+    this.duplicates.add(true);
+  }
+
   removedByPeers(): void {
     this.removals.add(true);
   }
@@ -242,6 +252,7 @@ export async function startTestMember(
     clock: systemClock,
     timers: systemTimers,
     digests: systemDigests,
+    entropy: systemEntropy,
     logger: log,
     serverVersion: "3.7.1",
     holdfastVersion: "0.1.0",

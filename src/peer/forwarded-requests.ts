@@ -54,6 +54,7 @@ interface Answer {
 const PROTOBUF = "application/protobuf";
 /** Ours alone. */
 export const REPLACE_TARGET = "/holdfast/members/replace";
+export const REMOVAL_BLOCKERS_TARGET = "/holdfast/members/removal-blockers";
 
 export class ForwardedRequests {
   readonly #context: Context;
@@ -145,6 +146,20 @@ export class ForwardedRequests {
     if (answer.status === 200) return decodeMembers(text);
     if (answer.status === 404 && text.includes("member")) throw errors.MemberNotFound;
     throw known(text, REPLACE_REFUSALS) ?? unexpected(answer);
+  }
+
+  async removalBlockers(member: PeerMember): Promise<readonly PeerMember[]> {
+    const answer = await this.#ask({
+      method: "POST",
+      target: REMOVAL_BLOCKERS_TARGET,
+      contentType: "application/json",
+      body: Buffer.from(encodeMembers([member])),
+    });
+    const text = answer.body.toString("utf8");
+    if (answer.status === 200) return decodeMembers(text);
+    // etcd, and Holdfast 0.2 and older, have no such check.
+    if (answer.status === 404) return [];
+    throw known(text) ?? unexpected(answer);
   }
 
   /** In its turn. When cannot reach the member, those that wait are told so with it. */

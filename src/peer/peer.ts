@@ -13,6 +13,7 @@ import { Measures } from "./metrics.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
 import { releaseOf } from "./release.ts";
+import { ProcessCheck } from "./process-check.ts";
 import { ForwardedRequests } from "./forwarded-requests.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { StreamReader } from "./stream-reader.ts";
@@ -26,12 +27,15 @@ export interface PeerEvents {
   readonly onMessage: (from: Peer, message: Message) => void;
   /** A peer says that this member was removed. */
   readonly onRemoved: () => void;
+  /** A peer says that another process is this member. */
+  readonly onDuplicate: () => void;
 }
 
 export class Peer {
   readonly id: bigint;
   readonly picker: UrlPicker;
   readonly measures: Measures;
+  readonly processes: ProcessCheck;
   readonly questions: ForwardedRequests;
   /** Monotonic ms since when a stream is up, in either direction. */
   activeSinceMs: number | undefined;
@@ -68,6 +72,11 @@ export class Peer {
     this.picker = picker;
     this.questions = new ForwardedRequests(context, picker);
     this.measures = measures;
+    this.processes = new ProcessCheck(context, {
+      id,
+      urls: () => picker.all(),
+      isActive: () => measures.isActive,
+    });
     this.#pipeline = new Pipeline(context, {
       id,
       picker,
@@ -102,7 +111,11 @@ export class Peer {
         this.#events.onMessage(this, message);
       },
       onBytes: (count: number) => receivedBytes.add(count),
-      onKnown: (headers: HttpHeaders) => this.know(headers),
+      onKnown: (headers: HttpHeaders) => {
+        this.know(headers);
+        this.processes.responded(headers);
+      },
+      onDuplicate: this.#events.onDuplicate,
       onRemoved: this.#events.onRemoved,
     };
     return new StreamReader(this.#context, { kind, id: this.id, picker: this.picker, events });

@@ -58,6 +58,7 @@ class Network implements PeerNetwork {
       schedule: (writer) => this.#schedule(writer),
       onMessage: (from, message) => this.#onMessage(from, message),
       onRemoved: () => this.#onRemoved(),
+      onDuplicate: () => this.#onDuplicate(),
     };
     const { clock, readTimeoutMs, timers } = context;
     this.#timers = [
@@ -147,6 +148,13 @@ class Network implements PeerNetwork {
     this.#context.handler.removedByPeers();
   }
 
+  /** Stops for good: it would otherwise be admitted as soon as the original restarts. */
+  #onDuplicate(): void {
+    if (this.#isClosed) return;
+    void this.close();
+    this.#context.handler.duplicated();
+  }
+
   sendSnapshot(message: Message, image: SnapshotImage): void {
     const peer = this.#peers.get(message.to) ?? this.#remotes.get(message.to);
     if (peer !== undefined) return peer.sendSnapshot(message, image);
@@ -189,6 +197,10 @@ class Network implements PeerNetwork {
 
   async replace(id: bigint, lost: LostMember): Promise<readonly PeerMember[]> {
     return this.#ask(id).replace(lost);
+  }
+
+  async removalBlockers(id: bigint, member: PeerMember): Promise<readonly PeerMember[]> {
+    return this.#ask(id).removalBlockers(member);
   }
 
   async hashKv(id: bigint, revision: number): Promise<PeerHash> {

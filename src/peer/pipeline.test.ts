@@ -38,6 +38,7 @@ test("pipeline: the connection breaks when a proposal was taken → it is not se
     readTimeoutMs: 10_000,
     serverVersion: "3.7.1",
     holdfastVersion: "1",
+    processId: "1",
     peerUrls: [],
     handler: { id: 1n, clusterId: 2n },
     logger: { warn: () => undefined },

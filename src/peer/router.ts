@@ -23,7 +23,8 @@ import type { StreamKind } from "./frame-encoder.ts";
 import { FRAME_BYTES_MAX, FORWARDED_BYTES_MAX } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 import type { Peer } from "./peer.ts";
-import { REPLACE_TARGET } from "./forwarded-requests.ts";
+import type { ProcessVerdict } from "./process-check.ts";
+import { REMOVAL_BLOCKERS_TARGET, REPLACE_TARGET } from "./forwarded-requests.ts";
 import type { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { areCompatible, HEADER, parseId } from "./versions.ts";
 import { skewError } from "./release.ts";
@@ -74,6 +75,7 @@ export class Router {
       ["/raft/snapshot/offset", (request, response) => snapshots.offset(request, response)],
       ["/members", (request, response) => this.#members(request, response)],
       [REPLACE_TARGET, (request, response) => this.#replace(request, response)],
+      [REMOVAL_BLOCKERS_TARGET, (request, response) => this.#removalBlockers(request, response)],
       ["/members/hashkv", (request, response) => this.#hashKv(request, response)],
       ["/leases", (request, response) => this.#keepAlive(request, response)],
       ["/leases/internal", (request, response) => this.#leaseTimes(request, response)],
@@ -85,6 +87,8 @@ export class Router {
   readonly handle: HttpStreamHandler = async (request, response) => {
     try {
       this.#checkIncarnation(request);
+      const verdict = this.#verifyProcess(request);
+      if (verdict !== undefined) checkVerdict(await verdict);
       await this.#routeOf(request.path)(request, response);
     } catch (error) {
       const refused = error instanceof Refused ? error : refusalOf(error);
@@ -125,6 +129,11 @@ export class Router {
     if (caller === undefined || handler.admits(caller)) return;
     const text = `incarnation mismatch: local ${handler.incarnation}, remote ${caller.incarnation}`;
     throw new Refused(412, text);
+  }
+
+  #verifyProcess({ headers }: HttpStreamRequest): Promise<ProcessVerdict> | undefined {
+    if (parseId(headers[HEADER.clusterId]) !== this.#context.handler.clusterId) return undefined;
+    return this.#options.peerOf(parseId(headers[HEADER.from]))?.processes.verify(headers);
   }
 
   #checkCluster(given: string): void {
@@ -214,11 +223,22 @@ export class Router {
     response.send(200, this.#headers(JSON_TYPE), `${encodeMembers(members)}\n`);
   }
 
-  async #replace(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
+  async #memberIn(request: HttpStreamRequest): Promise<PeerMember> {
     this.#checkSender(request);
     const body = await this.#question(request);
-    const [lost] = listed(body.toString("utf8"));
-    if (lost === undefined) throw new Refused(400, "the request lists no member");
+    const [member] = listed(body.toString("utf8"));
+    if (member === undefined) throw new Refused(400, "the request lists no member");
+    return member;
+  }
+
+  async #removalBlockers(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
+    const { id } = await this.#memberIn(request);
+    const members = await this.#context.handler.blockersForPeer(id);
+    response.send(200, this.#headers(JSON_TYPE), `${encodeMembers(members)}\n`);
+  }
+
+  async #replace(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
+    const lost = await this.#memberIn(request);
     const from = parseId(request.headers[HEADER.from]);
     const members = await this.#context.handler.replaceForPeer(lost, from);
     response.send(200, this.#headers(JSON_TYPE), `${encodeMembers(members)}\n`);
@@ -290,6 +310,13 @@ export class Router {
     const versions = { etcdserver: server, etcdcluster: cluster, holdfast: holdfastVersion };
     response.send(200, this.#headers(JSON_TYPE), JSON.stringify(versions));
   }
+}
+
+function checkVerdict(verdict: ProcessVerdict): void {
+  if (verdict === "unsure") throw new Refused(503, "the member's peer URL does not respond");
+  if (verdict !== "duplicate") return;
+  const text = "another process runs as this member, at its peer URL";
+  throw new Refused(409, text, { [HEADER.duplicate]: "true" });
 }
 
 function allow({ method }: HttpStreamRequest, allowed: string): void {

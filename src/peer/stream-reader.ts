@@ -33,6 +33,8 @@ export interface StreamReaderEvents {
   /** The peer accepted the stream with these headers. */
   onKnown(headers: HttpHeaders): void;
   onRemoved(): void;
+  /** The peer reaches another process at this member's URL. */
+  onDuplicate(): void;
 }
 
 export interface StreamReaderOptions {
@@ -119,6 +121,7 @@ export class StreamReader {
     const { status, headers, body } = answer;
     if (status !== 200) {
       const text = (await readAll(body, FORWARDED_BYTES_MAX, readTimeoutMs)).toString("utf8");
+      if (headers[HEADER.duplicate] !== undefined) this.#options.events.onDuplicate();
       throw new Refusal(`status ${status}: ${text.trim().slice(0, 200)}`, status === 410);
     }
     const mismatch = speaksStreams(headers, serverVersion)

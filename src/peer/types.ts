@@ -2,6 +2,7 @@
 import type {
   Clock,
   Digests,
+  Entropy,
   HttpClient,
   HttpStreamHandler,
   Logger,
@@ -18,6 +19,7 @@ export interface PeerOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly digests: Digests;
+  readonly entropy: Entropy;
   readonly logger: Logger;
   /** What members of etcd take us for: "3.7.1". */
   readonly serverVersion: string;

@@ -24,6 +24,10 @@ export const HEADER = {
   features: "x-holdfast-features",
   /** Who answers. */
   memberId: "x-holdfast-member-id",
+  /** Random for each process, in requests and responses (process-check.ts). */
+  process: "x-holdfast-process",
+  /** In the refusal of a request from a second process of a member. */
+  duplicate: "x-holdfast-duplicate",
   /** Of the sender, in requests and responses; missing while it has none. */
   incarnation: "x-holdfast-incarnation",
   /** In the response to /members (report.ts). */

@@ -301,6 +301,8 @@ export class Raft {
 
   /** Takes a message, of a peer or of this node itself. Never throws on what a peer can send. */
   step(message: Message): StepResult {
+    if (message.commit > this.log.committed && isOfElection(message.type))
+      this.#learnCommit(message);
     if (message.term > this.term && !this.#meetHigherTerm(message)) return "ok";
     if (message.term !== 0 && message.term < this.term) {
       this.#answerLowerTerm(message);
@@ -324,6 +326,27 @@ export class Raft {
       default:
         return this.#stepRole(message);
     }
+  }
+
+  /** If both logs hold the entry that the message names, they are equal up to it. */
+  #learnCommit({ commit, index, logTerm }: Message): void {
+    if (this.#options.commitInVotes !== true || this.role === "leader") return;
+    if (!this.log.matchesTerm(index, logTerm)) return;
+    this.log.commitTo(Math.min(commit, index));
+    // A campaign counts votes by one configuration.
+    if (this.role !== "follower" && this.#hasUnappliedConfChange()) {
+      this.becomeFollower(this.term, NONE);
+    }
+  }
+
+  /** Adds the commit index to a message of an election, if this log holds the given entry. */
+  #addCommit(message: Message, index: number, logTerm: number): void {
+    // A leader has appends for that, and chooses when to announce it.
+    if (this.#options.commitInVotes !== true || this.role === "leader") return;
+    if (!this.log.matchesTerm(index, logTerm)) return;
+    message.index = index;
+    message.logTerm = logTerm;
+    message.commit = Math.min(this.log.committed, index);
   }
 
   #stepRole(message: Message): StepResult {
@@ -391,6 +414,7 @@ export class Raft {
     response.reject = !grants;
     // A granted pre-vote speaks of the term to come, or the candidate would ignore it.
     response.term = grants ? message.term : this.term;
+    this.#addCommit(response, message.index, message.logTerm);
     this.#send(response);
     if (grants && !isPreVote) {
       this.#electionElapsed = 0;
@@ -537,6 +561,7 @@ export class Raft {
       request.term = term;
       request.index = index;
       request.logTerm = logTerm;
+      this.#addCommit(request, index, logTerm);
       if (campaign === "transfer") request.context = TRANSFER_CONTEXT;
       this.#send(request);
     }
@@ -1125,6 +1150,11 @@ export class Raft {
         this.messages.push(message);
     }
   }
+}
+
+function isOfElection(type: number): boolean {
+  const { VOTE, VOTE_RESP, PRE_VOTE, PRE_VOTE_RESP } = MessageType;
+  return type === VOTE || type === VOTE_RESP || type === PRE_VOTE || type === PRE_VOTE_RESP;
 }
 
 function isFromLeader(type: number): boolean {

@@ -127,6 +127,11 @@ export interface RaftOptions {
    * so (`shareCommit`): half the messages under load. With heartbeats it goes in any case.
    */
   readonly gatherCommits?: boolean;
+  /**
+   * Vote requests and responses carry the commit index, so that a configuration change which one
+   * member knows to be committed reaches the others without a leader. etcd ignores it there.
+   */
+  readonly commitInVotes?: boolean;
   /** Followers drop proposals instead of passing them to the leader. */
   readonly disableProposalForwarding?: boolean;
   /** Lets configuration changes into the log that do not fit the present configuration. */

@@ -406,6 +406,7 @@ class EndpointNetwork implements PeerNetwork {
   readonly leaseTimes: PeerNetwork["leaseTimes"];
   readonly promote: PeerNetwork["promote"];
   readonly hashKv: PeerNetwork["hashKv"];
+  readonly removalBlockers: PeerNetwork["removalBlockers"];
   readonly replace: NonNullable<PeerNetwork["replace"]>;
 
   constructor(network: SimulatedNetwork, endpoint: Endpoint) {
@@ -419,6 +420,7 @@ class EndpointNetwork implements PeerNetwork {
       ask(id, (peer) => peer.leaseTimesForPeer(leaseId, withKeys));
     this.promote = (id, learnerId) => ask(id, (peer) => peer.promoteForPeer(learnerId));
     this.hashKv = (id, revision) => ask(id, (peer) => peer.hashKvForPeer(revision));
+    this.removalBlockers = (id, member) => ask(id, (peer) => peer.blockersForPeer(member.id));
     this.replace = (id, lost) => ask(id, (peer) => peer.replaceForPeer(lost, endpoint.handler.id));
   }
 

@@ -273,6 +273,20 @@ test("care: a person trusts one of five, two others need a store → those first
   await goesOn(cluster, new Workload(cluster));
 });
 
+test("member remove: no majority agrees, and those left could not commit again → refused on every member, naming who goes first", async () => {
+  const { cluster, wrong, right, behind } = await contradicted(908, 5);
+  await started(cluster, behind);
+  await cluster.until(() => isStopped(wrong) && isStopped(right), "writes to stop");
+  for (const node of [wrong, right]) {
+    await cluster.run(6_000);
+    const removal = cluster.ask(node, (member, waiter) => member.cluster.remove(right.id, waiter));
+    const { message } = await cluster.refusal(removal);
+    const first = message.split("first remove")[1] ?? assert.fail(message);
+    assert.deepEqual(first.match(/m\d/g)?.sort(), behind.map(({ host }) => host).sort());
+  }
+  await cluster.close();
+});
+
 // Its doubt was in memory alone: it gave its store to the one that lagged, and with it the wrong
 // state had a majority, against the only member that was right.
 test("care: a leader that went wrong is started again while who contradicted it is cut off → it gives no store away, until a person has chosen", async () => {

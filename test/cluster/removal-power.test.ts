@@ -83,3 +83,44 @@ for (const removed of ["follower", "leader"] as const) {
     });
   }
 }
+
+/** Four voters. The leader commits a removal, and its last words reach only `informed`. */
+async function removalFromFour(informed: "the removed member" | "a member with a shorter log") {
+  const cluster = await Cluster.start({ seed: 41, size: 4, settings: { strictReconfig: false } });
+  const leader = await cluster.untilLeader();
+  await cluster.untilEven();
+  const [removed, first, second] = cluster.followers() as [ClusterNode, ClusterNode, ClusterNode];
+  const { driver } = leader.running.parts;
+  const index = driver.lastIndex + 1;
+  const isShorter = informed === "a member with a shorter log";
+  const { network } = leader.running.parts;
+  const send = network.send.bind(network);
+  const knowing = isShorter ? first.id : removed.id;
+  network.send = (message) => {
+    if (message.to !== knowing) send({ ...message, commit: Math.min(message.commit, index - 1) });
+    else if (message.entries.every((entry) => entry.index <= index)) send(message);
+  };
+  const { id } = removed;
+  if (isShorter) removed.crash();
+  let isAnswered = false;
+  void cluster
+    .ask<MembershipChange>(leader, (member, waiter) => member.cluster.remove(id, waiter))
+    .then(() => (isAnswered = true))
+    .catch(() => undefined);
+  await cluster.until(() => driver.lastIndex === index, "the proposal");
+  cluster.putOn(leader, "after", "the removal").catch(() => undefined);
+  await cluster.run(200);
+  assert.equal(leader.running.members().length, 3, "the leader has applied it");
+  assert.equal(second.running.members().length, 4);
+  assert.equal(isAnswered, isShorter, "the operator is told once a quorum of the three knows");
+  leader.crash();
+  await cluster.until(() => second.running.members().length === 3, "the removal to spread");
+  await cluster.until(() => !removed.isRunning, "the removed member to exit");
+  await cluster.put("two", "of three");
+  await cluster.close();
+}
+
+for (const informed of ["the removed member", "a member with a shorter log"] as const) {
+  test(`member remove: the leader of four is lost when only ${informed} knows of the commit → the other two go on`, () =>
+    removalFromFour(informed));
+}

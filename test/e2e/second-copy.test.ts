@@ -5,6 +5,8 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
+import { readBootEpoch, writeBootEpoch } from "../../src/datadir/index.ts";
+import { hostDisk } from "../../src/host/index.ts";
 import { METHODS } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { poll, start } from "../harness/process.ts";
@@ -39,4 +41,29 @@ test("cluster: a copy of a member that runs is started elsewhere → it ends, an
   } finally {
     await cluster.dispose();
   }
+});
+
+test("cluster: a copy that cannot ask the original is started → its peers refuse it, and the original stays", {
+  skip: process.env["LONG_SUITE"] !== "1" && "in the long suite",
+}, async (t) => {
+  const cluster = await Cluster.start("holdfast", { members: 3 });
+  t.after(() => cluster.dispose());
+  const [original = assert.fail("no follower")] = await cluster.followers();
+  await original.stop();
+  const copied = `${original.dataDirectory}-copy`;
+  t.after(() => rmSync(copied, { recursive: true, force: true }));
+  cpSync(original.dataDirectory, copied, { recursive: true });
+  await original.start();
+  const id = await original.id();
+  // The copy's boot epoch is the highest, and it lacks the file with the original's URL.
+  const at = `${copied}/member`;
+  const epoch = (await readBootEpoch(hostDisk, `${at}/epoch`)) ?? assert.fail("no boot epoch");
+  await writeBootEpoch(hostDisk, `${at}/epoch`, { ...epoch, epoch: epoch.epoch + 5 });
+  rmSync(`${at}/peers.json`);
+  const copy = await start("holdfast", { dataDirectory: copied, isReadyAwaited: false });
+  t.after(() => copy.kill());
+  await copy.says(/another process runs as this member and is healthy/);
+  await original.client.must(METHODS.put, { key: Buffer.from("a"), value: Buffer.from("b") });
+  assert.equal(await original.id(), id);
+  assert.doesNotMatch(original.server.log, /disk rollback/);
 });

@@ -12,6 +12,7 @@ import type {
   Logger,
   PeerMember,
   PeerNetwork,
+  PeerSurvey,
   Timers,
 } from "../../io/index.ts";
 import type { ConfState } from "../../wire/index.ts";
@@ -24,6 +25,8 @@ import { Leadership } from "./leadership.ts";
 import type { CurrentState } from "../state/state-ref.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import type { MembershipEffect } from "./membership.ts";
+import { removalBlockers, wrongRemovalOrder } from "./reconfig-checks.ts";
+import { confirmRemoval, needsConfirmation } from "./removal-confirmation.ts";
 import { electionTicksOf, type MemberSettings } from "../settings.ts";
 import { LeadershipTransfers } from "./leadership-transfers.ts";
 import type { MemberCluster, MembershipChange, Waiter } from "../types.ts";
@@ -33,7 +36,7 @@ export interface ClusterServiceOptions {
   readonly clusterId: bigint;
   /** "3.7.1" */
   readonly serverVersion: string;
-  readonly state: CurrentState<"checkpointer" | "machine">;
+  readonly state: CurrentState<"alarmSet" | "checkpointer" | "machine">;
   readonly driver: Driver;
   readonly network: PeerNetwork;
   readonly forwarder: LeaderForwarder;
@@ -48,6 +51,10 @@ export interface ClusterServiceOptions {
   readonly logger: Logger;
   /** The cluster has removed this member. Called once. */
   readonly onRemoved: () => void;
+  /** Undefined: peers cannot be asked, and removals are not confirmed. */
+  readonly survey: PeerSurvey | undefined;
+  /** On the leader: whether these members have different state digests. */
+  readonly areKnownToDiffer: (ids: readonly bigint[]) => boolean;
   /** It may stand for election. */
   readonly mayVote: () => boolean;
 }
@@ -60,6 +67,8 @@ export class ClusterService implements MemberCluster {
   readonly #options: ClusterServiceOptions;
   readonly #transfers: LeadershipTransfers;
   #isRemoved = false;
+  /** Of this member's own removal; its exit and the response to a client both wait for it. */
+  #ownConfirmation: Promise<boolean> | undefined;
   #isTold = false;
   #isStopped = false;
 
@@ -129,11 +138,73 @@ export class ClusterService implements MemberCluster {
   }
 
   remove(id: bigint, waiter: Waiter<MembershipChange>): void {
-    if (id !== this.#options.id || !this.#options.driver.isLeader) {
-      return this.changes.remove(id, waiter);
+    const { state, settings, forwarder, driver, network } = this.#options;
+    const { alarmSet, machine } = state.current;
+    const member = machine.members().find((row) => row.id === id);
+    if (member === undefined || !settings.strictReconfig || !alarmSet.isCorrupt) {
+      return this.#remove(id, waiter);
     }
-    // Who leads on to its own end leaves the others without a leader for an election timeout.
-    void this.stepAside().then(() => this.changes.remove(id, waiter));
+    forwarder.ask<readonly PeerMember[]>(
+      {
+        here: (answer) => {
+          if (driver.isLeader) answer.done(this.removalBlockers(id));
+          return driver.isLeader;
+        },
+        there: (leader) => network.removalBlockers(leader, member),
+      },
+      {
+        done: (blockers) =>
+          blockers.length > 0
+            ? waiter.refused(wrongRemovalOrder(blockers))
+            : this.#remove(id, waiter),
+        refused: (error) => waiter.refused(error),
+      },
+    );
+  }
+
+  /** On the leader: the members that must be removed before `id`. */
+  removalBlockers(id: bigint): readonly PeerMember[] {
+    const { state, driver, areKnownToDiffer } = this.#options;
+    const isReplicating = (one: bigint): boolean => driver.progressOf(one)?.state === "replicate";
+    const members = state.current.machine.members();
+    return removalBlockers({ members, isReplicating, areKnownToDiffer }, id);
+  }
+
+  #remove(id: bigint, waiter: Waiter<MembershipChange>): void {
+    const { id: self, driver } = this.#options;
+    const wasVoter = this.voters.includes(id);
+    const confirming: Waiter<MembershipChange> = {
+      done: (change) => {
+        const confirmation = wasVoter ? this.#confirmRemoval(id) : undefined;
+        if (confirmation === undefined) return waiter.done(change);
+        void confirmation.then((isConfirmed) =>
+          isConfirmed ? waiter.done(change) : waiter.refused(errors.Timeout),
+        );
+      },
+      refused: (error) => waiter.refused(error),
+    };
+    if (id !== self || !driver.isLeader) return this.changes.remove(id, confirming);
+    // A leader that removes itself leaves the others without one for an election timeout.
+    void this.stepAside().then(() => this.changes.remove(id, confirming));
+  }
+
+  /** Undefined if there is nothing to wait for. */
+  #confirmRemoval(removed: bigint): Promise<boolean> | undefined {
+    const { id, state, survey, settings, clock, timers } = this.#options;
+    const members = state.current.machine.members();
+    const voters = members.filter((member) => !member.isLearner && member.id !== removed);
+    if (survey === undefined || !needsConfirmation(voters.length)) return undefined;
+    const { electionTimeoutMs } = settings;
+    const options = {
+      id,
+      survey,
+      electionTimeoutMs,
+      clock,
+      timers,
+      isStopped: () => this.#isStopped,
+    };
+    if (removed !== id) return confirmRemoval(options, removed, voters);
+    return (this.#ownConfirmation ??= confirmRemoval(options, removed, voters));
   }
 
   /** `token` is the caller's, which a leader that runs etcd checks again. */
@@ -260,7 +331,11 @@ export class ClusterService implements MemberCluster {
   removed(): void {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
-    this.#options.onRemoved();
+    const { id, onRemoved } = this.#options;
+    // It keeps voting meanwhile. Unconfirmed, it exits all the same: its vote has not helped.
+    const confirmation = this.#confirmRemoval(id);
+    if (confirmation === undefined) return onRemoved();
+    void confirmation.then(() => this.#isStopped || onRemoved());
   }
 
   /**

@@ -4,7 +4,8 @@
  * (CL-08). Pure.
  */
 import { quorumSize } from "../../base/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
+import { formatId } from "../../datadir/index.ts";
+import { Code, EtcdError, errors } from "../../errors/index.ts";
 import type { ClusterMember } from "../types.ts";
 
 /** A member counts as connected once it was so for this long. */
@@ -61,6 +62,38 @@ export function checkRemove(view: ReconfigView, id: bigint): EtcdError | undefin
   if (id !== view.selfId && view.connectedSinceMs(id) === undefined) return undefined;
   const left = connectedOf(view, voters) - 1;
   return left < quorumSize(voters.length - 1) ? errors.Unhealthy : undefined;
+}
+
+/** What the leader knows while no majority agrees on the data. */
+export interface DisagreementView {
+  readonly members: readonly ClusterMember[];
+  /** Whether the member receives new entries, and so needs no snapshot. */
+  isReplicating(id: bigint): boolean;
+  areKnownToDiffer(ids: readonly bigint[]): boolean;
+}
+
+/**
+ * The voters that must be removed before `id`. No snapshot is sent while the other voters differ,
+ * so those that need one cannot help to commit the next removal.
+ */
+export function removalBlockers(view: DisagreementView, id: bigint): readonly ClusterMember[] {
+  const voters = votersOf(view.members);
+  const rest = voters.filter((member) => member.id !== id);
+  if (rest.length === voters.length || !view.isReplicating(id)) return [];
+  const replicating = rest.map((member) => member.id).filter((one) => view.isReplicating(one));
+  if (replicating.length >= quorumSize(rest.length)) return [];
+  if (!view.areKnownToDiffer(replicating)) return [];
+  return rest.filter((member) => !replicating.includes(member.id));
+}
+
+export function wrongRemovalOrder(blockers: readonly ClusterMember[]): EtcdError {
+  const names = blockers.map(({ id, name }) => `${formatId(id)} (${name || "unstarted"})`);
+  return new EtcdError(
+    "WrongRemovalOrder",
+    Code.FAILED_PRECONDITION,
+    "holdfast: this removal would leave no quorum, because the remaining members disagree and " +
+      `some cannot catch up until they agree; first remove ${names.join(", ")}`,
+  );
 }
 
 /** The learner to be promoted counts as started. */

@@ -154,6 +154,7 @@ export class Driver {
       readEpoch: epoch,
       asyncStorageWrites: true,
       gatherCommits: true,
+      commitInVotes: true,
     });
     this.#scheduler = new ReadyScheduler({
       timers,

@@ -78,6 +78,7 @@ export function memberOptions(
         clock: systemClock,
         timers: systemTimers,
         digests: systemDigests,
+        entropy: systemEntropy,
         logger: logger.child("peer"),
         serverVersion,
         holdfastVersion: HOLDFAST_VERSION,

@@ -1,0 +1,50 @@
+/**
+ * Waits until a quorum of the remaining voters has applied a removal.
+ *
+ * Removing one of four voters lowers the quorum from three to two, but only on members that know
+ * the removal to be committed. If the leader is lost before the others know, they need the removed
+ * member's vote. So that member does not exit, and its operator is not told to stop it, until then.
+ */
+import { quorumSize } from "../../base/index.ts";
+import type { Clock, PeerMember, PeerSurvey, Timers } from "../../io/index.ts";
+
+/** Enough for the others to elect a leader. */
+const WAIT_ELECTION_TIMEOUTS = 5;
+const POLL_MS = 20;
+
+export interface RemovalConfirmationOptions {
+  readonly id: bigint;
+  readonly survey: PeerSurvey;
+  readonly electionTimeoutMs: number;
+  readonly isStopped: () => boolean;
+  readonly clock: Clock;
+  readonly timers: Timers;
+}
+
+/** Whether the removal lowers the quorum, and leaves voters that can survive a failure. */
+export function needsConfirmation(remaining: number): boolean {
+  return remaining > 1 && quorumSize(remaining) < quorumSize(remaining + 1);
+}
+
+/** Resolves to false if the time is up first. This member must have applied the removal. */
+export function confirmRemoval(
+  options: RemovalConfirmationOptions,
+  removed: bigint,
+  voters: readonly PeerMember[],
+): Promise<boolean> {
+  const { id: self, survey, electionTimeoutMs, isStopped, clock, timers } = options;
+  const endMs = clock.monotonicMs() + WAIT_ELECTION_TIMEOUTS * electionTimeoutMs;
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  let missing = quorumSize(voters.length);
+  const poll = async (voter: PeerMember): Promise<void> => {
+    const { id, peerUrls } = voter;
+    const isApplied = ({ members }: { members: readonly PeerMember[] }): boolean =>
+      members.some((row) => row.id === id) && !members.some((row) => row.id === removed);
+    if (id === self || (await survey(peerUrls)).some(isApplied)) missing -= 1;
+    else if (isStopped() || clock.monotonicMs() >= endMs) return resolve(false);
+    else if (missing > 0) timers.after(POLL_MS, () => void poll(voter));
+    if (missing <= 0) resolve(true);
+  };
+  for (const voter of voters) void poll(voter);
+  return promise;
+}

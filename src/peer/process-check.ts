@@ -1,0 +1,80 @@
+/**
+ * Tells a member from a clone of it: a copied volume or machine that runs beside the original.
+ *
+ * Every process sends a random id in its requests and responses. The member is the process that
+ * responds at its peer URL. A clone must be refused before its first message, because its higher
+ * boot epoch would make the original look rolled back.
+ */
+import { formatId } from "../datadir/index.ts";
+import type { HttpHeaders } from "../io/index.ts";
+import type { Context } from "./context.ts";
+import { fetchHeaders } from "./fetch.ts";
+import { HEADER } from "./versions.ts";
+
+const PROBE_MS = 500;
+
+/** `unsure`: the member's URL did not respond, but a stream from it is still open. */
+export type ProcessVerdict = "member" | "duplicate" | "unsure";
+
+export interface ProcessCheckOptions {
+  readonly id: bigint;
+  readonly urls: () => readonly string[];
+  /** Whether a stream that was dialed at one of the URLs is open. */
+  readonly isActive: () => boolean;
+}
+
+/** For one peer. */
+export class ProcessCheck {
+  readonly #context: Context;
+  readonly #options: ProcessCheckOptions;
+  #admitted: string | undefined;
+  /** Requests of one process that arrive together share a probe. */
+  #probe: { readonly process: string; readonly verdict: Promise<ProcessVerdict> } | undefined;
+
+  constructor(context: Context, options: ProcessCheckOptions) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  /** A stream that was dialed at the member's URL was accepted with these headers. */
+  responded(headers: HttpHeaders): void {
+    this.#admitted = headers[HEADER.process];
+  }
+
+  /** Undefined if the sender is known to be the member, or sends no process id, like etcd. */
+  verify(headers: HttpHeaders): Promise<ProcessVerdict> | undefined {
+    const process = headers[HEADER.process];
+    if (process === undefined || process === this.#admitted) return undefined;
+    if (this.#probe?.process !== process) {
+      const verdict = this.#decide(process, headers).finally(() => {
+        if (this.#probe?.verdict === verdict) this.#probe = undefined;
+      });
+      this.#probe = { process, verdict };
+    }
+    return this.#probe.verdict;
+  }
+
+  async #decide(process: string, sender: HttpHeaders): Promise<ProcessVerdict> {
+    const { id, urls, isActive } = this.#options;
+    const options = { http: this.#context.http, timeoutMs: PROBE_MS };
+    const outcomes = await Promise.allSettled(urls().map((url) => fetchHeaders(options, url)));
+    const responses = outcomes.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+    const processes = responses
+      .filter((headers) => headers[HEADER.memberId] === formatId(id))
+      .filter((headers) => isSameCluster(headers, sender))
+      .map((headers) => headers[HEADER.process]);
+    if (!processes.includes(process) && process !== this.#admitted) {
+      if (processes.length > 0) return "duplicate";
+      if (responses.length === 0 && isActive()) return "unsure";
+    }
+    this.#admitted = process;
+    return "member";
+  }
+}
+
+/** A member without data has no incarnation yet. */
+function isSameCluster(one: HttpHeaders, other: HttpHeaders): boolean {
+  const [ours, theirs] = [one[HEADER.incarnation], other[HEADER.incarnation]];
+  const isSameIncarnation = ours === undefined || theirs === undefined || ours === theirs;
+  return isSameIncarnation && one[HEADER.clusterId] === other[HEADER.clusterId];
+}
