@@ -146,6 +146,7 @@ export const ENTRY_POINTS: readonly string[] = [
   "src/index.ts",
   "src/client/index.ts",
   "src/server/main.ts",
+  "src/guard/process/exec.ts",
   "src/guard/process/watchdog.ts",
 ];
 
@@ -169,6 +170,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
   "src/server/startup/early-callers.ts": "test/e2e/incarnations.test.ts wipes a first member",
   "src/server/startup/member-options.ts": "every suite under test/e2e/ opens a member with them",
   "src/server/process/stop-signals.ts": "src/server/program.test.ts sends them",
+  "src/guard/process/exec.ts": "test/guard/transparency.test.ts runs it",
   "src/guard/process/watchdog.ts": "test/guard/run.test.ts runs it",
   "src/dev/fleet-status.ts": "test/e2e/dev.test.ts runs it",
   "src/dev/dev-console.ts": "test/e2e/dev.test.ts runs it",

@@ -1,5 +1,6 @@
 /** The process's own streams, environment and signals. */
 import { readSync, writeSync } from "node:fs";
+import { isatty } from "node:tty";
 import { constants } from "node:os";
 import { userLines, UserTextDecoder } from "../base/index.ts";
 import type { Child, ChildEnd, CliIo } from "./io.ts";
@@ -13,7 +14,7 @@ export function processIo(): CliIo {
     stdout: (data) => write(STDOUT, data),
     stderr: (text) => write(STDERR, text),
     env: process.env,
-    isTerminal: process.stdout.isTTY === true,
+    isTerminal: isatty(STDOUT),
     get columns() {
       return process.stdout.columns ?? 80;
     },

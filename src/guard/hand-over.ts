@@ -9,23 +9,25 @@ const PREFIX = "HOLDFAST_GUARD_";
 const VARIABLE_BYTES_MAX = 64 * 1024;
 const VARIABLES_BYTES_MAX = 512 * 1024;
 /** The guard talks to systemd; a command that did so too would hide stale configuration. */
-const WITHHELD = /^(NOTIFY_SOCKET|WATCHDOG_USEC|WATCHDOG_PID|HOLDFAST_GUARD_.*)$/;
+const WITHHELD = /^(NOTIFY_SOCKET|WATCHDOG_USEC|WATCHDOG_PID|HOLDFAST_GUARD_[^=]*)=/;
 
-type Environment = Readonly<Record<string, string | undefined>>;
-
-/** `omitted` lists the keys whose values cannot be variables, and are only in the file. */
+/**
+ * `inherited` and `env` are `NAME=value` entries with one byte per character. `omitted` lists the
+ * keys whose values cannot be variables, and are only in the file.
+ */
 export function environmentOf(
-  inherited: Environment,
+  inherited: readonly string[],
   guarded: { readonly key: string; readonly file: string },
   { snapshot, token }: Permit,
-): { env: Environment; omitted: string[] } {
-  const env = Object.fromEntries(
-    Object.entries(inherited).filter(([name]) => !WITHHELD.test(name)),
-  );
-  env[`${PREFIX}KEY`] = guarded.key;
-  env[`${PREFIX}FILE`] = guarded.file;
-  env[`${PREFIX}REVISION`] = String(snapshot.revision);
-  if (token !== undefined) env[`${PREFIX}TOKEN`] = String(token);
+): { env: string[]; omitted: string[] } {
+  const env = inherited.filter((entry) => !WITHHELD.test(entry));
+  const add = (name: string, value: string): void => {
+    env.push(Buffer.from(`${name}=${value}`).toString("latin1"));
+  };
+  add(`${PREFIX}KEY`, guarded.key);
+  add(`${PREFIX}FILE`, guarded.file);
+  add(`${PREFIX}REVISION`, String(snapshot.revision));
+  if (token !== undefined) add(`${PREFIX}TOKEN`, String(token));
   const omitted: string[] = [];
   let bytes = 0;
   const byName = Map.groupBy(snapshot.values, ([key]) => variableOf(key.slice(guarded.key.length)));
@@ -34,7 +36,7 @@ export function environmentOf(
       const size = name.length + value.length;
       const fits = size <= VARIABLE_BYTES_MAX && bytes + size <= VARIABLES_BYTES_MAX;
       if (pairs.length === 1 && fits && isUtf8(value) && !value.includes(0)) {
-        env[name] = value.toString();
+        add(name, value.toString());
         bytes += size;
       } else omitted.push(key);
     }

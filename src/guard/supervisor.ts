@@ -1,4 +1,5 @@
 /** Decides when `holdfast guard run` starts, signals and stops its command. It does no I/O. */
+import { assert } from "../base/index.ts";
 import {
   type Denial,
   GuardMonitor,
@@ -11,6 +12,7 @@ import {
   sameValues,
   type Verdict,
 } from "../client/guard/index.ts";
+import type { SignalEffect } from "./signal-rules.ts";
 
 /** As in sysexits.h, where one fits. */
 export const GuardExit = {
@@ -43,7 +45,7 @@ export interface Runner {
   /** Hands over the newest values and moves the expiry; then sends `signal`, if given. */
   extend(permit: Permit, signal?: NodeJS.Signals): void;
   stop(): void;
-  forward(signal: NodeJS.Signals): void;
+  forward(signal: number): void;
 }
 
 export interface SupervisorEvents {
@@ -53,6 +55,7 @@ export interface SupervisorEvents {
 }
 
 export interface Outcome {
+  /** Negative: the guard ends by the signal with that number, as its command did. */
   readonly exitCode: number;
   /** Why, if the guard chose the code. */
   readonly error?: string | undefined;
@@ -125,11 +128,16 @@ export class Supervisor {
     return this.#run !== undefined;
   }
 
-  /** Passes a signal on. Without a command, a signal that has an `exitCode` ends the guard. */
-  signal(signal: NodeJS.Signals, effect: { exitCode?: number; isFinal?: boolean }): void {
-    this.#isLastRun ||= effect.isFinal === true;
+  /** Forwards a signal to the command, if one is running. */
+  signal(signal: number, effect: SignalEffect): void {
+    if (effect.isFinal) this.endAfterThisRun();
     if (this.#run !== undefined) this.#runner.forward(signal);
-    else if (effect.exitCode !== undefined) this.#finish({ exitCode: effect.exitCode });
+    else if (effect.endsIdleGuard) this.#finish({ exitCode: -signal });
+  }
+
+  /** Whatever the restart policy says, the command is not started again. */
+  endAfterThisRun(): void {
+    this.#isLastRun = true;
   }
 
   /** Stops the command and ends the guard with this outcome. */
@@ -147,7 +155,7 @@ export class Supervisor {
     this.#update();
   }
 
-  /** From the runner: the command and all its descendants are gone. */
+  /** From the runner: the command and its descendants are gone. `exitCode` is as in Outcome. */
   exited(exitCode: number, hasExpired: boolean): void {
     const run = this.#run;
     if (run === undefined) return;
@@ -168,9 +176,8 @@ export class Supervisor {
       const doubledMs = Math.min(BACKOFF_MS_MAX, 2 * this.#backoffMs);
       this.#backoffMs = Math.max(BACKOFF_MS_MIN, wasStable ? 0 : doubledMs);
       this.#notBeforeMs = nowMs + this.#backoffMs;
-      this.#events.log(
-        `the command exited with ${exitCode}; restart in ${this.#backoffMs / 1000}s`,
-      );
+      const end = exitCode < 0 ? `was killed by signal ${-exitCode}` : `exited with ${exitCode}`;
+      this.#events.log(`the command ${end}; restart in ${this.#backoffMs / 1000}s`);
       return;
     }
     const isOver = stop.reason === "changed" ? onChange === "stop" : restart === "never";
@@ -227,6 +234,10 @@ export class Supervisor {
   }
 
   #start(permit: Permit, nowMs: number): void {
+    assert(
+      this.#run === undefined && !this.#isLastRun,
+      "a start after the last run, or during one",
+    );
     const { values, revision } = permit.snapshot;
     this.#run = {
       startedAtMs: nowMs,

@@ -1,5 +1,31 @@
 /** The entry point for programs that supervise processes. It loads no sockets, TLS or logging. */
 export { bootClock } from "./boot-clock.ts";
-export { becomeSubreaper, killGroupOnExit, reapOrphans } from "./linux.ts";
+export {
+  becomeSubreaper,
+  type ChildEvent,
+  keepOutputBlocking,
+  killGroupOnExit,
+  openPipe,
+  prepareExec,
+  reapChildren,
+  setInherited,
+  setOpenFilesLimit,
+  spawnGroupLeader,
+} from "./children.ts";
+export {
+  exitWithStatus,
+  handleSignals,
+  maskSignals,
+  raiseWithDefaultAction,
+  resetSignalActions,
+  SIGNAL_MAX,
+  signalSet,
+} from "./signals.ts";
 export { SystemdNotifier } from "./systemd.ts";
+export {
+  foregroundGroup,
+  leadProcessGroup,
+  ownProcessGroup,
+  setForegroundGroup,
+} from "./terminal.ts";
 export { holdingTimers } from "./timers.ts";

@@ -7,13 +7,11 @@ import { processIo } from "../../src/cli/index.ts";
 import { type Client, connect } from "../../src/client/index.ts";
 import { runGuard } from "../../src/guard/index.ts";
 import { freePort } from "../harness/ports.ts";
-import { http, poll, type Server, start, temporaryDirectory } from "../harness/process.ts";
+import { http, type Server, start, temporaryDirectory } from "../harness/process.ts";
 import {
-  asyncDescriptors,
   guard,
   isAlive,
   logged,
-  PATIENCE_MS,
   parentOf,
   printed,
   QUICK_ELECTION,
@@ -150,7 +148,8 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     const { body } = await http(`http://127.0.0.1:${port}/metrics`);
     assert.match(body, /^holdfast_guard_stops_total\{reason="changed"\} 1$/m);
     assert.match(body, /^holdfast_guard_config_age_seconds \d/m);
-    assert.equal(await running.end("SIGTERM"), 143);
+    await running.end("SIGTERM");
+    assert.equal(running.signal, "SIGTERM");
     assert.doesNotMatch((await inProcess("list")).stdout, /^job /m);
   });
 
@@ -225,28 +224,15 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     }
   }
 
-  test("stop: if guard and watchdog are killed together, the kernel ends the group", async (t) => {
+  test("stop: if guard and watchdog are killed as the command starts, the kernel ends the group", async (t) => {
     await client.kv.put("/both", "x");
-    const script = `trap '' INT TERM HUP; sleep 600 & echo "pids $$ $!"; wait`;
-    const running = startGuard(
-      t,
-      where,
-      "run",
-      "--key",
-      "/both",
-      "--cgroup",
-      "off",
-      "--",
-      "sh",
-      "-c",
-      script,
-    );
-    const pids = (await printed(running, /^pids (\d+) (\d+)/)).slice(1).map(Number);
-    const watchdog = parentOf(pids[0] as number);
-    // The watchdog can name the group to the kernel only after the command has started.
-    await poll("the pipe that signals it", () => asyncDescriptors(watchdog) === 2, PATIENCE_MS);
-    const both = [watchdog, parentOf(watchdog)];
-    for (const signal of ["SIGSTOP", "SIGKILL"]) for (const pid of both) process.kill(pid, signal);
+    // The command freezes both at once, so the watchdog has no time to set anything up afterwards.
+    const script = `trap '' INT TERM HUP; read -r _ _ _ guard _ </proc/$PPID/stat
+      kill -STOP $PPID $guard; sleep 600 & echo "pids $PPID $guard $$ $!"; wait`;
+    const flags = ["--key", "/both", "--cgroup", "off"];
+    const running = startGuard(t, where, "run", ...flags, "--", "sh", "-c", script);
+    const pids = (await printed(running, /^pids (\d+) (\d+) (\d+) (\d+)/)).slice(1).map(Number);
+    for (const pid of pids.slice(0, 2)) process.kill(pid, "SIGKILL");
     await untilGone(pids);
   });
 

@@ -86,7 +86,7 @@ export class SimulatedGuard implements Runner {
     this.#stopTimer?.stop();
   }
 
-  forward(signal: NodeJS.Signals): void {
+  forward(signal: number): void {
     this.log.push(`forwarded ${signal}`);
   }
 }

@@ -1,5 +1,4 @@
 /** Guards as real processes, and what tests observe of their commands. */
-import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
 import {
@@ -75,14 +74,6 @@ export function isAlive(pid: number): boolean {
 
 export function parentOf(pid: number): number {
   return Number(statOf(pid)[1]);
-}
-
-/** How many of the process's descriptors have O_ASYNC set. */
-export function asyncDescriptors(pid: number): number {
-  // cat passes over a descriptor that is closed meanwhile.
-  const { stdout } = spawnSync("sh", ["-c", `cat /proc/${pid}/fdinfo/*`], { encoding: "latin1" });
-  const flags = [...stdout.matchAll(/^flags:\s*(\d+)/gm)].map(([, octal]) => Number(`0o${octal}`));
-  return flags.filter((value) => (value & 0o20000) !== 0).length;
 }
 
 export function untilGone(pids: readonly number[]): Promise<void> {

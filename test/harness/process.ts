@@ -408,6 +408,11 @@ export class Background {
     });
   }
 
+  /** The signal that killed it, if one has. */
+  get signal(): NodeJS.Signals | null {
+    return this.#child.signalCode;
+  }
+
   /** Resolves when `isDone(stdout)` holds. */
   async until(isDone: (stdout: string) => boolean, deadlineMs = 10_000): Promise<void> {
     try {

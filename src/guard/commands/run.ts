@@ -6,35 +6,35 @@ import {
   futimesSync,
   mkdtempSync,
   openSync,
+  readFileSync,
   rmSync,
   statSync,
 } from "node:fs";
+import { flushCompileCache } from "node:module";
 import type { AddressInfo } from "node:net";
 import { constants as osConstants, tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
-import {
-  CliError,
-  CliExit,
-  type CliIo,
-  type Command,
-  type Flags,
-  formatDuration,
-} from "../../cli/index.ts";
+import { CliError, type CliIo, type Command, type Flags, formatDuration } from "../../cli/index.ts";
 import {
   boundMsOf,
   FORGOTTEN_BOUND_MS_DEFAULT,
   type GuardRuntime,
 } from "../../client/guard/index.ts";
-import { SystemdNotifier } from "../../host/supervision.ts";
+import {
+  exitWithStatus,
+  handleSignals,
+  maskSignals,
+  signalSet,
+  SystemdNotifier,
+} from "../../host/supervision.ts";
+import { type CallerState, callerOf, exactWords } from "../process/caller.ts";
 import { createCgroup } from "../process/cgroup.ts";
 import { ProcessRunner } from "../process/runner.ts";
+import { effectOf, FORWARDED_SIGNALS } from "../signal-rules.ts";
 import { GuardExit, type Outcome, Supervisor } from "../supervisor.ts";
 import { RUN_FLAGS, type RunOptions, runOptionsOf } from "./run-options.ts";
 import { loggerOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";
 
-/** After one of these, the command is not started again. */
-const FINAL_SIGNALS = ["SIGTERM", "SIGINT", "SIGQUIT"] as const;
-const OTHER_SIGNALS = ["SIGUSR1", "SIGUSR2", "SIGWINCH"] as const;
 const READS_PER_WATCHDOG_PERIOD = 3;
 
 export const run: Command = {
@@ -66,7 +66,9 @@ export const run: Command = {
     const { exitCode, error } = await withRuntime(flags, io, (runtime) => {
       return supervise({ runtime, options, command, flags, io });
     });
-    throw error === undefined ? new CliExit(exitCode) : new CliError(error, exitCode);
+    if (error !== undefined) throw new CliError(error, exitCode);
+    flushCompileCache();
+    exitWithStatus(exitCode);
   },
 };
 
@@ -100,11 +102,16 @@ async function supervise({ runtime, options, command, flags, io }: Setting): Pro
       file = join(directory, "config.json");
     }
     const { cgroup, limits } = containment(options.cgroup);
+    const { state: caller, env } = callerOf(readFileSync("/proc/self/environ", "latin1"));
+    const words = exactWords(command, readFileSync("/proc/self/cmdline", "latin1"));
     const runner = new ProcessRunner(
-      { ...options, command, file: resolve(file), cgroup, env: io.env, log },
+      { ...options, command: words, file: resolve(file), cgroup, env, caller, log },
       () => supervisor as Supervisor,
     );
     cleanups.push(() => runner.close());
+    await runner.ready.catch((error: Error) => {
+      throw new CliError(error.message, GuardExit.FAILED);
+    });
     const systemd = new SystemdNotifier(io.env, process.pid, log);
     const pollMsMax = systemd.watchdogMs && systemd.watchdogMs / READS_PER_WATCHDOG_PERIOD;
     const fresh = announcer(systemd, flags.text("touch"), runtime, log);
@@ -117,7 +124,7 @@ async function supervise({ runtime, options, command, flags, io }: Setting): Pro
       log: logAfterBanner,
       fresh,
     });
-    cleanups.push(forwardSignals(supervisor, systemd));
+    forwardSignals(supervisor, systemd, caller);
     return await supervisor.outcome;
   } finally {
     for (const cleanup of cleanups.toReversed()) await cleanup();
@@ -190,18 +197,19 @@ function touch(path: string, seconds: number): void {
   }
 }
 
-function forwardSignals(supervisor: Supervisor, systemd: SystemdNotifier): () => void {
-  const handle = (signal: NodeJS.Signals): void => {
-    const isFinal = FINAL_SIGNALS.some((name) => name === signal);
-    if (isFinal) systemd.notify("STOPPING=1");
-    const ends = isFinal || signal === "SIGHUP";
-    supervisor.signal(signal, ends ? { isFinal, exitCode: 128 + osConstants.signals[signal] } : {});
-  };
-  const signals = [...FINAL_SIGNALS, "SIGHUP", ...OTHER_SIGNALS] as const;
-  for (const signal of signals) process.on(signal, handle);
-  return () => {
-    for (const signal of signals) process.off(signal, handle);
-  };
+function forwardSignals(
+  supervisor: Supervisor,
+  systemd: SystemdNotifier,
+  caller: CallerState,
+): void {
+  const ignored = BigInt(`0x${caller.ignoredSignals}`);
+  handleSignals(FORWARDED_SIGNALS, (signal) => {
+    const effect = effectOf(signal, (ignored & signalSet(signal)) !== 0n);
+    if (effect.isFinal) systemd.notify("STOPPING=1");
+    supervisor.signal(signal, effect);
+  });
+  // Lets this thread log to a terminal that the command has. The other threads take the signal.
+  maskSignals("block", signalSet(osConstants.signals.SIGTTOU));
 }
 
 /** A standby must not find out at the switchover that its command is missing. */

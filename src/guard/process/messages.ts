@@ -1,10 +1,20 @@
 /** Messages between a guard and its watchdog. Deadlines are times since boot, in milliseconds. */
 import type { Ladder } from "../ladder.ts";
+import type { CallerState } from "./caller.ts";
+
+/** What exec.ts runs. Words and `NAME=value` entries have one byte per character. */
+export interface ExecRequest {
+  readonly command: readonly string[];
+  readonly env: readonly string[];
+  readonly caller: CallerState;
+  /** The pid that the caller started, which is the guard's. */
+  readonly callerPid: number;
+  readonly takesTerminal: boolean;
+}
 
 export interface StartMessage {
   readonly kind: "start";
-  readonly command: readonly string[];
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly request: ExecRequest;
   readonly ladder: Ladder;
   readonly deadlineMs: number;
 }
@@ -16,11 +26,14 @@ export type ToWatchdog =
       readonly deadlineMs: number;
       readonly signal: NodeJS.Signals | undefined;
     }
-  | { readonly kind: "forward"; readonly signal: NodeJS.Signals }
+  | { readonly kind: "forward"; readonly signal: number }
   | { readonly kind: "stop" };
 
 export type FromWatchdog =
+  | { readonly kind: "ready" }
   | { readonly kind: "signalled" }
   /** `code` is that of the system call, such as ENOENT. "exited" follows. */
   | { readonly kind: "failed"; readonly code: string | undefined; readonly message: string }
-  | { readonly kind: "exited"; readonly exitCode: number; readonly hasExpired: boolean };
+  | { readonly kind: "stopped"; readonly pid: number; readonly signal: number }
+  /** `status` is the exit code, or minus the number of the signal that killed the command. */
+  | { readonly kind: "exited"; readonly status: number; readonly hasExpired: boolean };

@@ -3,35 +3,55 @@ import type { Permit } from "../../client/guard/index.ts";
 import { bootClock } from "../../host/supervision.ts";
 import { environmentOf, writeConfigFile } from "../hand-over.ts";
 import type { Ladder } from "../ladder.ts";
+import { isKeyboardInterrupt } from "../signal-rules.ts";
 import { GuardExit, type Runner, type Supervisor } from "../supervisor.ts";
+import type { CallerState } from "./caller.ts";
+import { JobControl } from "./job-control.ts";
 import type { FromWatchdog } from "./messages.ts";
 import { WatchdogClient } from "./watchdog-client.ts";
 
 export interface RunnerOptions {
+  /** With one byte per character, like `env`. */
   readonly command: readonly string[];
   readonly key: string;
   readonly file: string;
   readonly ladder: Ladder;
   readonly cgroup: string | undefined;
-  readonly env: Readonly<Record<string, string | undefined>>;
+  /** The caller's `NAME=value` entries. */
+  readonly env: readonly string[];
+  readonly caller: CallerState;
   readonly log: (line: string) => void;
 }
 
-type Listener = Pick<Supervisor, "exited" | "signalled" | "fail">;
+type Listener = Pick<Supervisor, "exited" | "signalled" | "fail" | "endAfterThisRun">;
 
 export class ProcessRunner implements Runner {
+  /** Resolves when the watchdog has started, so that its start uses up no permit's time. */
+  readonly ready: Promise<void>;
   readonly #options: RunnerOptions;
   readonly #listener: () => Listener;
   readonly #watchdog: WatchdogClient;
+  readonly #job = new JobControl();
+  #isStopping = false;
   /** What the file holds, until it is marked as expired. */
   #written: Permit | undefined = undefined;
 
   constructor(options: RunnerOptions, listener: () => Listener) {
     this.#options = options;
     this.#listener = listener;
-    this.#watchdog = new WatchdogClient(options.cgroup, {
-      message: (message) => this.#receive(message),
+    const ready = Promise.withResolvers<void>();
+    let isReady = false;
+    this.ready = ready.promise;
+    this.#watchdog = new WatchdogClient(options.cgroup, options.caller.descriptors, {
+      message: (message) => {
+        if (message.kind !== "ready") return this.#receive(message);
+        isReady = true;
+        ready.resolve();
+      },
       lost: (cause) => {
+        if (!isReady)
+          return ready.reject(new Error(`the watchdog process did not start (${cause})`));
+        this.#job.reclaimTerminal();
         const error = `the watchdog process ended (${cause}), so the command was killed`;
         listener().fail({ exitCode: GuardExit.FAILED, error });
         listener().exited(GuardExit.FAILED, false);
@@ -41,13 +61,16 @@ export class ProcessRunner implements Runner {
 
   start(permit: Permit): void {
     if (!this.#write(permit)) return this.#listener().exited(GuardExit.FAILED, false);
-    const { command, ladder, log } = this.#options;
+    const { command, caller, ladder, log } = this.#options;
     const { env, omitted } = environmentOf(this.#options.env, this.#options, permit);
     if (omitted.length > 0) {
       const keys = `${omitted.length} key(s), the first ${JSON.stringify(omitted[0])}`;
       log(`not in the environment, only in the file (binary, too large or same name): ${keys}`);
     }
-    this.#watchdog.tell({ kind: "start", command, env, ladder, deadlineMs: permit.expiresAtMs });
+    this.#isStopping = false;
+    const takesTerminal = this.#job.lendTerminal();
+    const request = { command, env, caller, callerPid: process.pid, takesTerminal };
+    this.#watchdog.tell({ kind: "start", request, ladder, deadlineMs: permit.expiresAtMs });
   }
 
   extend(permit: Permit, signal?: NodeJS.Signals): void {
@@ -56,11 +79,12 @@ export class ProcessRunner implements Runner {
   }
 
   stop(): void {
+    this.#isStopping = true;
     this.#watchdog.tell({ kind: "stop" });
     this.#expireFile();
   }
 
-  forward(signal: NodeJS.Signals): void {
+  forward(signal: number): void {
     this.#watchdog.tell({ kind: "forward", signal });
   }
 
@@ -68,15 +92,25 @@ export class ProcessRunner implements Runner {
     return this.#watchdog.close();
   }
 
-  #receive(message: FromWatchdog): void {
+  #receive(message: Exclude<FromWatchdog, { kind: "ready" }>): void {
     const listener = this.#listener();
     if (message.kind === "signalled") return listener.signalled();
+    if (message.kind === "stopped") {
+      if (!this.#isStopping) this.#job.stopped(message.pid, message.signal);
+      return;
+    }
     if (message.kind === "failed") {
-      const error = `cannot run ${JSON.stringify(this.#options.command[0])}: ${message.message}`;
+      const program = Buffer.from(this.#options.command[0] ?? "", "latin1").toString();
+      const error = `cannot run ${JSON.stringify(program)}: ${message.message}`;
       return listener.fail({ exitCode: message.code === "ENOENT" ? 127 : 126, error });
     }
     this.#expireFile();
-    listener.exited(message.exitCode, message.hasExpired);
+    const { status, hasExpired } = message;
+    const isOwnExit = !this.#isStopping && !hasExpired;
+    if (this.#job.reclaimTerminal() && isOwnExit && isKeyboardInterrupt(status)) {
+      listener.endAfterThisRun();
+    }
+    listener.exited(status, hasExpired);
   }
 
   #expireFile(): void {

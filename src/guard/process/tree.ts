@@ -1,4 +1,4 @@
-/** Signals all descendants of this process. As a subreaper, it keeps those that were orphaned. */
+/** Finds and signals processes through /proc. A subreaper keeps its orphaned descendants. */
 import { readdirSync, readFileSync } from "node:fs";
 import { killCgroup } from "./cgroup.ts";
 
@@ -19,7 +19,7 @@ export function signalTree({ cgroup, exceptPid }: Tree, signal: NodeJS.Signals):
 }
 
 /** A negative `pid` is a process group. One that is gone, or is another user's, is skipped. */
-export function send(pid: number, signal: NodeJS.Signals): void {
+export function send(pid: number, signal: NodeJS.Signals | number): void {
   try {
     process.kill(pid, signal);
   } catch (error) {
@@ -29,18 +29,30 @@ export function send(pid: number, signal: NodeJS.Signals): void {
 
 /** Parents come before their children, so none sees a child die and starts another. */
 function descendantsOf(root: number): number[] {
-  const pids = readdirSync("/proc").map(Number).filter(Number.isInteger);
-  const children = Map.groupBy(pids, parentOf);
+  const children = Map.groupBy(allPids(), (pid) => statOf(pid)?.parent);
   const found = new Set([root]);
   for (const pid of found) for (const child of children.get(pid) ?? []) found.add(child);
   return [...found].slice(1);
 }
 
-function parentOf(pid: number): number | undefined {
+export function membersOfGroup(group: number): number[] {
+  return allPids().filter((pid) => statOf(pid)?.group === group);
+}
+
+export function isStopped(pid: number): boolean {
+  return statOf(pid)?.state === "T";
+}
+
+function allPids(): number[] {
+  return readdirSync("/proc").map(Number).filter(Number.isInteger);
+}
+
+function statOf(pid: number): { state: string; parent: number; group: number } | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    // The name in parentheses may contain anything; the state and the parent follow it.
-    return Number(stat.slice(stat.lastIndexOf(")")).split(" ")[2]);
+    // The name in parentheses may contain anything; the other fields follow it.
+    const [, state = "", parent, group] = stat.slice(stat.lastIndexOf(")")).split(" ");
+    return { state, parent: Number(parent), group: Number(group) };
   } catch (error) {
     if (hasCode(error, "ENOENT", "ESRCH", "EACCES", "EPERM")) return undefined;
     throw error;

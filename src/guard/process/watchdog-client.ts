@@ -1,10 +1,16 @@
 /** The guard's side of the watchdog. It kills the command itself if the watchdog dies or hangs. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { fileURLToPath } from "node:url";
-import { becomeSubreaper, bootClock, holdingTimers, reapOrphans } from "../../host/supervision.ts";
+import {
+  becomeSubreaper,
+  bootClock,
+  holdingTimers,
+  keepOutputBlocking,
+  reapChildren,
+} from "../../host/supervision.ts";
 import { ladderMs, StopTimer } from "../ladder.ts";
 import { removeCgroup } from "./cgroup.ts";
 import type { FromWatchdog, ToWatchdog } from "./messages.ts";
+import { programPath } from "./program-path.ts";
 import { send, signalTree } from "./tree.ts";
 
 /** The watchdog gets this long beyond the ladder before the guard steps in. */
@@ -25,19 +31,17 @@ export class WatchdogClient {
   #backstop: StopTimer | undefined = undefined;
   #isClosing = false;
 
-  constructor(cgroup: string | undefined, events: WatchdogEvents) {
+  /** `descriptors` are those that the command inherits. */
+  constructor(cgroup: string | undefined, descriptors: readonly number[], events: WatchdogEvents) {
     becomeSubreaper();
-    // Once built, this code is part of a bundle in dist/program/, and the watchdog is not.
-    const isSource = import.meta.url.endsWith(".ts");
-    const path = isSource ? "./watchdog.ts" : "../guard/process/watchdog.js";
-    const program = fileURLToPath(new URL(path, import.meta.url));
     this.#cgroup = cgroup;
-    // In a session of its own: whatever stops the guard's process group does not stop it.
-    this.#child = spawn(process.execPath, [...NODE_FLAGS, program, ...(cgroup ? [cgroup] : [])], {
-      env: { MALLOC_ARENA_MAX: "1" },
-      stdio: ["inherit", "inherit", "inherit", "ipc"],
-      detached: true,
-    });
+    const words = [...NODE_FLAGS, programPath("watchdog"), ...(cgroup ? [cgroup] : [])];
+    const shared = Array.from({ length: Math.max(2, ...descriptors) + 1 }, (_, descriptor) =>
+      descriptor <= 2 || descriptors.includes(descriptor) ? descriptor : ("ignore" as const),
+    );
+    const env = { MALLOC_ARENA_MAX: "1" };
+    keepOutputBlocking();
+    this.#child = spawn(process.execPath, words, { env, stdio: [...shared, "ipc"] });
     this.#child.on("message", (message: FromWatchdog) => {
       if (message.kind === "exited") this.#backstop?.cancel();
       events.message(message);
@@ -74,7 +78,7 @@ export class WatchdogClient {
   /** The watchdog's children are this process's now. */
   #sweep(events: WatchdogEvents, cause: string): void {
     this.#backstop?.cancel();
-    if (reapOrphans(undefined)) {
+    if (reapChildren()) {
       signalTree({ cgroup: this.#cgroup }, "SIGKILL");
       holdingTimers.after(SWEEP_MS, () => this.#sweep(events, cause));
       return;

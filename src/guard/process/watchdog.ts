@@ -5,31 +5,38 @@
  *
  * Its only argument is the command's cgroup, if there is one.
  */
-import { type ChildProcess, spawn } from "node:child_process";
+import { closeSync, constants as files, readFileSync } from "node:fs";
+import { Socket } from "node:net";
 import { constants } from "node:os";
 import {
   becomeSubreaper,
   bootClock,
+  type ChildEvent,
   holdingTimers,
+  keepOutputBlocking,
   killGroupOnExit,
-  reapOrphans,
+  leadProcessGroup,
+  openPipe,
+  reapChildren,
+  setInherited,
+  spawnGroupLeader,
 } from "../../host/supervision.ts";
 import { StopTimer } from "../ladder.ts";
+import { goesToGroup } from "../signal-rules.ts";
 import { removeCgroup, spawnInCgroup } from "./cgroup.ts";
-import type { FromWatchdog, StartMessage, ToWatchdog } from "./messages.ts";
-import { send, signalTree } from "./tree.ts";
-
-/** A terminal sends these to the whole process group. */
-const GROUP_SIGNALS: ReadonlySet<string> = new Set(["SIGINT", "SIGQUIT", "SIGWINCH"]);
+import type { ExecRequest, FromWatchdog, StartMessage, ToWatchdog } from "./messages.ts";
+import { programPath } from "./program-path.ts";
+import { isStopped, send, signalTree } from "./tree.ts";
 
 const cgroup = process.argv[2];
+const guardPid = process.ppid;
 let current: Run | undefined;
 
 class Run {
   readonly stopTimer: StopTimer;
-  /** Undefined once the main process has exited. */
-  #pid: number | undefined = undefined;
-  #exitCode = 0;
+  /** The main process, until it has exited, and the pipe on which it reports a failed exec. */
+  #main: { readonly pid: number; readonly errors: number } | undefined = undefined;
+  #status = 0;
   #killGroup: (() => void) | undefined = undefined;
 
   constructor({ ladder, deadlineMs }: StartMessage) {
@@ -40,43 +47,65 @@ class Run {
     });
   }
 
-  start({ command: [program = "", ...args], env }: StartMessage): void {
-    const fork = (): ChildProcess =>
-      spawn(program, args, { env, stdio: "inherit", detached: true });
-    const child = cgroup === undefined ? fork() : spawnInCgroup(cgroup, process.pid, fork);
-    child.on("error", (error) => this.fail(error));
-    child.on("exit", (code, signal) => {
-      this.#pid = undefined;
-      this.#exitCode = code ?? 128 + constants.signals[signal as NodeJS.Signals];
-      this.#endRest();
-    });
-    this.#pid = child.pid;
-    if (child.pid !== undefined) this.#killGroup = killGroupOnExit(child.pid);
+  start(request: ExecRequest): void {
+    const [requestEnd, requests] = openPipe();
+    const [errors, errorEnd] = openPipe(files.O_NONBLOCK);
+    for (const descriptor of [requestEnd, errorEnd, ...request.caller.descriptors]) {
+      setInherited(descriptor, true);
+    }
+    const words = ["--disable-sigusr1", programPath("exec"), `${requestEnd}`, `${errorEnd}`];
+    const fork = (): number => spawnGroupLeader([process.execPath, ...words]);
+    const pid = cgroup === undefined ? fork() : spawnInCgroup(cgroup, process.pid, fork);
+    this.#main = { pid, errors };
+    closeSync(requestEnd);
+    closeSync(errorEnd);
+    // Before the request, so that the command never runs without it.
+    this.#killGroup = killGroupOnExit(pid);
+    const pipe = new Socket({ fd: requests, readable: false });
+    // The write fails only if the process has died, which `reap` reports.
+    pipe.on("error", () => undefined);
+    pipe.write(JSON.stringify(request), () => pipe.destroy());
   }
 
   fail({ code, message }: NodeJS.ErrnoException): void {
     tell({ kind: "failed", code, message });
-    this.#endRest();
+    this.stopTimer.stop();
+    this.reap();
   }
 
-  /** Descendants that outlive the main process would be unguarded. */
-  #endRest(): void {
-    if (this.reap()) this.stopTimer.stop();
+  signal(signal: number): void {
+    const pid = this.#main?.pid;
+    if (pid !== undefined) send(goesToGroup(signal) ? -pid : pid, signal);
   }
 
-  signal(signal: NodeJS.Signals): void {
-    if (this.#pid !== undefined) send(GROUP_SIGNALS.has(signal) ? -this.#pid : this.#pid, signal);
-  }
-
-  /** Ends the run when no process is left. Returns whether any is. */
-  reap(): boolean {
-    if (reapOrphans(this.#pid) || this.#pid !== undefined) return true;
+  /** Ends the run when no process is left. */
+  reap(): void {
+    if (reapChildren((event) => this.#changed(event))) {
+      // Descendants that outlive the main process would be unguarded.
+      if (this.#main === undefined) this.stopTimer.stop();
+      return;
+    }
     this.stopTimer.cancel();
     this.#endGroup();
     current = undefined;
-    tell({ kind: "exited", exitCode: this.#exitCode, hasExpired: this.stopTimer.hasExpired });
+    tell({ kind: "exited", status: this.#status, hasExpired: this.stopTimer.hasExpired });
     if (!process.connected) leave();
-    return false;
+  }
+
+  #changed(event: ChildEvent): void {
+    const main = this.#main;
+    if (event.pid !== main?.pid) return;
+    if (event.kind === "stopped") return tell(event);
+    if (event.kind === "continued") {
+      // The guard may have stopped with its command.
+      if (isStopped(guardPid)) send(guardPid, "SIGCONT");
+      return;
+    }
+    this.#main = undefined;
+    this.#status = event.status;
+    const code = readFileSync(main.errors, "utf8");
+    closeSync(main.errors);
+    if (code !== "") tell({ kind: "failed", code, message: `exec failed with ${code}` });
   }
 
   #endGroup(): void {
@@ -92,12 +121,12 @@ function tell(message: FromWatchdog): void {
 
 function start(message: StartMessage): void {
   if (bootClock.monotonicMs() >= message.deadlineMs) {
-    tell({ kind: "exited", exitCode: 0, hasExpired: true });
+    tell({ kind: "exited", status: 0, hasExpired: true });
     return;
   }
   current = new Run(message);
   try {
-    current.start(message);
+    current.start(message.request);
   } catch (error) {
     current.fail(error as Error);
   }
@@ -114,7 +143,7 @@ function receive(message: ToWatchdog): void {
     case "extend":
       if (current === undefined) return;
       if (message.signal !== undefined) {
-        current.signal(message.signal);
+        current.signal(constants.signals[message.signal]);
         tell({ kind: "signalled" });
       }
       return current.stopTimer.extend(message.deadlineMs);
@@ -127,12 +156,25 @@ function leave(): void {
   process.exit(0);
 }
 
+// Whatever stops the guard's process group must not stop this process. It stays in the session,
+// because the command needs the controlling terminal.
+leadProcessGroup();
+keepOutputBlocking();
 becomeSubreaper();
 // Signals for the command come through the guard. SIGUSR1 would open Node's inspector.
-for (const signal of ["SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const) {
+for (const signal of [
+  "SIGTERM",
+  "SIGINT",
+  "SIGHUP",
+  "SIGQUIT",
+  "SIGUSR1",
+  "SIGUSR2",
+  "SIGTSTP",
+] as const) {
   process.on(signal, () => undefined);
 }
 process.on("SIGCHLD", () => current?.reap());
 process.on("message", receive);
 process.on("disconnect", leave);
+tell({ kind: "ready" });
 if (!process.connected) leave();

@@ -1,0 +1,58 @@
+/** Shares the guard's terminal with the command's process group, and follows its stops. */
+import { constants } from "node:os";
+import {
+  foregroundGroup,
+  ownProcessGroup,
+  raiseWithDefaultAction,
+  setForegroundGroup,
+} from "../../host/supervision.ts";
+import { decideOnStop, type Foreground } from "../signal-rules.ts";
+import { isStopped, membersOfGroup, send } from "./tree.ts";
+
+export class JobControl {
+  readonly #group = ownProcessGroup();
+  #hasLentTerminal = false;
+
+  /** Call before each start. Returns whether the command is to take the terminal. */
+  lendTerminal(): boolean {
+    this.#hasLentTerminal = this.#isAloneInForeground();
+    return this.#hasLentTerminal;
+  }
+
+  /** The command, whose group is `pid`, was stopped. Blocks while the job is suspended. */
+  stopped(pid: number, signal: number): void {
+    const action = decideOnStop(signal, this.#foreground(pid));
+    if (action === "nothing" || !isStopped(pid)) return;
+    if (action !== "give-terminal") {
+      raiseWithDefaultAction(action === "stop-job" ? 0 : process.pid, signal);
+    }
+    if (action === "give-terminal" || this.#isAloneInForeground()) {
+      this.#hasLentTerminal = true;
+      setForegroundGroup(pid);
+    }
+    // SIGCONT is forwarded anyway, but the kernel discards the stop if no shell controls the job.
+    if (isStopped(pid)) send(-pid, constants.signals.SIGCONT);
+  }
+
+  /** Takes the terminal back when the command is gone. Returns whether the command had it. */
+  reclaimTerminal(): boolean {
+    const group = this.#hasLentTerminal ? foregroundGroup() : undefined;
+    if (group === undefined || membersOfGroup(group).length > 0) return false;
+    setForegroundGroup(this.#group);
+    return true;
+  }
+
+  /**
+   * In a pipeline or a script, the other processes of the guard's group keep the terminal until the
+   * command reads from it or configures it.
+   */
+  #isAloneInForeground(): boolean {
+    return foregroundGroup() === this.#group && membersOfGroup(this.#group).length === 1;
+  }
+
+  #foreground(commandGroup: number): Foreground {
+    const group = foregroundGroup();
+    if (group === undefined) return "none";
+    return group === this.#group ? "guard" : group === commandGroup ? "command" : "other";
+  }
+}
