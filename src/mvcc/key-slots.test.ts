@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { getHeapStatistics } from "node:v8";
+import { Prng } from "../base/index.ts";
 import { KeySlots } from "./key-slots.ts";
 
 const ALL_BYTES = String.fromCharCode(...Array.from({ length: 256 }, (_, at) => at));
@@ -101,4 +103,31 @@ test("key slots: one revision is all there is to say, until a lease, a version o
     assert.deepEqual(all(slot), [main, main, 1, sub, older, BigInt(lease as number)]);
     assert.equal(slots.key(slot), "key");
   });
+});
+
+test("key slots: long keys are allocated and released at random → each stays intact", () => {
+  const prng = new Prng(1);
+  const slots = new KeySlots();
+  const keys = new Map<number, string>();
+  for (let round = 0; round < 600; round += 1) {
+    const length = 1_001 + prng.below(prng.pick([50, 5_000, 70_000, round % 50 ? 1 : 2_000_000]));
+    const key = `${round}\xff`.padEnd(length, String(round));
+    keys.set(slots.allocate(key), key);
+    if (prng.chance(0.5)) continue;
+    const slot = prng.pick([...keys.keys()]);
+    assert.ok(slots.key(slot) === keys.get(slot), `round ${round}`);
+    slots.release(slot);
+    keys.delete(slot);
+  }
+  for (const [slot, key] of keys) assert.equal(slots.compare(slot, key, 0), 0);
+});
+
+test("key slots: 160 MB of long keys → they are not on the V8 heap", () => {
+  const slots = new KeySlots();
+  const source = Buffer.alloc(4_000, "k");
+  const before = getHeapStatistics().used_heap_size;
+  const all = Array.from({ length: 40_000 }, () => slots.allocateFrom(source, 0, source.length));
+  const grownBytes = getHeapStatistics().used_heap_size - before;
+  assert.ok(grownBytes < 80e6, `the heap grew by ${grownBytes} bytes`);
+  assert.equal(slots.key(all[0] as number), source.toString());
 });

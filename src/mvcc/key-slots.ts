@@ -10,10 +10,12 @@
  *   revision f64 | version f64 | lease u32 | unused u32 | sub u32 | older u32. Version 0 = the
  *   newest revision is a tombstone. `lease` is a node in LeaseLists, `older` a list in
  *   RevisionHistory. A slot is the place of a run, in units of 8 bytes.
- * Limits: released runs serve others of the same size. Very long keys stand apart as strings.
+ * Limits: released runs serve others of the same size. A long key is in LongKeys, and its run has
+ *   the handle (f64) in place of the key.
  */
 import { assert, type ByteWriter, compareShort, type Key, NumberList } from "../base/index.ts";
 import { LeaseLists } from "./lease-lists.ts";
+import { LongKeys } from "./long-keys.ts";
 
 const CHUNK_BITS = 17;
 const CHUNK_UNITS = 1 << CHUNK_BITS;
@@ -29,6 +31,8 @@ const HEAD_BYTES = 8;
 const INLINE_BYTES_MAX = 1_000;
 /** Instead of a length: the key is in `#long`. */
 const LONG = LENGTH_MASK;
+/** Place of the handle in the run of a long key. */
+const HANDLE = 1;
 /** Places in a rest: of its floats, and of its words. */
 const CREATE = 1;
 const VERSION = 2;
@@ -53,12 +57,12 @@ export class KeySlots {
   #unused = CHUNK_UNITS;
   /** Released runs by their units. */
   readonly #free: (NumberList | undefined)[] = [];
-  readonly #long = new Map<number, Key>();
+  readonly #long = new LongKeys();
 
   allocate(key: Key): number {
     const isLong = key.length > INLINE_BYTES_MAX;
-    const slot = this.#takeSlot(isLong ? LONG : key.length);
-    if (isLong) this.#long.set(slot, key);
+    const slot = isLong ? this.#takeLongSlot(key.length) : this.#takeSlot(key.length);
+    if (isLong) write(key, this.#longKey(slot), 0);
     else write(key, this.#chunk(slot).bytes, keyStart(slot));
     return slot;
   }
@@ -83,7 +87,7 @@ export class KeySlots {
     // Whoever still has the slot finds no revision there.
     words[2 * at] = 0;
     words[2 * at + 1] = 0;
-    if (length === LONG) this.#long.delete(slot);
+    if (length === LONG) this.#long.release(this.#float(slot, HANDLE));
     this.#giveRun(slot, unitsOf(length));
   }
 
@@ -109,7 +113,7 @@ export class KeySlots {
     const { words, bytes } = this.#chunk(slot);
     const at = slot & CHUNK_MASK;
     const length = lengthIn(words[2 * at + 1] as number);
-    if (length === LONG) return this.#long.get(slot) as Key;
+    if (length === LONG) return this.#longKey(slot).toString("latin1");
     return bytes.latin1Slice(keyStart(slot), keyStart(slot) + length);
   }
 
@@ -131,7 +135,7 @@ export class KeySlots {
     const { words, bytes } = this.#chunk(slot);
     const at = slot & CHUNK_MASK;
     const length = lengthIn(words[2 * at + 1] as number);
-    if (length === LONG) return order(this.#long.get(slot) as Key, key);
+    if (length === LONG) return order(this.key(slot), key);
     const start = keyStart(slot);
     const end = Math.min(length, key.length);
     for (let index = shared; index < end; index += 1) {
@@ -147,6 +151,9 @@ export class KeySlots {
     const second = this.#chunk(other);
     const firstLength = lengthIn(first.words[2 * (one & CHUNK_MASK) + 1] as number);
     const secondLength = lengthIn(second.words[2 * (other & CHUNK_MASK) + 1] as number);
+    if (firstLength === LONG && secondLength === LONG) {
+      return this.#longKey(one).compare(this.#longKey(other));
+    }
     if (firstLength === LONG || secondLength === LONG) return order(this.key(one), this.key(other));
     const a = keyStart(one);
     const b = keyStart(other);
@@ -158,7 +165,8 @@ export class KeySlots {
     const { words, bytes } = this.#chunk(slot);
     const at = slot & CHUNK_MASK;
     const length = lengthIn(words[2 * at + 1] as number);
-    if (length === LONG) return fourBytesOf(this.#long.get(slot) as Key, skip);
+    if (length === LONG)
+      return fourBytesOf(this.#longKey(slot).toString("latin1", skip, skip + 4), 0);
     const start = keyStart(slot);
     let four = 0;
     for (let index = skip; index < skip + 4; index += 1) {
@@ -275,6 +283,16 @@ export class KeySlots {
     return slot;
   }
 
+  #takeLongSlot(length: number): number {
+    const slot = this.#takeSlot(LONG);
+    this.#chunk(slot).floats[(slot & CHUNK_MASK) + HANDLE] = this.#long.allocate(length);
+    return slot;
+  }
+
+  #longKey(slot: number): Buffer {
+    return this.#long.bytes(this.#float(slot, HANDLE));
+  }
+
   #takeRun(units: number): number {
     const free = this.#free[units]?.pop();
     if (free !== undefined) return free;
@@ -312,7 +330,7 @@ export function fourBytesOf(key: Key, skip: number): number {
 }
 
 function unitsOf(length: number): number {
-  return (HEAD_BYTES + (length === LONG ? 0 : length) + 7) >>> 3;
+  return (HEAD_BYTES + (length === LONG ? 8 : length) + 7) >>> 3;
 }
 
 /** In the bytes of its chunk. */
