@@ -349,13 +349,13 @@ class StateMachine implements Machine {
     return { kind: "leaseRevoke", revision: this.#store.currentRevision };
   }
 
-  #v2(request: V2Request, caller: Caller): ApplyOutcome {
+  *#v2(request: V2Request, caller: Caller): Sliced<ApplyOutcome> {
     if (this.#alarms.isCorrupt) return errors.Corrupt;
     if (this.#alarms.isCapped && costOfV2(request) > 0) return errors.NoSpace;
     const denial = this.auth.isEnabled
       ? new V2Permissions(this.v2, this.authorizer).checkWrite(caller, request)
       : undefined;
-    return denial ?? { kind: "v2", outcome: this.v2.apply(request) };
+    return denial ?? { kind: "v2", outcome: yield* this.v2.apply(request, this.#budget) };
   }
 
   #changeAuth(index: number, request: AuthRequest, caller: Caller): ApplyOutcome {

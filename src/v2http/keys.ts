@@ -1,6 +1,6 @@
 /** /v2/keys: reads, writes and waits. */
 import type { Caller } from "../auth/index.ts";
-import { latin1FromText } from "../base/index.ts";
+import { latin1FromText, SlicedTask } from "../base/index.ts";
 import { EtcdError, errors } from "../errors/index.ts";
 import type { HttpChannel, HttpRequest, HttpResponse, Timer, Timers } from "../io/index.ts";
 import {
@@ -114,10 +114,12 @@ export class KeysApi {
     if (request.wait && !request.quorum) return this.#wait(request, caller);
     const denial = this.#permissions().checkRead(caller, request.key);
     if (denial !== undefined) return denial;
-    const nodes = member.v2.get(request.key, request);
+    const { index } = member.v2;
+    const started = member.v2.get(request.key, request);
+    const nodes = started instanceof SlicedTask ? await finish(started, timers) : started;
     this.#stats.count("get", !(nodes instanceof V2Failure));
     if (nodes instanceof V2Failure) return nodes;
-    const headers = this.#headers(member.v2.index);
+    const headers = this.#headers(index);
     const pieces = listingJson(nodes, clock.wallMs());
     const first = pieces.next();
     if (first.done === true) return { status: 200, headers, body: first.value };
@@ -207,6 +209,15 @@ export class KeysApi {
       "X-Raft-Index": String(raftIndex),
       "X-Raft-Term": String(raftTerm),
     };
+  }
+}
+
+/** One slice in each event-loop iteration. */
+async function finish<T extends object>(task: SlicedTask<T>, timers: Timers): Promise<T> {
+  for (;;) {
+    await new Promise<void>((resolve) => timers.soon(resolve));
+    const result = task.step();
+    if (result !== undefined) return result;
   }
 }
 

@@ -64,12 +64,15 @@ export class WatchHub {
   }
 
   /** `descendants` are the keys that went with a removed directory. */
-  notify(timed: TimedEvent, descendants: readonly Key[]): void {
+  notify(timed: TimedEvent, descendants: ReadonlySet<Key>): void {
     this.#remember(timed);
     const { key, isRefresh } = timed.event;
     if (isRefresh || this.watcherCount === 0) return;
     this.#deliver(key, timed, false);
-    for (const descendant of descendants) this.#deliver(descendant, timed, false);
+    // Either may be very large, so the smaller one is searched.
+    for (const one of descendants.size < this.#byKey.size ? descendants : this.#byKey.keys()) {
+      if (descendants.has(one)) this.#deliver(one, timed, false);
+    }
     // Upwards, until a hidden name: what is below it is hidden from the watchers above it.
     for (
       let end = key.lastIndexOf("/");

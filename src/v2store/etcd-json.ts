@@ -1,7 +1,8 @@
 /** The v2 store as the JSON that etcd up to 3.6 keeps in the data of a Raft snapshot. */
-import type { Key } from "../base/index.ts";
+import { type Key, SlicedTask, WorkBudget } from "../base/index.ts";
 import { type RowSource, readIndex } from "./rows.ts";
-import { type Entry, Tree, walk } from "./tree.ts";
+import { type Entry, Tree } from "./tree.ts";
+import { EVERYTHING, walk } from "./walk.ts";
 
 const NEVER = "0001-01-01T00:00:00Z";
 
@@ -35,8 +36,8 @@ export function v2StoreAsEtcdJson(
 
 function keysOf(tree: Tree): JsonNode {
   const converted = new Map<Entry | undefined, JsonNode>();
-  const all = { depth: Number.POSITIVE_INFINITY, sorted: true, hidden: true };
-  for (const entry of walk(tree.root, all)) {
+  const walking = walk(tree.root, EVERYTHING, new WorkBudget(Number.POSITIVE_INFINITY));
+  for (const entry of SlicedTask.finish(SlicedTask.start(walking))) {
     const { key, value, createdIndex, modifiedIndex, expiresAtMs, depth } = entry.node;
     const node = {
       ...plainNode(depth === 0 ? "/1" : `/1${text(key)}`, value && text(value)),

@@ -2,14 +2,34 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "../backend/index.ts";
-import { Prng } from "../base/index.ts";
+import { Prng, SlicedTask, WorkBudget } from "../base/index.ts";
 import { emptyV2Request, type V2Request } from "../wire/index.ts";
 import { v2StoreAsEtcdJson } from "./etcd-json.ts";
 import { isV2Row } from "./rows.ts";
-import { V2Store } from "./store.ts";
+import { type V2Outcome, V2Store } from "./store.ts";
+import type { V2Node } from "./types.ts";
 
 const put = (more: Partial<V2Request>): V2Request => ({ ...emptyV2Request("PUT"), ...more });
 const rowsOf = (backend: MemoryBackend) => backend.scan("cluster", Buffer.alloc(0), undefined, 1e6);
+
+function apply(store: V2Store, request: V2Request): V2Outcome | undefined {
+  const work = store.apply(request, new WorkBudget(2));
+  for (;;) {
+    const next = work.next();
+    if (next.done === true) return next.value;
+  }
+}
+
+const list = (store: V2Store, key: string, sorted = true) =>
+  SlicedTask.finish(store.get(key, { recursive: true, sorted })) as V2Node[];
+
+/** /d has 6 000 files in no order, and three directories of 100. */
+function largeStore(backend = new MemoryBackend()): V2Store {
+  const store = new V2Store(backend);
+  for (let at = 0; at < 6_000; at += 1) apply(store, put({ key: `/d/${(at * 7_919) % 6_000}` }));
+  for (let at = 0; at < 300; at += 1) apply(store, put({ key: `/d/s${at % 3}/${at}` }));
+  return store;
+}
 
 function randomRequest(prng: Prng, timeMs: number): V2Request {
   const names = Array.from({ length: prng.pick([1, 2, 3]) }, () => prng.pick(["a", "b", "_c"]));
@@ -39,7 +59,7 @@ test("v2 store: one that is reloaded before every request stays equal to one tha
         events.push(event, descendants);
         if (event.action === "expire") expired += 1;
       };
-      return [one.apply(request), events, one.index, one.sizeBytes];
+      return [apply(one, request), events, one.index, one.sizeBytes];
     });
     assert.deepEqual(ours, theirs, `request ${timeMs}`);
   }
@@ -50,10 +70,10 @@ test("v2 store: one that is reloaded before every request stays equal to one tha
 test("v2 store: a key may be longer than a row's key, and deleting leaves no row behind", () => {
   const backend = new MemoryBackend();
   const key = `/d/${"k".repeat(5_000)}`;
-  new V2Store(backend).apply(put({ key, value: "v" }));
+  apply(new V2Store(backend), put({ key, value: "v" }));
   const store = new V2Store(backend);
   assert.equal(store.kindOf(key), "file");
-  store.apply({ ...emptyV2Request("DELETE"), key: "/d", recursive: true });
+  apply(store, { ...emptyV2Request("DELETE"), key: "/d", recursive: true });
   assert.deepEqual(
     [rowsOf(backend).map((row) => row.key.toString()), store.sizeBytes],
     [["v2/index"], 0],
@@ -63,8 +83,8 @@ test("v2 store: a key may be longer than a row's key, and deleting leaves no row
 test("v2 store: one SYNC expires at most 1 000 nodes", () => {
   const store = new V2Store(new MemoryBackend());
   for (let count = 0; count < 1_001; count += 1)
-    store.apply(put({ key: `/${count}`, expiresAtMs: 5 }));
-  store.apply({ ...emptyV2Request("SYNC"), timeMs: 5 });
+    apply(store, put({ key: `/${count}`, expiresAtMs: 5 }));
+  apply(store, { ...emptyV2Request("SYNC"), timeMs: 5 });
   assert.deepEqual(
     [store.kindOf("/999"), store.kindOf("/1000"), store.nextExpiryMs],
     [undefined, "file", 5],
@@ -73,7 +93,7 @@ test("v2 store: one SYNC expires at most 1 000 nodes", () => {
 
 test("v2 store: etcd's snapshot JSON has the keys below /1 and the cluster's files below /0", () => {
   const backend = new MemoryBackend();
-  new V2Store(backend).apply(put({ key: "/d/k", value: "\xc3\xa9", expiresAtMs: 1_000 }));
+  apply(new V2Store(backend), put({ key: "/d/k", value: "\xc3\xa9", expiresAtMs: 1_000 }));
   const { Root, CurrentIndex } = JSON.parse(v2StoreAsEtcdJson(backend, [["/0/version", "3.5.0"]]));
   assert.deepEqual(Root.Children["1"].Children.d.Children.k, {
     Path: "/1/d/k",
@@ -84,4 +104,40 @@ test("v2 store: etcd's snapshot JSON has the keys below /1 and the cluster's fil
     Children: null,
   });
   assert.deepEqual([Root.Children["0"].Children.version.Value, CurrentIndex], ["3.5.0", 1]);
+});
+
+test("v2 store: writes between the slices of a large listing → it shows the state at its start", () => {
+  const prng = new Prng(2);
+  const store = largeStore();
+  const keysOf = (nodes: V2Node[]) => nodes.map(({ key }) => key);
+  for (const sorted of [true, false]) {
+    const before = list(store, "/");
+    assert.deepEqual(keysOf(before), keysOf(before).sort());
+    const task = store.get("/", { recursive: true, sorted });
+    assert.ok(task instanceof SlicedTask, "it takes more than one slice");
+    apply(store, { ...emptyV2Request("DELETE"), key: `/d/s${Number(sorted)}`, recursive: true });
+    let nodes: V2Node[] | undefined;
+    for (; nodes === undefined; nodes = task.step()) {
+      for (let count = 0; count < 100; count += 1) {
+        const key = prng.pick([`/d/${prng.below(7_000)}`, `/d/s2/${prng.below(300)}`]);
+        const request = emptyV2Request(prng.pick(["PUT", "PUT", "DELETE"] as const));
+        apply(store, { ...request, key, value: "new", prevExist: prng.pick([undefined, true]) });
+      }
+    }
+    assert.deepEqual(sorted ? nodes : nodes.sort((a, b) => (a.key < b.key ? -1 : 1)), before);
+  }
+});
+
+test("v2 store: a large directory is deleted → in slices, between which readers see all of it", () => {
+  const backend = new MemoryBackend();
+  const store = largeStore(backend);
+  const removed: number[] = [];
+  store.onEvent = (_event, descendants) => void removed.push(descendants.size);
+  const request = { ...emptyV2Request("DELETE"), key: "/d", recursive: true };
+  const work = store.apply(request, new WorkBudget(1_024));
+  let slices = 0;
+  for (; work.next().done !== true; slices += 1) assert.equal(list(store, "/d").length, 6_304);
+  assert.ok(slices >= 6, `${slices} slices`);
+  const left = [store.kindOf("/d"), store.sizeBytes, rowsOf(backend).length, removed];
+  assert.deepEqual(left, [undefined, 0, 1, [6_303]]);
 });

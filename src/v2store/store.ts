@@ -3,10 +3,11 @@
  * time comes from the entries alone. Every change goes to the backend at once.
  */
 import type { Backend } from "../backend/index.ts";
-import type { Key } from "../base/index.ts";
+import { type Key, type Sliced, SlicedTask, WorkBudget } from "../base/index.ts";
 import type { V2Request } from "../wire/index.ts";
+import { Listing } from "./listing.ts";
 import { deleteNode, readIndex, writeIndex, writeNode } from "./rows.ts";
-import { childKey, type Entry, Tree, walk } from "./tree.ts";
+import { childKey, type Entry, Tree } from "./tree.ts";
 import {
   type V2Action,
   V2Code,
@@ -15,12 +16,17 @@ import {
   type V2Node,
   type V2Reader,
 } from "./types.ts";
+import { EVERYTHING, walk } from "./walk.ts";
 
 /** Nodes that one SYNC entry expires; the next takes the rest. The same on every member. */
 const EXPIRIES_PER_SYNC = 1_000;
 /** Digits of the name of an in-order key. */
 const IN_ORDER_DIGITS = 20;
-const NO_KEYS: readonly Key[] = [];
+/** Work in one slice of a listing: a few milliseconds. */
+const LISTING_SLICE_UNITS = 1_024;
+const NO_KEYS: ReadonlySet<Key> = new Set();
+
+type ListOptions = Parameters<V2Reader["get"]>[1];
 
 export type V2Outcome = V2Event | V2Failure;
 
@@ -39,6 +45,7 @@ export class V2Store implements V2Reader {
   isActive: boolean;
   readonly #backend: Backend;
   readonly #tree: Tree;
+  readonly #listings = new Set<Listing>();
 
   /** Reads the whole tree. Throws what the backend throws for a corrupt row. */
   constructor(backend: Backend) {
@@ -57,11 +64,22 @@ export class V2Store implements V2Reader {
     return this.#tree.nextToExpire?.node.expiresAtMs ?? Number.POSITIVE_INFINITY;
   }
 
-  get(key: Key, options: { recursive: boolean; sorted: boolean }): V2Node[] | V2Failure {
+  get(key: Key, options: ListOptions): V2Node[] | V2Failure | SlicedTask<V2Node[]> {
     const entry = this.#find(key);
     if (entry instanceof V2Failure) return entry;
-    const depth = options.recursive ? Number.POSITIVE_INFINITY : 1;
-    return walk(entry, { depth, sorted: options.sorted, hidden: false }).map(({ node }) => node);
+    return entry.children === undefined
+      ? [entry.node]
+      : SlicedTask.start(this.#list(entry, options));
+  }
+
+  *#list(directory: Entry, options: ListOptions): Sliced<V2Node[]> {
+    const listing = new Listing(this.index);
+    this.#listings.add(listing);
+    try {
+      return yield* listing.nodes(directory, options, new WorkBudget(LISTING_SLICE_UNITS));
+    } finally {
+      this.#listings.delete(listing);
+    }
   }
 
   kindOf(key: Key): "file" | "directory" | undefined {
@@ -70,16 +88,21 @@ export class V2Store implements V2Reader {
     return entry.children === undefined ? "file" : "directory";
   }
 
-  /** Undefined for SYNC, which has no response. */
-  apply(request: V2Request): V2Outcome | undefined {
+  /**
+   * Undefined for SYNC, which has no response. A large directory is removed in slices, between
+   * which readers still see all of it.
+   */
+  *apply(request: V2Request, budget: WorkBudget): Sliced<V2Outcome | undefined> {
     const before = this.isActive ? this.index : undefined;
-    const outcome = request.method === "SYNC" ? void this.#expire(request) : this.#write(request);
+    let outcome: V2Outcome | undefined;
+    if (request.method === "SYNC") yield* this.#expire(request, budget);
+    else outcome = yield* this.#write(request, budget);
     if (this.index !== before) writeIndex(this.#backend, this.index);
     this.isActive = true;
     return outcome;
   }
 
-  #write(request: V2Request): V2Outcome {
+  *#write(request: V2Request, budget: WorkBudget): Sliced<V2Outcome> {
     const action = actionOf(request);
     const names = request.key.split("/").filter((name) => name !== "");
     if (request.method === "POST")
@@ -99,10 +122,12 @@ export class V2Store implements V2Reader {
     const { node } = found;
     const refusal = this.#check(action, found, request);
     if (refusal !== undefined) return refusal;
-    if (action === "delete" || action === "compareAndDelete") return this.#remove(action, found);
+    if (action === "delete" || action === "compareAndDelete") {
+      return yield* this.#remove(action, found, budget);
+    }
     if (action !== "set") return this.#update(action, found, request);
     // A set replaces the node, so its createdIndex starts again.
-    this.#tree.remove(found);
+    this.#detach(found);
     deleteNode(this.#backend, node);
     return this.#create(action, names, request, node);
   }
@@ -165,27 +190,38 @@ export class V2Store implements V2Reader {
     const isDirectory = entry.children !== undefined;
     const value = isRefresh || isDirectory ? prevNode.value : request.value;
     const node = { ...prevNode, value, modifiedIndex: index, expiresAtMs };
+    for (const listing of this.#listings) listing.updating(entry);
     // As in etcd, a directory keeps its modifiedIndex; only the event has the new one.
     this.#tree.update(entry, isDirectory ? { ...prevNode, expiresAtMs } : node);
     this.#save(entry);
     return this.#emit({ action, index, key: node.key, node, prevNode, isRefresh }, NO_KEYS);
   }
 
-  #remove(action: V2Action, entry: Entry): V2Event {
-    const removed = this.#tree.remove(entry);
-    for (const { node } of removed) deleteNode(this.#backend, node);
+  *#remove(action: V2Action, entry: Entry, budget: WorkBudget): Sliced<V2Event> {
+    const descendants = new Set<Key>();
+    // The order of the deletions enters the state digest.
+    for (const one of yield* walk(entry, EVERYTHING, budget)) {
+      deleteNode(this.#backend, one.node);
+      if (budget.spend(1)) yield;
+      if (one === entry) continue;
+      this.#tree.release(one);
+      descendants.add(one.node.key);
+    }
+    this.#detach(entry);
     const { node: prevNode } = entry;
     const index = this.index + 1;
     const event = { action, index, key: prevNode.key, node: undefined, prevNode, isRefresh: false };
-    return this.#emit(
-      event,
-      removed.slice(1).map(({ node }) => node.key),
-    );
+    return this.#emit(event, descendants);
   }
 
-  #expire({ timeMs }: V2Request): void {
+  #detach(entry: Entry): void {
+    for (const listing of this.#listings) listing.removing(entry);
+    this.#tree.detach(entry);
+  }
+
+  *#expire({ timeMs }: V2Request, budget: WorkBudget): Sliced<void> {
     for (let count = 0; count < EXPIRIES_PER_SYNC && this.nextExpiryMs <= timeMs; count += 1) {
-      this.#remove("expire", this.#tree.nextToExpire as Entry);
+      yield* this.#remove("expire", this.#tree.nextToExpire as Entry, budget);
     }
   }
 
@@ -194,7 +230,7 @@ export class V2Store implements V2Reader {
     return entry;
   }
 
-  #emit(event: V2Event, descendants: readonly Key[]): V2Event {
+  #emit(event: V2Event, descendants: ReadonlySet<Key>): V2Event {
     this.index = event.index;
     this.onEvent?.(event, descendants);
     return event;

@@ -1,4 +1,4 @@
-/** The v2 tree in memory, with its nodes ordered by expiry. Nothing here recurses. */
+/** The v2 tree in memory, with its nodes ordered by expiry. */
 import { Heap, type Key, MalformedError } from "../base/index.ts";
 import { type RowSource, readNodes } from "./rows.ts";
 import type { V2Node } from "./types.ts";
@@ -74,27 +74,26 @@ export class Tree {
   }
 
   update(entry: Entry, node: V2Node): void {
-    this.#untrack(entry);
+    this.release(entry);
     entry.node = node;
     this.#track(entry);
   }
 
-  /** Returns the entry and its descendants, in an order that is the same on every member. */
-  remove(entry: Entry): Entry[] {
-    const removed = walk(entry, { depth: Number.POSITIVE_INFINITY, sorted: true, hidden: true });
-    for (const one of removed) this.#untrack(one);
+  /** Takes the entry out of its directory. Its descendants must have been released. */
+  detach(entry: Entry): void {
+    this.release(entry);
     entry.parent?.children?.delete(entry.name);
-    return removed;
+  }
+
+  /** Stops counting and expiring an entry that is about to be removed. Readers still find it. */
+  release(entry: Entry): void {
+    this.sizeBytes -= sizeOf(entry.node);
+    if (entry.heapPosition >= 0) this.#expiry.remove(entry);
   }
 
   #track(entry: Entry): void {
     this.sizeBytes += sizeOf(entry.node);
     if (entry.node.expiresAtMs !== 0) this.#expiry.push(entry);
-  }
-
-  #untrack(entry: Entry): void {
-    this.sizeBytes -= sizeOf(entry.node);
-    if (entry.heapPosition >= 0) this.#expiry.remove(entry);
   }
 }
 
@@ -104,24 +103,4 @@ function sizeOf({ key, value }: V2Node): number {
 
 export function childKey({ node }: Entry, name: Key): Key {
   return node.depth === 0 ? `/${name}` : `${node.key}/${name}`;
-}
-
-/** `top` and up to `depth` levels below it, depth first. */
-export function walk(
-  top: Entry,
-  options: { depth: number; sorted: boolean; hidden: boolean },
-): Entry[] {
-  const found: Entry[] = [];
-  const stack = [top];
-  for (let entry = stack.pop(); entry !== undefined; entry = stack.pop()) {
-    found.push(entry);
-    if (entry.children === undefined || entry.node.depth - top.node.depth >= options.depth)
-      continue;
-    const children = [...entry.children.values()];
-    if (options.sorted) children.sort((a, b) => (a.name < b.name ? -1 : 1));
-    for (const child of children.reverse()) {
-      if (options.hidden || !child.name.startsWith("_")) stack.push(child);
-    }
-  }
-  return found;
 }

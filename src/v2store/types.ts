@@ -1,5 +1,5 @@
 /** The v2 API's tree of keys. Keys and values are one-byte strings (base/latin1). */
-import type { Key } from "../base/index.ts";
+import type { Key, SlicedTask } from "../base/index.ts";
 
 /** A file or directory at one moment. Never changed: a write makes a new one. */
 export interface V2Node {
@@ -85,11 +85,15 @@ export interface V2Reader {
   readonly nextExpiryMs: number;
   /**
    * The node, then the nodes below it in depth-first order: its children, or with `recursive` all
-   * descendants. Hidden nodes, whose names start with "_", are left out of listings.
+   * descendants. Hidden nodes, whose names start with "_", are left out of listings. A large
+   * listing is a task, whose result is of the index at which it began.
    */
-  get(key: Key, options: { recursive: boolean; sorted: boolean }): V2Node[] | V2Failure;
+  get(
+    key: Key,
+    options: { recursive: boolean; sorted: boolean },
+  ): V2Node[] | V2Failure | SlicedTask<V2Node[]>;
   /** Undefined if there is no such node. */
   kindOf(key: Key): "file" | "directory" | undefined;
   /** Runs during the apply. `descendants` are the keys that went with a removed directory. */
-  onEvent: ((event: V2Event, descendants: readonly Key[]) => void) | undefined;
+  onEvent: ((event: V2Event, descendants: ReadonlySet<Key>) => void) | undefined;
 }

@@ -1,0 +1,56 @@
+/**
+ * Lists a directory in slices, as it was at one index. Writes go on between the slices, so the
+ * store tells each open listing what it replaces or removes.
+ */
+import type { Sliced, WorkBudget } from "../base/index.ts";
+import type { Entry } from "./tree.ts";
+import type { V2Node } from "./types.ts";
+import { currentChildren, walk } from "./walk.ts";
+
+const NODE_UNITS = 1 / 16;
+
+export class Listing {
+  readonly #index: number;
+  readonly #replaced = new Map<Entry, V2Node>();
+  /** By their former parent. A removed entry keeps its own children. */
+  readonly #removed = new Map<Entry | undefined, Entry[]>();
+
+  /** `index` is the store's. */
+  constructor(index: number) {
+    this.#index = index;
+  }
+
+  /** To be called before the entry gets another node. */
+  updating(entry: Entry): void {
+    if (!this.#replaced.has(entry)) this.#replaced.set(entry, entry.node);
+  }
+
+  removing(entry: Entry): void {
+    const siblings = this.#removed.get(entry.parent) ?? [];
+    siblings.push(entry);
+    this.#removed.set(entry.parent, siblings);
+  }
+
+  *nodes(
+    top: Entry,
+    { recursive, sorted }: { recursive: boolean; sorted: boolean },
+    budget: WorkBudget,
+  ): Sliced<V2Node[]> {
+    const options = {
+      depth: recursive ? Number.POSITIVE_INFINITY : 1,
+      sorted,
+      hidden: false,
+      childrenOf: (directory: Entry) => {
+        const removed = this.#removed.get(directory);
+        return removed ? currentChildren(directory).concat(removed) : currentChildren(directory);
+      },
+      includes: ({ node }: Entry) => node.createdIndex <= this.#index,
+    };
+    const nodes: V2Node[] = [];
+    for (const entry of yield* walk(top, options, budget)) {
+      nodes.push(this.#replaced.get(entry) ?? entry.node);
+      if (budget.spend(NODE_UNITS)) yield;
+    }
+    return nodes;
+  }
+}

@@ -1,0 +1,83 @@
+/** Visits a subtree of any size in slices. Nothing here recurses. */
+import type { Sliced, WorkBudget } from "../base/index.ts";
+import type { Entry } from "./tree.ts";
+
+/** Work units for looking at one node; one unit is the cost of deleting one. */
+const VISIT_UNITS = 1 / 8;
+/** Names that are sorted in one step. */
+const RUN_LENGTH = 512;
+
+export interface WalkOptions {
+  /** Levels below the top. */
+  readonly depth: number;
+  readonly sorted: boolean;
+  /** Whether names that start with "_" are included. */
+  readonly hidden: boolean;
+  /** A directory's children, in a new array. By default its current ones. */
+  readonly childrenOf?: (directory: Entry) => Entry[];
+  /** Children for which this is false are left out, with their descendants. */
+  readonly includes?: (entry: Entry) => boolean;
+}
+
+/** The whole subtree, in an order that is the same on every member. */
+export const EVERYTHING: WalkOptions = {
+  depth: Number.POSITIVE_INFINITY,
+  sorted: true,
+  hidden: true,
+};
+
+/** `top` and the entries below it, depth first. */
+export function* walk(top: Entry, options: WalkOptions, budget: WorkBudget): Sliced<Entry[]> {
+  const { depth, sorted, hidden, childrenOf = currentChildren, includes } = options;
+  const found: Entry[] = [];
+  const levels = [[top].values()];
+  for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
+    const entry = level.next().value;
+    if (entry === undefined) {
+      levels.pop();
+      continue;
+    }
+    if (budget.spend(VISIT_UNITS)) yield;
+    const isHidden = !hidden && entry.name.startsWith("_");
+    if (entry !== top && (isHidden || includes?.(entry) === false)) continue;
+    found.push(entry);
+    if (entry.children === undefined || levels.length > depth) continue;
+    const children = childrenOf(entry);
+    levels.push((sorted ? yield* sortByName(children, budget) : children).values());
+  }
+  return found;
+}
+
+/** One step, but only a copy of pointers. */
+export function currentChildren({ children }: Entry): Entry[] {
+  return children === undefined ? [] : Array.from(children.values());
+}
+
+/** A merge sort. */
+function* sortByName(entries: readonly Entry[], budget: WorkBudget): Sliced<Entry[]> {
+  let runs: Entry[][] = [];
+  for (let at = 0; at < entries.length; at += RUN_LENGTH) {
+    const run = entries.slice(at, at + RUN_LENGTH).sort((a, b) => (a.name < b.name ? -1 : 1));
+    runs.push(run);
+    if (budget.spend(run.length / 2)) yield;
+  }
+  while (runs.length > 1) {
+    const merged: Entry[][] = [];
+    for (let at = 0; at < runs.length; at += 2) {
+      merged.push(yield* merge(runs[at] as Entry[], runs[at + 1] ?? [], budget));
+    }
+    runs = merged;
+  }
+  return runs[0] ?? [];
+}
+
+function* merge(left: Entry[], right: Entry[], budget: WorkBudget): Sliced<Entry[]> {
+  const merged: Entry[] = [];
+  for (let l = 0, r = 0; l < left.length || r < right.length; ) {
+    const [a, b] = [left[l], right[r]];
+    const isLeft = b === undefined || (a !== undefined && a.name < b.name);
+    merged.push((isLeft ? left[l++] : right[r++]) as Entry);
+    if (budget.spend(VISIT_UNITS)) yield;
+  }
+  return merged;
+}
