@@ -142,10 +142,18 @@ describe("package", () => {
   });
   after(() => rmSync(folder, { recursive: true, force: true }));
 
-  test("package: holds what it needs to run and nothing of how it is made", () => {
+  test("package: holds the program, deploy/ and the manual, but no sources or tests", () => {
     const root = join(folder, "app", "node_modules", "holdfast");
     const top = readdirSync(root).sort();
-    assert.deepEqual(top, ["LICENSE", "README.md", "bin", "dist", "package.json"]);
+    const pages = readdirSync(ROOT).filter((name) => name.endsWith(".md"));
+    assert.deepEqual(
+      top,
+      [...pages, "LICENSE", "bin", "deploy", "dist", "docs", "package.json"].sort(),
+    );
+    for (const directory of ["deploy", "docs"]) {
+      const listOf = (base: string) => readdirSync(join(base, directory), { recursive: true });
+      assert.deepEqual(new Set(listOf(root)), new Set(listOf(ROOT)));
+    }
     const files = readdirSync(join(root, "dist"), { recursive: true, encoding: "utf8" });
     const strange = files.filter((name) => /\.test\.|testing\/|(?<!\.d)\.ts$/.test(name));
     assert.deepEqual(strange, []);

@@ -20,7 +20,7 @@ export type Verb =
   | "health"
   | "subnet"
   | "utl";
-const VERBS: ReadonlySet<string> = new Set<Verb>([
+export const VERBS: ReadonlySet<string> = new Set<Verb>([
   "agent",
   "console",
   "ctl",

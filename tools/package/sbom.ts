@@ -1,0 +1,66 @@
+/** The software bill of materials in CycloneDX format: `npm sbom`, narrowed to what ships. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { output } from "./command.ts";
+
+const RUNTIME_WORKSPACE = "holdfast-runtime@0.0.0";
+
+interface Component {
+  readonly "bom-ref": string;
+  readonly name: string;
+  readonly externalReferences: readonly { readonly type: string }[];
+}
+
+interface Sbom {
+  readonly metadata: { readonly component: Component };
+  readonly components: readonly Component[];
+  readonly dependencies: readonly { readonly ref: string; readonly dependsOn: string[] }[];
+}
+
+/** NAME@VERSION of the packages that npm has installed in `tree`. */
+function installedIn(tree: string): Set<string> {
+  const text = readFileSync(join(tree, "node_modules", ".package-lock.json"), "utf8");
+  const { packages } = JSON.parse(text) as {
+    packages: Record<string, { name?: string; version?: string }>;
+  };
+  return new Set(
+    Object.entries(packages).map(
+      ([path, { name, version }]) => `${name ?? path.split("node_modules/").at(-1)}@${version}`,
+    ),
+  );
+}
+
+/** Lists Node.js, the packages installed in `tree`, and the libraries in the console's bundle. */
+export function sbomOf(tree: string): string {
+  const flags = ["--sbom-format=cyclonedx", "--sbom-type=application", "--loglevel=error"];
+  const text = output("npm", ["sbom", "--package-lock-only", "--include=dev", ...flags]);
+  const locked = JSON.parse(text) as Sbom;
+  const installed = installedIn(tree);
+  // The workspace only pulls in Node.js.
+  installed.delete(RUNTIME_WORKSPACE);
+  // The build copies the license of each library that it bundles.
+  const assets = readdirSync(join(tree, "dist", "console-assets"));
+  const components = locked.components
+    .filter((it) => installed.has(it["bom-ref"]) || assets.includes(`LICENSE.${it.name}`))
+    .map((it) => ({
+      ...it,
+      scope: "required",
+      properties: [],
+      // Download addresses name whichever registry mirror the build machine uses.
+      externalReferences: it.externalReferences.filter(({ type }) => type !== "distribution"),
+    }));
+  // npm names the product after the checkout's directory.
+  const product = { ...locked.metadata.component, name: "holdfast" };
+  const shipped = new Set([product, ...components].map((it) => it["bom-ref"]));
+  const runtimes = locked.dependencies.find(({ ref }) => ref === RUNTIME_WORKSPACE)?.dependsOn;
+  const dependencies = locked.dependencies
+    .filter(({ ref }) => shipped.has(ref))
+    .map(({ ref, dependsOn }) => ({
+      ref,
+      dependsOn: dependsOn
+        .flatMap((it) => (it === RUNTIME_WORKSPACE ? (runtimes ?? []) : it))
+        .filter((it) => shipped.has(it)),
+    }));
+  const metadata = { ...locked.metadata, component: product };
+  return `${JSON.stringify({ ...locked, metadata, components, dependencies }, null, 2)}\n`;
+}

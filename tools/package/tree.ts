@@ -1,0 +1,66 @@
+/**
+ * The installed tree that archives, Debian packages and the container image all hold: the npm
+ * package, its locked dependencies for one architecture, and Node.js.
+ */
+import { cpSync, globSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { basename, join } from "node:path";
+import { output, ROOT } from "./command.ts";
+
+export const ARCHITECTURES = ["x64", "arm64"] as const;
+export type Architecture = (typeof ARCHITECTURES)[number];
+
+/** Under these names bin/holdfast behaves as that program. */
+const LINKS = ["etcd", "etcdctl", "etcdutl", "flanneld"];
+
+/** Writes the npm package into `directory`, and returns its path. dist/ must be built. */
+export function packForNpm(directory: string): string {
+  const flags = ["--ignore-scripts", "--loglevel=error", "--pack-destination", directory];
+  const name = output("npm", ["pack", ...flags]).trim();
+  return join(directory, name);
+}
+
+/** Unpacks the npm package into `tree` and installs what the lock file names for `arch`. */
+export function installTree(npmPackage: string, tree: string, arch: Architecture): void {
+  mkdirSync(tree, { recursive: true });
+  output("tar", ["-xzf", npmPackage, "--strip-components=1", "--no-same-owner", "-C", tree]);
+  for (const path of ["package-lock.json", "tools/runtime/package.json"]) {
+    cpSync(join(ROOT, path), join(tree, path));
+  }
+  // Every native addon comes prebuilt, so no install script has to run.
+  const flags = ["--omit=dev", "--include=optional", "--ignore-scripts", "--no-bin-links"];
+  flags.push("--os=linux", `--cpu=${arch}`, "--libc=glibc");
+  flags.push("--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error");
+  output("npm", ["ci", "--prefix", tree, ...flags], tree);
+}
+
+/** Moves Node.js to runtime/, adds the links, and removes what only npm needed. */
+export function finishTree(tree: string, arch: Architecture): void {
+  const node = join("node_modules", `node-linux-${arch}`);
+  mkdirSync(join(tree, "runtime", "bin"), { recursive: true });
+  for (const path of ["bin/node", "LICENSE"]) {
+    renameSync(join(tree, node, path), join(tree, "runtime", path));
+  }
+  for (const name of LINKS) symlinkSync("holdfast", join(tree, "bin", name));
+  const unused = [
+    node,
+    "node_modules/holdfast-runtime",
+    "node_modules/.package-lock.json",
+    "package-lock.json",
+    "tools",
+    "bin/install-runtime.mjs",
+    ...foreignAddons(tree, arch),
+  ];
+  for (const path of unused) rmSync(join(tree, path), { recursive: true });
+}
+
+/** Builds of native addons for other systems, other C libraries and other Node.js versions. */
+function foreignAddons(tree: string, arch: Architecture): string[] {
+  const platforms = globSync("node_modules/*/prebuilds/*", { cwd: tree }).filter(
+    (path) => basename(path) !== `linux-${arch}`,
+  );
+  const variants = globSync("node_modules/**/*.node", { cwd: tree }).filter((path) => {
+    const abi = /\.abi(\d+)\./.exec(path)?.[1] ?? process.versions.modules;
+    return path.includes("musl") || abi !== process.versions.modules;
+  });
+  return [...variants, ...platforms];
+}
