@@ -46,7 +46,7 @@ export function nodePath() {
   if (major >= NODE_MAJOR_WANTED) return process.execPath;
   const machine = `${process.platform}-${process.arch}`;
   return fail(
-    `no Node ${NODE_MAJOR_WANTED} package runs on this ${machine} system (it needs glibc), and this is Node ` +
+    `the bundled Node ${NODE_MAJOR_WANTED} needs Linux with glibc; this is ${machine} with Node ` +
       `${process.versions.node}; install Node ${NODE_MAJOR_WANTED} or newer and try again`,
   );
 }

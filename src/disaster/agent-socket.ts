@@ -2,35 +2,22 @@
  * How `holdfast disaster` talks to a running agent: one JSON line each way, on a unix socket in the
  * data directory. Whoever can open it could also recover the files directly.
  */
-import { chmodSync, closeSync, existsSync, openSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import type { DisasterCheck } from "../agent/index.ts";
 import { errorText } from "../base/index.ts";
+import { withSocketPath } from "../host/index.ts";
 
 /** The agent's default --data-dir. */
 export const AGENT_DATA_DIRECTORY = "/var/lib/holdfast";
 
 const SOCKET = "agent.sock";
-/** The kernel takes 107 bytes. */
-const PATH_BYTES_MAX = 100;
 
 export interface AgentHandlers {
   check(): DisasterCheck;
   /** Resolves with the report when the recovered member serves. */
   recover(): Promise<string>;
-}
-
-/** Calls `use` with the socket's path, which leads through /proc if the plain one is too long. */
-async function withPath<T>(directory: string, use: (path: string) => Promise<T>): Promise<T> {
-  const path = `${directory}/${SOCKET}`;
-  if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return use(path);
-  const descriptor = openSync(directory, "r");
-  try {
-    return await use(`/proc/self/fd/${descriptor}/${SOCKET}`);
-  } finally {
-    closeSync(descriptor);
-  }
 }
 
 /** The caller holds the directory's lock. */
@@ -60,8 +47,9 @@ export async function serveAgentSocket(
   });
   const remove = (): void => rmSync(`${directory}/${SOCKET}`, { force: true });
   remove();
-  await withPath(
+  await withSocketPath(
     directory,
+    SOCKET,
     (path) => new Promise<void>((done, fail) => server.on("error", fail).listen(path, done)),
   );
   chmodSync(`${directory}/${SOCKET}`, 0o600);
@@ -79,7 +67,7 @@ export async function askAgent(
   request: "check" | "recover",
 ): Promise<DisasterCheck | undefined> {
   if (!existsSync(`${directory}/${SOCKET}`)) return undefined;
-  const socket = await withPath(directory, dial);
+  const socket = await withSocketPath(directory, SOCKET, dial);
   if (socket === undefined) return undefined;
   socket.write(`${request}\n`);
   const reply = await text(socket);

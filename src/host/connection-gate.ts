@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Logger } from "../io/index.ts";
+import { IS_LINUX } from "./platform.ts";
 
 /** Descriptors for files, threads, listeners and connections to other members. */
 const DESCRIPTORS_RESERVED = 80;
@@ -11,6 +12,7 @@ const WARN_INTERVAL_MS = 1_000;
 
 /** Soft limit of open files; Infinity when it cannot be told. */
 export function descriptorLimit(): number {
+  if (!IS_LINUX) return Number.POSITIVE_INFINITY;
   try {
     const limits = readFileSync("/proc/self/limits", "latin1");
     const soft = /^Max open files\s+(\d+)/m.exec(limits)?.[1];

@@ -6,10 +6,14 @@
  * fdatasync in one system call. Measured on this project's machine, 512 B at a time into a
  * preallocated file: 0.14 to 0.16 ms against 0.15 to 0.23 ms for write and fdatasync as two hops
  * (docs/design/transport.md).
+ *
+ * Other systems get those two hops. They cannot reopen a file that has been renamed, and on macOS
+ * only Node's fdatasync flushes the drive's cache; O_DSYNC does not.
  */
 import * as fs from "node:fs";
 import { dirname } from "node:path";
 import type { Disk, OpenFile } from "../io/index.ts";
+import { IS_LINUX } from "./platform.ts";
 
 const DURABLE = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
 
@@ -81,7 +85,7 @@ class HostFile implements OpenFile {
   readonly #descriptor: number;
   readonly #durable: Reopened;
   readonly #uncached: Reopened;
-  #isUncachedRefused = false;
+  #isUncachedRefused = !IS_LINUX;
 
   constructor(path: string, descriptor: number) {
     this.path = path;
@@ -97,6 +101,7 @@ class HostFile implements OpenFile {
 
   writeDurable(bytes: Uint8Array, offset: number): Promise<void> {
     if (bytes.length === 0) return this.sync();
+    if (!IS_LINUX) return this.write(bytes, offset).then(() => this.sync());
     const { descriptor } = this.#durable;
     if (descriptor < 0) return this.#durable.open().then(() => this.writeDurable(bytes, offset));
     return settle(this.path, (done) => writeAll(descriptor, bytes, 0, offset, done));

@@ -2,6 +2,7 @@
 import { createRequire } from "node:module";
 import { constants } from "node:os";
 import type Koffi from "koffi";
+import { IS_LINUX } from "./platform.ts";
 
 const SIGNATURES = {
   socket: "int socket(int, int, int)",
@@ -41,7 +42,7 @@ let binding: { koffi: typeof Koffi; libc: ReturnType<typeof Koffi.load> } | unde
 const functions = new Map<Name, (...args: Argument[]) => number>();
 
 function load(name: string): NonNullable<typeof binding> {
-  if (process.platform !== "linux") throw new Error(`${name}: only supported on Linux`);
+  if (!IS_LINUX) throw new Error(`${name}: only supported on Linux`);
   if (binding === undefined) {
     const koffi = createRequire(import.meta.url)("koffi") as typeof Koffi;
     binding = { koffi, libc: koffi.load(null) };

@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { explainFileError } from "./file-error.ts";
 import { lockMemberDirectories, makeMemberDirectories } from "./member-directories.ts";
+import { IS_LINUX } from "./platform.ts";
 
 function temporary(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-directories-"));
@@ -50,7 +51,9 @@ test("member directories: a WAL directory inside a running member's data → ref
   await (await take(`${root}/d3`, `${root}/d3`)).release();
 });
 
-test("member directories: a WAL that is written without a lock, as by Holdfast 0.1 → refused", async (t) => {
+test("member directories: a WAL that is written without a lock, as by Holdfast 0.1 → refused", {
+  skip: !IS_LINUX && "Holdfast 0.1 ran only on Linux",
+}, async (t) => {
   const root = temporary(t);
   mkdirSync(`${root}/wal`);
   const segment = `${root}/wal/0000000000000000-0000000000000000.wal`;

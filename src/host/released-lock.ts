@@ -2,18 +2,11 @@
  * Detects a running process of Holdfast 0.1, which takes no file lock. It marks its data directory
  * by listening on a unix socket in `<directory>/lock/`, and its WAL directory not at all.
  */
-import {
-  closeSync,
-  constants,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  realpathSync,
-  rmSync,
-} from "node:fs";
+import { constants, readdirSync, readFileSync, readlinkSync, realpathSync, rmSync } from "node:fs";
 import { connect } from "node:net";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
+import { IS_LINUX } from "./platform.ts";
+import { withSocketPath } from "./socket-path.ts";
 
 /** A process that accepts the connection but stays silent this long is stopped, and still holds. */
 const RESPONSE_MS_MAX = 500;
@@ -22,20 +15,12 @@ const NOT_LISTENING = new Set(["ECONNREFUSED", "ENOENT", "ECONNRESET", "EPIPE"])
 /** Describes the process that listens in `lockDirectory`, if any. Removes stale sockets. */
 export async function findSocketHolder(lockDirectory: string): Promise<string | undefined> {
   const names = readdirSync(lockDirectory).filter((name) => /\.sock(\.tmp)?$/.test(name));
-  if (names.length === 0) return undefined;
-  // A socket's path is limited to 108 bytes; the one through the descriptor is always short.
-  const descriptor = openSync(lockDirectory, constants.O_RDONLY | constants.O_DIRECTORY);
-  try {
-    for (const name of names) {
-      const path = `/proc/self/fd/${descriptor}/${name}`;
-      const holder = await probe(path);
-      if (holder !== undefined) return holder;
-      rmSync(path, { force: true });
-    }
-    return undefined;
-  } finally {
-    closeSync(descriptor);
+  for (const name of names) {
+    const holder = await withSocketPath(lockDirectory, name, probe);
+    if (holder !== undefined) return holder;
+    rmSync(join(lockDirectory, name), { force: true });
   }
+  return undefined;
 }
 
 /** The holder responds with `holding <pid>` or `starting <pid>`. */
@@ -63,6 +48,8 @@ function probe(path: string): Promise<string | undefined> {
 
 /** Describes a visible process that has a WAL segment in `directory` open for writing, if any. */
 export function findWalWriter(directory: string): string | undefined {
+  // Holdfast 0.1 ran only on Linux.
+  if (!IS_LINUX) return undefined;
   if (!readdirSync(directory).some((name) => name.endsWith(".wal"))) return undefined;
   const real = realpathSync(directory);
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {

@@ -21,6 +21,7 @@ export {
   SIGNAL_MAX,
   signalSet,
 } from "./signals.ts";
+export { IS_LINUX } from "./platform.ts";
 export { SystemdNotifier } from "./systemd.ts";
 export {
   foregroundGroup,

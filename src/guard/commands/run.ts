@@ -23,6 +23,7 @@ import {
 import {
   exitWithStatus,
   handleSignals,
+  IS_LINUX,
   maskSignals,
   signalSet,
   SystemdNotifier,
@@ -60,7 +61,7 @@ export const run: Command = {
     const [program = ""] = command;
     const options = runOptionsOf(flags, program, process.pid);
     if (program === "") throw usageError("no command to run: give it after --, as in -- ./job");
-    if (process.platform !== "linux") throw usageError("holdfast guard run needs Linux");
+    if (!IS_LINUX) throw usageError("holdfast guard run needs Linux");
     checkExecutable(program, io.env["PATH"] ?? "/usr/bin:/bin");
     for (const name of ["config-file", "touch"]) checkWritable(name, flags.text(name));
     const { exitCode, error } = await withRuntime(flags, io, (runtime) => {

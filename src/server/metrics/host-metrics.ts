@@ -1,8 +1,7 @@
 /** Metrics of the process and of the transport, and the fields of /debug/vars (HT-06, HT-08). */
-import { readdirSync, readFileSync } from "node:fs";
 import { counter, gauge, type MetricSource } from "../../monitoring/index.ts";
 import type { MethodStats, ServerStats } from "../../grpc/index.ts";
-import { descriptorLimit } from "../../host/index.ts";
+import { descriptorLimit, openDescriptors, virtualMemoryBytes } from "../../host/index.ts";
 import type { Rpc } from "../../rpc/index.ts";
 
 /** Names of the gRPC codes as Go's library spells them in labels. */
@@ -147,23 +146,6 @@ function handledSamples(method: MethodStats) {
     labels: { grpc_code: name, ...labelsOf(method) },
     value: method.handled[code] ?? 0,
   }));
-}
-
-function openDescriptors(): number {
-  try {
-    return readdirSync("/proc/self/fd").length;
-  } catch {
-    return Number.NaN;
-  }
-}
-
-function virtualMemoryBytes(): number {
-  try {
-    const pages = readFileSync("/proc/self/statm", "latin1").split(" ")[0];
-    return Number(pages) * 4096;
-  } catch {
-    return Number.NaN;
-  }
 }
 
 export function debugVariables(): Record<string, unknown> {

@@ -4,13 +4,19 @@
  * process then ends this one.
  */
 import { spawn } from "node:child_process";
+import { IS_LINUX } from "../../host/supervision.ts";
 
 /** An exit takes a few milliseconds, but on a starved machine it must still keep its code. */
 const EXIT_SECONDS_MAX = 3;
 
+/** Container images often lack ps. */
+const FIND_PARENT = IS_LINUX
+  ? "read -r pid name state parent rest < /proc/$$/stat"
+  : "parent=$(ps -o ppid= -p $$ | tr -d ' ')";
+
 /** Kills its parent, if that is still the process that started it. */
 const HELPER = `sleep "$2"
-read -r pid name state parent rest < /proc/$$/stat
+${FIND_PARENT}
 [ "$parent" = "$1" ] && kill -9 "$1"`;
 
 /** Exits with `code`, or by SIGKILL if the exit takes longer than `secondsMax`. */

@@ -4,6 +4,7 @@ import { errorText } from "../../base/index.ts";
 import { CliError, type Flags } from "../../cli/index.ts";
 import {
   holdingTimers,
+  IS_LINUX,
   lockDirectory,
   openLog,
   systemClock,
@@ -56,6 +57,7 @@ interface Daemon {
 
 /** Runs until a signal arrives. Throws what ended it otherwise. */
 async function runDaemon(io: SubnetProcess, flags: Flags, daemon: Daemon): Promise<void> {
+  if (!IS_LINUX) throw new CliError("the subnet agent and its watchdog need Linux");
   const statsdAddress = addressOf(flags, "statsd-address");
   const level = flags.count("v") > 0 ? "debug" : "info";
   const root = openLog({ level, format: "json", outputs: ["stderr"] });
