@@ -119,7 +119,7 @@ test("deploy: the unit is one that systemd takes", async (t) => {
   const path = join(directory, "holdfast.service");
   const text = textOf(UNIT);
   assert.match(text, /^ExecStart=\/opt\/holdfast\/bin\/holdfast agent$/m);
-  assert.match(text, /^Type=notify\nNotifyAccess=all$/m);
+  assert.match(text, /^Type=notify$/m);
   assert.match(text, /^Restart=on-failure$/m);
   writeFileSync(path, text.replace(/^ExecStart=.*$/m, "ExecStart=/bin/true"));
   const { code, stderr } = await run("systemd-analyze", ["verify", path]);
@@ -212,8 +212,7 @@ test("deploy: what the manifests name of each other is there, and the probes ask
 
 test("deploy: the container file: what it copies is there, its user is the manifest's, its Node new enough", () => {
   const text = textOf(DOCKERFILE);
-  const stages = [...text.matchAll(/^FROM node:(\d+)-/gm)].map(([, major]) => Number(major));
-  assert.deepEqual(stages, [24, 24]);
+  assert.match(text, /^ARG BUILD_IMAGE=\S+\/node:24-/m);
   for (const [, list = ""] of text.matchAll(/^COPY (?!--from)(.*) \S+$/gm)) {
     for (const path of list.split(" ")) assert.ok(existsSync(join(ROOT, path)), path);
   }

@@ -1,26 +1,29 @@
-# docker build -f deploy/container/Dockerfile -t holdfast:0.3.0 .        (in the root of a checkout)
-#
-# The first stage makes the package as `npm pack` does, the second installs it without what only
-# its making needs. No shell script, no root, one process that is process 1 and takes the signals.
-FROM node:24-bookworm-slim AS build
+# Build it from the root of a checkout. See docs/operating/install.md#containers.
+
+# Needs Node.js 20 or newer, npm and glibc. Nothing of it reaches the final image.
+ARG BUILD_IMAGE=docker.io/library/node:24-bookworm-slim
+# Needs glibc 2.34 or newer, libstdc++, sh and coreutils.
+ARG BASE_IMAGE=docker.io/library/debian:bookworm-slim
+
+FROM ${BUILD_IMAGE} AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
-COPY tools tools
-RUN npm ci --no-audit --no-fund
+COPY tools/runtime tools/runtime
+RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
-RUN npm pack --pack-destination /tmp --loglevel=error \
-  && npm install --prefix /opt/holdfast --omit=dev --no-audit --no-fund /tmp/holdfast-*.tgz
+RUN npm run package -- --format directory --arch "$(node -p process.arch)" \
+  && mv release/holdfast-*/ /opt/holdfast
 
-FROM node:24-bookworm-slim
+# The same files as in the release archive, Node.js included.
+FROM ${BASE_IMAGE}
 COPY --from=build /opt/holdfast /opt/holdfast
-RUN ln -s /opt/holdfast/node_modules/.bin/holdfast /usr/local/bin/holdfast \
-  && ln -s holdfast /usr/local/bin/etcd \
-  && ln -s holdfast /usr/local/bin/etcdctl \
-  && ln -s holdfast /usr/local/bin/etcdutl \
+RUN ln -s /opt/holdfast/bin/* /opt/holdfast/runtime/bin/node /usr/local/bin/ \
   && install -d -o 65532 -g 65532 -m 0700 /var/lib/holdfast
+LABEL org.opencontainers.image.title="Holdfast" org.opencontainers.image.licenses="Apache-2.0"
 USER 65532:65532
 WORKDIR /var/lib/holdfast
 VOLUME /var/lib/holdfast
 EXPOSE 2379 2380 2381
 STOPSIGNAL SIGTERM
+# The server becomes PID 1 and handles the signals itself.
 ENTRYPOINT ["holdfast"]
