@@ -15,6 +15,7 @@ import { readNetwork } from "../src/subnet/index.ts";
 import { DEFAULT_PREFIX, EtcdStore } from "../src/subnet/store/etcd-store.ts";
 import { ROOT, start } from "../test/harness/process.ts";
 import { Lab } from "../test/subnet/lab.ts";
+import { systemDatagrams, systemResolver } from "../src/subnet/commands/network-ports.ts";
 import { SimulatedKernel } from "../test/subnet/sim/kernel.ts";
 
 const AGENTS = 200;
@@ -49,6 +50,8 @@ async function stampede(): Promise<void> {
       entropy: systemEntropy,
       log,
       store,
+      datagrams: systemDatagrams(log, holdingTimers),
+      resolver: systemResolver(endpoints),
       files: {
         read: async (path) => files.get(path),
         write: async (path, text) => void files.set(path, text),
@@ -57,7 +60,7 @@ async function stampede(): Promise<void> {
       kernel: {
         read: async () => kernel.read(),
         apply: async (changes) => changes.forEach((change) => kernel.apply(change)),
-        deviceTowards: async () => "eth0",
+        routeTowards: async () => undefined,
         ensureFirewall: async () => false,
       },
     };

@@ -138,13 +138,16 @@ test("agent: a host is rebuilt, or gets another address → the same subnet", as
 
 test("agent: days pass → leases are renewed, and a reservation never gets a TTL", async () => {
   const [world, a] = await network();
-  world.store.put("subnets/10.1.9.0-24", '{"PublicIP":"192.168.0.3"}');
+  const free = ["10.1.7.0", "10.1.8.0", "10.1.9.0"].find(
+    (one) => !world.table.leases.has(`subnets/${one}-24`),
+  );
+  world.store.put(`subnets/${free}-24`, '{"PublicIP":"192.168.0.3"}');
   const [reserved] = (await world.found(1)) as [SimulatedHost];
   for (let step = 0; step < 6; step += 1) {
     world.skip(12 * HOUR_MS);
     await world.run(1_000);
   }
-  assert.deepEqual([reserved.subnet?.text, reserved.lease?.leaseId], ["10.1.9.0/24", 0n]);
+  assert.deepEqual([reserved.subnet?.text, reserved.lease?.leaseId], [`${free}/24`, 0n]);
   assert.equal(a.problems.count("lease-missing"), 0);
   world.store.delete(keyOf(reserved));
   await world.run(1_000);
@@ -226,20 +229,6 @@ test("watchdog: another host has the subnet → never overwritten; the host move
   );
 });
 
-test("watchdog: two hosts with one public address → reported, not overwritten in turns", async () => {
-  const [world, a] = await network();
-  const twin = world.addHost();
-  twin.address = a.address;
-  twin.start();
-  await world.run(2_000);
-  const { revision } = world.store.data;
-  await world.run(6_000);
-  assert.deepEqual(
-    [a.problems.fatal?.reason, world.store.data.revision],
-    ["duplicate-owner", revision],
-  );
-});
-
 test("watchdog: a host returns after its lease expired and was given away → a new subnet", async () => {
   const [world, a, b] = await network();
   const key = keyOf(a);
@@ -304,7 +293,8 @@ test("watchdog: containers outside the subnet → fatal, by the bridge or by the
 
 test("watchdog alone, beside a daemon that does nothing after a wipe → lease and routes are kept", async () => {
   const [world, a, b] = await network();
-  const { value } = a.lease ?? {};
+  // The watchdog publishes no host id and answers no probes.
+  const value = a.lease?.value.replace(/,"Host":"\w+","ProbePort":\d+/, "");
   for (const host of [a, b]) host.start(WATCHDOG);
   await world.run(3_000);
   world.store.replaceData();

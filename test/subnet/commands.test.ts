@@ -31,7 +31,8 @@ async function subnet(prefix: string, ...words: string[]): Promise<string> {
   const env = { FLANNELD_ETCD_ENDPOINTS: server.address, FLANNELD_ETCD_PREFIX: prefix };
   const io = { ...processIo(), stdout: print, stderr: print, env };
   const code = await runSubnet(words, { ...io, version: "test", notifyReady: () => undefined });
-  return `${code} ${output}`;
+  // The machine that runs the tests may be on any network.
+  return `${code} ${output.replace(/^Warning: .* on this host's .*\n/gm, "")}`;
 }
 
 function flagsOf(values: Record<string, string>): Flags {
@@ -160,13 +161,15 @@ test("subnet agent: --iface, then --iface-regex, then --iface-can-reach, else th
   const { links, entries } = new SimulatedKernel("192.168.0.1").read();
   const addresses = [{ address: "172.16.0.1", network: cidr("172.16.0.0/24") }];
   const state = {
-    links: [...links, ...links.map((link) => ({ ...link, name: "eth1", addresses }))],
+    links: [...links, ...links.map((link) => ({ ...link, name: "eth1", index: -1, addresses }))],
     entries: [
       ...entries,
       { kind: "route", destination: cidr("0.0.0.0/0"), device: "eth1" } as const,
     ],
   };
-  const kernel = { deviceTowards: () => Promise.resolve("eth0") } as never;
+  const kernel = {
+    routeTowards: () => Promise.resolve({ device: "eth0", source: "192.168.0.1" }),
+  } as never;
   const choose = async (options: Partial<UnderlayOptions>): Promise<string> => {
     const { device, publicIp } = await findUnderlay(kernel, state, {
       interfaces: [],
@@ -184,6 +187,22 @@ test("subnet agent: --iface, then --iface-regex, then --iface-can-reach, else th
   );
   assert.equal(await choose({ patterns: [/^172\./], canReach: "192.168.0.9" }), "eth1 172.16.0.1");
   assert.equal(await choose({ interfaces: ["eth9"], canReach: "192.168.0.9" }), "eth0 192.168.0.1");
+});
+
+test("subnet init: the network overlaps this host's or the store's → a warning", {
+  skip: labMissing(),
+}, async (t) => {
+  const space = new Namespace();
+  t.after(() => space.close());
+  space.sh(`ip link add eth0 up type veth peer name far0; ip link set far0 up
+    ip address add 192.168.5.10/24 dev eth0`);
+  const words = ["--dry-run", "--network=192.168.0.0/16", "--etcd-endpoints=192.168.9.1:2379"];
+  const { code, stderr } = await space.run(holdfast("subnet", "init", ...words));
+  assert.equal(code, 0);
+  assert.match(
+    stderr,
+    /overlaps 192.168.5.0\/24 on this host's eth0.*\n.*the store at 192.168.9.1/,
+  );
 });
 
 test("subnet agent: a value that slipped past validation → never reaches ip's batch", () => {

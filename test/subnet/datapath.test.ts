@@ -57,6 +57,20 @@ describe("subnet data path", { skip, concurrency: 2 }, () => {
     }
     const rules = (): string => a.space.sh("iptables-save | grep -e '^-A'");
     const before = rules();
+    const exempt = [...before.matchAll(/POSTRTG -s (\S+) -d (\S+) -j RETURN/g)].map((one) =>
+      one.slice(1),
+    );
+    assert.deepEqual(
+      exempt,
+      [
+        [a.subnet, Network],
+        [Network, a.subnet],
+      ],
+      "transit is masqueraded",
+    );
+    await lab.until("a probe passes in both families", async () =>
+      /probes_total\{result="ok"\} [1-9]/.test(await a.space.http(10_007, "/metrics")),
+    );
     assert.equal(await a.agent?.end("SIGTERM"), 0);
     await a.start().ready();
     assert.equal(rules(), before);

@@ -1,5 +1,5 @@
 /**
- * Eight ways to lose the store, each with random timing on a simulated kernel and clock. Odd seeds
+ * Ways to lose the store and to change hosts, with random timing on a simulated kernel. Odd seeds
  * simulate etcd, even seeds Holdfast. `SEED=n SUBNET_RUNS=1` repeats one run.
  */
 import assert from "node:assert/strict";
@@ -15,6 +15,7 @@ const FIRST_SEED = numberFromEnv("SEED", 1);
 class Run {
   readonly world: World;
   readonly #config: object;
+  #renumbered = 0;
   /** The subnet that each host got first. */
   readonly #subnets = new Map<SimulatedHost, string | undefined>();
 
@@ -87,6 +88,27 @@ class Run {
     host.start();
   }
 
+  /** Half of the time the store loses its data as well. It is down until `startStore`. */
+  async maybeLoseData(): Promise<boolean> {
+    const isLost = this.world.random.chance(0.5);
+    if (isLost) await this.loseData();
+    return isLost;
+  }
+
+  /** Starts the agent as a boot does: often before DNS works. */
+  boot(host: SimulatedHost): SimulatedHost {
+    const { time, random } = this.world;
+    if (random.chance(0.5)) host.dnsReadyMs = time.monotonicMs() + random.below(4_000);
+    return host.start();
+  }
+
+  renumber(host: SimulatedHost): void {
+    this.world.excuse(host);
+    this.#renumbered += 1;
+    this.world.note(`${host.address} gets another address`);
+    host.address = `192.168.100.${this.#renumbered}`;
+  }
+
   forget(host: SimulatedHost): void {
     this.#subnets.delete(host);
   }
@@ -98,6 +120,9 @@ class Run {
     // Long enough for any route that is going to be removed.
     await world.run(4_500);
     await world.join(hosts, 0);
+    await world.until("the probes pass again", 10_000, () =>
+      hosts.every(({ problems }) => !problems.has("peer-unreachable")),
+    );
     assert.deepEqual(world.violations, [], world.explain(world.violations[0] ?? ""));
     assert.equal(world.table.entries.get("config")?.value, JSON.stringify(this.#config));
     for (const [host, subnet] of this.#subnets) {
@@ -107,9 +132,10 @@ class Run {
           subnet: host.subnet?.text,
           leases: leases.map(({ v4, isRestored }) => [v4.text, isRestored]),
           problems: host.problems.active,
+          blamed: host.problems.count("overlay-unreachable"),
           failure: host.failure,
         },
-        { subnet, leases: [[subnet, false]], problems: [], failure: undefined },
+        { subnet, leases: [[subnet, false]], problems: [], blamed: 0, failure: undefined },
         world.explain(`${host.address} had ${subnet}`),
       );
     }
@@ -207,6 +233,62 @@ const SCENARIOS: Record<string, (run: Run, world: World) => Promise<void>> = {
     absent.start();
     await world.join([absent], 5_000);
     for (const newcomer of newcomers) await run.expectJoined(newcomer);
+  },
+  "a host gets new addresses while it runs, restarts or reboots": async (run, world) => {
+    await run.found(3);
+    const host = run.anyHost;
+    const isLost = await run.maybeLoseData();
+    for (let count = 1 + world.random.below(3); count > 0; count -= 1) {
+      const how = world.random.pick(["running", "running", "restart", "reboot"]);
+      if (how === "reboot") host.powerOff();
+      run.renumber(host);
+      if (how !== "running") run.boot(host);
+      await world.pause(6_000);
+    }
+    if (isLost) run.startStore();
+    await world.join([host], 50_000);
+  },
+  "a host is cloned with its state directory": async (run, world) => {
+    await run.found(3);
+    const original = run.anyHost;
+    const clones = Array.from({ length: 1 + world.random.below(2) }, () => original.clone());
+    const isStopped = world.random.chance(0.3);
+    if (isStopped) original.kill();
+    const isLost = await run.maybeLoseData();
+    const { subnet } = original;
+    for (const clone of clones) run.boot(clone);
+    await world.pause(3_000);
+    if (isLost) run.startStore();
+    await world.until("the clones have subnets", 50_000, () =>
+      clones.every((clone) => {
+        assert.notDeepEqual(clone.subnet, subnet, world.explain("a clone uses the subnet"));
+        return clone.subnet;
+      }),
+    );
+    if (isStopped) original.start();
+    for (const clone of clones) await run.expectJoined(clone);
+  },
+  "a second host has the same public address, until it is given its own": async (run, world) => {
+    await run.found(3);
+    const original = run.anyHost;
+    const twin = world.random.chance(0.5) ? original.clone() : world.addHost();
+    twin.address = original.address;
+    run.boot(twin);
+    await world.until("the twin is reported", 10_000, () => twin.problems.has("duplicate-address"));
+    if (await run.maybeLoseData()) run.startStore();
+    await world.pause(8_000);
+    assert.equal(twin.subnet, undefined, world.explain("the twin has a subnet"));
+    run.renumber(twin);
+    await world.until("the twin has a subnet", 50_000, () => twin.subnet);
+    await run.expectJoined(twin);
+  },
+  "the store's address is in the container network, and DNS is late": async (run, world) => {
+    const third = 1 + world.random.below(5);
+    world.storeAddress = `10.255.${third}.9`;
+    await run.found(3);
+    const newcomer = run.boot(world.addHost());
+    await run.expectJoined(newcomer);
+    assert.ok(!world.table.leases.has(`subnets/10.255.${third}.0-24`));
   },
 };
 

@@ -1,21 +1,24 @@
 /**
- * The subnet agent. One loop talks to the store and one to the kernel, so that a store that hangs
- * never delays a repair. Stopping it changes nothing in either, so traffic keeps flowing.
+ * The subnet agent. The store, the kernel, DNS and the overlay probe each have a loop, so that one
+ * that hangs never delays a repair. Stopping it changes nothing in either, so traffic keeps flowing.
  */
 import { errorText } from "../../base/index.ts";
 import { attempt, FormatError } from "../format/json-fields.ts";
 import { leaseKey, type Subnets } from "../format/lease.ts";
 import type { NetworkConfig } from "../format/network-config.ts";
 import { parseSubnetFile } from "../format/subnet-file.ts";
+import { Prober } from "../probe/prober.ts";
+import type { Outcome } from "../probe/verdict.ts";
 import { StoreError } from "../store/store.ts";
-import { Host, type HostOptions, summarize } from "./host.ts";
+import { Host, type HostOptions } from "./host.ts";
 import { LeaseHolder } from "./lease-holder.ts";
 import { Loop } from "./loop.ts";
 import type { Ports } from "./ports.ts";
-import type { Problems } from "./problems.ts";
+import { type Problems, summarize } from "./problems.ts";
 import { PROBE_MS, Registry } from "./registry.ts";
 import { StateFile } from "./state-file.ts";
 import { EMPTY_CACHE, type State } from "./state.ts";
+import { StoreAddresses } from "./store-addresses.ts";
 
 const KERNEL_TICK_MS = 500;
 
@@ -50,6 +53,9 @@ export class Agent {
   readonly #holder: LeaseHolder;
   readonly #storeLoop: Loop;
   readonly #kernelLoop: Loop;
+  readonly #probeLoop: Loop;
+  readonly #dnsLoop: Loop;
+  readonly #prober: Prober;
   /** What the host is configured for. */
   #active: { readonly config: NetworkConfig; readonly subnets: Subnets } | undefined;
   /** Like flanneld, a running agent keeps the configuration with which it got its lease. */
@@ -70,12 +76,22 @@ export class Agent {
       this.#wake(),
     );
     this.#registry = registry;
+    this.#prober = new Prober(ports, problems, registry);
+    this.#probeLoop = new Loop(ports.timers, () => this.#probeStep(), onError);
+    const addresses = new StoreAddresses(ports);
+    const resolve = async (): Promise<number> => {
+      const delayMs = await addresses.refresh();
+      host.storeAddresses = addresses.all;
+      return delayMs;
+    };
+    this.#dnsLoop = new Loop(ports.timers, resolve, onError);
+    const knowsStore = (): boolean => addresses.isKnown(registry.listedMs);
     const withdraw = async (): Promise<void> => {
       this.#active = undefined;
       await this.#reconciling;
     };
     this.#holder = new LeaseHolder(
-      { ports, problems, registry, host, withdraw },
+      { ports, problems, registry, host, knowsStore, withdraw },
       { graceSeconds, renewMs, isObserver: options.manages === undefined },
       state?.claim,
     );
@@ -90,12 +106,12 @@ export class Agent {
     options: AgentOptions,
     events: AgentEvents,
   ): Promise<Agent> {
-    const host = await Host.open(ports, problems, options);
     const stateFile =
       options.stateFile === undefined
         ? undefined
         : new StateFile(ports, problems, options.stateFile);
     const state = await stateFile?.load(options.prefix);
+    const host = await Host.open(ports, problems, options, state?.claim?.publicIp);
     const text = stateFile && (await ports.files.read(options.subnetFile));
     const parsed = text === undefined ? undefined : attempt(() => parseSubnetFile(text));
     if (parsed instanceof FormatError)
@@ -105,7 +121,9 @@ export class Agent {
       { ports, problems, options, events, host, stateFile, fromSubnetFile },
       state,
     );
+    agent.#dnsLoop.wake();
     agent.#wake();
+    agent.#probeLoop.wake();
     return agent;
   }
 
@@ -121,11 +139,18 @@ export class Agent {
     return this.#registry.table.leases.size;
   }
 
+  get probeCounts(): Readonly<Record<Outcome, number>> {
+    return this.#prober.counts;
+  }
+
   /** Waits for calls in progress; close the store as well to cut them short. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#registry.disconnect();
-    await Promise.all([this.#storeLoop.stop(), this.#kernelLoop.stop()]);
+    // A lookup cannot be cancelled, and its result no longer matters.
+    void this.#dnsLoop.stop();
+    await Promise.all([this.#storeLoop.stop(), this.#kernelLoop.stop(), this.#probeLoop.stop()]);
+    this.#prober.close();
     // The last step may have started another watch.
     this.#registry.disconnect();
     await this.#save(true);
@@ -147,7 +172,8 @@ export class Agent {
       if (config !== undefined && registry.isCurrent) {
         if (holder.claim !== undefined || !this.#isObserver) isUsable = await holder.step(config);
         if (isUsable) this.#pinnedConfig = config;
-        await registry.restorePeers(holder.claim && leaseKey(holder.claim));
+        await registry.restorePeers(holder.ownKey);
+        await this.#prober.publish();
       }
       this.#reportConfig();
       problems.set("store-unavailable", undefined);
@@ -158,7 +184,7 @@ export class Agent {
         problems.set("store-unavailable", `${errorText(error)}; keeping the routes and retrying`);
       }
       // Without the store, the host carries on with what it remembers.
-      isUsable = true;
+      isUsable = holder.isUsableOffline;
     }
     const config = this.#prepare();
     const { claim } = holder;
@@ -220,8 +246,16 @@ export class Agent {
     });
   }
 
+  #probeStep(): Promise<number> {
+    const { host, problems } = this.#parts;
+    // A host that uses another's subnet must not speak for that host in the store.
+    const local = problems.has("duplicate-owner") ? undefined : host.local;
+    return this.#prober.round(local, new Map([...host.skipped, ...host.overlapping]));
+  }
+
   async #kernelStep(): Promise<number> {
-    const { host, problems, events } = this.#parts;
+    const { ports, host, problems, events } = this.#parts;
+    const before = host.underlay;
     const registry = this.#registry;
     this.#reconciling = host.reconcile(
       this.#active && {
@@ -231,6 +265,11 @@ export class Agent {
       },
     );
     await this.#reconciling;
+    if (host.underlay.local !== before.local || host.underlay.localV6 !== before.localV6) {
+      ports.store.reconnect();
+      registry.disconnect();
+      this.#storeLoop.wake();
+    }
     const skipped = [...registry.table.malformed, ...host.skipped].map(
       ([key, why]) => `${JSON.stringify(key)} (${why})`,
     );

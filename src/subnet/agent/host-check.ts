@@ -2,11 +2,10 @@
 import { errorText } from "../../base/index.ts";
 import { type Cidr, contains, parseAddress } from "../format/address.ts";
 import { attempt, FormatError, JsonFields, required } from "../format/json-fields.ts";
-import type { Subnets } from "../format/lease.ts";
+import { listSubnets, type Subnets } from "../format/lease.ts";
 import { parseSubnetFile } from "../format/subnet-file.ts";
 import { hasPorts, isSubnetInUse } from "../kernel/containers.ts";
 import type { KernelState } from "../kernel/kernel.ts";
-import { listSubnets } from "../kernel/plan.ts";
 import type { Files } from "./ports.ts";
 import type { Problems } from "./problems.ts";
 
@@ -44,9 +43,9 @@ export class HostCheck {
     this.#options = options;
   }
 
-  isInUse(state: KernelState, { v4 }: Subnets): boolean {
+  isInUse(state: KernelState, underlay: string, { v4 }: Subnets): boolean {
     const isListed = this.#containers.some((address) => contains(v4, address));
-    return isListed || isSubnetInUse(state, this.#options.bridge, v4);
+    return isListed || isSubnetInUse(state, { bridge: this.#options.bridge, underlay }, v4);
   }
 
   async readContainers(): Promise<void> {

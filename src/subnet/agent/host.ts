@@ -1,21 +1,28 @@
 /** Keeps this host's devices, routes, firewall rules and subnet.env in line with the leases. */
 import { errorText } from "../../base/index.ts";
 import { parseMac } from "../format/address.ts";
-import { formatLease, type Lease, leaseKey, type Owner, type Subnets } from "../format/lease.ts";
+import {
+  formatLease,
+  type Lease,
+  leaseKey,
+  listSubnets,
+  type Owner,
+  type Subnets,
+} from "../format/lease.ts";
 import type { NetworkConfig } from "../format/network-config.ts";
 import { formatSubnetFile } from "../format/subnet-file.ts";
 import { Datapath } from "../kernel/datapath.ts";
+import { findHarmed, type HostNetwork, hostNetworks } from "../kernel/host-networks.ts";
 import { type FirewallRules, KernelError, type KernelState, vxlanName } from "../kernel/kernel.ts";
-import { containerMtu, listSubnets, type Local } from "../kernel/plan.ts";
-import { findUnderlay, type Underlay, type UnderlayOptions } from "../kernel/underlay.ts";
+import { containerMtu, type Local, probeAddress } from "../kernel/plan.ts";
+import type { Underlay, UnderlayOptions } from "../kernel/underlay.ts";
 import { HostCheck, type HostCheckOptions } from "./host-check.ts";
 import type { HostPorts } from "./ports.ts";
-import type { Problems } from "./problems.ts";
+import { type Problems, summarize } from "./problems.ts";
+import { Uplink } from "./uplink.ts";
 
 /** After the kernel refused something, the next attempt comes this much later. */
 const RETRY_MS = 1_000;
-/** Entries named in one log line. */
-const NAMED_MAX = 5;
 
 export interface HostOptions extends HostCheckOptions {
   readonly underlay: UnderlayOptions;
@@ -26,6 +33,8 @@ export interface HostOptions extends HostCheckOptions {
     | (Pick<FirewallRules, "masquerade" | "acceptForwarding"> & {
         readonly hasBlackhole: boolean;
         readonly firewallMs: number;
+        /** Undefined: the host neither sends nor answers overlay probes. */
+        readonly probePort?: number | undefined;
       })
     | undefined;
 }
@@ -39,14 +48,10 @@ export interface Target {
   settledMs(): number;
 }
 
-export function summarize(items: readonly string[]): string {
-  const more = items.length > NAMED_MAX ? ` and ${items.length - NAMED_MAX} more` : "";
-  return items.slice(0, NAMED_MAX).join(", ") + more;
-}
-
 export class Host {
   readonly check: HostCheck;
-  readonly underlay: Underlay;
+  readonly uplink: Uplink;
+  storeAddresses: readonly string[] = [];
   /** As of the last audit. */
   state: KernelState;
   /** Containers can be started: the devices, the rules and subnet.env are in place. */
@@ -56,6 +61,8 @@ export class Host {
   readonly #problems: Problems;
   readonly #options: HostOptions;
   #current: { readonly id: string; readonly local: Local; readonly datapath: Datapath } | undefined;
+  /** Addresses that the VXLAN devices must give up, because another host has them. */
+  readonly #takenMacs = new Set<string | undefined>();
   #auditDueMs = 0;
   #firewallDueMs = 0;
 
@@ -63,22 +70,26 @@ export class Host {
     ports: HostPorts,
     problems: Problems,
     options: HostOptions,
-    found: Pick<Host, "state" | "underlay">,
+    found: Pick<Host, "state" | "uplink">,
   ) {
     this.#ports = ports;
     this.#problems = problems;
     this.#options = options;
     this.state = found.state;
-    this.underlay = found.underlay;
+    this.uplink = found.uplink;
     this.check = new HostCheck(ports.files, problems, options);
   }
 
   /** Rejects if the kernel cannot be read or no interface fits. */
-  static async open(ports: HostPorts, problems: Problems, options: HostOptions): Promise<Host> {
+  static async open(
+    ports: HostPorts,
+    problems: Problems,
+    options: HostOptions,
+    rememberedAddress: string | undefined,
+  ): Promise<Host> {
     const state = await ports.kernel.read();
-    const underlay = await findUnderlay(ports.kernel, state, options.underlay);
-    ports.log.info("using interface", { name: underlay.device, publicIP: underlay.publicIp });
-    const host = new Host(ports, problems, options, { state, underlay });
+    const uplink = await Uplink.open(ports, options.underlay, state, rememberedAddress);
+    const host = new Host(ports, problems, options, { state, uplink });
     await host.check.readContainers();
     return host;
   }
@@ -88,8 +99,52 @@ export class Host {
     return this.#current?.datapath.skipped ?? new Map();
   }
 
+  /** Leases that have no route because they overlap a network of this host, with its name. */
+  get overlapping(): ReadonlyMap<string, string> {
+    return this.#current?.datapath.overlapping ?? new Map();
+  }
+
+  get underlay(): Underlay {
+    return this.uplink.underlay;
+  }
+
+  /** What the host is set up for, once it is. */
+  get local(): Local | undefined {
+    return this.isReady ? this.#current?.local : undefined;
+  }
+
+  isInUse(subnets: Subnets): boolean {
+    return this.check.isInUse(this.state, this.underlay.device, subnets);
+  }
+
+  hasAddress(address: string): boolean {
+    return this.state.links.some((link) => link.addresses.some((one) => one.address === address));
+  }
+
+  /** What leases and routes must stay clear of, if `own` are this host's subnets. */
+  networks(config: NetworkConfig, own: Subnets | undefined): HostNetwork[] {
+    const { storeAddresses, underlay } = this;
+    const { bridge } = this.#options;
+    return hostNetworks(this.state, {
+      config,
+      own,
+      bridge,
+      storeAddresses,
+      underlay: underlay.device,
+    });
+  }
+
+  /** Replaces the MAC addresses of the VXLAN devices. */
+  renewMacs(): void {
+    for (const family of [4, 6] as const) {
+      this.#takenMacs.add(this.macs[family]);
+      this.macs[family] = undefined;
+    }
+  }
+
   /** What this host publishes in its lease. Throws if the host cannot run this configuration. */
-  identify({ backend, v6 }: NetworkConfig): Owner {
+  identify(config: NetworkConfig): Owner {
+    const { backend, v6 } = config;
     const { device, local, localV6, publicIp } = this.underlay;
     if (v6 !== undefined && localV6 === undefined) {
       throw new Error(`EnableIPv6 is set, but the interface ${device} has no IPv6 address`);
@@ -99,9 +154,12 @@ export class Host {
         `host-gw does not work behind NAT: ${publicIp} is not an address of ${device}`,
       );
     }
-    if (backend.type === "alloc") return { publicIp };
+    const hostId = this.#options.manages && this.uplink.hostId;
+    if (backend.type === "alloc") return { publicIp, hostId };
     const owner = {
       publicIp,
+      hostId,
+      probePort: this.#probePort(config),
       publicIpv6: v6 && this.underlay.publicIpv6,
       backendType: backend.type,
     };
@@ -110,12 +168,22 @@ export class Host {
     return { ...owner, vni, mac: this.#macOf(4, vni), macV6: v6 && this.#macOf(6, vni) };
   }
 
+  /** With host-gw the host has an address in its subnet only once there is a bridge. */
+  #probePort(config: NetworkConfig): number | undefined {
+    const { subnets } = this.check;
+    const hasAddress =
+      config.backend.type === "vxlan" ||
+      (subnets && listSubnets(subnets).every((one) => this.hasAddress(probeAddress(config, one))));
+    return hasAddress ? this.#options.manages?.probePort : undefined;
+  }
+
   #macOf(family: 4 | 6, vni: number): string {
     const device = this.state.links.find(({ name }) => name === vxlanName(family, vni));
     // 0e: a locally administered unicast address.
     const fresh = (): string =>
       `0e${this.#ports.entropy.bytes(5).toString("hex").replace(/../g, ":$&")}`;
-    return (this.macs[family] = parseMac(device?.mac) ?? this.macs[family] ?? fresh());
+    const present = this.#takenMacs.has(device?.mac) ? undefined : parseMac(device?.mac);
+    return (this.macs[family] = present ?? this.macs[family] ?? fresh());
   }
 
   /** Removes subnet.env unless containers use the subnets. Resolves to whether they are free. */
@@ -123,7 +191,7 @@ export class Host {
     const isInUse = async (): Promise<boolean> => {
       await this.check.readContainers();
       this.state = await this.#ports.kernel.read();
-      return this.check.isInUse(this.state, subnets);
+      return this.isInUse(subnets);
     };
     if (await isInUse()) return false;
     await this.#ports.files.remove(this.#options.subnetFile);
@@ -143,10 +211,11 @@ export class Host {
       if (isAudit) {
         this.#auditDueMs = nowMs + this.#options.auditMs;
         this.state = await kernel.read();
+        await this.#followUplink(target?.config.v6 !== undefined);
       }
-      // The audit may have found that a device has another MAC address.
+      // The audit may have found another address, MTU or MAC address.
       if (target !== undefined && this.#retarget(target)) this.#auditDueMs = nowMs;
-      else if (target !== undefined && datapath !== undefined)
+      else if (target !== undefined && datapath !== undefined && this.uplink.fault === undefined)
         await this.#converge(datapath, target, isAudit);
     } catch (error) {
       if (!(error instanceof KernelError)) throw error;
@@ -159,10 +228,23 @@ export class Host {
     if (manages === undefined) this.isReady = this.check.subnets !== undefined;
   }
 
+  async #followUplink(hasV6: boolean): Promise<void> {
+    const { uplink } = this;
+    await uplink.follow(this.state, { hasV6, isObserver: this.#options.manages === undefined });
+    const lacksIpv6 = hasV6 && uplink.lacksIpv6;
+    this.#problems.set(
+      "interface-unusable",
+      uplink.fault ??
+        (lacksIpv6 ? `the interface ${this.underlay.device} has no IPv6 address` : undefined),
+    );
+  }
+
   /** Whether the target differs from the one that the host was configured for. */
   #retarget({ config, subnets }: Target): boolean {
     const self = this.identify(config);
-    const id = `${leaseKey(subnets)} ${formatLease(self)} ${config.text}`;
+    const { device, local: source, localV6, mtu } = this.underlay;
+    const path = [device, source, config.v6 && localV6, mtu];
+    const id = [leaseKey(subnets), formatLease(self, 0), ...path, config.text].join(" ");
     if (id === this.#current?.id) return false;
     const { bridge, manages } = this.#options;
     const hasBlackhole = manages?.hasBlackhole ?? false;
@@ -178,7 +260,8 @@ export class Host {
   }
 
   async #converge(datapath: Datapath, target: Target, isAudit: boolean): Promise<void> {
-    const drift = isAudit ? await datapath.audit(this.state) : [];
+    const networks = isAudit ? this.networks(target.config, target.subnets) : undefined;
+    const drift = networks ? await datapath.audit(this.state, networks) : [];
     if (drift.length > 0) {
       this.#problems.set(
         "routes-differ",
@@ -187,6 +270,37 @@ export class Host {
     }
     await datapath.converge(target.leases(), target.settledMs());
     if (!datapath.needsAudit) this.#problems.set("routes-differ", undefined);
+    if (networks) this.#reportOverlaps(networks, target.subnets);
+  }
+
+  #reportOverlaps(networks: readonly HostNetwork[], own: Subnets): void {
+    const harmed =
+      findHarmed(networks, listSubnets(own)) ?? networks.find((one) => one.isEnclosing);
+    const found = [
+      ...(harmed ? [`this host's subnet overlaps ${harmed.name}`] : []),
+      ...[...this.overlapping].map(
+        ([key, name]) => `${key} gets no route, since it overlaps ${name}`,
+      ),
+    ];
+    const advice = "choose a Network, or SubnetMin and SubnetMax, outside the hosts' own networks";
+    this.#problems.set(
+      "network-overlap",
+      found.length === 0 ? undefined : `${summarize(found)}; ${advice}`,
+    );
+  }
+
+  /** subnet.env reaches new containers only. */
+  #reportContainerMtu(mtu: number): void {
+    const { bridge } = this.#options;
+    const count = this.state.links.filter(
+      (link) => link.master === bridge && link.mtu > mtu,
+    ).length;
+    this.#problems.set(
+      "container-mtu",
+      count === 0
+        ? undefined
+        : `${count} of the containers on ${bridge} have an MTU above ${mtu} and may lose large packets; restart them`,
+    );
   }
 
   /** The firewall rules first, and then subnet.env, which lets containers start. */
@@ -198,6 +312,7 @@ export class Host {
     const ipMasq = manages.masquerade !== "off";
     if (!this.isReady && ipMasq && this.#problems.has("firewall-differs")) return;
     if (this.isReady && !isAudit) return;
+    this.#reportContainerMtu(containerMtu(local));
     const { files, log } = this.#ports;
     const path = this.#options.subnetFile;
     const text = formatSubnetFile(local.config, local.subnets, containerMtu(local), ipMasq);

@@ -14,9 +14,10 @@ import { subnetsOfContainers, subnetsOfDevices } from "../kernel/containers.ts";
 import type { Condition } from "../store/store.ts";
 import { GRACE_KEY } from "../store/table.ts";
 import type { Host } from "./host.ts";
-import { type Decision, decide } from "./ownership.ts";
+import { OwnerCheck } from "./owner-check.ts";
+import { type Decision, decide, findAddressTwin, findMacHolder, isInherited } from "./ownership.ts";
 import type { Ports } from "./ports.ts";
-import type { Problems } from "./problems.ts";
+import { type Problems, summarize } from "./problems.ts";
 import type { Registry } from "./registry.ts";
 import type { Claim } from "./state.ts";
 
@@ -38,6 +39,8 @@ export interface HolderParts {
   readonly problems: Problems;
   readonly registry: Registry;
   readonly host: Host;
+  /** Whether the store's addresses are known, so that a new subnet can avoid them. */
+  readonly knowsStore: () => boolean;
   /** Stops configuring the host for the claim; resolves when nothing writes subnet.env anymore. */
   readonly withdraw: () => Promise<void>;
 }
@@ -48,6 +51,9 @@ export class LeaseHolder {
   claim: Claim | undefined;
   readonly #parts: HolderParts;
   readonly #options: HolderOptions;
+  readonly #ownerCheck: OwnerCheck;
+  /** The last decision was to find out whether the claim is a twin's. */
+  #isVerifying = false;
   #preferred: Subnets | undefined;
   #published: Owner | undefined;
   /** Granted for a write that lost its race, and used for the next attempt. */
@@ -61,13 +67,33 @@ export class LeaseHolder {
     this.#parts = parts;
     this.#options = options;
     this.claim = claim;
+    this.#ownerCheck = new OwnerCheck(parts.ports, parts.registry);
+  }
+
+  /** The key that this host publishes by itself after a data loss. An inherited one is restored. */
+  get ownKey(): string | undefined {
+    return this.claim && !this.#isInherited ? leaseKey(this.claim) : undefined;
+  }
+
+  /** Whether the host may use its claim while the store is down. A likely clone may not. */
+  get isUsableOffline(): boolean {
+    const { host } = this.#parts;
+    const { claim } = this;
+    if (claim === undefined || host.isInUse(claim)) return true;
+    return !this.#isVerifying && !(this.#isInherited && claim.publicIp !== host.underlay.publicIp);
+  }
+
+  get #isInherited(): boolean {
+    const { underlay, uplink } = this.#parts.host;
+    const self = { publicIp: underlay.publicIp, hostId: uplink.hostId };
+    return !this.#options.isObserver && this.claim !== undefined && isInherited(this.claim, self);
   }
 
   /** Settles which subnets to claim: those that containers use, else the remembered ones. */
   discover(config: NetworkConfig, fromSubnetFile: Subnets | undefined): void {
     const { host, ports } = this.#parts;
     const saved = this.claim;
-    if (saved !== undefined && host.check.isInUse(host.state, saved)) return;
+    if (saved !== undefined && host.isInUse(saved)) return;
     const inUse = subnetsOfContainers(host.state, config, host.underlay.device);
     const expiresMs = (saved?.renewedMs ?? Infinity) + LEASE_TTL_SECONDS * 1000;
     if (
@@ -85,7 +111,8 @@ export class LeaseHolder {
   async step(config: NetworkConfig): Promise<boolean> {
     const { ports, problems, registry, host } = this.#parts;
     const { claim } = this;
-    const self = host.identify(config);
+    const self = this.#identify(config);
+    const isInUse = claim !== undefined && (this.#options.isObserver || host.isInUse(claim));
     const settleMs = this.#options.graceSeconds > 0 ? SETTLE_MS : 0;
     const decision = decide({
       config,
@@ -93,15 +120,25 @@ export class LeaseHolder {
       self,
       claim,
       preferred: this.#preferred,
-      isInUse:
-        claim !== undefined && (this.#options.isObserver || host.check.isInUse(host.state, claim)),
+      isInUse,
+      isHeld: this.#published !== undefined,
+      ownerOf: (lease) => this.#ownerCheck.stateOf(lease),
+      hostNetworks: (own) => host.networks(config, own),
       isPublished: this.#published !== undefined && isSameOwner(this.#published, self),
-      mayAllocate: !registry.isRecovering && this.#now >= registry.listedMs + settleMs,
+      mayAllocate:
+        !registry.isRecovering &&
+        this.#now >= registry.listedMs + settleMs &&
+        this.#parts.knowsStore(),
       random: claim === undefined || config.v6 ? ports.entropy.bytes(8).readBigUInt64BE() : 0n,
     });
     if (decision.action !== "yield") problems.set("duplicate-owner", undefined);
-    const exhausted = `out of subnets in ${config.v4.network.text}; release one or enlarge the network`;
-    problems.set("out-of-subnets", decision.action === "exhausted" ? exhausted : undefined);
+    if (decision.action !== "keep")
+      this.#reportTwin(decision.action === "blocked" ? decision.twin : undefined);
+    problems.set(
+      "out-of-subnets",
+      decision.action === "exhausted" ? this.#explainExhaustion(config) : undefined,
+    );
+    this.#isVerifying = decision.action === "verify";
     switch (decision.action) {
       case "keep":
         return await this.#keep(decision.lease, self);
@@ -109,6 +146,17 @@ export class LeaseHolder {
         if (this.#options.isObserver && decision.own) return await this.#keep(decision.own, self);
         await this.#publish(decision, self);
         return false;
+      case "verify": {
+        const { publicIp, hostId } = decision.lease;
+        // The address may have gone to any machine since, so this must not cost containers theirs.
+        const asksNetwork =
+          !isInUse &&
+          hostId !== self.hostId &&
+          publicIp !== self.publicIp &&
+          !host.hasAddress(publicIp);
+        await this.#ownerCheck.advance(decision.lease, asksNetwork);
+        return isInUse;
+      }
       case "yield":
         return await this.#yield(decision);
       case "wait":
@@ -118,10 +166,47 @@ export class LeaseHolder {
             "waiting for the grace period to end, so that existing hosts can reclaim their subnets",
           );
         }
-        return false;
+        return isInUse;
+      case "blocked":
       case "exhausted":
         return false;
     }
+  }
+
+  /** What to publish, with MAC addresses that no other host has. */
+  #identify(config: NetworkConfig): Owner {
+    const { ports, registry, host } = this.#parts;
+    const self = host.identify(config);
+    const holder = findMacHolder(registry.table, self, this.claim);
+    if (holder === undefined || this.#options.isObserver) return self;
+    ports.log.warn(`${holder.publicIp} has the same VXLAN MAC address; taking a new one`);
+    host.renewMacs();
+    return host.identify(config);
+  }
+
+  #explainExhaustion(config: NetworkConfig): string {
+    const names = this.#parts.host.networks(config, undefined).map(({ name }) => name);
+    const head = `out of subnets in ${config.v4.network.text}`;
+    return names.length === 0
+      ? `${head}; release one or enlarge the network`
+      : `${head} that do not overlap ${summarize(names)}; choose another Network, or see "holdfast subnet reserve"`;
+  }
+
+  #reportTwin(twin: Lease | undefined): void {
+    this.#parts.problems.set(
+      "duplicate-address",
+      twin &&
+        `another running host, which holds ${describeSubnets(twin)}, also has the public address ${twin.publicIp}; give each host an address of its own with --iface or --public-ip`,
+    );
+  }
+
+  /** Two hosts with one address that start together each get a subnet. The later one reports it. */
+  async #checkAddress(own: Lease): Promise<void> {
+    const check = this.#ownerCheck;
+    const twin = findAddressTwin(this.#parts.registry.table, own);
+    if (twin === undefined) check.forget();
+    else if (check.stateOf(twin) === "unknown") await check.advance(twin, false);
+    this.#reportTwin(twin && check.stateOf(twin) === "running" ? twin : undefined);
   }
 
   get #now(): number {
@@ -130,8 +215,13 @@ export class LeaseHolder {
 
   async #keep(lease: Lease, self: Owner): Promise<true> {
     const { ports, problems, registry } = this.#parts;
-    const { v4, v6, publicIp, sinceMs, leaseId } = lease;
-    problems.set("lease-missing", undefined);
+    const { v4, v6, publicIp, hostId, sinceMs, leaseId } = lease;
+    problems.set(
+      "lease-missing",
+      publicIp === self.publicIp
+        ? undefined
+        : `the lease names ${publicIp}, but this host now has ${self.publicIp}; restart flanneld`,
+    );
     const reservedIn = leaseId === 0n ? registry.epochId : undefined;
     const before = this.claim;
     const isSameKey = before !== undefined && leaseKey(before) === lease.key;
@@ -139,9 +229,10 @@ export class LeaseHolder {
       !isSameKey ||
       before.sinceMs !== sinceMs ||
       before.reservedIn !== reservedIn ||
-      before.publicIp !== publicIp
+      before.publicIp !== publicIp ||
+      before.hostId !== hostId
     ) {
-      this.claim = { v4, v6, publicIp, sinceMs, reservedIn, renewedMs: before?.renewedMs };
+      this.claim = { v4, v6, publicIp, hostId, sinceMs, reservedIn, renewedMs: before?.renewedMs };
     }
     if (this.#options.isObserver) return true;
     if (!isSameKey || this.#published === undefined) {
@@ -154,8 +245,9 @@ export class LeaseHolder {
     const isDue = leaseId !== this.#renewal.leaseId || this.#now >= this.#renewal.dueMs;
     if (leaseId !== 0n && isDue && (await ports.store.renew(leaseId))) {
       this.#renewal = { leaseId, dueMs: this.#now + this.#options.renewMs };
-      this.claim = { v4, v6, publicIp, sinceMs, renewedMs: ports.clock.wallMs() };
+      this.claim = { v4, v6, publicIp, hostId, sinceMs, renewedMs: ports.clock.wallMs() };
     }
+    await this.#checkAddress(lease);
     return true;
   }
 
@@ -211,17 +303,26 @@ export class LeaseHolder {
     const subnets = this.claim ?? own;
     if (subnets === undefined) return false;
     const named = describeSubnets(subnets);
+    const isTwin = rival !== undefined && this.#ownerCheck.stateOf(rival) === "running";
     if (rival !== undefined) {
+      const isSameAddress = rival.publicIp === host.underlay.publicIp;
+      const advice = isSameAddress
+        ? "that is another host with the same address: set --iface or --public-ip, and remove this host's containers"
+        : isTwin || this.#isInherited
+          ? "this host seems to be a clone: remove its containers, and leave --state-dir out of images"
+          : "remove this host's containers, or release the other lease";
       problems.set("lease-missing", undefined);
       problems.set(
         "duplicate-owner",
-        `this host uses ${named}, but the store gives ${describeSubnets(rival)} to ${rival.publicIp}; remove this host's containers, or release the other lease`,
+        `this host uses ${named}, but the store gives ${describeSubnets(rival)} to ${rival.publicIp}; ${advice}`,
       );
     }
-    if (this.#options.isObserver || host.check.isInUse(host.state, subnets)) return true;
+    if (this.#options.isObserver || host.isInUse(subnets)) return true;
     await withdraw();
     if (!(await host.vacate(subnets))) return true;
-    const reason = rival ? "another host has it" : "the configuration excludes it";
+    const reason = rival
+      ? "another host has it"
+      : "the configuration or a network of this host excludes it";
     ports.log.warn(`giving up ${named}, which no container uses: ${reason}`);
     this.claim = undefined;
     this.#published = undefined;

@@ -38,6 +38,9 @@ function outcome(claimKey: string, ...records: (readonly [key: string, value: st
     preferred: undefined,
     isInUse: true,
     isPublished: false,
+    isHeld: false,
+    ownerOf: () => "unknown",
+    hostNetworks: () => [],
     mayAllocate: false,
     random: 0n,
   });

@@ -1,15 +1,19 @@
 /** Decides what a host does about its own lease. A pure function of what the host knows. */
+import { type Cidr, parseAddress } from "../format/address.ts";
 import {
-  isSameOwner,
+  formatLease,
   type Lease,
   leaseKey,
+  listSubnets,
   type Owner,
   type Subnets,
   subnetsOverlap,
 } from "../format/lease.ts";
 import type { NetworkConfig } from "../format/network-config.ts";
+import { findHarmed, type HostNetwork } from "../kernel/host-networks.ts";
 import { allocate, fitsConfig, occupied } from "../store/allocation.ts";
 import type { Table } from "../store/table.ts";
+import type { OwnerState } from "./owner-check.ts";
 import type { Claim } from "./state.ts";
 
 export interface Situation {
@@ -23,6 +27,12 @@ export interface Situation {
   readonly isInUse: boolean;
   /** This process has seen its present `self` in the store. */
   readonly isPublished: boolean;
+  /** This process has held the claim. */
+  readonly isHeld: boolean;
+  /** Whether the writer of a lease is running, as far as that has been checked. */
+  readonly ownerOf: (lease: Lease) => OwnerState;
+  /** The networks that the host needs for itself, if `own` are its subnets. */
+  readonly hostNetworks: (own: Subnets | undefined) => readonly HostNetwork[];
   readonly mayAllocate: boolean;
   readonly random: bigint;
 }
@@ -40,8 +50,12 @@ export type Decision =
       readonly replaces?: Lease | undefined;
       readonly retires?: Lease | undefined;
     }
-  /** The claim cannot stand: another host has the subnet, or the configuration excludes it. */
+  /** The claim cannot stand: another host has the subnet, or the configuration or a LAN excludes it. */
   | { readonly action: "yield"; readonly rival: Lease | undefined; readonly own: Lease | undefined }
+  /** The lease is either this host's or a twin's: find out whether its writer is running. */
+  | { readonly action: "verify"; readonly lease: Lease }
+  /** A running host has a lease for this host's public address. */
+  | { readonly action: "blocked"; readonly twin: Lease }
   | { readonly action: "wait" }
   | { readonly action: "exhausted" };
 
@@ -51,44 +65,93 @@ export function decide(situation: Situation): Decision {
   const isFirm = claim?.sinceMs !== undefined || situation.isInUse;
   if (claim !== undefined && isFirm) return defend(situation, claim);
   const mine = [...table.leases.values()].filter(({ publicIp }) => publicIp === self.publicIp);
+  const twin = mine.find((lease) => situation.ownerOf(lease) === "running");
+  if (twin !== undefined) return { action: "blocked", twin };
   const found = mine.find(({ leaseId }) => leaseId === 0n) ?? mine[0] ?? claim;
   if (found !== undefined) return defend(situation, found);
   if (!situation.mayAllocate) return { action: "wait" };
-  const subnets = allocate(config, occupied(table), situation.random, situation.preferred);
+  const { random, preferred } = situation;
+  const subnets = allocate(
+    config,
+    occupied(table),
+    random,
+    preferred,
+    avoided(situation, undefined),
+  );
   if (subnets === undefined) return { action: "exhausted" };
   return { action: "publish", subnets, isNew: true };
 }
 
-function isOwn({ self, table, isPublished }: Situation, claim: Claim, lease: Lease): boolean {
+/** The host's networks, and the addresses of the other hosts. */
+function avoided({ table, hostNetworks }: Situation, own: Subnets | undefined): Cidr[] {
+  const peers = [...table.leases.values()].flatMap((lease) => [lease.publicIp, lease.publicIpv6]);
+  return [
+    ...hostNetworks(own).flatMap(({ cidr, isEnclosing }) => (own && isEnclosing ? [] : [cidr])),
+    ...peers.flatMap((address) => parseAddress(address) ?? []),
+  ];
+}
+
+/** Whether the claim was confirmed on other hardware, as that of a copied state directory was. */
+export function isInherited(claim: Claim, self: Pick<Owner, "publicIp" | "hostId">): boolean {
+  if (claim.publicIp === undefined || self.hostId === undefined) return false;
+  return claim.hostId === undefined
+    ? claim.publicIp !== self.publicIp
+    : claim.hostId !== self.hostId;
+}
+
+/** Whose lease it is, by its contents. "unsure": this host's, unless its writer is still running. */
+function authorOf(situation: Situation, claim: Claim, lease: Lease): "self" | "other" | "unsure" {
+  const { self, table, isPublished } = situation;
+  const isOccupied = situation.isInUse || situation.isHeld;
+  const isObserver = self.hostId === undefined;
   if (lease.publicIp !== self.publicIp) {
-    // The host's address has changed since it wrote the record.
-    const isSameRecord = lease.sinceMs !== undefined && lease.sinceMs === claim.sinceMs;
-    return isSameRecord && lease.publicIp === claim.publicIp;
+    // Either the host's address has changed since it wrote the record, or this is a clone.
+    const isClaimed = lease.publicIp === claim.publicIp && lease.sinceMs === claim.sinceMs;
+    if (isObserver) return isClaimed ? "self" : "other";
+    const isSameHost = (lease.hostId ?? (isClaimed ? claim.hostId : undefined)) === self.hostId;
+    if (!isClaimed || lease.sinceMs === undefined) {
+      return isSameHost && !table.isSuperseded(lease, claim.sinceMs) ? "unsure" : "other";
+    }
+    return isSameHost && isOccupied ? "self" : "unsure";
+  }
+  const isOtherDevice = lease.mac !== undefined && lease.mac !== self.mac;
+  // flanneld would not confirm its lease, and a reservation has no writer to ask.
+  if (!isObserver && lease.sinceMs !== undefined && lease.hostId !== self.hostId) {
+    return lease.hostId === undefined && isOccupied && !isOtherDevice ? "self" : "unsure";
   }
   // Two running hosts with one public address must not overwrite each other forever.
-  const isOtherDevice = lease.mac !== undefined && lease.mac !== self.mac;
   const isCopy = lease.isRestored || table.isSuperseded(lease, claim.sinceMs);
-  return !(isPublished && isOtherDevice && !isCopy);
+  return isPublished && isOtherDevice && !isCopy ? "other" : "self";
 }
 
 function defend(situation: Situation, claim: Claim): Decision {
-  const { table, self } = situation;
+  const { table, self, ownerOf } = situation;
   const overlapping = [...table.leases.values()].filter((lease) => subnetsOverlap(lease, claim));
-  const owned = overlapping.filter((lease) => isOwn(situation, claim, lease));
+  const isUnsure = (lease: Lease): boolean => authorOf(situation, claim, lease) === "unsure";
+  const unchecked = overlapping.find((lease) => isUnsure(lease) && ownerOf(lease) === "unknown");
+  if (unchecked !== undefined) return { action: "verify", lease: unchecked };
+  const owned = overlapping.filter((lease) =>
+    isUnsure(lease) ? ownerOf(lease) === "gone" : authorOf(situation, claim, lease) === "self",
+  );
   const own = owned.find(({ key }) => key === leaseKey(claim)) ?? owned[0];
   const others = overlapping.filter((lease) => !owned.includes(lease));
-  const outdated = others.find((lease) => table.isSuperseded(lease, claim.sinceMs));
+  const outdated = others.find(
+    (lease) => table.isSuperseded(lease, claim.sinceMs) && ownerOf(lease) !== "running",
+  );
   // Of two overlapping keys, the one created first stays.
   const rival = others.find(
     (lease) => lease !== outdated && lease.createRevision <= (own?.createRevision ?? Infinity),
   );
   if (rival !== undefined) return { action: "yield", rival, own };
+  // After a data loss, the original gets the grace period to publish before its clone may.
+  if (own === undefined && isInherited(claim, self) && !situation.mayAllocate)
+    return { action: "wait" };
   const unchanged = situation.isInUse ? { v4: claim.v4, v6: claim.v6 } : undefined;
   const subnets = fitted(situation, claim, own) ?? unchanged;
   if (subnets === undefined) return { action: "yield", rival: undefined, own };
   const key = leaseKey(subnets);
   const isOwnWriting = own?.sinceMs !== undefined && !own.isRestored;
-  if (own?.key === key && isOwnWriting && isSameOwner(own, self)) {
+  if (own?.key === key && isOwnWriting && formatLease(own, 0) === formatLease(self, 0)) {
     return { action: "keep", lease: own };
   }
   const retires = [own, outdated].find((lease) => lease !== undefined && lease.key !== key);
@@ -100,8 +163,39 @@ function defend(situation: Situation, claim: Claim): Decision {
 function fitted(situation: Situation, claim: Claim, own: Lease | undefined): Subnets | undefined {
   const { config, table, random } = situation;
   const { v4, v6 } = claim;
-  if (fitsConfig(config, claim)) return { v4, v6 };
+  const isHarmless = findHarmed(situation.hostNetworks(claim), listSubnets(claim)) === undefined;
+  if (fitsConfig(config, claim)) return isHarmless ? { v4, v6 } : undefined;
   const taken = occupied(table).filter(({ key }) => key !== own?.key);
-  const subnets = allocate(config, taken, random, { v4, v6: own?.v6 });
+  const subnets = allocate(config, taken, random, { v4, v6: own?.v6 }, avoided(situation, claim));
   return subnets?.v4.text === v4.text ? subnets : undefined;
+}
+
+/** Another host's lease with one of this host's MAC addresses. The older lease keeps the address. */
+export function findMacHolder(
+  table: Table,
+  self: Owner,
+  claim: Claim | undefined,
+): Lease | undefined {
+  const own = claim && table.leases.get(leaseKey(claim));
+  const isOlder = ({ createRevision, key }: Lease): boolean =>
+    own === undefined ||
+    (createRevision === own.createRevision ? key < own.key : createRevision < own.createRevision);
+  return [...table.leases.values()].find(
+    (lease) =>
+      ((self.mac !== undefined && lease.mac === self.mac) ||
+        (self.macV6 !== undefined && lease.macV6 === self.macV6)) &&
+      lease.publicIp !== self.publicIp &&
+      !(claim && subnetsOverlap(lease, claim)) &&
+      isOlder(lease),
+  );
+}
+
+/** An earlier lease of another machine for the same public address. It may just be stale. */
+export function findAddressTwin(table: Table, own: Lease): Lease | undefined {
+  return [...table.leases.values()].find(
+    ({ publicIp, hostId, sinceMs }) =>
+      publicIp === own.publicIp &&
+      hostId !== own.hostId &&
+      (sinceMs ?? Infinity) <= (own.sinceMs ?? 0),
+  );
 }

@@ -11,6 +11,30 @@ export interface Files {
   remove(path: string): Promise<void>;
 }
 
+export interface Socket {
+  /** A datagram that cannot be sent is lost, like any other. */
+  send(data: Buffer, address: string, port: number): void;
+  close(): void;
+}
+
+/** UDP. */
+export interface Datagrams {
+  bind(
+    address: string,
+    port: number,
+    receive: (data: Buffer, address: string, port: number) => void,
+  ): Promise<Socket>;
+  /** Whether a machine responds at this address. One behind a firewall may not. */
+  isHostUp(address: string): Promise<boolean>;
+}
+
+export interface Resolver {
+  /** The names or addresses in the store's endpoints. */
+  readonly storeHosts: readonly string[];
+  /** Rejects if the name does not resolve. */
+  lookUp(name: string): Promise<string[]>;
+}
+
 export interface HostPorts {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -22,4 +46,6 @@ export interface HostPorts {
 
 export interface Ports extends HostPorts {
   readonly store: Store;
+  readonly datagrams: Datagrams;
+  readonly resolver: Resolver;
 }

@@ -3,20 +3,29 @@ import type { Clock, Logger } from "../../io/index.ts";
 
 /** A problem that repair has not cleared after this long counts against the host's health. */
 const REPAIR_MS_MAX = 5_000;
+/** Entries named in one log line. */
+const NAMED_MAX = 5;
 
 /**
  * "fatal": only draining the host helps. "degraded": unhealthy unless repaired soon. "notice":
- * containers on this host are not affected.
+ * the host stays healthy.
  */
 const SEVERITIES = {
   "containers-outside-subnet": "fatal",
   "bridge-mismatch": "fatal",
   "subnet-file": "fatal",
   "duplicate-owner": "degraded",
+  "duplicate-address": "degraded",
+  "interface-unusable": "degraded",
+  "overlay-unreachable": "degraded",
   "lease-missing": "degraded",
   "routes-differ": "degraded",
   "firewall-differs": "degraded",
   "out-of-subnets": "degraded",
+  "network-overlap": "notice",
+  "container-mtu": "notice",
+  "peer-unreachable": "notice",
+  "probe-unavailable": "notice",
   "state-file": "notice",
   "watch-deaf": "notice",
   "store-reset": "notice",
@@ -32,6 +41,11 @@ export interface Problem {
   readonly reason: Reason;
   readonly detail: string;
   readonly sinceMs: number;
+}
+
+export function summarize(items: readonly string[]): string {
+  const more = items.length > NAMED_MAX ? ` and ${items.length - NAMED_MAX} more` : "";
+  return items.slice(0, NAMED_MAX).join(", ") + more;
 }
 
 export class Problems {

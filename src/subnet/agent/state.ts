@@ -11,6 +11,7 @@ const STATE_VERSION = 1;
 export interface Claim extends Subnets {
   /** The rest is known once the store has confirmed the claim. */
   readonly publicIp?: string | undefined;
+  readonly hostId?: string | undefined;
   readonly sinceMs?: number | undefined;
   /** The id of the epoch in which the store showed the subnets as a reservation. */
   readonly reservedIn?: string | undefined;
@@ -83,6 +84,7 @@ function parseClaim(fields: JsonFields): Claim {
   return {
     ...parseLeaseKey(required(fields.string("key"), "key")),
     publicIp: fields.read("publicIp", "an IPv4 address", (text) => parseHostAddress(text, 4)),
+    hostId: fields.string("hostId"),
     sinceMs: fields.integer("sinceMs"),
     reservedIn: fields.string("reservedIn"),
     renewedMs: fields.integer("renewedMs"),

@@ -50,7 +50,11 @@ export const WATCHDOG_FLAGS: readonly FlagSpec[] = [
   ...STORE_FLAGS,
   repeatedFlag("iface", "interface for traffic between hosts, by name or address; repeatable"),
   repeatedFlag("iface-regex", "the same as a regular expression; tried after --iface"),
-  textFlag("iface-can-reach", "", "use the interface through which this address is reached"),
+  textFlag(
+    "iface-can-reach",
+    "",
+    "use the interface and source address of the route to this address",
+  ),
   textFlag("public-ip", "", "IPv4 address at which other hosts reach this one"),
   textFlag("public-ipv6", "", "IPv6 address at which other hosts reach this one"),
   pathFlag("subnet-file", "/run/flannel/subnet.env", "file that tells the CNI plugin the subnet"),
@@ -76,6 +80,7 @@ export const AGENT_FLAGS: readonly FlagSpec[] = [
   countFlag("subnet-lease-renew-margin", 60, "renew at least this many minutes before expiry"),
   textFlag("healthz-ip", "0.0.0.0", "address for /healthz, /readyz and /metrics"),
   countFlag("healthz-port", 0, "port for /healthz, /readyz and /metrics; 0 disables them"),
+  countFlag("probe-port", 10_007, "UDP port for probes between hosts' subnets; 0 disables them"),
   switchFlag("watchdog", "check every second, and serve the result at --watchdog-address"),
   switchFlag("watchdog-exit", "as --watchdog, and exit with 1 on a problem that needs a drain"),
   switchFlag("kube-subnet-mgr", "not supported: leases are kept in etcd"),
@@ -178,6 +183,7 @@ export function agentOptions(flags: Flags): AgentOptions {
       acceptForwarding: flags.on("iptables-forward-rules"),
       hasBlackhole: flags.on("ip-blackhole-route"),
       firewallMs,
+      probePort: countIn(flags, "probe-port", 0, 65_535) || undefined,
     },
   };
 }

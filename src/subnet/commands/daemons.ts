@@ -30,6 +30,7 @@ import {
   watchdogOptions,
 } from "./daemon-flags.ts";
 import { systemFiles } from "./files.ts";
+import { systemDatagrams, systemResolver } from "./network-ports.ts";
 import {
   flanneldRoutes,
   flannelDown,
@@ -77,6 +78,7 @@ async function runDaemon(io: SubnetProcess, flags: Flags, daemon: Daemon): Promi
       isReady: worker?.isReady ?? false,
       isInGrace: worker?.isInGrace ?? false,
       leaseCount: worker?.leaseCount ?? 0,
+      probeCounts: worker?.probeCounts,
     });
     for (const [address, routes] of daemon.endpoints) {
       if (address !== undefined) stack.use(await serve(address, routes, status));
@@ -106,7 +108,14 @@ async function runDaemon(io: SubnetProcess, flags: Flags, daemon: Daemon): Promi
 function starterOf(flags: Flags, options: AgentOptions): Daemon["start"] {
   const store = openStore(flags);
   return async (ports, problems, events, stack) => {
-    const agent = await Agent.start({ ...ports, store }, problems, options, events);
+    const datagrams = systemDatagrams(ports.log, ports.timers);
+    const resolver = systemResolver(flags.list("etcd-endpoints"));
+    const agent = await Agent.start(
+      { ...ports, store, datagrams, resolver },
+      problems,
+      options,
+      events,
+    );
     stack.defer(async () => {
       const stopped = agent.stop();
       store.close();

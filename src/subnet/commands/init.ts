@@ -1,6 +1,7 @@
 /** `holdfast subnet init`. */
 import { readFile } from "node:fs/promises";
-import { userText } from "../../base/index.ts";
+import { networkInterfaces } from "node:os";
+import { errorText, userText } from "../../base/index.ts";
 import {
   CliError,
   type CliIo,
@@ -13,12 +14,15 @@ import {
   textFlag,
 } from "../../cli/index.ts";
 import { systemEntropy } from "../../host/outbound.ts";
+import { type Cidr, overlaps, parseAddress, parseCidr } from "../format/address.ts";
 import { describeSubnets } from "../format/lease.ts";
 import { type NetworkConfig, parseNetworkConfig, poolSize } from "../format/network-config.ts";
+import { isOverlayDevice } from "../kernel/kernel.ts";
 import { fitsConfig } from "../store/allocation.ts";
 import type { Store } from "../store/store.ts";
 import { CONFIG_KEY, type Epoch, EPOCH_KEY, Table } from "../store/table.ts";
 import type { SubnetCommand } from "./context.ts";
+import { systemResolver } from "./network-ports.ts";
 import { STORE_FLAGS, withStore } from "./store-flags.ts";
 
 const CONFIG_FLAGS: readonly FlagSpec[] = [
@@ -51,6 +55,31 @@ function describe({ v4, v6, backend }: NetworkConfig): string {
     (pool) => `${pool.network.text} (${poolSize(pool)} subnets of /${pool.subnetLength})`,
   );
   return `${pools.join(" and ")}, backend ${backend.type}`;
+}
+
+/** Agents avoid their hosts' networks, but containers in such a subnet are cut off from those hosts. */
+async function warnOfOverlaps({ v4, v6 }: NetworkConfig, flags: Flags, io: CliIo): Promise<void> {
+  const check = (cidr: Cidr | undefined, name: string): void => {
+    const pool = [v4, v6].find((one) => one && cidr && overlaps(one.network, cidr));
+    if (pool === undefined) return;
+    io.stderr(
+      `Warning: ${pool.network.text} overlaps ${name}; choose a network that no host is on\n`,
+    );
+  };
+  const { storeHosts, lookUp } = systemResolver(flags.list("etcd-endpoints"));
+  try {
+    for (const [device, addresses = []] of Object.entries(networkInterfaces())) {
+      if (isOverlayDevice(device) || device === "cni0") continue;
+      for (const cidr of addresses.map((one) => parseCidr(one.cidr))) {
+        check(cidr, `${cidr?.text} on this host's ${device}`);
+      }
+    }
+    for (const address of new Set((await Promise.all(storeHosts.map(lookUp))).flat())) {
+      check(parseAddress(address), `the store at ${address}`);
+    }
+  } catch (error) {
+    io.stderr(`Warning: cannot check for overlapping networks: ${errorText(error)}\n`);
+  }
 }
 
 async function write(store: Store, config: NetworkConfig, flags: Flags, io: CliIo): Promise<void> {
@@ -105,6 +134,7 @@ export const initCommand: SubnetCommand = {
     const config = parseNetworkConfig(await configText(flags, io));
     for (const name of config.unknownFields)
       io.stderr(`Warning: the field ${name} has no effect\n`);
+    await warnOfOverlaps(config, flags, io);
     if (flags.on("dry-run")) io.stdout(`Valid: ${describe(config)}\n`);
     else await withStore(flags, (store) => write(store, config, flags, io));
   },

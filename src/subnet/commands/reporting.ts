@@ -18,6 +18,7 @@ export interface Status {
   readonly isReady: boolean;
   readonly isInGrace: boolean;
   readonly leaseCount: number;
+  readonly probeCounts?: Readonly<Record<string, number>> | undefined;
 }
 
 type Reply = readonly [status: number, body: string];
@@ -45,6 +46,16 @@ function metrics(status: Status): Reply {
       Number(status.isInGrace),
     ),
     gauge("holdfast_subnet_leases", "Valid leases in the store.", () => status.leaseCount),
+    {
+      name: "holdfast_subnet_probes_total",
+      help: "Overlay probes of other hosts, by result.",
+      type: "counter",
+      samples: () =>
+        Object.entries(status.probeCounts ?? {}).map(([result, value]) => ({
+          labels: { result },
+          value,
+        })),
+    },
     {
       name: "holdfast_subnet_problem",
       help: "Whether the problem exists now.",

@@ -30,6 +30,10 @@ export interface Owner {
   readonly vni?: number | undefined;
   readonly mac?: string | undefined;
   readonly macV6?: string | undefined;
+  /** Tells apart machines with one address or one state directory. Not in leases of flanneld or 0.2. */
+  readonly hostId?: string | undefined;
+  /** The UDP port on which the host answers overlay probes, if it does. */
+  readonly probePort?: number | undefined;
 }
 
 /** A lease as the store or the state file holds it. */
@@ -46,12 +50,16 @@ export interface LeaseRecord {
 export interface Lease extends LeaseRecord, Subnets, Owner {
   /** When the owner last changed the value, by its clock. Undefined if flanneld wrote it. */
   readonly sinceMs: number | undefined;
-  /** Written from another host's cache after the store lost it. */
+  /** Written by another host: from its cache after a data loss, or to see whether the owner runs. */
   readonly isRestored: boolean;
 }
 
-export function leaseKey({ v4, v6 }: Subnets): string {
-  const parts = v6 === undefined ? [v4] : [v4, v6];
+export function listSubnets({ v4, v6 }: Subnets): Cidr[] {
+  return v6 === undefined ? [v4] : [v4, v6];
+}
+
+export function leaseKey(subnets: Subnets): string {
+  const parts = listSubnets(subnets);
   return LEASES_PREFIX + parts.map(({ text }) => text.replace("/", "-")).join("&");
 }
 
@@ -100,9 +108,15 @@ export function parseLease(record: LeaseRecord): Lease {
     vni: data?.integer("VNI"),
     mac: macIn(data),
     macV6: macIn(isVxlan ? fields.object("BackendV6Data") : undefined),
+    hostId: extension?.string("Host"),
+    probePort: extension?.integer("ProbePort", 65_535) || undefined,
     sinceMs: extension?.integer("Since"),
     isRestored: extension?.boolean("Restored") ?? false,
   };
+}
+
+function extensionOf({ hostId, probePort }: Owner, sinceMs: number | undefined): object {
+  return { Since: sinceMs, Host: hostId, ProbePort: probePort };
 }
 
 export function formatLease(owner: Owner, sinceMs?: number): string {
@@ -114,16 +128,20 @@ export function formatLease(owner: Owner, sinceMs?: number): string {
     BackendType: owner.backendType,
     BackendData: data(owner.mac),
     BackendV6Data: data(owner.macV6),
-    Holdfast: sinceMs === undefined ? undefined : { Since: sinceMs },
+    Holdfast: sinceMs === undefined ? undefined : extensionOf(owner, sinceMs),
   });
 }
 
 /** The lease's value, marked as a copy that its owner has not confirmed. */
 export function formatRestored(lease: Lease): string {
   const fields = JSON.parse(lease.value) as object;
-  return JSON.stringify({ ...fields, Holdfast: { Since: lease.sinceMs, Restored: true } });
+  return JSON.stringify({
+    ...fields,
+    Holdfast: { ...extensionOf(lease, lease.sinceMs), Restored: true },
+  });
 }
 
+/** Whether both are reached in the same way. Compares flannel's fields only. */
 export function isSameOwner(a: Owner, b: Owner): boolean {
   return formatLease(a) === formatLease(b);
 }

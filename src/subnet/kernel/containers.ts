@@ -1,8 +1,14 @@
 /** What the kernel shows about the host's containers and the subnet that they use. */
-import { type Cidr, cidrOf, contains } from "../format/address.ts";
+import { type Cidr, cidrOf, contains, formatAddress } from "../format/address.ts";
 import type { Subnets } from "../format/lease.ts";
 import { isInPool, type NetworkConfig, type Pool } from "../format/network-config.ts";
-import { isOverlayDevice, type KernelState, type Link, routesOf } from "./kernel.ts";
+import {
+  isOverlayDevice,
+  type KernelState,
+  type Link,
+  type LinkAddress,
+  routesOf,
+} from "./kernel.ts";
 
 export function hasPorts(state: KernelState, bridge: string): boolean {
   return state.links.some(({ master }) => master === bridge);
@@ -18,15 +24,35 @@ function containerLinks(state: KernelState, bridge: string): Link[] {
   );
 }
 
+/** Whether the address is a gateway for containers, as opposed to the host's place on a LAN. */
+export function isContainerSide(link: Link, one: LinkAddress, underlay: string): boolean {
+  const { family, first, last } = one.network;
+  if (link.name === underlay || link.kind === undefined) return false;
+  const isGateway = one.address === formatAddress(family, first + 1n);
+  return link.kind === "bridge" || first === last || isGateway;
+}
+
 /** Covers a bridge, and the point-to-point links of plugins that route to each container. */
-export function isSubnetInUse(state: KernelState, bridge: string, subnet: Cidr): boolean {
-  const links = containerLinks(state, bridge);
+export function isSubnetInUse(
+  state: KernelState,
+  { bridge, underlay }: { readonly bridge: string; readonly underlay: string },
+  subnet: Cidr,
+): boolean {
+  const links = containerLinks(state, bridge).filter(({ name }) => name !== underlay);
   const names = new Set(links.map(({ name }) => name));
   return (
-    links.some((link) => link.addresses.some(({ network }) => contains(subnet, network))) ||
+    links.some((link) =>
+      link.addresses.some(
+        (one) => contains(subnet, one.network) && isContainerSide(link, one, underlay),
+      ),
+    ) ||
+    // The kernel's own routes belong to the addresses above.
     routesOf(state).some(
-      ({ destination, gateway, device = "" }) =>
-        gateway === undefined && names.has(device) && contains(subnet, destination),
+      ({ destination, gateway, protocol, device = "" }) =>
+        gateway === undefined &&
+        protocol !== "kernel" &&
+        names.has(device) &&
+        contains(subnet, destination),
     )
   );
 }

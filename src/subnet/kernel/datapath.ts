@@ -1,8 +1,15 @@
 /** Reconciles the kernel's routes, neighbors and forwarding entries with the leases. */
 import type { Clock } from "../../io/index.ts";
 import type { Cidr } from "../format/address.ts";
-import type { Lease } from "../format/lease.ts";
-import type { Change, Kernel, KernelState, TableEntry } from "./kernel.ts";
+import { type Lease, listSubnets } from "../format/lease.ts";
+import { findHarmed, type HostNetwork } from "./host-networks.ts";
+import {
+  type Change,
+  isOverlayDevice,
+  type Kernel,
+  type KernelState,
+  type TableEntry,
+} from "./kernel.ts";
 import {
   bridgeChanges,
   deviceChanges,
@@ -38,6 +45,8 @@ type Planned = readonly (readonly [key: string, entry: TableEntry])[] | string;
 export class Datapath {
   /** Leases that have no route, each with the reason. */
   readonly skipped = new Map<string, string>();
+  /** Leases that have no route because it would cover one of the host's networks, with its name. */
+  readonly overlapping = new Map<string, string>();
   /** The devices have been set up. A peer's route that the kernel refuses does not change this. */
   isConfigured = false;
   readonly #kernel: Kernel;
@@ -45,6 +54,7 @@ export class Datapath {
   readonly #local: Local;
   readonly #ownsDevices: boolean;
   #onLink: readonly Cidr[] = [];
+  #hostNetworks: readonly HostNetwork[] = [];
   #plans = new WeakMap<Lease, Planned>();
   #wanted = new Map<string, TableEntry>();
   /** What the kernel is believed to hold; undefined before the first audit and after a failure. */
@@ -64,8 +74,16 @@ export class Datapath {
   }
 
   /** Takes `state` as the truth and repairs the devices. Resolves to what had changed unasked. */
-  async audit(state: KernelState): Promise<string[]> {
+  async audit(state: KernelState, hostNetworks: readonly HostNetwork[]): Promise<string[]> {
     const local = this.#local;
+    const names = (networks: readonly HostNetwork[]): string =>
+      networks.map(({ name }) => name).join();
+    if (names(hostNetworks) !== names(this.#hostNetworks)) {
+      // A route that was wanted until now may share its key with one of the host's own.
+      this.#wanted = new Map();
+      this.#installed = undefined;
+    }
+    this.#hostNetworks = hostNetworks;
     const believed = this.#installed;
     this.#installed = undefined;
     this.#convergedTo = undefined;
@@ -110,8 +128,18 @@ export class Datapath {
     for (const key of this.#unwantedSinceMs.keys()) {
       if (wanted.has(key) || !installed.has(key)) this.#unwantedSinceMs.delete(key);
     }
-    const removals = [...installed].filter(([key]) => {
+    const removals = [...installed].filter(([key, entry]) => {
       if (wanted.has(key)) return false;
+      if (
+        entry.kind === "route" &&
+        !entry.isBlackhole &&
+        findHarmed(this.#hostNetworks, [entry.destination])
+      ) {
+        // Ours goes at once, since it may be hiding the store. Any other is the host's own route.
+        const isViaPeer = (lease: Lease): boolean =>
+          lease.publicIp === entry.gateway || lease.publicIpv6 === entry.gateway;
+        return isOverlayDevice(entry.device) || leases.some(isViaPeer);
+      }
       const sinceMs = this.#unwantedSinceMs.get(key) ?? this.#clock.monotonicMs();
       this.#unwantedSinceMs.set(key, sinceMs);
       return settledMs >= sinceMs + LINGER_MS;
@@ -131,6 +159,7 @@ export class Datapath {
   #plan(leases: readonly Lease[]): Map<string, TableEntry> {
     const wanted = new Map(localEntries(this.#local).map((entry) => [keyOf(entry), entry]));
     this.skipped.clear();
+    this.overlapping.clear();
     // Where two leases need the same entry, the older one gets it.
     for (const lease of leases.toSorted((a, b) => b.createRevision - a.createRevision)) {
       let planned = this.#plans.get(lease);
@@ -139,7 +168,9 @@ export class Datapath {
         planned = typeof entries === "string" ? entries : entries.map((one) => [keyOf(one), one]);
         this.#plans.set(lease, planned);
       }
-      if (typeof planned === "string") this.skipped.set(lease.key, planned);
+      const harmed = findHarmed(this.#hostNetworks, listSubnets(lease));
+      if (harmed !== undefined && planned.length > 0) this.overlapping.set(lease.key, harmed.name);
+      else if (typeof planned === "string") this.skipped.set(lease.key, planned);
       else for (const [key, entry] of planned) wanted.set(key, entry);
     }
     return wanted;

@@ -12,17 +12,25 @@ import {
   KernelError,
   type KernelState,
   type Link,
+  type LinkAddress,
   type TableEntry,
 } from "./kernel.ts";
 import { runTool } from "./run-tool.ts";
 
+type JsonAddress = Readonly<
+  { local?: string; prefixlen?: number } & Partial<
+    Record<"dynamic" | "temporary" | "deprecated" | "tentative" | "dadfailed", boolean>
+  >
+>;
+
 interface JsonLink {
+  readonly ifindex: number;
   readonly ifname: string;
   readonly address?: string;
   readonly mtu: number;
   readonly flags: readonly string[];
   readonly master?: string;
-  readonly addr_info?: readonly { readonly local?: string; readonly prefixlen?: number }[];
+  readonly addr_info?: readonly JsonAddress[];
   readonly linkinfo?: {
     readonly info_kind?: string;
     readonly info_data?: Partial<{
@@ -42,6 +50,9 @@ interface JsonRoute {
   readonly dst: string;
   readonly gateway?: string;
   readonly dev?: string;
+  readonly prefsrc?: string;
+  /** Of a multipath route, in place of `gateway` and `dev`. */
+  readonly nexthops?: readonly Pick<JsonRoute, "gateway" | "dev">[];
   readonly table?: string;
   readonly protocol?: string;
   readonly metric?: number;
@@ -56,11 +67,18 @@ type JsonForwarding = Readonly<{ mac: string; dst?: string; state?: string }>;
 const IPV6_DEFAULT_METRIC = 1024;
 const READ_ALL = "address show\nroute show table all\nneigh show nud permanent\n";
 
-function linkOf({ ifname, address, mtu, flags, master, addr_info, linkinfo }: JsonLink): Link {
-  const addresses = (addr_info ?? []).flatMap(({ local = "", prefixlen }) => {
-    const network = parseCidr(`${local}/${prefixlen}`);
-    return network === undefined || local.startsWith("fe80:") ? [] : [{ address: local, network }];
-  });
+function addressOf(json: JsonAddress): LinkAddress[] {
+  const { local: address = "", prefixlen } = json;
+  const network = parseCidr(`${address}/${prefixlen}`);
+  if (network === undefined || address.startsWith("fe80:") || json.dadfailed === true) return [];
+  const { dynamic: isDynamic, temporary: isTemporary } = json;
+  const { deprecated: isDeprecated, tentative: isTentative } = json;
+  return [{ address, network, isDynamic, isTemporary, isDeprecated, isTentative }];
+}
+
+function linkOf(json: JsonLink): Link {
+  const { ifindex, ifname, address, mtu, flags, master, addr_info, linkinfo } = json;
+  const addresses = (addr_info ?? []).flatMap(addressOf);
   const kind = linkinfo?.info_kind;
   const data = kind === "vxlan" ? linkinfo?.info_data : undefined;
   const vxlan = data && {
@@ -73,7 +91,19 @@ function linkOf({ ifname, address, mtu, flags, master, addr_info, linkinfo }: Js
     learning: data.learning ?? true,
   };
   const isUp = flags.includes("UP");
-  return { name: ifname, kind, mac: address, mtu, isUp, master, addresses, vxlan };
+  const hasCarrier = !flags.includes("NO-CARRIER");
+  return {
+    name: ifname,
+    index: ifindex,
+    kind,
+    mac: address,
+    mtu,
+    isUp,
+    hasCarrier,
+    master,
+    addresses,
+    vxlan,
+  };
 }
 
 function routeOf(json: JsonRoute): TableEntry[] {
@@ -84,11 +114,12 @@ function routeOf(json: JsonRoute): TableEntry[] {
   const destination = parseCidr(text) ?? parseAddress(text);
   if (destination === undefined) return [];
   const isBlackhole = type === "blackhole";
+  const hop = json.nexthops?.[0] ?? json;
   const route = {
     kind: "route",
     destination,
-    gateway: json.gateway,
-    device: isBlackhole ? undefined : json.dev,
+    gateway: hop.gateway,
+    device: isBlackhole ? undefined : hop.dev,
     isOnlink: json.flags?.includes("onlink") ?? false,
     isBlackhole,
     metric: isV6 && metric === IPV6_DEFAULT_METRIC ? undefined : metric,
@@ -228,9 +259,15 @@ export class LinuxKernel implements Kernel {
     if (failures.length > 0) throw new KernelError(failures.join("; "));
   }
 
-  async deviceTowards(address: string): Promise<string | undefined> {
-    const [routes] = (await query("ip", [], line("route", "get", address))) as [JsonRoute[]];
-    return routes[0]?.dev;
+  async routeTowards(address: string): ReturnType<Kernel["routeTowards"]> {
+    try {
+      const [[route]] = (await query("ip", [], line("route", "get", address))) as [JsonRoute[]];
+      return route?.dev && route.prefsrc ? { device: route.dev, source: route.prefsrc } : undefined;
+    } catch (error) {
+      // The kernel's response for a missing, unreachable, prohibited or blackhole route.
+      if (errorText(error).includes("RTNETLINK answers")) return undefined;
+      throw error;
+    }
   }
 
   ensureFirewall(rules: FirewallRules): Promise<boolean> {

@@ -13,18 +13,28 @@ export interface Vxlan {
 export interface LinkAddress {
   readonly address: string;
   readonly network: Cidr;
+  /** It has a lifetime, as an address from DHCP or SLAAC does. */
+  readonly isDynamic?: boolean | undefined;
+  /** An IPv6 privacy address. */
+  readonly isTemporary?: boolean | undefined;
+  readonly isDeprecated?: boolean | undefined;
+  /** Duplicate address detection has not finished. */
+  readonly isTentative?: boolean | undefined;
 }
 
 export interface Link {
   readonly name: string;
+  /** Stays the same when the link is renamed. */
+  readonly index: number;
   /** "vxlan", "bridge", "veth"; undefined for a physical device. */
   readonly kind: string | undefined;
   readonly mac: string | undefined;
   readonly mtu: number;
   readonly isUp: boolean;
+  readonly hasCarrier: boolean;
   /** The bridge that the link is a port of. */
   readonly master: string | undefined;
-  /** Without IPv6 link-local addresses. */
+  /** Without IPv6 link-local addresses, and those that another host turned out to have. */
   readonly addresses: readonly LinkAddress[];
   readonly vxlan: Vxlan | undefined;
 }
@@ -99,8 +109,8 @@ export interface Kernel {
   read(): Promise<KernelState>;
   /** In order. A change that fails does not prevent the others. */
   apply(changes: readonly Change[]): Promise<void>;
-  /** The device through which `address` is reached. */
-  deviceTowards(address: string): Promise<string | undefined>;
+  /** How `address` is reached; undefined if there is no route to it. */
+  routeTowards(address: string): Promise<{ device?: string; source?: string } | undefined>;
   /** Makes the rules what they should be. Resolves to true if someone else had changed them. */
   ensureFirewall(rules: FirewallRules): Promise<boolean>;
 }

@@ -1,6 +1,12 @@
 /** What the kernel should contain, given the configuration and the leases. Pure functions. */
-import { type Cidr, cidrOf, contains, parseAddress } from "../format/address.ts";
-import { type Lease, type Owner, type Subnets, subnetsOverlap } from "../format/lease.ts";
+import { type Cidr, cidrOf, contains, formatAddress, parseAddress } from "../format/address.ts";
+import {
+  type Lease,
+  listSubnets,
+  type Owner,
+  type Subnets,
+  subnetsOverlap,
+} from "../format/lease.ts";
 import type { NetworkConfig, VxlanBackend } from "../format/network-config.ts";
 import { hasPorts } from "./containers.ts";
 import {
@@ -30,8 +36,9 @@ export interface Local {
   readonly hasBlackhole: boolean;
 }
 
-export function listSubnets({ v4, v6 }: Subnets): Cidr[] {
-  return v6 === undefined ? [v4] : [v4, v6];
+/** The address in a host's subnet that the host itself has: on the VXLAN device, or on the bridge. */
+export function probeAddress({ backend }: NetworkConfig, { family, first }: Cidr): string {
+  return formatAddress(family, backend.type === "vxlan" ? first : first + 1n);
 }
 
 /** The MTU for containers. */
@@ -67,7 +74,9 @@ function vxlanChanges(
   const vxlan: Vxlan = { vni, port, local: source, parent: underlay.device, gbp, learning };
   const changes: Change[] = [];
   let link: Link | undefined = state.links.find((one) => one.name === name);
-  if (link !== undefined && !isCompatible(link.vxlan, vxlan, [self.publicIp, self.publicIpv6])) {
+  const isRight =
+    link?.mac === mac && isCompatible(link.vxlan, vxlan, [self.publicIp, self.publicIpv6]);
+  if (link !== undefined && !isRight) {
     changes.push({ action: "delete-link", name });
     link = undefined;
   }
@@ -150,6 +159,8 @@ export function peerEntries(
     const isV4 = destination.family === 4;
     const remote = parseAddress(isV4 ? lease.publicIp : lease.publicIpv6);
     if (remote === undefined) return "it has no PublicIPv6";
+    if (contains(destination, remote))
+      return `it contains its own host's address, ${remote.address}`;
     if (remote.address === underlay.localV6) return "it has this host's IPv6 address";
     const link = onLink.find((network) => contains(network, remote));
     if (isV4 && link?.last === remote.first && link.prefixLength < 31) {

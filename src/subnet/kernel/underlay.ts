@@ -1,6 +1,13 @@
-/** Chooses the interface that carries traffic to the other hosts, by flanneld's rules. */
+/** Chooses the interface and the addresses that carry traffic to the other hosts. */
 import { type Family, parseAddress } from "../format/address.ts";
-import { isOverlayDevice, type Kernel, type KernelState, type Link, routesOf } from "./kernel.ts";
+import {
+  isOverlayDevice,
+  type Kernel,
+  type KernelState,
+  type Link,
+  type LinkAddress,
+  routesOf,
+} from "./kernel.ts";
 
 export interface UnderlayOptions {
   /** Names or addresses, tried in order; then the patterns; then `canReach`. */
@@ -13,6 +20,8 @@ export interface UnderlayOptions {
 
 export interface Underlay {
   readonly device: string;
+  readonly index: number;
+  readonly mac: string | undefined;
   readonly mtu: number;
   /** The interface's own addresses. */
   readonly local: string;
@@ -20,78 +29,162 @@ export interface Underlay {
   /** The addresses that other hosts send to; they differ from the local ones behind NAT. */
   readonly publicIp: string;
   readonly publicIpv6: string | undefined;
+  /** The interface has had the default route, so the choice moves with that route. */
+  readonly followsDefaultRoute: boolean;
 }
 
-type Choice = { readonly link: Link; readonly address?: string } | undefined;
+/** No interface fits the flags, or it has no IPv4 address. */
+export class UnderlayError extends Error {}
 
-function find(state: KernelState, matches: (text: string) => boolean): Choice {
-  const links = state.links.filter(({ name }) => !isOverlayDevice(name));
-  for (const link of links) {
-    const found = link.addresses.find(({ address }) => matches(address));
-    if (found !== undefined) return { link, address: found.address };
-  }
-  const link = links.find(({ name }) => matches(name));
-  return link && { link };
+interface Choice {
+  readonly link: Link;
+  /** The address that the flags ask for. */
+  readonly address?: string | undefined;
 }
 
-function named(state: KernelState, name: string | undefined): Choice {
-  const canonical = parseAddress(name)?.address ?? name;
-  return find(state, (text) => text === canonical);
+/** Other hosts cannot reach this address, or not for long. */
+function isLastResort({ address, isDeprecated, isTentative }: LinkAddress): boolean {
+  return /^(127\.|169\.254\.|::1$)/.test(address) || isDeprecated === true || isTentative === true;
 }
 
-function ofDefaultRoute(state: KernelState): Choice {
-  const [route] = routesOf(state)
+/**
+ * Best first. As in flanneld: global before link-local, static before dynamic, stable before
+ * temporary. In addition an address in use stays, and a /32, usually a floating address, comes late.
+ */
+function ranked(link: Link, family: Family, inUse: readonly unknown[]): LinkAddress[] {
+  const penalty = (one: LinkAddress): number =>
+    [
+      one.address.startsWith("127."),
+      isLastResort(one),
+      one.isTemporary,
+      !inUse.includes(one.address),
+      family === 4 && one.network.prefixLength === 32,
+      one.isDynamic,
+    ].reduce((sum, isWorse) => sum * 2 + Number(isWorse ?? false), 0);
+  return link.addresses
+    .filter(({ network }) => network.family === family)
+    .toSorted((a, b) => penalty(a) - penalty(b));
+}
+
+function named(links: readonly Link[], name: string | undefined): Choice[] {
+  const address = parseAddress(name)?.address;
+  return links.flatMap((link): Choice[] => {
+    if (link.addresses.some((one) => one.address === address)) return [{ link, address }];
+    return link.name === name ? [{ link }] : [];
+  });
+}
+
+/** Addresses match before names do. The present choice stays for as long as it matches. */
+function matching(links: readonly Link[], pattern: RegExp, previous?: Underlay): Choice[] {
+  const byAddress = links.flatMap((link) =>
+    [...ranked(link, 4, [previous?.local]), ...ranked(link, 6, [previous?.localV6])]
+      .filter(({ address }) => !/^(127\.|::1$)/.test(address) && pattern.test(address))
+      .map(({ address }) => ({ link, address })),
+  );
+  const byName = links.filter(({ name }) => pattern.test(name)).map((link) => ({ link }));
+  const isPresent = ({ link }: Choice): number => Number(link.index === previous?.index);
+  return [...byAddress, ...byName].toSorted((a, b) => isPresent(b) - isPresent(a));
+}
+
+/** The interface and the source address of the route to `destination`. */
+async function towards(
+  kernel: Kernel,
+  links: readonly Link[],
+  destination: string | undefined,
+): Promise<Choice[]> {
+  const route = destination === undefined ? undefined : await kernel.routeTowards(destination);
+  if (route === undefined) return [];
+  // The route to one of the host's own addresses leads to the loopback interface.
+  if (route.device === "lo") return named(links, route.source);
+  return named(links, route.device).map(({ link }) => {
+    const source = link.addresses.find(({ address }) => address === route.source);
+    return { link, address: source?.isTemporary === true ? undefined : route.source };
+  });
+}
+
+function defaultDevice(state: KernelState): string | undefined {
+  return routesOf(state)
     .filter(({ destination }) => destination.text === "0.0.0.0/0")
-    .toSorted((a, b) => (a.metric ?? 0) - (b.metric ?? 0));
-  return named(state, route?.device);
+    .toSorted((a, b) => (a.metric ?? 0) - (b.metric ?? 0))[0]?.device;
 }
 
-async function choose(
+/** The source addresses of the VXLAN devices: what the host has been using. */
+function deviceSources(state: KernelState): (string | undefined)[] {
+  return state.links.filter(({ name }) => isOverlayDevice(name)).map(({ vxlan }) => vxlan?.local);
+}
+
+/** In order of preference. */
+async function candidates(
   kernel: Kernel,
   state: KernelState,
   options: UnderlayOptions,
-): Promise<Choice> {
+  previous: Underlay | undefined,
+): Promise<Choice[]> {
   const { interfaces, patterns, canReach } = options;
-  if (interfaces.length + patterns.length === 0 && canReach === undefined) {
-    const existing = state.links.find(({ name }) => /^flannel\.\d+$/.test(name))?.vxlan;
-    return (
-      named(state, options.publicIp) ??
-      named(state, options.publicIpv6) ??
-      // An existing device shows what the host has been using, whatever the default route is now.
-      named(state, existing?.local) ??
-      ofDefaultRoute(state)
-    );
+  const links = state.links.filter(({ name }) => !isOverlayDevice(name));
+  // The interface in use may have been renamed or renumbered, or its address may have moved.
+  const present = [
+    ...links.filter(({ index }) => index === previous?.index),
+    ...(previous ? [previous.local] : deviceSources(state)).flatMap((address) =>
+      named(links, address).map(({ link }) => link),
+    ),
+  ].map((link) => ({ link }));
+  if (interfaces.length + patterns.length > 0 || canReach !== undefined) {
+    return [
+      ...interfaces.flatMap((name) => named(links, name)),
+      ...patterns.flatMap((pattern) => matching(links, pattern, previous)),
+      ...(await towards(kernel, links, canReach)),
+      ...(previous ? present : []),
+    ];
   }
-  const chosen = [
-    ...interfaces.map((name) => named(state, name)),
-    ...patterns.map((pattern) => find(state, (text) => pattern.test(text))),
-  ].find((choice) => choice !== undefined);
-  if (chosen !== undefined || canReach === undefined) return chosen;
-  return named(state, await kernel.deviceTowards(canReach));
+  const ofDefault = named(links, defaultDevice(state));
+  return [
+    ...named(links, options.publicIp),
+    ...named(links, options.publicIpv6),
+    ...(previous?.followsDefaultRoute ? [...ofDefault, ...present] : [...present, ...ofDefault]),
+  ];
 }
 
-/** Throws if there is no such interface, or it has no IPv4 address. */
+/**
+ * `previous` is the running agent's last choice, and `remembered` the address of its last lease.
+ * Throws UnderlayError.
+ */
 export async function findUnderlay(
   kernel: Kernel,
   state: KernelState,
   options: UnderlayOptions,
+  { previous, remembered }: { previous?: Underlay; remembered?: string | undefined } = {},
 ): Promise<Underlay> {
-  const choice = await choose(kernel, state, options);
+  const all = await candidates(kernel, state, options, previous);
+  const usable = all.filter(({ link }) => ranked(link, 4, []).length > 0);
+  const choice = usable.find(({ link }) => link.isUp) ?? usable[0] ?? all[0];
   if (choice === undefined) {
     const names = state.links.map(({ name }) => name).join(", ");
-    throw new Error(`cannot choose a network interface: set --iface to one of ${names}`);
+    throw new UnderlayError(`cannot choose a network interface: set --iface to one of ${names}`);
   }
   const { link } = choice;
+  const inUse = previous
+    ? [previous.local, previous.localV6]
+    : [...deviceSources(state), remembered];
   const localOf = (family: Family, publicAddress: string | undefined): string | undefined => {
-    const all = link.addresses
-      .filter(({ network }) => network.family === family)
-      .map(({ address }) => address);
-    return [choice.address, publicAddress].find((one) => all.includes(one ?? "")) ?? all[0];
+    const own = ranked(link, family, inUse).map(({ address }) => address);
+    return [choice.address, publicAddress].find((one) => own.includes(one ?? "")) ?? own[0];
   };
   const local = localOf(4, options.publicIp);
-  if (local === undefined) throw new Error(`the interface ${link.name} has no IPv4 address`);
+  if (local === undefined) {
+    throw new UnderlayError(`the interface ${link.name} has no IPv4 address`);
+  }
   const localV6 = localOf(6, options.publicIpv6);
-  const publicIp = options.publicIp ?? local;
-  const publicIpv6 = options.publicIpv6 ?? localV6;
-  return { device: link.name, mtu: link.mtu, local, localV6, publicIp, publicIpv6 };
+  const ofDefault = defaultDevice(state);
+  return {
+    device: link.name,
+    index: link.index,
+    mac: link.mac,
+    mtu: link.mtu,
+    local,
+    localV6,
+    publicIp: options.publicIp ?? local,
+    publicIpv6: options.publicIpv6 ?? localV6,
+    followsDefaultRoute: ofDefault === link.name || (previous?.followsDefaultRoute ?? false),
+  };
 }

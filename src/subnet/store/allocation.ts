@@ -1,5 +1,5 @@
 /** Picks free subnets. */
-import { blockSize, type Cidr, cidrOf, overlaps } from "../format/address.ts";
+import { blockSize, type Cidr, cidrOf, type Family, overlaps } from "../format/address.ts";
 import { attempt, FormatError } from "../format/json-fields.ts";
 import { parseLeaseKey, type Subnets } from "../format/lease.ts";
 import { isInPool, type NetworkConfig, type Pool, poolSize } from "../format/network-config.ts";
@@ -42,24 +42,26 @@ function pickFree(pool: Pool, taken: readonly Cidr[], random: bigint): Cidr | un
   return undefined;
 }
 
-/** Free subnets, those of `preferred` if possible. Undefined when a pool is exhausted. */
+/** Free subnets, outside `avoided`, and `preferred` if possible. Undefined if there are none. */
 export function allocate(
   config: NetworkConfig,
   taken: readonly Subnets[],
   random: bigint,
   preferred?: Subnets,
+  avoided: readonly Cidr[] = [],
 ): Subnets | undefined {
   const choose = (pool: Pool, used: Cidr[], wishes: (Cidr | undefined)[]): Cidr | undefined =>
     wishes.find((wish) => isInPool(pool, wish) && !used.some((other) => overlaps(other, wish))) ??
     pickFree(pool, used, random);
-  const usedV4 = taken.map((subnets) => subnets.v4);
+  const avoidedIn = (family: Family): Cidr[] => avoided.filter((one) => one.family === family);
+  const usedV4 = [...taken.map((subnets) => subnets.v4), ...avoidedIn(4)];
   const v4 = choose(config.v4, usedV4, [preferred?.v4]);
   if (v4 === undefined) return undefined;
   if (config.v6 === undefined) return { v4, v6: undefined };
   // The same position in both pools: two hosts that race for an IPv6 subnet then race for one key.
   const index = (v4.first - config.v4.min) / blockSize(4, v4.prefixLength);
   const twin = index < poolSize(config.v6) ? subnetAt(config.v6, index) : undefined;
-  const usedV6 = taken.flatMap((subnets) => subnets.v6 ?? []);
+  const usedV6 = [...taken.flatMap((subnets) => subnets.v6 ?? []), ...avoidedIn(6)];
   const v6 = choose(config.v6, usedV6, [preferred?.v6, twin]);
   return v6 === undefined ? undefined : { v4, v6 };
 }

@@ -142,6 +142,10 @@ export class EtcdStore implements Store {
     };
   }
 
+  reconnect(): void {
+    this.#dropClient();
+  }
+
   /** Ends the calls in progress. A client that was passed in stays open. */
   close(): void {
     this.#isClosed = true;
@@ -160,7 +164,10 @@ export class EtcdStore implements Store {
       return await run(client);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      const isUnreachable = error.code === Code.UNAVAILABLE && error.detail !== undefined;
+      // A connection from an address that the host has lost fails in no other way than by timeout.
+      const isUnreachable =
+        error.code === Code.DEADLINE_EXCEEDED ||
+        (error.code === Code.UNAVAILABLE && error.detail !== undefined);
       if (isUnreachable && client === this.#client) this.#dropClient();
       const where = client.endpoints.join(",");
       throw new StoreError(`etcd at ${where}: ${error.detail ?? error.message}`, { cause: error });

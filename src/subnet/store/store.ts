@@ -52,6 +52,8 @@ export interface Store {
   grant(ttlSeconds: number): Promise<bigint>;
   /** False if the store does not know the lease. */
   renew(leaseId: bigint): Promise<boolean>;
+  /** Drops the connection, which is dead if the host's address changed. Calls in progress fail. */
+  reconnect(): void;
   /** Delivers every change after the listing. */
   watch(from: Listing, handler: WatchHandler): { cancel(): void };
 }

@@ -14,9 +14,20 @@ export function cidr(text: string): Cidr {
   return parsed;
 }
 
-function link(name: string, more: Partial<Link> = {}): Link {
+let linkCount = 0;
+
+export function link(name: string, more: Partial<Link> = {}): Link {
   const blank = { kind: undefined, mac: undefined, master: undefined, vxlan: undefined };
-  return { name, ...blank, mtu: 1500, isUp: true, addresses: [], ...more };
+  return {
+    name,
+    ...blank,
+    index: (linkCount += 1),
+    mtu: 1500,
+    isUp: true,
+    hasCarrier: true,
+    addresses: [],
+    ...more,
+  };
 }
 
 function keyOf(entry: TableEntry): string {
@@ -33,18 +44,29 @@ export class SimulatedKernel {
   reads = 0;
   /** The destination of a route that cannot be set. */
   refused: string | undefined;
-  readonly #address: string;
+  /** Of the network card. */
+  address: string;
+  readonly #mac: string;
 
-  constructor(address: string) {
-    this.#address = address;
+  constructor(address: string, mac = "02:00:00:00:00:01") {
+    this.address = address;
+    this.#mac = mac;
     this.reboot();
   }
 
   reboot(): void {
-    const network = cidr(`${this.#address}/16`);
     this.links.clear();
     this.entries.clear();
-    this.links.set("eth0", link("eth0", { addresses: [{ address: this.#address, network }] }));
+    this.links.set("eth0", link("eth0", { mac: this.#mac }));
+    this.renumber(this.address);
+  }
+
+  /** As a DHCP client does it: the routes through the interface go with the old address. */
+  renumber(address: string): void {
+    this.address = address;
+    const network = cidr(`${address}/16`);
+    this.change("eth0", { addresses: [{ address, network }] });
+    for (const [key, { device }] of this.entries) if (device === "eth0") this.entries.delete(key);
     this.entries.set(network.text, {
       kind: "route",
       destination: network,
@@ -53,10 +75,14 @@ export class SimulatedKernel {
     });
   }
 
+  change(name: string, changes: Partial<Link>): void {
+    this.links.set(name, { ...this.#link(name), ...changes });
+  }
+
   attachContainer(network: Cidr): void {
     const addresses = [{ address: formatAddress(4, network.first + 1n), network }];
     this.links.set("cni0", link("cni0", { kind: "bridge", addresses }));
-    this.links.set("veth0", link("veth0", { kind: "veth", master: "cni0" }));
+    this.links.set("veth0", link("veth0", { kind: "veth", master: "cni0", mtu: 1450 }));
   }
 
   detachContainers(): void {
@@ -97,12 +123,14 @@ export class SimulatedKernel {
   delivers(subnet: Cidr, peer: SimulatedKernel): boolean {
     const route = this.entries.get(subnet.text);
     if (route?.kind !== "route") return false;
-    if (route.device === "eth0") return route.gateway === peer.#address;
+    if (route.device === "eth0") return route.gateway === peer.address;
     const neighbor = this.entries.get(route.gateway ?? "");
     const fdb = this.entries.get(neighbor?.kind === "neighbor" ? neighbor.mac : "");
     const device = peer.links.get(route.device ?? "");
     if (fdb?.kind !== "fdb" || device?.isUp !== true) return false;
-    return fdb.remote === peer.#address && fdb.mac === device.mac;
+    // A device that sends from an address which the host has lost is of no use.
+    if (this.links.get(device.name)?.vxlan?.local !== this.address) return false;
+    return fdb.remote === peer.address && fdb.mac === device.mac;
   }
 
   #link(name: string): Link {

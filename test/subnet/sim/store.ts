@@ -32,6 +32,8 @@ export interface Link {
   later(action: () => void): void;
   isCut: boolean;
   isDeaf: boolean;
+  /** It was opened from an address that the host no longer has. */
+  isStale?: boolean;
 }
 
 function empty(): Data {
@@ -146,7 +148,8 @@ export class SimulatedStore {
 
   #deliver(watcher: Watcher): void {
     const { link, handler, nextRevision } = watcher;
-    if (!this.isUp || link.isCut || link.isDeaf || !this.#watchers.has(watcher)) return;
+    if (!this.isUp || link.isCut || link.isStale || link.isDeaf || !this.#watchers.has(watcher))
+      return;
     if (watcher.incarnation !== this.incarnation || nextRevision <= this.data.compactedRevision) {
       this.#watchers.delete(watcher);
       return handler.ended("the history is gone");
@@ -163,7 +166,7 @@ export class SimulatedStore {
   /** Request and response each take time, and either can be lost to an outage. */
   #call<T>(link: Link, serve: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
-      const isDown = (): boolean => !this.isUp || link.isCut;
+      const isDown = (): boolean => !this.isUp || link.isCut || link.isStale === true;
       link.later(() => {
         try {
           if (isDown()) throw new StoreError("connection refused");
@@ -201,6 +204,7 @@ export class SimulatedStore {
       commit: (writes) => this.#call(link, () => this.commit(writes)),
       grant: (ttlSeconds) => this.#call(link, () => this.grant(ttlSeconds)),
       renew: (id) => this.#call(link, () => this.#renew(id)),
+      reconnect: () => void (link.isStale = false),
       watch: ({ revision, incarnation }, handler) => {
         const watcher = { nextRevision: revision + 1, incarnation, handler, link };
         link.isDeaf = false;

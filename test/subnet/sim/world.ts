@@ -4,14 +4,14 @@ import { setImmediate } from "node:timers/promises";
 import { Prng } from "../../../src/base/index.ts";
 import type { Clock, Logger, Timers } from "../../../src/io/index.ts";
 import { Agent, type AgentOptions } from "../../../src/subnet/agent/agent.ts";
-import type { Ports } from "../../../src/subnet/agent/ports.ts";
+import type { Datagrams, Ports } from "../../../src/subnet/agent/ports.ts";
 import { Problems } from "../../../src/subnet/agent/problems.ts";
 import type { Cidr } from "../../../src/subnet/format/address.ts";
 import type { Lease } from "../../../src/subnet/format/lease.ts";
 import { parseSubnetFile } from "../../../src/subnet/format/subnet-file.ts";
 import { Table } from "../../../src/subnet/store/table.ts";
 import { ManualTime } from "../../../src/testing/index.ts";
-import { SimulatedKernel } from "./kernel.ts";
+import { cidr, SimulatedKernel } from "./kernel.ts";
 import { type Link, SimulatedStore } from "./store.ts";
 
 export const SUBNET_FILE = "/run/flannel/subnet.env";
@@ -21,12 +21,20 @@ export const HOUR_MS = 3_600_000;
 /** One run of an agent. */
 interface Process extends Link {
   isAlive: boolean;
+  /** By address and port. */
+  readonly sockets: Map<string, Parameters<Datagrams["bind"]>[2]>;
 }
 
 export class SimulatedHost {
   readonly kernel: SimulatedKernel;
   readonly files = new Map<string, string>();
-  address: string;
+  isOn = true;
+  /** A firewall that drops the overlay's packets in one direction. */
+  drops: "in" | "out" | undefined;
+  /** Larger datagrams to or from this host vanish. */
+  datagramBytesMax = Infinity;
+  /** Until then the store's name does not resolve, so the store cannot be reached either. */
+  dnsReadyMs = 0;
   problems!: Problems;
   process: Process | undefined;
   /** What ended the agent. */
@@ -37,8 +45,24 @@ export class SimulatedHost {
 
   constructor(world: World, address: string) {
     this.#world = world;
-    this.address = address;
-    this.kernel = new SimulatedKernel(address);
+    const serial = world.hosts.length.toString(16).padStart(4, "0");
+    this.kernel = new SimulatedKernel(address, `02:00:00:00${serial.replace(/../g, ":$&")}`);
+  }
+
+  get address(): string {
+    return this.kernel.address;
+  }
+
+  set address(address: string) {
+    this.kernel.renumber(address);
+    if (this.process) this.process.isStale = true;
+  }
+
+  /** A new machine with a copy of this one's disk. */
+  clone(): SimulatedHost {
+    const clone = this.#world.addHost();
+    for (const [path, text] of this.files) if (path !== SUBNET_FILE) clone.files.set(path, text);
+    return clone;
   }
 
   /** What subnet.env says. */
@@ -56,11 +80,15 @@ export class SimulatedHost {
     const { time, random, graceSeconds } = this.#world;
     const process: Process = {
       isAlive: true,
-      isCut: false,
+      sockets: new Map(),
+      isCut: this.dnsReadyMs > time.monotonicMs(),
       isDeaf: false,
       later: (action) => void time.after(1 + random.below(20), () => process.isAlive && action()),
     };
     this.process = process;
+    this.isOn = true;
+    if (process.isCut)
+      time.after(this.dnsReadyMs - time.monotonicMs(), () => (process.isCut = false));
     const ports = this.#ports(process);
     this.problems = new Problems(ports.clock, ports.log);
     const failed = (error: unknown): void => {
@@ -73,7 +101,7 @@ export class SimulatedHost {
       subnetFile: SUBNET_FILE,
       bridge: "cni0",
       metadataFile: undefined,
-      underlay: { interfaces: ["eth0"], patterns: [], publicIp: this.address },
+      underlay: { interfaces: ["eth0"], patterns: [] },
       graceSeconds,
       renewMs: HOUR_MS,
       auditMs: 5_000,
@@ -82,6 +110,7 @@ export class SimulatedHost {
         acceptForwarding: true,
         hasBlackhole: false,
         firewallMs: 5_000,
+        probePort: 10_007,
       },
       ...options,
     };
@@ -98,6 +127,7 @@ export class SimulatedHost {
   powerOff(): void {
     this.kill();
     this.#world.forget(this);
+    this.isOn = false;
     this.kernel.reboot();
     this.files.delete(SUBNET_FILE);
   }
@@ -115,6 +145,26 @@ export class SimulatedHost {
 
   reaches(peer: SimulatedHost): boolean {
     return peer.subnet !== undefined && this.kernel.delivers(peer.subnet, peer.kernel);
+  }
+
+  #datagrams(process: Process): Datagrams {
+    const { hosts } = this.#world;
+    return {
+      bind: (address, port, receive) => {
+        process.sockets.set(`${address}:${port}`, receive);
+        const send = (data: Buffer, to: string, toPort: number): void => {
+          const peer = hosts.find((one) => this.kernel.delivers(cidr(`${to}/24`), one.kernel));
+          if (peer === undefined || this.drops === "out" || peer.drops === "in") return;
+          if (data.length > Math.min(this.datagramBytesMax, peer.datagramBytesMax)) return;
+          const target = peer.process;
+          target?.later(() => target.sockets.get(`${to}:${toPort}`)?.(data, address, port));
+        };
+        const close = (): void => void process.sockets.delete(`${address}:${port}`);
+        return Promise.resolve({ send, close });
+      },
+      isHostUp: (address) =>
+        Promise.resolve(hosts.some((one) => one.isOn && one.address === address)),
+    };
   }
 
   #ports(process: Process): Ports {
@@ -142,6 +192,15 @@ export class SimulatedHost {
       log,
       entropy: random,
       store: world.store.connect(process),
+      datagrams: this.#datagrams(process),
+      resolver: {
+        storeHosts: ["store"],
+        lookUp: () =>
+          slowly(() => {
+            if (time.monotonicMs() < this.dnsReadyMs) throw new Error("EAI_AGAIN");
+            return [world.storeAddress];
+          }),
+      },
       files: {
         read: (path) => Promise.resolve(this.files.get(path)),
         write: (path, text) => slowly(() => void this.files.set(path, text)),
@@ -156,7 +215,7 @@ export class SimulatedHost {
               world.changed(this, change.action === "remove");
             }
           }),
-        deviceTowards: () => Promise.resolve("eth0"),
+        routeTowards: () => Promise.resolve(undefined),
         ensureFirewall: () => Promise.resolve(false),
       },
     };
@@ -173,6 +232,7 @@ export class World {
   readonly violations: string[] = [];
   readonly log: string[] = [];
   graceSeconds = 25;
+  storeAddress = "192.168.255.1";
   /** Hosts whose containers exchange packets all the time. */
   readonly #talking = new Set<SimulatedHost>();
   #skippedMs = 0;
@@ -231,8 +291,13 @@ export class World {
     }
   }
 
-  forget(host: SimulatedHost): void {
+  /** The host may lose packets until it joins again. */
+  excuse(host: SimulatedHost): void {
     this.#talking.delete(host);
+  }
+
+  forget(host: SimulatedHost): void {
+    this.excuse(host);
     host.inUse = undefined;
   }
 

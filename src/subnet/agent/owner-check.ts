@@ -1,0 +1,74 @@
+/**
+ * Finds out whether the host that wrote a lease is still running. To a clone, or to a second host
+ * behind the same NAT address, that lease looks like its own.
+ *
+ * The check marks the lease as restored, which changes no route. A running agent of any release
+ * confirms a restored lease by writing it again.
+ */
+import { formatRestored, type Lease } from "../format/lease.ts";
+import type { Ports } from "./ports.ts";
+import type { Registry } from "./registry.ts";
+
+/** How long the owner has to confirm its lease, while the store is reachable and intact. */
+const CONFIRM_MS = 5_000;
+
+export type OwnerState = "running" | "gone" | "unknown";
+
+interface Check {
+  readonly record: string;
+  markedMs?: number;
+  isRunning?: boolean;
+  /** The revision of the lease that nobody confirmed. */
+  abandonedRevision?: number;
+}
+
+function recordOf({ key, publicIp, sinceMs }: Lease): string {
+  return `${key} ${publicIp} ${sinceMs}`;
+}
+
+export class OwnerCheck {
+  readonly #ports: Ports;
+  readonly #registry: Registry;
+  #check: Check | undefined;
+
+  constructor(ports: Ports, registry: Registry) {
+    this.#ports = ports;
+    this.#registry = registry;
+  }
+
+  stateOf(lease: Lease): OwnerState {
+    const check = this.#check;
+    if (check?.record !== recordOf(lease)) return "unknown";
+    if (check.isRunning === true) return "running";
+    return check.abandonedRevision === lease.modRevision ? "gone" : "unknown";
+  }
+
+  forget(): void {
+    this.#check = undefined;
+  }
+
+  /**
+   * Takes the next step; call it until `stateOf` knows. With `asksNetwork`, any response from the
+   * lease's address counts too, which protects a host whose agent is stopped.
+   */
+  async advance(lease: Lease, asksNetwork: boolean): Promise<void> {
+    const { clock, log, datagrams } = this.#ports;
+    const registry = this.#registry;
+    const { key, modRevision, leaseId, publicIp } = lease;
+    if (this.#check?.record !== recordOf(lease)) {
+      log.info(`checking whether another running host at ${publicIp} holds ${lease.v4.text}`);
+      const isRunning = asksNetwork && (await datagrams.isHostUp(publicIp));
+      this.#check = { record: recordOf(lease), isRunning };
+      return;
+    }
+    const check = this.#check;
+    if (check.markedMs === undefined) {
+      const puts = [{ key, value: formatRestored(lease), leaseId }];
+      const mark = { conditions: [{ key, modRevision }], puts };
+      if (lease.isRestored || (await registry.commit([mark]))) check.markedMs = clock.monotonicMs();
+    } else if (!lease.isRestored) check.isRunning = true;
+    else if (registry.settledMs >= Math.max(check.markedMs, registry.listedMs) + CONFIRM_MS) {
+      check.abandonedRevision = modRevision;
+    }
+  }
+}

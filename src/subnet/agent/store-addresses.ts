@@ -1,0 +1,45 @@
+/** Keeps the addresses of the store's endpoints, so that no lease or route covers them. */
+import type { Ports } from "./ports.ts";
+
+const REFRESH_MS = 30_000;
+const RETRY_MS = 1_000;
+
+export class StoreAddresses {
+  readonly #ports: Ports;
+  readonly #byName = new Map<string, readonly string[]>();
+  /** When the last finished round of lookups began. */
+  #lookedUpMs = -Infinity;
+
+  constructor(ports: Ports) {
+    this.#ports = ports;
+  }
+
+  get all(): string[] {
+    return [...this.#byName.values()].flat();
+  }
+
+  /** Every name has resolved, or has been tried again since the store responded at `reachedMs`. */
+  isKnown(reachedMs: number): boolean {
+    return this.#isComplete || this.#lookedUpMs >= reachedMs;
+  }
+
+  /** Resolves to the delay before the next call. A name that fails keeps its last addresses. */
+  async refresh(): Promise<number> {
+    const { resolver, clock, log } = this.#ports;
+    const startMs = clock.monotonicMs();
+    const lookUp = async (name: string): Promise<void> => {
+      try {
+        this.#byName.set(name, await resolver.lookUp(name));
+      } catch (error) {
+        log.debug(`cannot resolve ${name}`, { error });
+      }
+    };
+    await Promise.all(resolver.storeHosts.map(lookUp));
+    this.#lookedUpMs = startMs;
+    return this.#isComplete ? REFRESH_MS : RETRY_MS;
+  }
+
+  get #isComplete(): boolean {
+    return this.#ports.resolver.storeHosts.every((name) => this.#byName.has(name));
+  }
+}

@@ -1,0 +1,73 @@
+/** The networks and addresses that the host itself needs, which no lease or route may cover. */
+import { type Cidr, contains, overlaps, parseAddress } from "../format/address.ts";
+import { listSubnets, type Subnets } from "../format/lease.ts";
+import type { NetworkConfig } from "../format/network-config.ts";
+import { isContainerSide } from "./containers.ts";
+import { isOverlayDevice, type KernelState, routesOf } from "./kernel.ts";
+
+export interface HostNetwork {
+  readonly cidr: Cidr;
+  /** For messages: "192.168.5.0/24 on eth0". */
+  readonly name: string;
+  /**
+   * It contains the whole container network, as 10.0.0.0/8 may. That prevents a new lease only:
+   * avoiding it on a host that has one would remove every route of a working network.
+   */
+  readonly isEnclosing: boolean;
+}
+
+export interface Surroundings {
+  readonly config: NetworkConfig;
+  /** The names of the underlay interface and of the CNI plugin's bridge. */
+  readonly underlay: string;
+  readonly bridge: string;
+  readonly storeAddresses: readonly string[];
+  /** What containers use within these subnets does not count as the host's. */
+  readonly own: Subnets | undefined;
+}
+
+/** Only those that overlap the container network. */
+export function hostNetworks(state: KernelState, around: Surroundings): HostNetwork[] {
+  const { config, underlay, bridge, own } = around;
+  const pools = config.v6 ? [config.v4.network, config.v6.network] : [config.v4.network];
+  const encloses = (cidr: Cidr): boolean => pools.some((pool) => contains(cidr, pool));
+  const isOwn = (cidr: Cidr): boolean =>
+    own !== undefined && listSubnets(own).some((subnet) => contains(subnet, cidr));
+  const isHostLink = (name: string): boolean =>
+    name === underlay || (name !== bridge && !isOverlayDevice(name));
+  const found = new Map<string, HostNetwork>();
+  const add = (cidr: Cidr | undefined, name: string): void => {
+    if (cidr === undefined || found.has(cidr.text)) return;
+    if (!pools.some((pool) => overlaps(pool, cidr))) return;
+    found.set(cidr.text, { cidr, name, isEnclosing: encloses(cidr) });
+  };
+  for (const link of state.links.filter(({ name }) => isHostLink(name))) {
+    for (const one of link.addresses) {
+      if (isOwn(one.network) && isContainerSide(link, one, underlay)) continue;
+      add(one.network, `${one.network.text} on ${link.name}`);
+      add(parseAddress(one.address), `the address ${one.address} of ${link.name}`);
+    }
+  }
+  for (const { destination, gateway, device } of routesOf(state)) {
+    if (device === undefined || !isHostLink(device)) continue;
+    const router = parseAddress(gateway);
+    if (device !== underlay && isOwn(router ?? destination)) continue;
+    if (gateway !== undefined) add(router, `the gateway ${gateway}`);
+    else if (!encloses(destination)) add(destination, `${destination.text} on ${device}`);
+  }
+  const local = state.links.flatMap((link) => link.addresses.map(({ address }) => address));
+  for (const address of around.storeAddresses) {
+    if (!local.includes(address)) add(parseAddress(address), `the store at ${address}`);
+  }
+  return [...found.values()];
+}
+
+/** What a route to one of the subnets would cut the host off from. */
+export function findHarmed(
+  networks: readonly HostNetwork[],
+  subnets: readonly Cidr[],
+): HostNetwork | undefined {
+  return networks.find(
+    ({ cidr, isEnclosing }) => !isEnclosing && subnets.some((subnet) => overlaps(cidr, subnet)),
+  );
+}

@@ -1,0 +1,62 @@
+/**
+ * Echo requests over UDP, between the addresses that hosts have in their own subnets. Requests
+ * leave from the port that also answers, so two hosts that probe each other pass a stateful firewall.
+ */
+import type { Datagrams, HostPorts, Socket } from "../agent/ports.ts";
+import { type Cidr, contains, parseAddress } from "../format/address.ts";
+
+const REQUEST = "HFP?";
+const REPLY = "HFP!";
+/** The kind, then a random token. The rest is padding. */
+export const ECHO_BYTES_MIN = 12;
+const TIMEOUT_MS = 1_000;
+
+type EchoPorts = Pick<HostPorts, "timers" | "entropy"> & { readonly datagrams: Datagrams };
+
+export class Echo {
+  readonly #ports: EchoPorts;
+  readonly #network: Cidr;
+  readonly #pending = new Map<string, (isAnswered: boolean) => void>();
+  #socket: Socket | undefined;
+
+  /** Only senders in `network` get a reply, and it is no larger than their request. */
+  constructor(ports: EchoPorts, network: Cidr) {
+    this.#ports = ports;
+    this.#network = network;
+  }
+
+  /** Rejects if the address or the port is not available. */
+  async listen(address: string, port: number): Promise<void> {
+    this.#socket = await this.#ports.datagrams.bind(address, port, (data, from, fromPort) => {
+      const sender = parseAddress(from);
+      if (data.length < ECHO_BYTES_MIN || !sender || !contains(this.#network, sender)) return;
+      const kind = data.toString("latin1", 0, 4);
+      if (kind === REPLY) this.#pending.get(data.toString("hex", 4, ECHO_BYTES_MIN))?.(true);
+      if (kind !== REQUEST || fromPort === 0) return;
+      this.#socket?.send(Buffer.concat([Buffer.from(REPLY), data.subarray(4)]), from, fromPort);
+    });
+  }
+
+  /** Whether a datagram of that size gets there and back. */
+  ask(address: string, port: number, bytes: number): Promise<boolean> {
+    const data = Buffer.alloc(Math.max(bytes, ECHO_BYTES_MIN));
+    data.write(REQUEST);
+    data.set(this.#ports.entropy.bytes(ECHO_BYTES_MIN - 4), 4);
+    const token = data.toString("hex", 4, ECHO_BYTES_MIN);
+    return new Promise((resolve) => {
+      const finish = (isAnswered: boolean): void => {
+        timer.cancel();
+        this.#pending.delete(token);
+        resolve(isAnswered);
+      };
+      const timer = this.#ports.timers.after(TIMEOUT_MS, () => finish(false));
+      this.#pending.set(token, finish);
+      this.#socket?.send(data, address, port);
+    });
+  }
+
+  close(): void {
+    this.#socket?.close();
+    this.#socket = undefined;
+  }
+}

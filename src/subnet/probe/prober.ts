@@ -1,0 +1,207 @@
+/** Checks that packets flow: probes a few other hosts in turn, and reports what it finds. */
+import { errorText } from "../../base/index.ts";
+import type { Ports } from "../agent/ports.ts";
+import { type Problems, summarize } from "../agent/problems.ts";
+import type { Registry } from "../agent/registry.ts";
+import { type Lease, listSubnets } from "../format/lease.ts";
+import { containerMtu, type Local, probeAddress } from "../kernel/plan.ts";
+import { Echo, ECHO_BYTES_MIN } from "./echo.ts";
+import { ReportBoard } from "./report-board.ts";
+import { judge, type Outcome, type ProbeReport, type Verdict } from "./verdict.ts";
+
+const ROUND_MS = 3_000;
+/** Other hosts probe this one as soon as it has a lease, so it starts to listen soon. */
+const STARTING_MS = 250;
+/** Hosts whose turn it is in one round, and the most that one host asks for their opinion. */
+const SAMPLE_SIZE = 3;
+/** More hosts that ask at once get no response until others have stopped. */
+const ASKERS_MAX = 8;
+/** How long the hosts that were asked have to respond. */
+const PATIENCE_MS = 20_000;
+const ATTEMPTS = 2;
+/** IP and UDP. */
+const HEADER_BYTES = { 4: 28, 6: 48 } as const;
+
+export class Prober {
+  readonly counts: Record<Outcome, number> = { ok: 0, lost: 0, "too-large": 0 };
+  readonly #ports: Ports;
+  readonly #problems: Problems;
+  readonly #registry: Registry;
+  readonly #board: ReportBoard;
+  /** One for each address family, or none. */
+  #echoes: Echo[] = [];
+  #listensOn = "";
+  /** The peers whose last probe failed, the least recently probed first. */
+  readonly #failing = new Set<string>();
+  #reached: readonly string[] = [];
+  #witnesses: readonly string[] = [];
+  #cursor: number | undefined;
+  #wasIsolated = false;
+  #askedMs = -Infinity;
+  #report: { readonly self: string; readonly report: ProbeReport } | undefined;
+
+  constructor(ports: Ports, problems: Problems, registry: Registry) {
+    this.#ports = ports;
+    this.#problems = problems;
+    this.#registry = registry;
+    this.#board = new ReportBoard(ports, registry);
+  }
+
+  /**
+   * One round. `local` is undefined while the host is not set up; `skipped` has the keys of leases
+   * without a route. Resolves to the delay before the next round.
+   */
+  async round(local: Local | undefined, skipped: ReadonlyMap<string, unknown>): Promise<number> {
+    await this.#listen(local);
+    const isProbed = (lease: Lease): boolean =>
+      lease.probePort !== undefined &&
+      lease.publicIp !== local?.self.publicIp &&
+      !skipped.has(lease.key);
+    const leases = this.#echoes.length > 0 ? this.#registry.leases.filter(isProbed) : [];
+    const peers = new Map(leases.map((lease) => [lease.v4.text, lease]));
+    for (const peer of this.#failing) if (!peers.has(peer)) this.#failing.delete(peer);
+    const self = local?.subnets.v4.text ?? "";
+    const askers = [...this.#board.read()]
+      .filter(([peer, { asks }]) => peers.has(peer) && asks.includes(self))
+      .map(([peer]) => peer)
+      .slice(0, ASKERS_MAX);
+    const probes = this.#sample([...peers.keys()], askers).flatMap((peer) => {
+      const lease = peers.get(peer);
+      return lease && local ? [this.#probe(local, lease).then((one) => [peer, one] as const)] : [];
+    });
+    const outcomes = new Map(await Promise.all(probes));
+    const verdict = judge(self, outcomes, this.#board.read());
+    this.#record(self, outcomes, askers, verdict);
+    this.#raise(local, peers, outcomes, verdict);
+    return local === undefined ? STARTING_MS : ROUND_MS;
+  }
+
+  /** Brings this host's report in the store up to date. Rejects with StoreError. */
+  publish(): Promise<void> {
+    return this.#board.write(this.#report);
+  }
+
+  close(): void {
+    for (const echo of this.#echoes) echo.close();
+    this.#echoes = [];
+    this.#listensOn = "";
+  }
+
+  async #listen(local: Local | undefined): Promise<void> {
+    const port = local?.self.probePort;
+    if (local === undefined || port === undefined) {
+      this.#problems.set("probe-unavailable", undefined);
+      return this.close();
+    }
+    const { config, subnets } = local;
+    const addresses = listSubnets(subnets).map((subnet) => probeAddress(config, subnet));
+    if (addresses.join() === this.#listensOn) return;
+    this.close();
+    try {
+      for (const [index, { network }] of (config.v6
+        ? [config.v4, config.v6]
+        : [config.v4]
+      ).entries()) {
+        const address = addresses[index];
+        if (address === undefined) continue;
+        const echo = new Echo(this.#ports, network);
+        await echo.listen(address, port);
+        this.#echoes.push(echo);
+      }
+      this.#listensOn = addresses.join();
+      this.#problems.set("probe-unavailable", undefined);
+    } catch (error) {
+      this.close();
+      const detail = `cannot listen for overlay probes: ${errorText(error)}; set --probe-port`;
+      this.#problems.set("probe-unavailable", detail);
+    }
+  }
+
+  /** Hosts that responded last time stay in, so that a run of dead hosts does not look like isolation. */
+  #sample(peers: readonly string[], askers: readonly string[]): string[] {
+    const start = (this.#cursor ??= this.#ports.entropy.bytes(2).readUInt16BE());
+    this.#cursor += SAMPLE_SIZE;
+    const inTurn = peers.slice(0, SAMPLE_SIZE).map((_, at) => peers[(start + at) % peers.length]);
+    const [retried] = this.#failing;
+    const asked = this.#report?.report.asks ?? [];
+    const all = [...this.#reached, ...this.#witnesses, ...asked, ...askers, ...inTurn, retried];
+    return [...new Set(all)].filter((peer) => peer !== undefined);
+  }
+
+  async #probe(local: Local, peer: Lease): Promise<Outcome> {
+    const passes = async (isFullSize: boolean): Promise<boolean> => {
+      const answers = listSubnets(peer).map(async (subnet, index) => {
+        const echo = this.#echoes[index];
+        if (echo === undefined) return true;
+        const fullSize = containerMtu(local) - HEADER_BYTES[subnet.family];
+        const address = probeAddress(local.config, subnet);
+        return await echo.ask(address, peer.probePort ?? 0, isFullSize ? fullSize : ECHO_BYTES_MIN);
+      });
+      return (await Promise.all(answers)).every(Boolean);
+    };
+    for (let count = 0; count < ATTEMPTS; count += 1) if (await passes(true)) return "ok";
+    if (!(await passes(false))) return "lost";
+    // The host may just have come back.
+    return (await passes(true)) ? "ok" : "too-large";
+  }
+
+  #record(
+    self: string,
+    outcomes: ReadonlyMap<string, Outcome>,
+    askers: readonly string[],
+    { witnesses, isAtFault }: Verdict,
+  ): void {
+    for (const [peer, outcome] of outcomes) {
+      this.counts[outcome] += 1;
+      this.#failing.delete(peer);
+      if (outcome !== "ok") this.#failing.add(peer);
+    }
+    const probed = [...outcomes.keys()];
+    const reaches = probed.filter((peer) => !this.#failing.has(peer)).slice(0, 2);
+    this.#reached = reaches;
+    this.#witnesses = witnesses.slice(0, SAMPLE_SIZE);
+    // Those that were asked and stay silent are off, so others take their place after a while.
+    const before = this.#report?.report.asks ?? [];
+    const keepsAsking = this.#now < this.#askedMs + PATIENCE_MS;
+    const others = isAtFault ? [] : keepsAsking ? [...before, ...probed] : probed.toReversed();
+    const wanted = [...new Set([...this.#witnesses, ...others])].filter((one) => outcomes.has(one));
+    // One failed round may be no more than the restart of another agent.
+    const isIsolated = probed.length > 0 && reaches.length === 0;
+    const asks = isIsolated && this.#wasIsolated ? wanted.slice(0, SAMPLE_SIZE).sort() : [];
+    this.#wasIsolated = isIsolated;
+    if (asks.join() !== before.join()) this.#askedMs = this.#now;
+    const failed = askers.filter((peer) => this.#failing.has(peer));
+    const isNeeded = asks.length + askers.length > 0;
+    this.#report = isNeeded ? { self, report: { asks, failed, reaches } } : undefined;
+  }
+
+  get #now(): number {
+    return this.#ports.clock.monotonicMs();
+  }
+
+  #raise(
+    local: Local | undefined,
+    peers: ReadonlyMap<string, Lease>,
+    outcomes: ReadonlyMap<string, Outcome>,
+    { witnesses, isAtFault }: Verdict,
+  ): void {
+    const name = (list: Iterable<string>): string =>
+      summarize([...list].map((peer) => peers.get(peer)?.publicIp ?? peer).sort());
+    const advice =
+      local && [...outcomes.values()].includes("too-large")
+        ? `small packets pass, but not those of ${containerMtu(local)} bytes: lower the MTU of ${local.underlay.device}, or Backend.MTU`
+        : `check that firewalls pass the backend's traffic, and UDP port ${local?.self.probePort} inside the container network`;
+    this.#problems.set(
+      "overlay-unreachable",
+      isAtFault
+        ? `this host reaches no other over the container network, although these are running: ${name(witnesses)}; ${advice}`
+        : undefined,
+    );
+    this.#problems.set(
+      "peer-unreachable",
+      isAtFault || this.#failing.size === 0
+        ? undefined
+        : `overlay probes to ${name(this.#failing)} fail; if the agent runs there, ${advice}`,
+    );
+  }
+}

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { judge, type Outcome, parseReport, type ProbeReport } from "./verdict.ts";
+
+function isAtFault(
+  outcomes: Record<string, Outcome>,
+  reports: Record<string, ProbeReport>,
+): boolean {
+  return judge("a", new Map(Object.entries(outcomes)), new Map(Object.entries(reports))).isAtFault;
+}
+
+const failsToo = (...reaches: string[]): ProbeReport => ({ asks: [], failed: ["a"], reaches });
+
+test("probe verdict: at fault only when isolated, and running hosts show that it is not them", () => {
+  const lost = { b: "lost", c: "lost" } as const;
+  assert.equal(isAtFault(lost, {}), false, "the others may be off");
+  assert.equal(isAtFault(lost, { b: failsToo() }), false, "either of two could be the cause");
+  assert.equal(
+    isAtFault(lost, { b: { asks: [], failed: [], reaches: ["c"] } }),
+    false,
+    "b has not tried",
+  );
+  assert.equal(isAtFault({ ...lost, d: "ok" }, { b: failsToo("c"), c: failsToo("b") }), false);
+  assert.equal(isAtFault(lost, { b: failsToo("d") }), true);
+  assert.equal(isAtFault(lost, { b: failsToo(), c: failsToo() }), true);
+  assert.equal(
+    isAtFault({ b: "too-large" }, { b: { asks: [], failed: [], reaches: ["a"] } }),
+    false,
+  );
+  assert.equal(isAtFault({ b: "too-large", c: "too-large" }, {}), true);
+});
+
+test("probe verdict: a damaged report → ignored", () => {
+  for (const text of ["", "[]", '{"asks":7}']) assert.equal(parseReport(text), undefined);
+  assert.deepEqual(parseReport(JSON.stringify(failsToo("b"))), failsToo("b"));
+});

@@ -1,0 +1,58 @@
+/**
+ * Decides whether failed probes are this host's fault. Silence alone proves nothing, because the
+ * other host may be off. So a host that reaches nobody asks, through the store, for a second opinion.
+ */
+import { attempt, FormatError, JsonFields } from "../format/json-fields.ts";
+
+/** "too-large": small packets pass, and those of the containers' MTU do not. */
+export type Outcome = "ok" | "lost" | "too-large";
+
+/** Under `_meta/probe/`, while a host asks or is asked. Hosts are named by their IPv4 subnet. */
+export interface ProbeReport {
+  /** This host reaches nobody, and asks these hosts to probe it. */
+  readonly asks: readonly string[];
+  /** The hosts that asked and that this host cannot reach either. */
+  readonly failed: readonly string[];
+  /** Up to two hosts that it does reach. */
+  readonly reaches: readonly string[];
+}
+
+export const REPORTS_PREFIX = "_meta/probe/";
+
+/** Undefined if the text is not a report. */
+export function parseReport(text: string): ProbeReport | undefined {
+  const report = attempt(() => {
+    const fields = JsonFields.parse(text, "the report");
+    const list = (name: string): string[] =>
+      fields.read(name, "a list", (one) => (Array.isArray(one) ? one.map(String) : undefined)) ??
+      [];
+    return { asks: list("asks"), failed: list("failed"), reaches: list("reaches") };
+  });
+  return report instanceof FormatError ? undefined : report;
+}
+
+export interface Verdict {
+  /** The hosts that are known to run, and that this host cannot exchange packets with. */
+  readonly witnesses: readonly string[];
+  readonly isAtFault: boolean;
+}
+
+/**
+ * A host that reaches nobody is at fault if one witness reaches a third host, or if there are two
+ * witnesses. Between just two hosts, either could be the cause.
+ */
+export function judge(
+  self: string,
+  outcomes: ReadonlyMap<string, Outcome>,
+  reports: ReadonlyMap<string, ProbeReport>,
+): Verdict {
+  if ([...outcomes.values()].includes("ok")) return { witnesses: [], isAtFault: false };
+  const witnesses = [...outcomes]
+    .filter(
+      ([peer, outcome]) => outcome === "too-large" || reports.get(peer)?.failed.includes(self),
+    )
+    .map(([peer]) => peer);
+  const reachesThird = (peer: string): boolean =>
+    reports.get(peer)?.reaches.some((other) => other !== self) ?? false;
+  return { witnesses, isAtFault: witnesses.length > 1 || witnesses.some(reachesThird) };
+}
