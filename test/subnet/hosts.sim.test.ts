@@ -121,6 +121,16 @@ test("host networks: a LAN appears in the host's subnet → it moves, but only w
   assert.notDeepEqual(a.subnet, subnet);
 });
 
+test("host networks: a LAN on a bridge → not mistaken for the containers' subnet", async () => {
+  const world = new World(1, { ...CONFIG, SubnetMax: "10.1.2.0" });
+  const host = world.addHost();
+  addLan(host, "10.1.1.77");
+  host.kernel.change("eth1", { kind: "bridge" });
+  host.kernel.links.set("eth2", link("eth2", { master: "eth1" }));
+  await world.join([host.start()]);
+  assert.equal(host.subnet?.text, "10.1.2.0/24");
+});
+
 test("host networks: a LAN contains the whole network → no new lease, but a reservation works", async () => {
   const [world, a, b] = await network(2);
   const fresh = world.addHost();

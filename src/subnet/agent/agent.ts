@@ -149,9 +149,10 @@ export class Agent {
     this.#registry.disconnect();
     // A lookup cannot be cancelled, and its result no longer matters.
     void this.#dnsLoop.stop();
+    this.#prober.stop();
     await Promise.all([this.#storeLoop.stop(), this.#kernelLoop.stop(), this.#probeLoop.stop()]);
-    this.#prober.close();
-    // The last step may have started another watch.
+    // The last steps may have opened another socket or watch.
+    this.#prober.stop();
     this.#registry.disconnect();
     await this.#save(true);
   }

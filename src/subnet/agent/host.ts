@@ -11,6 +11,7 @@ import {
 } from "../format/lease.ts";
 import type { NetworkConfig } from "../format/network-config.ts";
 import { formatSubnetFile } from "../format/subnet-file.ts";
+import type { LinkRoles } from "../kernel/containers.ts";
 import { Datapath } from "../kernel/datapath.ts";
 import { findHarmed, type HostNetwork, hostNetworks } from "../kernel/host-networks.ts";
 import { type FirewallRules, KernelError, type KernelState, vxlanName } from "../kernel/kernel.ts";
@@ -108,6 +109,10 @@ export class Host {
     return this.uplink.underlay;
   }
 
+  get roles(): LinkRoles {
+    return { bridge: this.#options.bridge, underlay: this.underlay.device };
+  }
+
   /** What the host is set up for, once it is. */
   get local(): Local | undefined {
     return this.isReady ? this.#current?.local : undefined;
@@ -123,15 +128,8 @@ export class Host {
 
   /** What leases and routes must stay clear of, if `own` are this host's subnets. */
   networks(config: NetworkConfig, own: Subnets | undefined): HostNetwork[] {
-    const { storeAddresses, underlay } = this;
-    const { bridge } = this.#options;
-    return hostNetworks(this.state, {
-      config,
-      own,
-      bridge,
-      storeAddresses,
-      underlay: underlay.device,
-    });
+    const { state, storeAddresses, roles } = this;
+    return hostNetworks(state, { ...roles, config, own, storeAddresses });
   }
 
   /** Replaces the MAC addresses of the VXLAN devices. */

@@ -94,7 +94,7 @@ export class LeaseHolder {
     const { host, ports } = this.#parts;
     const saved = this.claim;
     if (saved !== undefined && host.isInUse(saved)) return;
-    const inUse = subnetsOfContainers(host.state, config, host.underlay.device);
+    const inUse = subnetsOfContainers(host.state, config, host.roles);
     const expiresMs = (saved?.renewedMs ?? Infinity) + LEASE_TTL_SECONDS * 1000;
     if (
       inUse === undefined &&

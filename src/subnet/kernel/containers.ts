@@ -24,26 +24,28 @@ function containerLinks(state: KernelState, bridge: string): Link[] {
   );
 }
 
+/** The names of the CNI plugin's bridge and of the interface to the other hosts. */
+export interface LinkRoles {
+  readonly bridge: string;
+  readonly underlay: string;
+}
+
 /** Whether the address is a gateway for containers, as opposed to the host's place on a LAN. */
-export function isContainerSide(link: Link, one: LinkAddress, underlay: string): boolean {
+export function isContainerSide(link: Link, one: LinkAddress, roles: LinkRoles): boolean {
   const { family, first, last } = one.network;
-  if (link.name === underlay || link.kind === undefined) return false;
-  const isGateway = one.address === formatAddress(family, first + 1n);
-  return link.kind === "bridge" || first === last || isGateway;
+  if (link.name === roles.underlay || link.kind === undefined) return false;
+  const isGateway = first === last || one.address === formatAddress(family, first + 1n);
+  return isGateway || link.name === roles.bridge || link.name === "docker0";
 }
 
 /** Covers a bridge, and the point-to-point links of plugins that route to each container. */
-export function isSubnetInUse(
-  state: KernelState,
-  { bridge, underlay }: { readonly bridge: string; readonly underlay: string },
-  subnet: Cidr,
-): boolean {
-  const links = containerLinks(state, bridge).filter(({ name }) => name !== underlay);
+export function isSubnetInUse(state: KernelState, roles: LinkRoles, subnet: Cidr): boolean {
+  const links = containerLinks(state, roles.bridge).filter(({ name }) => name !== roles.underlay);
   const names = new Set(links.map(({ name }) => name));
   return (
     links.some((link) =>
       link.addresses.some(
-        (one) => contains(subnet, one.network) && isContainerSide(link, one, underlay),
+        (one) => contains(subnet, one.network) && isContainerSide(link, one, roles),
       ),
     ) ||
     // The kernel's own routes belong to the addresses above.
@@ -73,9 +75,12 @@ function subnetsOn(links: readonly Link[], config: NetworkConfig): Subnets | und
 export function subnetsOfContainers(
   state: KernelState,
   config: NetworkConfig,
-  underlay: string,
+  roles: LinkRoles,
 ): Subnets | undefined {
-  const bridges = state.links.filter(({ name }) => name !== underlay && hasPorts(state, name));
+  const bridges = state.links.filter(
+    (link) =>
+      hasPorts(state, link.name) && link.addresses.some((one) => isContainerSide(link, one, roles)),
+  );
   return subnetsOn(bridges, config);
 }
 

@@ -2,7 +2,7 @@
 import { type Cidr, contains, overlaps, parseAddress } from "../format/address.ts";
 import { listSubnets, type Subnets } from "../format/lease.ts";
 import type { NetworkConfig } from "../format/network-config.ts";
-import { isContainerSide } from "./containers.ts";
+import { isContainerSide, type LinkRoles } from "./containers.ts";
 import { isOverlayDevice, type KernelState, routesOf } from "./kernel.ts";
 
 export interface HostNetwork {
@@ -16,11 +16,8 @@ export interface HostNetwork {
   readonly isEnclosing: boolean;
 }
 
-export interface Surroundings {
+export interface Surroundings extends LinkRoles {
   readonly config: NetworkConfig;
-  /** The names of the underlay interface and of the CNI plugin's bridge. */
-  readonly underlay: string;
-  readonly bridge: string;
   readonly storeAddresses: readonly string[];
   /** What containers use within these subnets does not count as the host's. */
   readonly own: Subnets | undefined;
@@ -43,7 +40,7 @@ export function hostNetworks(state: KernelState, around: Surroundings): HostNetw
   };
   for (const link of state.links.filter(({ name }) => isHostLink(name))) {
     for (const one of link.addresses) {
-      if (isOwn(one.network) && isContainerSide(link, one, underlay)) continue;
+      if (isOwn(one.network) && isContainerSide(link, one, around)) continue;
       add(one.network, `${one.network.text} on ${link.name}`);
       add(parseAddress(one.address), `the address ${one.address} of ${link.name}`);
     }

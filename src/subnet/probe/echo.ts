@@ -39,6 +39,7 @@ export class Echo {
 
   /** Whether a datagram of that size gets there and back. */
   ask(address: string, port: number, bytes: number): Promise<boolean> {
+    if (this.#socket === undefined) return Promise.resolve(false);
     const data = Buffer.alloc(Math.max(bytes, ECHO_BYTES_MIN));
     data.write(REQUEST);
     data.set(this.#ports.entropy.bytes(ECHO_BYTES_MIN - 4), 4);
@@ -58,5 +59,6 @@ export class Echo {
   close(): void {
     this.#socket?.close();
     this.#socket = undefined;
+    for (const finish of this.#pending.values()) finish(false);
   }
 }

@@ -36,6 +36,7 @@ export class Prober {
   #reached: readonly string[] = [];
   #witnesses: readonly string[] = [];
   #cursor: number | undefined;
+  #isStopped = false;
   #wasIsolated = false;
   #askedMs = -Infinity;
   #report: { readonly self: string; readonly report: ProbeReport } | undefined;
@@ -70,6 +71,7 @@ export class Prober {
       return lease && local ? [this.#probe(local, lease).then((one) => [peer, one] as const)] : [];
     });
     const outcomes = new Map(await Promise.all(probes));
+    if (this.#isStopped) return ROUND_MS;
     const verdict = judge(self, outcomes, this.#board.read());
     this.#record(self, outcomes, askers, verdict);
     this.#raise(local, peers, outcomes, verdict);
@@ -81,7 +83,13 @@ export class Prober {
     return this.#board.write(this.#report);
   }
 
-  close(): void {
+  /** Ends the round in progress at once, without a result. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#close();
+  }
+
+  #close(): void {
     for (const echo of this.#echoes) echo.close();
     this.#echoes = [];
     this.#listensOn = "";
@@ -91,12 +99,12 @@ export class Prober {
     const port = local?.self.probePort;
     if (local === undefined || port === undefined) {
       this.#problems.set("probe-unavailable", undefined);
-      return this.close();
+      return this.#close();
     }
     const { config, subnets } = local;
     const addresses = listSubnets(subnets).map((subnet) => probeAddress(config, subnet));
     if (addresses.join() === this.#listensOn) return;
-    this.close();
+    this.#close();
     try {
       for (const [index, { network }] of (config.v6
         ? [config.v4, config.v6]
@@ -111,7 +119,7 @@ export class Prober {
       this.#listensOn = addresses.join();
       this.#problems.set("probe-unavailable", undefined);
     } catch (error) {
-      this.close();
+      this.#close();
       const detail = `cannot listen for overlay probes: ${errorText(error)}; set --probe-port`;
       this.#problems.set("probe-unavailable", detail);
     }
