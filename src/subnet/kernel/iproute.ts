@@ -213,6 +213,16 @@ export class LinuxKernel implements Kernel {
   }
 
   async read(): Promise<KernelState> {
+    try {
+      return await this.#read();
+    } catch (error) {
+      // A VXLAN device was deleted between the two queries.
+      if (!errorText(error).includes("Cannot find device")) throw error;
+      return await this.#read();
+    }
+  }
+
+  async #read(): Promise<KernelState> {
     const [jsonLinks, routes, neighbors] = (await query("ip", ["-details"], READ_ALL)) as [
       JsonLink[],
       JsonRoute[],
