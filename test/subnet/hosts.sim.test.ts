@@ -1,4 +1,6 @@
-/** Hosts that change, are cloned, overlap the container network or drop packets, in the simulation. */
+/**
+ * Hosts that change, are cloned, overlap the container network or drop packets, in the simulation.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { cidr, link } from "./sim/kernel.ts";

@@ -1,6 +1,7 @@
 /**
  * The subnet agent. The store, the kernel, DNS and the overlay probe each have a loop, so that one
- * that hangs never delays a repair. Stopping it changes nothing in either, so traffic keeps flowing.
+ * that hangs never delays a repair. Stopping it changes nothing in either, so traffic keeps
+ * flowing.
  */
 import { errorText } from "../../base/index.ts";
 import { attempt, FormatError } from "../format/json-fields.ts";

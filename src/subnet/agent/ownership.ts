@@ -50,7 +50,9 @@ export type Decision =
       readonly replaces?: Lease | undefined;
       readonly retires?: Lease | undefined;
     }
-  /** The claim cannot stand: another host has the subnet, or the configuration or a LAN excludes it. */
+  /**
+   * The claim cannot stand: another host has the subnet, or the configuration or a LAN excludes it.
+   */
   | { readonly action: "yield"; readonly rival: Lease | undefined; readonly own: Lease | undefined }
   /** The lease is either this host's or a twin's: find out whether its writer is running. */
   | { readonly action: "verify"; readonly lease: Lease }
@@ -99,7 +101,9 @@ export function isInherited(claim: Claim, self: Pick<Owner, "publicIp" | "hostId
     : claim.hostId !== self.hostId;
 }
 
-/** Whose lease it is, by its contents. "unsure": this host's, unless its writer is still running. */
+/**
+ * Whose lease it is, by its contents. "unsure": this host's, unless its writer is still running.
+ */
 function authorOf(situation: Situation, claim: Claim, lease: Lease): "self" | "other" | "unsure" {
   const { self, table, isPublished } = situation;
   const isOccupied = situation.isInUse || situation.isHeld;
@@ -170,7 +174,9 @@ function fitted(situation: Situation, claim: Claim, own: Lease | undefined): Sub
   return subnets?.v4.text === v4.text ? subnets : undefined;
 }
 
-/** Another host's lease with one of this host's MAC addresses. The older lease keeps the address. */
+/**
+ * Another host's lease with one of this host's MAC addresses. The older lease keeps the address.
+ */
 export function findMacHolder(
   table: Table,
   self: Owner,

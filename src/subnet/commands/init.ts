@@ -57,7 +57,9 @@ function describe({ v4, v6, backend }: NetworkConfig): string {
   return `${pools.join(" and ")}, backend ${backend.type}`;
 }
 
-/** Agents avoid their hosts' networks, but containers in such a subnet are cut off from those hosts. */
+/**
+ * Agents avoid their hosts' networks, but containers in such a subnet are cut off from those hosts.
+ */
 async function warnOfOverlaps({ v4, v6 }: NetworkConfig, flags: Flags, io: CliIo): Promise<void> {
   const check = (cidr: Cidr | undefined, name: string): void => {
     const pool = [v4, v6].find((one) => one && cidr && overlaps(one.network, cidr));

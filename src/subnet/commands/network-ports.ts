@@ -36,7 +36,8 @@ export function systemDatagrams(log: Logger, timers: Timers): Datagrams {
         close: () => void socket.close(),
       };
     },
-    // A kernel responds to a datagram for a closed port with ICMP, which needs no raw socket to see.
+    // A kernel responds to a datagram for a closed port with ICMP, which needs no raw socket to
+    // see.
     async isHostUp(address) {
       const socket = socketFor(address);
       let isUp = false;

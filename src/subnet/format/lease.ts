@@ -30,7 +30,9 @@ export interface Owner {
   readonly vni?: number | undefined;
   readonly mac?: string | undefined;
   readonly macV6?: string | undefined;
-  /** Tells apart machines with one address or one state directory. Not in leases of flanneld or 0.2. */
+  /**
+   * Tells apart machines with one address or one state directory. Not in leases of flanneld or 0.2.
+   */
   readonly hostId?: string | undefined;
   /** The UDP port on which the host answers overlay probes, if it does. */
   readonly probePort?: number | undefined;
@@ -50,7 +52,9 @@ export interface LeaseRecord {
 export interface Lease extends LeaseRecord, Subnets, Owner {
   /** When the owner last changed the value, by its clock. Undefined if flanneld wrote it. */
   readonly sinceMs: number | undefined;
-  /** Written by another host: from its cache after a data loss, or to see whether the owner runs. */
+  /**
+   * Written by another host: from its cache after a data loss, or to see whether the owner runs.
+   */
   readonly isRestored: boolean;
 }
 

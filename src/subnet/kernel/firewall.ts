@@ -29,7 +29,8 @@ function natRules({ network, subnet, masquerade }: FirewallRules): Rule[] {
   const [all, local] = [network.text, subnet.text];
   return [
     { isMarked: true, verdict: "return" },
-    // Traffic that only passes through, as after a DNAT, is masqueraded so that replies return here.
+    // Traffic that only passes through, as after a DNAT, is masqueraded so that replies return
+    // here.
     { source: local, destination: all, verdict: "return" },
     { source: all, destination: local, verdict: "return" },
     // Local containers see the real address of a client outside the network.

@@ -36,7 +36,9 @@ export interface Local {
   readonly hasBlackhole: boolean;
 }
 
-/** The address in a host's subnet that the host itself has: on the VXLAN device, or on the bridge. */
+/**
+ * The address in a host's subnet that the host itself has: on the VXLAN device, or on the bridge.
+ */
 export function probeAddress({ backend }: NetworkConfig, { family, first }: Cidr): string {
   return formatAddress(family, backend.type === "vxlan" ? first : first + 1n);
 }

@@ -49,7 +49,8 @@ function isLastResort({ address, isDeprecated, isTentative }: LinkAddress): bool
 
 /**
  * Best first. As in flanneld: global before link-local, static before dynamic, stable before
- * temporary. In addition an address in use stays, and a /32, usually a floating address, comes late.
+ * temporary. In addition an address in use stays, and a /32, usually a floating address, comes
+ * late.
  */
 function ranked(link: Link, family: Family, inUse: readonly unknown[]): LinkAddress[] {
   const penalty = (one: LinkAddress): number =>

@@ -1,6 +1,7 @@
 /**
  * Echo requests over UDP, between the addresses that hosts have in their own subnets. Requests
- * leave from the port that also answers, so two hosts that probe each other pass a stateful firewall.
+ * leave from the port that also answers, so two hosts that probe each other pass a stateful
+ * firewall.
  */
 import type { Datagrams, HostPorts, Socket } from "../agent/ports.ts";
 import { type Cidr, contains, parseAddress } from "../format/address.ts";

@@ -125,7 +125,10 @@ export class Prober {
     }
   }
 
-  /** Hosts that responded last time stay in, so that a run of dead hosts does not look like isolation. */
+  /**
+   * Hosts that responded last time stay in, so that a run of dead hosts does not look like
+   * isolation.
+   */
   #sample(peers: readonly string[], askers: readonly string[]): string[] {
     const start = (this.#cursor ??= this.#ports.entropy.bytes(2).readUInt16BE());
     this.#cursor += SAMPLE_SIZE;

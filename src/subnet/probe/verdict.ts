@@ -1,6 +1,7 @@
 /**
  * Decides whether failed probes are this host's fault. Silence alone proves nothing, because the
- * other host may be off. So a host that reaches nobody asks, through the store, for a second opinion.
+ * other host may be off. So a host that reaches nobody asks, through the store, for a second
+ * opinion.
  */
 import { attempt, FormatError, JsonFields } from "../format/json-fields.ts";
 
