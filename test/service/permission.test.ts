@@ -92,15 +92,15 @@ test("rejected credentials → logged with their cause, ten lines a second, the 
   const store = await GuardedStore.open({ logger });
   const get = request(METHODS.range, { key, serializable: true });
   lines.length = 0;
-  await store.send(loginRequest("ann", "guess"), undefined);
   for (let count = 0; count < 50; count += 1) {
     assert.equal((await store.send(get, "a.b.c")).status, BAD_TOKEN);
   }
+  await store.send(loginRequest("ann", "guess"), undefined);
   await store.service.pass(1_000);
   await store.send(get, "forged.1");
-  assert.equal(lines.length, 11);
-  assert.equal(lines[0]?.["cause"], "wrong password");
+  assert.equal(lines.length, 12);
+  assert.equal(lines[10]?.["cause"], "wrong password");
   assert.match(JSON.stringify(lines[1]), /invalid auth token.*not a simple token.*127\.0\.0\.1:1/);
-  assert.match(JSON.stringify(lines[10]), /it is unknown.*"suppressed":41/);
+  assert.match(JSON.stringify(lines[11]), /it is unknown.*"suppressed":40/);
   assert.doesNotMatch(JSON.stringify(lines), /guess|forged|a\.b\.c/);
 });

@@ -65,7 +65,9 @@ export class AuthService implements MemberAuth {
   readonly #passwords: Passwords;
   readonly #simple: SimpleTokens;
   readonly #signed: SignedTokens | undefined;
-  readonly #rejections: RejectionLog;
+  /** Separate, so that a flood of bad tokens does not hide password guesses. */
+  readonly #tokenLog: RejectionLog;
+  readonly #passwordLog: RejectionLog;
   readonly #listeners = new Set<() => void>();
   #sweepAtMs = 0;
 
@@ -75,7 +77,8 @@ export class AuthService implements MemberAuth {
     this.#passwords = new Passwords(auth.hasher, digests, entropy);
     this.#simple = new SimpleTokens(auth.simpleTokenTtlMs);
     this.#signed = auth.signer && new SignedTokens(auth.signer, clock);
-    this.#rejections = new RejectionLog(options.logger, clock);
+    this.#tokenLog = new RejectionLog(options.logger, clock);
+    this.#passwordLog = new RejectionLog(options.logger, clock);
     state.onReplaced(({ previous }) => this.#stateReplaced(previous.machine.auth));
     this.#warnIfSuspended();
   }
@@ -98,7 +101,7 @@ export class AuthService implements MemberAuth {
   callerOf(token: string, remoteAddress: string): Caller | undefined {
     const found = this.#signed?.callerOf(token) ?? this.#simpleCallerOf(token);
     if (!("cause" in found)) return found;
-    this.#rejections.warn("invalid auth token", { ...found, "remote-addr": remoteAddress });
+    this.#tokenLog.warn("invalid auth token", { ...found, "remote-addr": remoteAddress });
     return undefined;
   }
 
@@ -110,7 +113,7 @@ export class AuthService implements MemberAuth {
 
   logOutdated({ username, authRevision }: Caller, remoteAddress: string): void {
     const { revision } = this.store;
-    this.#rejections.warn("outdated auth token", {
+    this.#tokenLog.warn("outdated auth token", {
       cause:
         authRevision < revision
           ? "users or roles have changed since it was issued"
@@ -164,7 +167,7 @@ export class AuthService implements MemberAuth {
       const hash = user?.passwordHash;
       if (hash === undefined || !(await this.#passwords.matches(password, hash, isAbandoned))) {
         // An unknown name is not logged: people type their password into the wrong field.
-        this.#rejections.warn("invalid authentication was requested", {
+        this.#passwordLog.warn("invalid authentication was requested", {
           cause: user === undefined ? "no such user" : "wrong password",
           user: user?.name ?? "(unknown)",
         });
