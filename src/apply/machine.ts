@@ -30,6 +30,7 @@ import type {
   TxnRequest,
   V2Request,
 } from "../wire/index.ts";
+import { BootstrapRecord } from "./bootstrap-record.ts";
 import { decodeConfStateRow, encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
 import { costOfTxn, costOfV2 } from "./cost.ts";
 import { MemberTable } from "./member-table.ts";
@@ -77,6 +78,7 @@ class StateMachine implements Machine {
   readonly auth: AuthStore;
   readonly authorizer: Authorizer;
   readonly v2: V2Store;
+  readonly bootstrap: BootstrapRecord;
   readonly #backend: Backend;
   readonly #store: Store;
   readonly #lessor: Lessor;
@@ -102,6 +104,7 @@ class StateMachine implements Machine {
     this.auth = new AuthStore(parts.backend);
     this.authorizer = new Authorizer(this.auth, (id) => parts.store.leasedKeys(id) ?? []);
     this.#members = new MemberTable(parts.backend);
+    this.bootstrap = new BootstrapRecord(parts.backend, () => this.holdsData);
     this.#clusterVersion = parts.backend.get("cluster", CLUSTER_VERSION)?.toString();
     this.#incarnation = parts.backend.get("cluster", CLUSTER_INCARNATION)?.toString();
     this.#fleetRecord = parts.backend.get("cluster", CLUSTER_FLEET)?.toString();
@@ -137,7 +140,16 @@ class StateMachine implements Machine {
   }
 
   advance(index: number, term: number): void {
-    if (index > this.#backend.applied.index) this.#backend.setApplied({ index, term });
+    if (index <= this.#backend.applied.index) return;
+    // Each term begins with an empty entry, which comes this way.
+    this.bootstrap.enterTerm(term);
+    this.#backend.setApplied({ index, term });
+  }
+
+  get holdsData(): boolean {
+    const { auth, v2 } = this;
+    if (this.#store.currentRevision > 1 || this.#lessor.size > 0 || v2.isActive) return true;
+    return auth.userNames().length > 0 || auth.roleNames().length > 0;
   }
 
   get appliedIndex(): number {
@@ -220,6 +232,7 @@ class StateMachine implements Machine {
       case "memberAttributesSet":
         if (operation.fleet !== undefined) this.#setFleetRecord(operation.fleet);
         if (operation.features !== undefined) this.#setFeatureRecord(operation.features);
+        if (operation.tokenId !== undefined) this.bootstrap.addToken(operation.tokenId);
         return this.#setAttributes(operation.memberId, operation.attributes);
       case "downgradeInfoSet":
         return this.#setDowngrade(operation.enabled, operation.version);

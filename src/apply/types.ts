@@ -15,6 +15,7 @@ import type {
   RangeResponse,
   TxnResponse,
 } from "../wire/index.ts";
+import type { BootstrapRecord } from "./bootstrap-record.ts";
 import type { V2Outcome, V2Reader } from "../v2store/index.ts";
 
 export type ApplyResponse =
@@ -98,6 +99,9 @@ export interface Machine {
    * the same. Another one after a restore (docs/operating/backup.md); undefined until decided.
    */
   readonly incarnation: string | undefined;
+  /** A key, lease, user or role is stored, or a key once was. */
+  readonly holdsData: boolean;
+  readonly bootstrap: Pick<BootstrapRecord, "origin" | "tokenIds">;
   /** The JSON that the agents last wrote (src/agent/record.ts); undefined if none has. */
   readonly fleetRecord: string | undefined;
   /** The JSON that a leader last wrote (src/member/cluster/feature-record.ts), if any has. */

@@ -41,6 +41,9 @@ export const META_DIGEST = Buffer.from("holdfast_digest2");
 export const CLUSTER_FLEET = Buffer.from("fleet");
 /** Key of table `cluster`: the feature record. Left out of the digest for the same reason. */
 export const CLUSTER_FEATURES = Buffer.from("features");
+/** Keys of table `cluster`: see apply/bootstrap-record.ts. Left out of the digest likewise. */
+export const CLUSTER_ORIGIN = Buffer.from("origin");
+export const CLUSTER_TOKENS = Buffer.from("tokens");
 
 /** What the file of a new store is called. */
 export const STORE_FILE_NAME = "data-000001.mdb";

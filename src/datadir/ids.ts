@@ -30,3 +30,8 @@ export function deriveClusterId(memberIds: readonly bigint[], digests: Digests):
 export function formatId(id: bigint): string {
   return id.toString(16);
 }
+
+/** What the cluster stores, and tells peers, in place of an --initial-cluster-token. */
+export function deriveTokenId(token: string, digests: Digests): string {
+  return formatId(deriveMemberId([], token, digests));
+}

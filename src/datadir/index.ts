@@ -15,7 +15,7 @@ export {
 export { isForceLeftOver, markForced, unmarkForced } from "./forced-file.ts";
 export { readPeers, writePeers } from "./peers-file.ts";
 export { setLogAside, setStoreAside } from "./set-aside.ts";
-export { deriveClusterId, deriveMemberId, formatId } from "./ids.ts";
+export { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "./ids.ts";
 export { readWatermarks, writeWatermarks } from "./watermarks-file.ts";
 export {
   bootEpochPaths,
@@ -65,7 +65,7 @@ export { forceSingle } from "./force-single.ts";
 export { changeMembers, Replay, requestOf } from "./replay.ts";
 export { isOutsideWal } from "./vacancy.ts";
 export { readWhole, writeWhole } from "./whole-file.ts";
-export { copyCompat, settleCompat } from "./etcd/compat-file.ts";
+export { copyCompat, settleCompat, writeCompat } from "./etcd/compat-file.ts";
 export { type ConversionPlace, resumeConversion } from "./etcd/conversion.ts";
 export { exportEtcd } from "./etcd/export.ts";
 export { importEtcd } from "./etcd/import.ts";

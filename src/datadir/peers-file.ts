@@ -2,7 +2,7 @@
  * Who this member is and the members as it knew them last, in a file beside store and log: where to
  * find the others when one of these is lost. Never a source of truth.
  */
-import type { Disk, PeerMember } from "../io/index.ts";
+import { type ClusterOrigin, type Disk, parseOrigin, type PeerMember } from "../io/index.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";
@@ -15,6 +15,8 @@ export interface KnownPeers {
   readonly members: readonly PeerMember[];
   /** Of the data in this directory. Missing until one is applied, and in the first release. */
   readonly incarnation?: string | undefined;
+  /** Of the cluster that this member joined. Known before it has received any of its data. */
+  readonly origin?: ClusterOrigin | undefined;
 }
 
 /** Settles when it is durable. */
@@ -42,7 +44,8 @@ export async function readPeers(
   if (!isId(clusterId) || !isId(id) || !Array.isArray(members)) return undefined;
   const rows = members.flatMap(memberOf);
   const known = { clusterId: BigInt(`0x${clusterId}`), id: BigInt(`0x${id}`), members: rows };
-  return isId(incarnation) ? { ...known, incarnation } : known;
+  const origin = parseOrigin(parsed?.origin);
+  return { ...known, ...(isId(incarnation) && { incarnation }), ...(origin && { origin }) };
 }
 
 function memberOf(row: Partial<Record<keyof PeerMember, unknown>> | null): PeerMember[] {

@@ -10,7 +10,7 @@
  * All are names in directories that exist, since a data directory is often a volume of its own. The
  * note is durable before anything is moved, so that each start goes on where a crash has come.
  */
-import type { Disk, PeerMember } from "../io/index.ts";
+import type { ClusterOrigin, Disk, PeerMember } from "../io/index.ts";
 import { DataDirectoryError } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { isOutsideWal } from "./vacancy.ts";
@@ -39,6 +39,7 @@ export interface Rejoin {
    * to be replaced, or goes on under that id because an operator has accepted the loss.
    */
   readonly recovery?: "replace" | "accept-loss";
+  readonly origin?: ClusterOrigin | undefined;
 }
 
 /** A `Rejoin.label`. Data of another incarnation may be the only copy, and is never removed. */
@@ -130,6 +131,7 @@ async function readRejoin(disk: Disk, root: string): Promise<Rejoin | undefined>
       id: BigInt(parsed.id),
       members: parsed.members.map((member) => ({ ...member, id: BigInt(member.id) })),
       ...(parsed.recovery === undefined ? {} : { recovery: parsed.recovery }),
+      ...(parsed.origin === undefined ? {} : { origin: parsed.origin }),
     };
   } catch (error) {
     throw new DataDirectoryError(

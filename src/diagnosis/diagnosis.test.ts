@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findingText, parseFindings } from "./finding.ts";
-import { diagnose } from "./states.ts";
+import { diagnose, type IncarnationSide } from "./states.ts";
 
 test("diagnosis: an incarnation conflict → the same text on both sides, a command for each", () => {
   const old = { incarnation: "00000000000000bb", members: ["m1"], keys: 5, revision: 6 };
@@ -26,4 +26,21 @@ test("diagnosis: findings from JSON → unknown states are kept, malformed rows 
     findingText(known),
     /^m2: it does not respond\. Risk: .+\. Next: .*replace 8e9e05c52164694d`$/,
   );
+});
+
+test("diagnosis: an incarnation conflict → data comes first, and an empty side is not offered", () => {
+  const action = (ours: IncarnationSide, theirs: IncarnationSide): string => {
+    const here = diagnose("incarnation-conflict", { name: "", ours, theirs });
+    assert.deepEqual(
+      here,
+      diagnose("incarnation-conflict", { name: "", ours: theirs, theirs: ours }),
+    );
+    return here.action;
+  };
+  const old = { incarnation: "bb", members: ["m1"], keys: 5, revision: 6 };
+  const young = { incarnation: "aa", members: ["m2"], keys: 1, revision: 2 };
+  assert.match(action(old, young), /^to keep the data of m1, .*; to keep the data of m2, /);
+  assert.doesNotMatch(action(old, { ...young, keys: 0, isEmpty: true }), /data of m2|=aa/);
+  const restored = { ...old, incarnation: undefined };
+  assert.match(action(restored, { ...young, keys: 9 }), /^to keep the data of m1, stop m2, move/);
 });

@@ -6,10 +6,13 @@ import type { Finding } from "./finding.ts";
 
 /** The members of one incarnation, and the data that they hold. */
 export interface IncarnationSide {
-  readonly incarnation: string;
+  /** Undefined for data without one, as on a restored member that has not had a leader yet. */
+  readonly incarnation: string | undefined;
   readonly members: readonly string[];
   readonly keys: number;
   readonly revision: number;
+  /** It has never stored a key, lease, user or role. */
+  readonly isEmpty?: boolean;
 }
 
 type Row = Omit<Finding, "state" | "member">;
@@ -26,14 +29,29 @@ const warning = (problem: string, risk: string, action: string): Row => {
 const list = (names: readonly string[]): string => names.toSorted().join(", ");
 
 function side({ incarnation, members, keys, revision }: IncarnationSide): string {
-  return `${incarnation} (${list(members)}: ${keys} keys, revision ${revision})`;
+  return `${incarnation ?? "one without an ID yet, as after a restore"} (${list(members)}: ${keys} keys, revision ${revision})`;
 }
 
 function choice(kept: IncarnationSide, other: IncarnationSide): string {
+  if (kept.incarnation === undefined) {
+    return (
+      `to keep the data of ${list(kept.members)}, stop ${list(other.members)}, move their data ` +
+      `directories aside and start them again beside ${list(kept.members)}`
+    );
+  }
   return (
     `to keep the data of ${list(kept.members)}, restart ${list(other.members)} with ` +
     `--join-incarnation=${kept.incarnation}`
   );
+}
+
+/** Restored data comes first, then more data. An empty side is not offered beside one with data. */
+function choices(sides: readonly [IncarnationSide, IncarnationSide]): string {
+  const rank = ({ incarnation, keys, isEmpty }: IncarnationSide): number =>
+    isEmpty ? -1 : incarnation === undefined ? Number.MAX_SAFE_INTEGER : keys;
+  const [first, second] = rank(sides[1]) > rank(sides[0]) ? [sides[1], sides[0]] : sides;
+  const both = [choice(first, second), choice(second, first)];
+  return both.slice(0, second.isEmpty && !first.isEmpty ? 1 : 2).join("; ");
 }
 
 const REDUNDANCY = "the cluster tolerates one failure fewer";
@@ -45,11 +63,12 @@ const MEMBER_STATES = {
   "incarnation-conflict": (facts: Facts<{ ours: IncarnationSide; theirs: IncarnationSide }>) => {
     // Both sides give the same text.
     const { ours, theirs } = facts;
-    const [a, b] = ours.incarnation < theirs.incarnation ? [ours, theirs] : [theirs, ours];
+    const [a, b] =
+      (ours.incarnation ?? "") < (theirs.incarnation ?? "") ? [ours, theirs] : [theirs, ours];
     return error(
       `members hold different incarnations of the cluster, ${side(a)} and ${side(b)}`,
       "they do not replicate to each other, and each side may hold the only copy of its data",
-      `${choice(a, b)}; ${choice(b, a)} (their data is moved aside, not deleted)`,
+      `${choices([a, b])} (their data is moved aside, not deleted)`,
     );
   },
   stranded: ({ name, incarnation }: Facts<{ incarnation: string }>) =>

@@ -14,6 +14,8 @@ import {
   type Backend,
   CLUSTER_FEATURES,
   CLUSTER_FLEET,
+  CLUSTER_ORIGIN,
+  CLUSTER_TOKENS,
   META_DIGEST,
   type ReadView,
   type Row,
@@ -29,6 +31,8 @@ import { EffectLog } from "./effect-log.ts";
 import { StateChain } from "./state-chain.ts";
 
 const SCRUB_PROGRESS = "finishedCompactRev";
+/** Rows of table `cluster` that members of earlier releases do not write. */
+const OPTIONAL_ROWS = [CLUSTER_FEATURES, CLUSTER_FLEET, CLUSTER_ORIGIN, CLUSTER_TOKENS];
 
 /** So that equal rows of two tables differ. */
 const SEEDS = new Map<Table, number>(
@@ -69,8 +73,7 @@ export class DigestingBackend implements Backend {
     const checksum = this.#inner.put(table, key, value);
     const seed = SEEDS.get(table);
     const isOwnPace = table === "meta" && key.latin1Slice(0, key.length) === SCRUB_PROGRESS;
-    const isOptional =
-      table === "cluster" && (key.equals(CLUSTER_FLEET) || key.equals(CLUSTER_FEATURES));
+    const isOptional = table === "cluster" && OPTIONAL_ROWS.some((row) => row.equals(key));
     if (seed !== undefined && !isOwnPace && !isOptional) {
       this.#effect(table, key, seed ^ checksum, key.length + value.length);
     }

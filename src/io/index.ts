@@ -28,6 +28,7 @@ export type {
   PeerNetwork,
   PeerRelease,
   PeerReport,
+  ClusterOrigin,
   PeerSurvey,
   PeerTraffic,
   PeerVersions,
@@ -37,4 +38,4 @@ export type {
   SnapshotImage,
 } from "./peers.ts";
 export type { PasswordHasher, TokenClaims, TokenRejection, TokenSigner } from "./credentials.ts";
-export { PEER_FEATURES, type PeerFeature, RUNS_ELSEWHERE } from "./peers.ts";
+export { PEER_FEATURES, parseOrigin, type PeerFeature, RUNS_ELSEWHERE } from "./peers.ts";

@@ -61,6 +61,16 @@ export interface PeerRelease {
   readonly features: readonly string[];
 }
 
+/**
+ * What a cluster's log starts from: nothing, or a snapshot with data. With the same flags both have
+ * the same IDs and log positions, so until they have incarnations only this tells them apart.
+ */
+export type ClusterOrigin = "empty" | "restored";
+
+export function parseOrigin(text: unknown): ClusterOrigin | undefined {
+  return text === "empty" || text === "restored" ? text : undefined;
+}
+
 /** What a member tells anyone who asks at its peer URL, whatever cluster the asker is in. */
 export interface PeerReport {
   readonly clusterId: bigint;
@@ -77,6 +87,14 @@ export interface PeerReport {
   readonly data: { readonly keys: number; readonly revision: number } | undefined;
   /** Former ids of members whose automatic replacement has not finished. */
   readonly replacing: readonly bigint[];
+  /** This and the following are missing from etcd and from releases before 0.3. */
+  readonly origin?: ClusterOrigin | undefined;
+  /** It has stored a key, lease, user or role. */
+  readonly holdsData?: boolean | undefined;
+  /** Identify the --initial-cluster-token values that the cluster's members were started with. */
+  readonly tokenIds?: readonly string[] | undefined;
+  /** The etcd minor version that it took over with its data. */
+  readonly keptMinorVersion?: number | undefined;
 }
 
 /** Asks all URLs at once. Never rejects: a URL that does not respond has no report. */
@@ -87,6 +105,7 @@ export interface PeerCaller {
   readonly id: bigint;
   readonly peerUrls: readonly string[];
   readonly incarnation: string | undefined;
+  readonly origin?: ClusterOrigin | undefined;
 }
 
 export interface PeerVersions {
@@ -188,7 +207,8 @@ export interface PeerHandler {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly incarnation: string | undefined;
-  /** False: the caller is of another incarnation, and its request is to be refused. */
+  readonly origin?: ClusterOrigin | undefined;
+  /** False: the caller is of another incarnation or origin, and its request is to be refused. */
   admits(caller: PeerCaller): boolean;
   report(): PeerReport;
   /** Takes over the message and its buffers. */

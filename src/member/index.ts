@@ -1,4 +1,4 @@
-export type { StartMode, BootstrapMember } from "./startup/start-mode.ts";
+export type { StartMode, BootstrapMember, JoinMode } from "./startup/start-mode.ts";
 export { checkDowngrade, parseDowngradeTarget } from "./cluster/cluster-version.ts";
 export { openMember, type OpenMemberOptions } from "./startup/open-member.ts";
 export { checkPeerUrls } from "./cluster/peer-urls.ts";
@@ -6,6 +6,6 @@ export type { RaftMember } from "./raft-member.ts";
 export type { MemberSettings, Retention } from "./settings.ts";
 export type * from "./types.ts";
 export { type AuthSettings, systemCaller } from "./auth/auth-service.ts";
-export { discover, type Discovery } from "./startup/discovery.ts";
+export { bestReport, discover, type Discovery } from "./startup/discovery.ts";
 export { decideEmptyStart } from "./startup/empty-start.ts";
 export { promised } from "./waiter.ts";

@@ -17,6 +17,7 @@ import {
 import { type EventLog, IncarnationFilter } from "../integrity/index.ts";
 import type {
   Clock,
+  ClusterOrigin,
   Digests,
   Disk,
   Entropy,
@@ -95,12 +96,16 @@ export interface RecoveredMember {
   readonly knownPeers: readonly PeerMember[];
   /** The data directory's incarnation at startup, known even if the store was lost. */
   readonly incarnation: string | undefined;
+  /** For as long as the store is empty: as the WAL shows it, or of the cluster that it joined. */
+  readonly origin: ClusterOrigin | undefined;
 }
 
 /** What the member's owner provides, and is notified of. */
 export interface MemberOwner {
   readonly name: string;
   readonly discovery?: Discovery;
+  readonly tokenId?: string | undefined;
+  readonly keptMinorVersion?: number | undefined;
   readonly auth: AuthSettings;
   readonly progressIntervalMs: number;
   readonly openBackend: SnapshotsOptions["openBackend"];
@@ -147,11 +152,15 @@ export class MemberParts {
   readonly #filter: IncarnationFilter;
   readonly incarnation = (): string | undefined =>
     this.state.current.machine.incarnation ?? this.recovered.incarnation;
+  readonly #origin = (): ClusterOrigin | undefined =>
+    this.state.current.machine.bootstrap.origin ?? this.recovered.origin;
+  readonly tokenId: string | undefined;
 
   constructor(environment: MemberEnvironment, recovered: RecoveredMember, owner: MemberOwner) {
     this.environment = environment;
     this.recovered = recovered;
     this.#owner = owner;
+    this.tokenId = owner.tokenId;
     this.lifecycle = new Lifecycle((error) => this.#stopAfterFailure(error));
     this.state = new StateRef(recovered.local, {
       durable: (point) => {
@@ -170,7 +179,9 @@ export class MemberParts {
     const { incarnation } = this;
     const filter = new IncarnationFilter({ own: incarnation, unapplied: recovered.log.entries });
     this.#filter = filter;
-    const peerSide = new PeerSide({ ...environment, incarnation, filter, state });
+    const { tokenId, keptMinorVersion } = owner;
+    const reported = { origin: this.#origin, tokenId, keptMinorVersion };
+    const peerSide = new PeerSide({ ...environment, ...reported, incarnation, filter, state });
     this.network = owner.openNetwork(peerSide);
     this.driver = this.#newDriver();
     this.proposer = this.#newProposer();
@@ -414,6 +425,9 @@ export class MemberParts {
     return new IncarnationMonitor({
       ...this.environment,
       ...parts,
+      origin: this.#origin,
+      tokenId: this.tokenId,
+      storage: this.storage,
       dataDirectory,
       isBeingReplaced,
     });
@@ -473,7 +487,13 @@ export class MemberParts {
       eventLog,
       diskPaths: [paths.wal, paths.store],
       savePeers: (members) =>
-        writePeers(disk, paths, { clusterId, id, members, incarnation: this.incarnation() }),
+        writePeers(disk, paths, {
+          clusterId,
+          id,
+          members,
+          incarnation: this.incarnation(),
+          origin: this.#origin(),
+        }),
       onFatal: (error) => this.#repairOrFail(error),
     });
   }

@@ -2,6 +2,7 @@
 import { assert } from "../base/index.ts";
 import { EtcdError, errors } from "../errors/index.ts";
 import type {
+  ClusterOrigin,
   LeaseAnswer,
   LostMember,
   PeerCaller,
@@ -33,6 +34,9 @@ export interface PeerSideOptions {
   readonly serverVersion: string;
   readonly state: CurrentState<"alarmSet" | "machine" | "store" | "hashKv">;
   readonly incarnation: () => string | undefined;
+  readonly origin: () => ClusterOrigin | undefined;
+  readonly tokenId: string | undefined;
+  readonly keptMinorVersion: number | undefined;
   readonly filter: Pick<IncarnationFilter, "of" | "takes">;
 }
 
@@ -72,14 +76,19 @@ export class PeerSide implements PeerHandler {
     return this.#options.incarnation();
   }
 
+  get origin(): ClusterOrigin | undefined {
+    return this.#options.origin();
+  }
+
   admits(caller: PeerCaller): boolean {
     return this.#services.incarnations.admits(caller);
   }
 
   report(): PeerReport {
-    const { id, clusterId, incarnation } = this;
+    const { id, clusterId, incarnation, origin } = this;
+    const { tokenId, keptMinorVersion } = this.#options;
     const { leader, isLeader } = this.#services.driver;
-    const { store, alarmSet } = this.#options.state.current;
+    const { store, alarmSet, machine } = this.#options.state.current;
     const replacing = alarmSet.list().filter(({ alarm }) => alarm === AlarmType.TIME_TRAVEL);
     return {
       id,
@@ -91,6 +100,11 @@ export class PeerSide implements PeerHandler {
       members: this.members(),
       data: { keys: store.keyCount, revision: store.currentRevision },
       replacing: replacing.map(({ memberId }) => memberId),
+      origin,
+      holdsData: machine.holdsData,
+      // Without a leader it cannot have published its own.
+      tokenIds: [...new Set([...machine.bootstrap.tokenIds, ...(tokenId ? [tokenId] : [])])],
+      keptMinorVersion,
     };
   }
 

@@ -80,7 +80,8 @@ export class RaftMember implements Member {
     parts.rollback.start();
     driver.wake();
     cluster.elections.standIfAlone();
-    this.published = publish({ ...environment, attributes, proposer, snapshots });
+    const { tokenId } = parts;
+    this.published = publish({ ...environment, attributes, tokenId, proposer, snapshots });
     void this.published.then((isPublished) => (this.#isPublished = isPublished));
   }
 

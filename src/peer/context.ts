@@ -39,6 +39,7 @@ export function requestHeaders(context: Context): Record<string, string> {
     [HEADER.process]: context.processId,
     [HEADER.snapshotsTaken]: STORE_FORMAT,
     ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
+    ...(handler.origin !== undefined && { [HEADER.origin]: handler.origin }),
   };
 }
 
@@ -55,6 +56,7 @@ export function answerHeaders(context: Context): HttpHeaders {
     [HEADER.process]: context.processId,
     [HEADER.snapshotsTaken]: STORE_FORMAT,
     ...(handler.incarnation !== undefined && { [HEADER.incarnation]: handler.incarnation }),
+    ...(handler.origin !== undefined && { [HEADER.origin]: handler.origin }),
   };
 }
 

@@ -1,14 +1,18 @@
 /** `PeerReport` on the wire: etcd's `GET /members`, with what Holdfast adds in response headers. */
 import { formatId } from "../datadir/index.ts";
-import type { HttpHeaders, PeerCaller, PeerReport } from "../io/index.ts";
+import { type HttpHeaders, parseOrigin, type PeerCaller, type PeerReport } from "../io/index.ts";
 import { fetchCluster, fetchIsLeader, type FetchOptions } from "./fetch.ts";
 import { HEADER, parseId } from "./versions.ts";
 
-export function reportHeaders({ leader, data, replacing }: PeerReport): HttpHeaders {
+export function reportHeaders(report: PeerReport): HttpHeaders {
+  const { leader, data, replacing, holdsData, tokenIds, keptMinorVersion } = report;
   return {
     [HEADER.leader]: formatId(leader),
     ...(data && { [HEADER.keys]: String(data.keys), [HEADER.revision]: String(data.revision) }),
     ...(replacing.length > 0 && { [HEADER.replacing]: replacing.map(formatId).join(",") }),
+    ...(holdsData !== undefined && { [HEADER.holdsData]: String(holdsData) }),
+    ...(tokenIds !== undefined && { [HEADER.tokenIds]: tokenIds.join(",") }),
+    ...(keptMinorVersion !== undefined && { [HEADER.keptMinorVersion]: `3.${keptMinorVersion}` }),
   };
 }
 
@@ -42,14 +46,34 @@ async function fetchReport(options: FetchOptions, url: string): Promise<PeerRepo
     incarnation: incarnationOf(headers),
     data: Number.isSafeInteger(keys + revision) ? { keys, revision } : undefined,
     replacing: listOf(headers[HEADER.replacing]).map(parseId),
+    ...originOf(headers),
+    ...additionsOf(headers),
   };
+}
+
+/** What releases before 0.3 do not report. */
+function additionsOf(headers: HttpHeaders): Partial<PeerReport> {
+  const holdsData = headers[HEADER.holdsData];
+  if (holdsData === undefined) return {};
+  const minor = /^3\.(\d)$/.exec(headers[HEADER.keptMinorVersion] ?? "")?.[1];
+  return {
+    holdsData: holdsData === "true",
+    tokenIds: listOf(headers[HEADER.tokenIds]),
+    keptMinorVersion: minor === undefined ? undefined : Number(minor),
+  };
+}
+
+function originOf(headers: HttpHeaders): Pick<PeerCaller, "origin"> {
+  const origin = parseOrigin(headers[HEADER.origin]);
+  return origin === undefined ? {} : { origin };
 }
 
 /** Undefined if the request does not come from a member. */
 export function callerOf(headers: HttpHeaders): PeerCaller | undefined {
   const id = parseId(headers[HEADER.from]);
   if (id === 0n) return undefined;
-  return { id, peerUrls: listOf(headers[HEADER.peerUrls]), incarnation: incarnationOf(headers) };
+  const peerUrls = listOf(headers[HEADER.peerUrls]);
+  return { id, peerUrls, incarnation: incarnationOf(headers), ...originOf(headers) };
 }
 
 function incarnationOf(headers: HttpHeaders): string | undefined {

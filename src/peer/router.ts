@@ -127,7 +127,10 @@ export class Router {
     const { handler } = this.#context;
     const caller = callerOf(headers);
     if (caller === undefined || handler.admits(caller)) return;
-    const text = `incarnation mismatch: local ${handler.incarnation}, remote ${caller.incarnation}`;
+    const [local, remote] = [handler, caller].map(
+      ({ incarnation, origin }) => incarnation ?? `none yet (${origin} cluster)`,
+    );
+    const text = `incarnation mismatch: local ${local}, remote ${remote}`;
     throw new Refused(412, text);
   }
 

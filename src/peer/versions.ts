@@ -30,11 +30,16 @@ export const HEADER = {
   duplicate: "x-holdfast-duplicate",
   /** Of the sender, in requests and responses; missing while it has none. */
   incarnation: "x-holdfast-incarnation",
+  /** Likewise: its `ClusterOrigin`. */
+  origin: "x-holdfast-origin",
   /** In the response to /members (report.ts). */
   leader: "x-holdfast-leader",
   keys: "x-holdfast-keys",
   revision: "x-holdfast-revision",
   replacing: "x-holdfast-replacing",
+  holdsData: "x-holdfast-holds-data",
+  tokenIds: "x-holdfast-tokens",
+  keptMinorVersion: "x-holdfast-compat",
   snapshotCold: "x-holdfast-cold",
   snapshotOffset: "x-holdfast-offset",
   snapshotChecksum: "x-holdfast-checksum",

@@ -47,7 +47,12 @@ async function travel<T>(
 
 /** What the headers of a request from this endpoint say. */
 export function callerOf({ handler, urls }: Endpoint): PeerCaller {
-  return { id: handler.id, peerUrls: urls, incarnation: handler.incarnation };
+  return {
+    id: handler.id,
+    peerUrls: urls,
+    incarnation: handler.incarnation,
+    origin: handler.origin,
+  };
 }
 
 /** The listener that a connection from here gets to; rejects when there is none. */

@@ -56,6 +56,7 @@ const TWO_32 = 0x1_0000_0000;
 const INCARNATION_TAG = 100 * 8 + 2;
 const FLEET_TAG = 101 * 8 + 2;
 const FEATURES_TAG = 102 * 8 + 2;
+const TOKEN_ID_TAG = 110 * 8 + 2;
 const HEADER_FIELD = 100;
 
 /** Field numbers of the operations. */
@@ -184,6 +185,10 @@ function encodeOperation(writer: ByteWriter, operation: V3Operation): void {
       if (operation.features !== undefined) {
         writer.uint(FEATURES_TAG); // 102, not etcd's
         writer.utf8(operation.features);
+      }
+      if (operation.tokenId !== undefined) {
+        writer.uint(TOKEN_ID_TAG); // 110, not etcd's
+        writer.utf8(operation.tokenId);
       }
       return;
     case "downgradeInfoSet":
@@ -469,6 +474,8 @@ function readMemberAttributesSet(
       set.fleet = reader.utf8();
     } else if (tag === FEATURES_TAG) {
       set.features = reader.utf8();
+    } else if (tag === TOKEN_ID_TAG) {
+      set.tokenId = reader.utf8();
     } else if (tag === 18) {
       const outer = reader.enter();
       while (reader.pos < reader.end) {

@@ -229,6 +229,8 @@ export type RaftOperation =
       attributes: MemberAttributes;
       fleet?: string;
       features?: string;
+      /** Identifies the member's --initial-cluster-token. */
+      tokenId?: string;
     }
   | { kind: "downgradeInfoSet"; enabled: boolean; version: string }
   | { kind: "auth"; auth: AuthRequest }

@@ -1,5 +1,5 @@
 /** How a simulated host with an empty disk starts, as in src/server/startup/start-mode.ts. */
-import { deriveClusterId, deriveMemberId } from "../../src/datadir/index.ts";
+import { deriveClusterId, deriveMemberId, deriveTokenId } from "../../src/datadir/index.ts";
 import { systemDigests } from "../../src/host/index.ts";
 import {
   decideEmptyStart,
@@ -22,7 +22,11 @@ export async function startAfterWipe(
   const ids = listed.map((row) => idOf(row.peerUrls));
   const bootstrap =
     configured.kind === "found"
-      ? { id: idOf(peerUrls), clusterId: deriveClusterId(ids, systemDigests) }
+      ? {
+          id: idOf(peerUrls),
+          clusterId: deriveClusterId(ids, systemDigests),
+          tokenId: deriveTokenId("simulated", systemDigests),
+        }
       : undefined;
   const reports = await discover(
     discovery,

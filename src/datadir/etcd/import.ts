@@ -12,7 +12,7 @@ import {
   META_CONF_STATE,
 } from "../../apply/index.ts";
 import { readAuthMode, writeAuthMode } from "../../auth/index.ts";
-import { type Backend, type EtcdTable, META_DIGEST } from "../../backend/index.ts";
+import { type Backend, type EtcdTable, CLUSTER_ORIGIN, META_DIGEST } from "../../backend/index.ts";
 import type { Clock, Timers } from "../../io/index.ts";
 import { encodeLog } from "../../wal/index.ts";
 import { type ConfState, emptyConfState } from "../../wire/index.ts";
@@ -105,7 +105,8 @@ async function stageStore(options: ImportEtcdOptions, state: EtcdState): Promise
 function isRewritten(table: EtcdTable, key: Buffer): boolean {
   // A digest row is left over from an export, and etcd did not keep it current.
   if (table === "meta") return key.equals(META_DIGEST) || key.equals(META_CONF_STATE);
-  if (table === "cluster") return key.equals(CLUSTER_VERSION);
+  // etcdutl's restore keeps the origin of the cluster that the snapshot came from.
+  if (table === "cluster") return key.equals(CLUSTER_VERSION) || key.equals(CLUSTER_ORIGIN);
   return table === "members" || table === "members_removed";
 }
 

@@ -1,22 +1,35 @@
 /**
- * Looks into peers of another incarnation, which integrity/incarnation-filter.ts keeps out.
+ * Looks into peers of another incarnation, which integrity/incarnation-filter.ts keeps out. Until
+ * both sides have an incarnation, it keeps a restored cluster apart from an empty one itself.
  *
  * If this member holds data, the conflict is reported and an operator decides. If it has never
  * stored anything, it bootstrapped only because it could not reach its cluster, and it rejoins that
- * cluster as soon as one with a leader is found.
+ * cluster as soon as it finds its leader, or a restored member that is waiting for it.
  */
+import { mayChangeData } from "../../apply/index.ts";
 import { errorText } from "../../base/index.ts";
-import { asideLabel, formatId, writeRejoin } from "../../datadir/index.ts";
+import { asideLabel, formatId, requestOf, writeRejoin } from "../../datadir/index.ts";
 import type { IncarnationSide } from "../../diagnosis/index.ts";
 import type { IncarnationFilter } from "../../integrity/index.ts";
-import type { Clock, Disk, Logger, PeerCaller, PeerMember, PeerReport } from "../../io/index.ts";
+import type {
+  Clock,
+  ClusterOrigin,
+  Disk,
+  Logger,
+  PeerCaller,
+  PeerMember,
+  PeerReport,
+} from "../../io/index.ts";
 import { NONE } from "../../raft/index.ts";
+import type { RaftStorage } from "../log/raft-storage.ts";
 import type { Driver } from "../replication/driver.ts";
 import {
   bestReport,
   discover,
   type Discovery,
   hasServed,
+  holdsData,
+  isRestoredAndAwaits,
   joinAs,
   rejoinNote,
   rowAt,
@@ -26,6 +39,8 @@ import type { CurrentState } from "../state/state-ref.ts";
 const SURVEY_PERIOD_MS = 1_000;
 /** Callers whose URLs are remembered. Beyond: the oldest is forgotten. */
 const CALLERS_MAX = 32;
+/** More unapplied entries than this are taken to include a write. */
+const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 
 export interface IncarnationMonitorOptions {
   readonly id: bigint;
@@ -33,12 +48,16 @@ export interface IncarnationMonitorOptions {
   readonly name: string;
   readonly dataDirectory: string;
   readonly own: () => string | undefined;
+  readonly origin: () => ClusterOrigin | undefined;
+  /** Of its --initial-cluster-token. */
+  readonly tokenId: string | undefined;
   /** rollback-recovery.ts is bringing it back. */
   readonly isBeingReplaced: () => boolean;
   readonly filter: IncarnationFilter;
   /** Undefined: peers cannot be surveyed, and conflicts are filtered without being reported. */
   readonly discovery: Discovery | undefined;
-  readonly state: CurrentState<"lessor" | "machine" | "store">;
+  readonly state: CurrentState<"machine" | "store">;
+  readonly storage: Pick<RaftStorage, "entries" | "lastIndex">;
   readonly driver: Pick<Driver, "applied" | "lastIndex" | "leader">;
   readonly disk: Disk;
   readonly clock: Clock;
@@ -66,6 +85,8 @@ export class IncarnationMonitor {
   #afterSurvey: (() => void) | undefined;
   /** Another incarnation that lists this member's URLs under another id, or is about to. */
   #listedAnewBy: string | undefined;
+  /** A caller of another origin was refused since the last survey began. */
+  #hasRefusedOrigin = false;
   #isDone = false;
 
   constructor(options: IncarnationMonitorOptions) {
@@ -73,14 +94,24 @@ export class IncarnationMonitor {
   }
 
   /** Whether a peer's HTTP request may be served. */
-  admits({ id, incarnation, peerUrls }: PeerCaller): boolean {
+  admits(caller: PeerCaller): boolean {
+    const { id, incarnation, peerUrls } = caller;
     const { filter, own } = this.#options;
+    const isOtherOrigin = this.#isOtherOrigin(caller);
+    this.#hasRefusedOrigin ||= isOtherOrigin;
     if (incarnation !== undefined && incarnation !== own()) {
       this.#callers.set(id, peerUrls);
       const [oldest = id] = this.#callers.keys();
       if (this.#callers.size > CALLERS_MAX) this.#callers.delete(oldest);
     }
-    return filter.admits(id, incarnation);
+    return filter.admits(id, incarnation) && !isOtherOrigin;
+  }
+
+  /** Once both sides have an incarnation, that decides. */
+  #isOtherOrigin({ incarnation, origin }: Pick<PeerCaller, "incarnation" | "origin">): boolean {
+    const { own, origin: ownOrigin } = this.#options;
+    if (origin === undefined || (incarnation !== undefined && own() !== undefined)) return false;
+    return origin !== (ownOrigin() ?? origin);
   }
 
   tick(nowMs: number): void {
@@ -88,7 +119,10 @@ export class IncarnationMonitor {
     const { filter, own, driver } = this.#options;
     // A joining member meets the incarnation of its leader before it has applied it.
     const isJoining = own() === undefined && driver.leader !== NONE;
-    if (isJoining || (filter.others.length === 0 && this.#listedAnewBy === undefined)) {
+    const meetsOrigin =
+      this.#hasRefusedOrigin || this.#foreign.some((one) => this.#isOtherOrigin(one));
+    const meetsIncarnation = filter.others.length > 0 || this.#listedAnewBy !== undefined;
+    if (isJoining || !(meetsOrigin || meetsIncarnation)) {
       this.#foreign = [];
       return;
     }
@@ -110,6 +144,7 @@ export class IncarnationMonitor {
   #startSurvey(then?: () => void): void {
     const { logger } = this.#options;
     this.#isSurveying = true;
+    this.#hasRefusedOrigin = false;
     this.#afterSurvey = then;
     void this.#survey()
       .catch((error: unknown) => logger.warn("cannot rejoin yet", { error: errorText(error) }))
@@ -128,10 +163,11 @@ export class IncarnationMonitor {
       ...filter.others.flatMap((id) => this.#callers.get(id) ?? []),
     ];
     const reports = await discover(discovery, urls);
-    const isForeign = ({ incarnation }: PeerReport): boolean =>
-      incarnation !== undefined && incarnation !== own();
+    const isForeign = (one: PeerReport): boolean =>
+      (one.incarnation ?? own()) !== own() || this.#isOtherOrigin(one);
     this.#foreign = reports.filter(isForeign);
     this.#listedAnewBy = this.#foreign.find((one) => {
+      if (one.incarnation === undefined) return false;
       const row = rowAt(one, discovery.peerUrls);
       return row === undefined ? one.replacing.length > 0 : row.id !== self;
     })?.incarnation;
@@ -139,25 +175,56 @@ export class IncarnationMonitor {
     await this.#rejoinIfEmpty(candidates, discovery.peerUrls);
   }
 
+  /** It has stored nothing, and its log holds no write that might have been acknowledged. */
   #isEmpty(): boolean {
-    const { state, driver } = this.#options;
-    const { store, lessor } = state.current;
-    return store.currentRevision <= 1 && lessor.size === 0 && driver.applied >= driver.lastIndex;
+    const { state, storage } = this.#options;
+    const { applied, lastIndex } = this.#options.driver;
+    if (state.current.machine.holdsData) return false;
+    if (applied >= lastIndex) return true;
+    if (lastIndex > storage.lastIndex()) return false;
+    const entries = storage.entries(applied + 1, lastIndex + 1, UNAPPLIED_BYTES_MAX);
+    if (typeof entries === "string" || entries.length < lastIndex - applied) return false;
+    return !entries.some((entry) => {
+      const operation = requestOf(entry)?.operation;
+      return operation !== undefined && mayChangeData(operation);
+    });
+  }
+
+  /** It has this member's cluster ID or knows its token. Earlier releases know no tokens. */
+  #isRelated({ clusterId, tokenIds }: PeerReport): boolean {
+    const { tokenId } = this.#options;
+    if (clusterId === this.#options.clusterId || tokenIds === undefined) return true;
+    return tokenId !== undefined && tokenIds.includes(tokenId);
+  }
+
+  /** The cluster that this member should be in, if it has no data. */
+  #rightfulCluster(
+    reports: readonly PeerReport[],
+    urls: readonly string[],
+  ): PeerReport | undefined {
+    const { id, clusterId, own, origin, state } = this.#options;
+    const awaits = (one: PeerReport): boolean =>
+      one.origin === "restored" && this.#isRelated(one) && isRestoredAndAwaits(one, urls);
+    const restored = origin() === "empty" ? bestReport(reports.filter(awaits)) : undefined;
+    if (restored !== undefined) return restored;
+    const report = bestReport(reports.filter((one) => one.clusterId === clusterId));
+    if (report?.isLeader !== true) return undefined;
+    // It has joined a restored member, and only waits for that one's data.
+    if (origin() === "restored" && report.origin === "empty") return undefined;
+    // Under the right id and without a history of its own, it simply has to catch up.
+    const canCatchUp = own() === undefined && !this.#isOtherOrigin(report);
+    if (canCatchUp && rowAt(report, urls)?.id === id) return undefined;
+    // Of two empty clusters that list each other, only the smaller gives way.
+    const isLarger = report.members.length > state.current.machine.members().length;
+    return holdsData(report) || own() === undefined || isLarger ? report : undefined;
   }
 
   async #rejoinIfEmpty(reports: readonly PeerReport[], urls: readonly string[]): Promise<void> {
-    const { id, clusterId, own, state, dataDirectory, disk, clock, logger } = this.#options;
-    const report = bestReport(reports.filter((one) => one.clusterId === clusterId));
-    const row = report && rowAt(report, urls);
+    const { id, own, dataDirectory, disk, clock, logger } = this.#options;
     if (this.#isDone || this.#options.isBeingReplaced() || !this.#isEmpty()) return;
-    if (report?.isLeader !== true || row === undefined) return;
-    // Under the right id and without a history of its own, it simply has to catch up.
-    if (own() === undefined && row.id === id) return;
-    // Of two empty clusters that list each other, only the smaller gives way.
-    const size = state.current.machine.members().length;
-    if ((report.data?.revision ?? 0) <= 1 && own() !== undefined && report.members.length <= size) {
-      return;
-    }
+    const report = this.#rightfulCluster(reports, urls);
+    const row = report && rowAt(report, urls);
+    if (report === undefined || row === undefined) return;
     // A write that arrives before the member has closed is moved aside, and never removed.
     const reason = own() === undefined ? "empty" : (`incarnation-${own()}` as const);
     const note = rejoinNote(joinAs(report, row), asideLabel(clock.wallMs(), reason));
@@ -171,21 +238,46 @@ export class IncarnationMonitor {
     this.#options.onReplaced();
   }
 
-  /** The incarnation that waits for this member, which has data but no incarnation of its own. */
+  /**
+   * The incarnation that waits for this member, which has a new cluster's first writes and no
+   * incarnation. Any other data, or an empty other side, makes it a conflict instead.
+   */
   get strandedFrom(): string | undefined {
-    const { own, driver, isBeingReplaced } = this.#options;
-    if (this.#listedAnewBy === undefined || own() !== undefined || isBeingReplaced())
-      return undefined;
-    return driver.leader !== NONE || this.#isEmpty() ? undefined : this.#listedAnewBy;
+    const { own, origin, driver, state, isBeingReplaced } = this.#options;
+    const incarnation = this.#listedAnewBy;
+    if (incarnation === undefined || own() !== undefined || isBeingReplaced()) return undefined;
+    if (driver.leader !== NONE || this.#isEmpty()) return undefined;
+    if (!state.current.machine.holdsData) return incarnation;
+    const theyHoldData = this.#foreign.some(
+      (one) => one.incarnation === incarnation && holdsData(one),
+    );
+    return origin() === "empty" && theyHoldData ? incarnation : undefined;
+  }
+
+  /** The peers of the last survey whose history differs from one that this member holds. */
+  #opponents(): PeerReport[] {
+    const { own, state, driver } = this.#options;
+    if (own() !== undefined) {
+      // The survey may be from before this member applied its own.
+      return this.#foreign.filter(
+        (one) => one.incarnation !== own() && (one.incarnation !== undefined || holdsData(one)),
+      );
+    }
+    if (!state.current.machine.holdsData || driver.leader !== NONE) return [];
+    if (this.strandedFrom !== undefined) return [];
+    // Any other incarnation is the one that this member is about to apply.
+    return this.#foreign.filter(
+      (one) =>
+        one.incarnation !== undefined &&
+        (this.#isOtherOrigin(one) || one.incarnation === this.#listedAnewBy),
+    );
   }
 
   /** One for each other incarnation that responded to the last survey. */
   conflicts(): IncarnationConflict[] {
-    const incarnation = this.#options.own();
-    if (incarnation === undefined || this.#foreign.length === 0) return [];
-    // The survey may be from before this member applied its own.
-    const foreign = this.#foreign.filter((report) => report.incarnation !== incarnation);
-    const { id, name, state, driver } = this.#options;
+    if (this.#foreign.length === 0) return [];
+    const foreign = this.#opponents();
+    const { id, name, own, state, driver, discovery } = this.#options;
     const { store, machine } = state.current;
     const members = machine.members();
     const rowsOf = (reports: readonly PeerReport[]) => {
@@ -194,14 +286,18 @@ export class IncarnationMonitor {
     };
     const away = rowsOf(foreign);
     const ours = {
-      incarnation,
+      incarnation: own(),
       members: members
         .filter((row) => row.id === id || (row.name !== "" && !away.includes(row)))
         .map((row) => (row.id === id ? name : row.name)),
       keys: store.keyCount,
       revision: store.currentRevision,
+      isEmpty: !machine.holdsData,
     };
-    const groups = Map.groupBy(foreign, (report) => report.incarnation ?? "");
+    // A cluster with another token is meant to be another one, unless it is a restore of this one.
+    const isRival = (one: PeerReport): boolean =>
+      this.#isRelated(one) || isRestoredAndAwaits(one, discovery?.peerUrls ?? []);
+    const groups = Map.groupBy(foreign, (report) => report.incarnation);
     return [...groups].map(([other, reports]) => ({
       ours,
       theirs: {
@@ -209,9 +305,11 @@ export class IncarnationMonitor {
         members: [...new Set(reports.map((one) => ownRow(one)?.name || formatId(one.id)))],
         keys: bestReport(reports)?.data?.keys ?? 0,
         revision: bestReport(reports)?.data?.revision ?? 0,
+        isEmpty: !reports.some(holdsData),
       },
       peers: reports.flatMap((one) => ownRow(one) ?? []),
-      isBlocking: driver.leader === NONE || rowsOf(reports).some((row) => !hasServed(row)),
+      isBlocking:
+        driver.leader === NONE || rowsOf(reports.filter(isRival)).some((row) => !hasServed(row)),
     }));
   }
 

@@ -51,13 +51,25 @@ export function hasServed({ clientUrls }: PeerMember): boolean {
   return clientUrls.length > 0;
 }
 
+export function holdsData({ holdsData, data }: PeerReport): boolean {
+  return holdsData ?? (data?.revision ?? 0) > 1;
+}
+
+/** The reporter has restored data, and a member at `urls` that has yet to start. */
+export function isRestoredAndAwaits(report: PeerReport, urls: readonly string[]): boolean {
+  const row = rowAt(report, urls);
+  if (row === undefined || hasServed(row) || !holdsData(report)) return false;
+  // Earlier releases report no origin, but only a restore leaves data where nobody has served.
+  return report.origin === "restored" || !report.members.some(hasServed);
+}
+
 /**
  * How a member without data takes `row`. If the row has served, its votes and acknowledgements are
  * lost, so the member may not continue under that id: it asks to be replaced.
  */
 export function joinAs(report: PeerReport, row: PeerMember): JoinMode {
-  const { clusterId, members, replacing } = report;
-  const join = { kind: "join", clusterId, id: row.id, members } as const;
+  const { clusterId, members, replacing, origin } = report;
+  const join = { kind: "join", clusterId, id: row.id, members, ...(origin && { origin }) } as const;
   if (hasServed(row)) return { ...join, recovery: "replace" };
   const waiting = members.filter((member) => member.isLearner && !hasServed(member));
   const [replaces] = replacing;
@@ -67,10 +79,10 @@ export function joinAs(report: PeerReport, row: PeerMember): JoinMode {
 
 /** The note that makes the next start move the data aside, named by `label`, and join. */
 export function rejoinNote(mode: JoinMode, label: string): Rejoin {
-  const { clusterId, id, recovery, replaces } = mode;
+  const { clusterId, id, recovery, replaces, origin } = mode;
   const members = mode.members.map((row) =>
     row.id === id && row.isLearner && replaces === undefined ? { ...row, staysLearner: true } : row,
   );
   const note = { stage: "moving", label, clusterId, oldId: replaces ?? id, id, members } as const;
-  return recovery === undefined ? note : { ...note, recovery };
+  return { ...note, ...(recovery && { recovery }), ...(origin && { origin }) };
 }

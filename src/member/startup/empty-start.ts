@@ -1,15 +1,25 @@
 /**
  * Decides how a member with an empty data directory starts. Its flags say how it was first started,
- * which may be long ago; a running cluster that knows its peer URLs takes precedence over them.
+ * which may be long ago; a running cluster that knows its peer URLs takes precedence over them,
+ * unless its --initial-cluster-token asks for another cluster.
  */
 import type { PeerMember, PeerReport } from "../../io/index.ts";
-import { bestReport, hasServed, joinAs, rowAt } from "./discovery.ts";
+import {
+  bestReport,
+  hasServed,
+  holdsData,
+  isRestoredAndAwaits,
+  joinAs,
+  rowAt,
+} from "./discovery.ts";
 import type { JoinMode } from "./start-mode.ts";
 
 export interface EmptyMember {
   readonly peerUrls: readonly string[];
   /** The ids that its flags would bootstrap; undefined with --initial-cluster-state=existing. */
-  readonly bootstrap: { readonly clusterId: bigint; readonly id: bigint } | undefined;
+  readonly bootstrap:
+    | { readonly clusterId: bigint; readonly id: bigint; readonly tokenId: string }
+    | undefined;
 }
 
 export type EmptyStart =
@@ -18,6 +28,8 @@ export type EmptyStart =
   | JoinMode
   /** Its cluster runs, and an operator has removed it. */
   | { readonly kind: "removed"; readonly report: PeerReport }
+  /** A restored cluster waits for it, under another token. Bootstrapping would outvote that one. */
+  | { readonly kind: "awaited"; readonly report: PeerReport }
   /** Its cluster consists of etcd members, which cannot replace a member by themselves. */
   | { readonly kind: "bootstrapped"; readonly row: PeerMember };
 
@@ -26,13 +38,22 @@ const CONFIGURED = { kind: "configured" } as const;
 export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMember): EmptyStart {
   const { peerUrls, bootstrap } = self;
   const isOwnCluster = ({ clusterId }: PeerReport): boolean => clusterId === bootstrap?.clusterId;
-  // Other ids with a leader: the cluster was restored since, with another token or member list.
+  const awaits = (report: PeerReport): boolean => isRestoredAndAwaits(report, peerUrls);
   const isRelevant = (report: PeerReport): boolean => {
     const row = rowAt(report, peerUrls);
     if (bootstrap === undefined || isOwnCluster(report) || row?.id === bootstrap.id) return true;
-    return row !== undefined && report.leader !== 0n && report.isHoldfast;
+    // Other ids: the cluster may have been restored since, with another token or member list.
+    if (row === undefined || !report.isHoldfast) return false;
+    // Releases before 0.3 remember no tokens.
+    if (report.tokenIds === undefined) return report.leader !== 0n || awaits(report);
+    const isStarted = report.leader !== 0n || holdsData(report);
+    return isStarted && report.tokenIds.includes(bootstrap.tokenId);
   };
-  const report = bestReport(reports.filter(isRelevant));
+  const relevant = reports.filter(isRelevant);
+  const restored = bestReport(reports.filter(awaits));
+  // Members that started before the restored one may have bootstrapped, and may even lead.
+  const report = bestReport(restored === undefined ? relevant : relevant.filter(holdsData));
+  if (report === undefined && restored !== undefined) return { kind: "awaited", report: restored };
   if (report === undefined) return CONFIGURED;
   const row = rowAt(report, peerUrls);
   if (row === undefined) {
@@ -45,6 +66,8 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
     if (reports.some(({ isHoldfast }) => isHoldfast)) return join;
     return bootstrap === undefined ? CONFIGURED : { kind: "bootstrapped", row };
   }
+  // The configured start would bootstrap beside it, or ask for a version that it has yet to decide.
+  if (awaits(report) && (bootstrap !== undefined || report.incarnation === undefined)) return join;
   const isFirstStart = bootstrap === undefined || row.id === bootstrap.id;
   return isFirstStart && join.replaces === undefined ? CONFIGURED : join;
 }

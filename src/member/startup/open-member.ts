@@ -25,6 +25,7 @@ import {
   unmarkForced,
   withLoss,
   writeBootEpoch,
+  writeCompat,
   writePeers,
   writeRejoin,
   DataDirectoryError,
@@ -67,6 +68,10 @@ export interface OpenMemberOptions {
   /** Asked when there is no log yet, and only then. */
   readonly beginning: () => Promise<StartMode>;
   readonly clusterToken: string;
+  /** Identifies `clusterToken` to members without data. Missing: the token says nothing. */
+  readonly tokenId?: string | undefined;
+  /** The etcd minor version that it took over with its data, and keeps when it rejoins. */
+  readonly keptMinorVersion?: number | undefined;
   /** Asks peers about their cluster before this member is part of it. Missing: none is asked. */
   readonly discovery?: Discovery;
   /** Unless the data is of this incarnation, it is moved aside, and the member joins that one. */
@@ -103,6 +108,9 @@ export async function openMember(given: OpenMemberOptions): Promise<RaftMember> 
   const { disk } = given;
   const rejoin = await resumeRejoin(disk, given.dataDirectory, given.walDirectory);
   const paths = await openDataDirectory(disk, given.dataDirectory, given.walDirectory);
+  if (rejoin !== undefined && given.keptMinorVersion !== undefined) {
+    await writeCompat(disk, paths.root, given.keptMinorVersion);
+  }
   const options = { ...given, forceNewCluster: await isForceDue(given, paths) };
   const eventLog = await EventLog.open({ ...options, path: paths.eventLog });
   const place = { paths, rejoin, eventLog };
@@ -251,8 +259,8 @@ async function chooseStartMode(
     );
   }
   // Before the WAL, so that a member with a WAL always knows where its peers are.
-  const { clusterId, id, members } = mode;
-  await writePeers(disk, paths, { clusterId, id, members });
+  const { clusterId, id, members, origin } = mode;
+  await writePeers(disk, paths, { clusterId, id, members, origin });
   return mode;
 }
 
@@ -382,6 +390,7 @@ async function recover(options: OpenMemberOptions, place: MemberPlace): Promise<
       boot,
       knownPeers,
       incarnation: place.incarnation,
+      origin: log.entries[0]?.index === 1 ? "empty" : (await readPeers(disk, paths))?.origin,
     },
     { ...options, openStore: (backend) => openLocalStore(options, paths, backend) },
   );

@@ -12,6 +12,8 @@ export interface PublishOptions {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly attributes: MemberAttributes;
+  /** Of its --initial-cluster-token, for the cluster to remember. */
+  readonly tokenId: string | undefined;
   readonly proposer: Pick<Proposer, "propose">;
   readonly snapshots: { readonly isArriving: boolean };
   readonly timers: Timers;
@@ -22,8 +24,13 @@ const RETRY_MS = 100;
 
 /** Never rejects; resolves to false if the member stops first. */
 export async function publish(options: PublishOptions): Promise<boolean> {
-  const { id, clusterId, attributes, proposer, snapshots, logger, timers } = options;
-  const operation = { kind: "memberAttributesSet", memberId: id, attributes } as const;
+  const { id, clusterId, attributes, tokenId, proposer, snapshots, logger, timers } = options;
+  const operation = {
+    kind: "memberAttributesSet",
+    memberId: id,
+    attributes,
+    ...(tokenId && { tokenId }),
+  } as const;
   for (let isFirst = true; ; isFirst = false) {
     const error = await new Promise<EtcdError | undefined>((resolve) =>
       proposer.propose(operation, { done: () => resolve(undefined), refused: resolve }),

@@ -1,5 +1,5 @@
 /** How a member begins that has no log yet. Asked for once, and only then. */
-import type { PeerMember } from "../../io/index.ts";
+import type { ClusterOrigin, PeerMember } from "../../io/index.ts";
 
 export interface BootstrapMember {
   readonly name: string;
@@ -21,4 +21,8 @@ export interface JoinMode {
   readonly recovery?: "replace" | "accept-loss";
   /** The row is the learner that the cluster added to replace this id. */
   readonly replaces?: bigint;
+  /** It takes no entries from a cluster of another origin, although that may have the same IDs. */
+  readonly origin?: ClusterOrigin | undefined;
+  /** The etcd minor version that the cluster's members took over with their data. */
+  readonly keptMinorVersion?: number;
 }

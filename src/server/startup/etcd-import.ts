@@ -11,9 +11,11 @@ import {
   pathsOf,
   resumeConversion,
   settleCompat,
+  writeCompat,
 } from "../../datadir/index.ts";
 import { hostDisk, lockEtcdWal, systemClock, systemTimers } from "../../host/index.ts";
 import type { HttpClient, Logger } from "../../io/index.ts";
+import type { StartMode } from "../../member/index.ts";
 import { fetchVersions } from "../../peer/index.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { MINOR_VERSIONS } from "../config/versions.ts";
@@ -38,11 +40,25 @@ export async function adoptEtcdData(
     }
   }
   const minorVersion = await settleCompat(hostDisk, dataDirectory, givenVersion(config));
-  if (minorVersion === undefined || minorVersion === config.minorVersion) return config;
-  logger.info("running as the etcd version that the data came from; --compat changes it", {
-    compat: `3.${minorVersion}`,
-  });
-  return { ...config, minorVersion };
+  if (minorVersion === undefined) return config;
+  if (minorVersion !== config.minorVersion) {
+    logger.info("running as the etcd version that the data came from; --compat changes it", {
+      compat: `3.${minorVersion}`,
+    });
+  }
+  return { ...config, minorVersion, keptMinorVersion: minorVersion };
+}
+
+/** The member is to run as another etcd version than it was set up for: the start begins again. */
+export class VersionAdopted extends Error {}
+
+/** A joining member without --compat takes over the etcd version that its cluster has kept. */
+export async function adoptKeptVersion(config: ServerConfig, mode: StartMode): Promise<StartMode> {
+  const kept = mode.kind === "join" ? mode.keptMinorVersion : undefined;
+  if (kept === undefined || givenVersion(config) !== undefined) return mode;
+  if (kept >= config.minorVersion || !MINOR_VERSIONS.includes(kept)) return mode;
+  await writeCompat(hostDisk, config.dataDirectory, kept);
+  throw new VersionAdopted();
 }
 
 function givenVersion({ flags, minorVersion }: ServerConfig): number | undefined {

@@ -1,6 +1,7 @@
 /** From the configuration and the ports to what a member is opened with. */
 import { getHeapStatistics } from "node:v8";
 import { openLmdbBackend, openStoreReadOnly } from "../../backend/index.ts";
+import { deriveTokenId } from "../../datadir/index.ts";
 import {
   hostDisk,
   systemClock,
@@ -12,10 +13,11 @@ import {
 import type { MemberSettings, OpenMemberOptions } from "../../member/index.ts";
 import { openPeers, type Peers } from "../../peer/index.ts";
 import type { Logger, PeerHandler } from "../../io/index.ts";
+import { adoptKeptVersion } from "./etcd-import.ts";
 import { beginCluster, discoveryOf } from "./start-mode.ts";
 import { advertised, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";
-import { declaredSettings } from "../config/flag-table.ts";
+import { declaredSettings, FLAG_BY_NAME } from "../config/flag-table.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { systemResolve } from "./same-urls.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
@@ -53,8 +55,10 @@ export function memberOptions(
         digests: systemDigests,
         resolve: systemResolve,
         logger,
-      }),
+      }).then((mode) => adoptKeptVersion(config, mode)),
     clusterToken: config.clusterToken,
+    tokenId: tokenIdOf(config),
+    keptMinorVersion: config.keptMinorVersion,
     discovery: discoveryOf({ config, http: ports.peers.http, callers: ports.callers }),
     joinIncarnation: flags["join-incarnation"] || undefined,
     forceNewCluster: flags["force-new-cluster"],
@@ -93,6 +97,13 @@ export function memberOptions(
     ...ends,
   };
   return { options, network };
+}
+
+/** A member that joins needs no token, so there the default is not one of its cluster's. */
+function tokenIdOf({ clusterToken, initialClusterState }: ServerConfig): string | undefined {
+  const isDefault = clusterToken === FLAG_BY_NAME.get("initial-cluster-token")?.default;
+  if (isDefault && initialClusterState === "existing") return undefined;
+  return deriveTokenId(clusterToken, systemDigests);
 }
 
 /** The settings that flags name in their declarations, and those that are computed. */

@@ -48,7 +48,7 @@ import {
   tlsMetrics,
   transportMetrics,
 } from "../metrics/host-metrics.ts";
-import { adoptEtcdData } from "./etcd-import.ts";
+import { adoptEtcdData, VersionAdopted } from "./etcd-import.ts";
 import { restoreInitially } from "./initial-restore.ts";
 import { memberOptions } from "./member-options.ts";
 import { clientHttpHandler, httpBodyBytesMax } from "../listeners/http-routes.ts";
@@ -124,6 +124,7 @@ export async function startOnce(
     return await start(config, logger, undo, supervisor);
   } catch (error) {
     for (const step of undo.reverse()) await step();
+    if (error instanceof VersionAdopted) return startOnce(config, logger, supervisor);
     throw explainFileError(error, config.dataDirectory);
   }
 }

@@ -3,15 +3,22 @@
  * URLs, or else bootstraps or joins as its flags say. Errors that etcd has too use etcd's words.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { deriveClusterId, deriveMemberId, formatId } from "../../datadir/index.ts";
-import { decideEmptyStart, discover, type Discovery, type StartMode } from "../../member/index.ts";
+import { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "../../datadir/index.ts";
+import {
+  bestReport,
+  decideEmptyStart,
+  discover,
+  type Discovery,
+  type JoinMode,
+  type StartMode,
+} from "../../member/index.ts";
 import {
   fetchCluster,
   fetchDowngradeEnabled,
   fetchVersions,
   surveyPeers,
 } from "../../peer/index.ts";
-import type { Digests, HttpClient, Logger, PeerMember } from "../../io/index.ts";
+import type { Digests, HttpClient, Logger, PeerMember, PeerReport } from "../../io/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { checkInitialCluster } from "../config/bootstrap-checks.ts";
@@ -85,9 +92,18 @@ export async function beginCluster(parts: StartModeParts): Promise<StartMode> {
   const start = decideEmptyStart(related, { peerUrls, bootstrap });
   switch (start.kind) {
     case "configured":
-      return isNew ? { kind: "found", founders: config.initialCluster } : join(parts);
+      if (!isNew) return withClusterFacts(await join(parts), related);
+      warnOfOtherCluster(parts, related, bootstrap?.clusterId);
+      return { kind: "found", founders: config.initialCluster };
     case "join":
-      return start;
+      return withClusterFacts(start, related);
+    case "awaited":
+      throw new ConfigError(
+        `cluster ${formatId(start.report.clusterId)} holds restored data and is waiting for ` +
+          `${config.name}, but its members were started with another --initial-cluster-token; to ` +
+          "join it, use their token or --initial-cluster-state=existing; to bootstrap an empty " +
+          "cluster instead, stop its members first",
+      );
     case "removed":
       throw new ConfigError(
         `${config.name} was removed from cluster ${formatId(start.report.clusterId)}, which is ` +
@@ -103,11 +119,45 @@ export async function beginCluster(parts: StartModeParts): Promise<StartMode> {
   }
 }
 
-function bootstrapIds({ config, digests }: StartModeParts): { clusterId: bigint; id: bigint } {
+/** Adds what the cluster's members report and a joining member must know from its first start. */
+function withClusterFacts(mode: JoinMode, all: readonly PeerReport[]): JoinMode {
+  const reports = all.filter(({ clusterId }) => clusterId === mode.clusterId);
+  const origin = mode.origin ?? bestReport(reports)?.origin;
+  const kept = reports.flatMap(({ keptMinorVersion }) => keptMinorVersion ?? []);
+  return {
+    ...mode,
+    ...(origin && { origin }),
+    ...(kept.length > 0 && { keptMinorVersion: Math.min(...kept) }),
+  };
+}
+
+function warnOfOtherCluster(
+  { logger }: StartModeParts,
+  reports: readonly PeerReport[],
+  ownId: bigint | undefined,
+): void {
+  const other = reports.find(({ clusterId }) => clusterId !== ownId);
+  if (other === undefined) return;
+  logger.warn(
+    "another cluster is running at the listed peer URLs; not joining it, because " +
+      "--initial-cluster-token or --initial-cluster differs from its members'",
+    { "other-cluster-id": formatId(other.clusterId) },
+  );
+}
+
+function bootstrapIds({ config, digests }: StartModeParts): {
+  clusterId: bigint;
+  id: bigint;
+  tokenId: string;
+} {
   const { initialCluster, clusterToken, name } = config;
   const ids = initialCluster.map(({ peerUrls }) => deriveMemberId(peerUrls, clusterToken, digests));
   const id = ids[initialCluster.findIndex((member) => member.name === name)] ?? 0n;
-  return { clusterId: deriveClusterId(ids, digests), id };
+  return {
+    clusterId: deriveClusterId(ids, digests),
+    id,
+    tokenId: deriveTokenId(clusterToken, digests),
+  };
 }
 
 function otherUrls(config: StartModeParts["config"]): string[] {
@@ -117,7 +167,7 @@ function otherUrls(config: StartModeParts["config"]): string[] {
     .sort();
 }
 
-async function join(parts: StartModeParts): Promise<StartMode> {
+async function join(parts: StartModeParts): Promise<JoinMode> {
   const { config, http, logger } = parts;
   const urls = otherUrls(config);
   const what =

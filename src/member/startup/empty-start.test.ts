@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { PeerReport } from "../../io/index.ts";
+import { decideEmptyStart } from "./empty-start.ts";
+
+const FLAGS = { clusterId: 0xc1n, id: 3n, tokenId: "aa" };
+
+/** Members `firstId` to `firstId + 2`; the last has this member's URL. */
+function members(firstId: bigint, hasServed: boolean): PeerReport["members"] {
+  return [0n, 1n, 2n].map((at) => ({
+    id: firstId + at,
+    name: `m${at}`,
+    peerUrls: [`http://m${at}`],
+    clientUrls: hasServed ? ["http://client"] : [],
+    isLearner: false,
+  }));
+}
+
+/** Of a serving cluster with other IDs than the flags give. */
+const SERVING: PeerReport = {
+  clusterId: 0xc2n,
+  id: 11n,
+  members: members(11n, true),
+  isHoldfast: true,
+  leader: 11n,
+  isLeader: true,
+  incarnation: "00000000000000bb",
+  data: { keys: 1, revision: 2 },
+  replacing: [],
+  origin: "restored",
+  holdsData: true,
+  tokenIds: ["bb", "aa"],
+};
+const RESTORED: PeerReport = {
+  ...SERVING,
+  members: members(11n, false),
+  leader: 0n,
+  isLeader: false,
+  incarnation: undefined,
+};
+const SAME_IDS = { clusterId: 0xc1n, id: 1n, members: members(1n, false) };
+const BOOTSTRAPPED: PeerReport = {
+  ...SERVING,
+  ...SAME_IDS,
+  data: { keys: 0, revision: 1 },
+  origin: "empty",
+  holdsData: false,
+};
+const OF_0_2 = { origin: undefined, holdsData: undefined, tokenIds: undefined };
+
+function decide(reports: PeerReport[], isNew = true): string {
+  const start = decideEmptyStart(reports, {
+    peerUrls: ["http://m2"],
+    bootstrap: isNew ? FLAGS : undefined,
+  });
+  return start.kind === "join" ? `${start.recovery ?? "join"} ${start.id}` : start.kind;
+}
+
+test("empty start: a cluster with other IDs → rejoined only if it knows the token", () => {
+  assert.equal(decide([SERVING]), "replace 13");
+  assert.equal(decide([{ ...SERVING, leader: 0n, isLeader: false }]), "replace 13");
+  assert.equal(decide([{ ...SERVING, tokenIds: ["bb"] }]), "configured");
+  assert.equal(decide([{ ...SERVING, tokenIds: [] }]), "configured");
+  assert.equal(decide([{ ...SERVING, tokenIds: ["bb"] }], false), "replace 13");
+  assert.equal(decide([{ ...SERVING, ...OF_0_2 }]), "replace 13");
+});
+
+test("empty start: a restored member waits for this one → it never bootstraps", () => {
+  assert.equal(decide([RESTORED]), "join 13");
+  assert.equal(decide([RESTORED], false), "join 13");
+  assert.equal(decide([{ ...RESTORED, ...SAME_IDS }]), "join 3");
+  assert.equal(decide([{ ...RESTORED, ...OF_0_2 }]), "join 13");
+  assert.equal(decide([{ ...RESTORED, data: { keys: 0, revision: 1 } }]), "join 13", "only users");
+  assert.equal(decide([BOOTSTRAPPED, RESTORED]), "join 13");
+  assert.equal(decide([BOOTSTRAPPED, { ...RESTORED, tokenIds: ["bb"] }]), "awaited");
+});
+
+test("empty start: a late founder of a new cluster → bootstraps as its flags say", () => {
+  assert.equal(decide([]), "configured");
+  assert.equal(decide([BOOTSTRAPPED]), "configured");
+});
