@@ -252,6 +252,7 @@ async function load(
 
 /** At least one. */
 function certificatesIn(pem: Buffer): X509Certificate[] {
+  if (pem.length === 0) throw new Error("the file is empty");
   const blocks = readPem(pem.toString("latin1"), "CERTIFICATE");
   return (blocks.length === 0 ? [pem] : blocks).map((block) => new X509Certificate(block));
 }

@@ -491,7 +491,7 @@ test("self-signed: valid beyond 2049 → GeneralizedTime, still read by others (
   );
 });
 
-test("tls: certificate, key and CA in UTF-16 → loaded; in UTF-32 → the error says so", async () => {
+test("tls: certificate, key and CA in UTF-16 → loaded; in UTF-32 or empty → the error says so", async () => {
   const saved = (name: string): string => {
     writeFileSync(pki.path(`${name}.utf16`), `\ufeff${pki.read(name).toString()}`, "utf16le");
     return pki.path(`${name}.utf16`);
@@ -500,4 +500,7 @@ test("tls: certificate, key and CA in UTF-16 → loaded; in UTF-32 → the error
   await TlsMaterial.load({ ...files, trustedCaFile: saved("ca.pem") }, logger);
   writeFileSync(files.keyFile, Buffer.from("fffe00002d000000", "hex"));
   await assert.rejects(TlsMaterial.load(files, logger), /server.key.utf16 .* UTF-32/);
+  writeFileSync(files.certFile, "");
+  const empty = { ...serverFiles(), certFile: files.certFile };
+  await assert.rejects(TlsMaterial.load(empty, logger), /the file is empty/);
 });

@@ -231,3 +231,7 @@ test("config file: bytes that were not UTF-8 → ignored in a comment, refused i
     /x.yml:1:1: .*"data-dir" is not valid UTF-8/,
   );
 });
+
+test("config file: a no-break space, as pasted from a web page → the error names it", () => {
+  assert.throws(() => read("name:\u00a0a\ndata-dir: d\n"), /x.yml:1:1: .*no-break space/);
+});

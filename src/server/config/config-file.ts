@@ -105,7 +105,9 @@ export function readConfigFile(
     const reason = isTooDeep
       ? "the configuration is nested too deeply"
       : (mistake.message.split(/ at line \d+|\n/)[0] as string);
-    throw new ConfigError(`${at(mistake.pos[0])}: ${reason}`);
+    const line = text.split(/\r\n?|\n/)[lineCounter.linePos(mistake.pos[0]).line - 1];
+    const hint = line?.includes("\u00a0") ? "; replace the line's no-break space with a space" : "";
+    throw new ConfigError(`${at(mistake.pos[0])}: ${reason}${hint}`);
   }
   const settings: Settings = new Map();
   const { contents } = document;
