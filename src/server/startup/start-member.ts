@@ -259,23 +259,20 @@ function startBackups(
   });
 }
 
+interface ServedParts {
+  readonly peers: Peers | undefined;
+  readonly warnings: () => Finding[];
+  readonly backups: BackupService | undefined;
+  readonly supervisor: Supervisor | undefined;
+}
+
 /** The pages about health and metrics are answered from here on. */
 function serve(
   config: ServerConfig,
   logger: Logger,
   member: RaftMember,
   { door, metricsDoor, gate, tls }: ClientPorts,
-  {
-    peers,
-    warnings,
-    backups,
-    supervisor,
-  }: {
-    peers: Peers | undefined;
-    warnings: () => Finding[];
-    backups: BackupService | undefined;
-    supervisor: Supervisor | undefined;
-  },
+  { peers, warnings, backups, supervisor }: ServedParts,
 ): { grpc: GrpcServer; drain: () => void } {
   const { minorVersion, flags } = config;
   const serverVersion = serverVersionOf(minorVersion);
