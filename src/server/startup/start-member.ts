@@ -167,12 +167,9 @@ async function start(
   const member = await openMember({ ...options, beginning, auth });
   if (network.peers !== undefined) peerPorts.open(network.peers.handle);
   const backups = startBackups(config, logger, member);
-  const { drain, grpc } = serve(config, logger, member, ports, {
-    peers: network.peers,
-    warnings: checkSettings(config, logger, member, ports, peerPorts),
-    backups,
-    supervisor,
-  });
+  const warnings = checkSettings(config, logger, member, ports, peerPorts);
+  const parts = { peers: network.peers, warnings, backups, supervisor };
+  const { drain, grpc } = serve(config, logger, member, ports, parts);
   member.onBatchApplied(() => grpc.flush());
   const version = announceVersion(member, systemTimers, logger);
   return {
