@@ -1,0 +1,159 @@
+/**
+ * The commands of docs/operating/kubeadm.md create a Kubernetes cluster on a fleet, and those of
+ * docs/operating/kubernetes.md then run the chart in it. Each step builds on the last.
+ * Long suite only.
+ */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { parseAllDocuments } from "yaml";
+import { HOLDFAST_VERSION } from "../../src/server/config/versions.ts";
+import { type Host, hostNetwork } from "../harness/hosts.ts";
+import { commandsUnder } from "../harness/pages.ts";
+import { ROOT } from "../harness/process.ts";
+import { startTlsFleet } from "../harness/tls-fleet.ts";
+import { builtImage, releasedImage } from "./images.ts";
+import { admitPods, importImage, prepareNode, whyNoNode } from "./node.ts";
+
+/** Release 0.2.0, whose manifest calls its image 0.1.0. */
+const RELEASE = { commit: "df50c06", image: "holdfast:0.1.0" };
+const SMALL = { requests: { cpu: "10m", memory: "64Mi" } };
+const BACKUP_CLAIM = {
+  apiVersion: "v1",
+  kind: "PersistentVolumeClaim",
+  metadata: { name: "backups" },
+  spec: { accessModes: ["ReadWriteMany"], resources: { requests: { storage: "1Gi" } } },
+};
+
+const DIAGNOSIS = `set +e
+  tail -n 20 *.log /var/log/pods/*/*/*.log
+  kubectl --request-timeout=10s get pods,pvc,events`;
+
+function kubeadmPage(heading: string): string {
+  return commandsUnder("docs/operating/kubeadm.md", heading);
+}
+
+function page(heading: string): string {
+  return commandsUnder("docs/operating/kubernetes.md", heading);
+}
+
+/** A script with the page's shell function `ctl`. */
+function withCtl(script: string): string {
+  return page("Connect").replace(/^ctl fleet status$/m, () => script);
+}
+
+/** The manifest of 0.2.0, changed to fit on one small node. */
+function releasedManifest(): string {
+  const text = readFileSync(join(import.meta.dirname, "manifest-0.2.0.yaml"), "utf8");
+  const documents = parseAllDocuments(text, { version: "1.1" });
+  const set = documents.find((document) => document.get("kind") === "StatefulSet");
+  set?.deleteIn(["spec", "template", "spec", "affinity"]);
+  set?.setIn(["spec", "template", "spec", "containers", 0, "resources"], SMALL);
+  return documents.map((document) => JSON.stringify(document.toJS())).join("\n");
+}
+
+async function setValues(node: Host, replicas: number): Promise<void> {
+  const backup = { claimName: "backups" };
+  const values = { replicas, backup, antiAffinity: "preferred", resources: SMALL };
+  await node.sh("cat >values.yaml", JSON.stringify(values));
+}
+
+/** Waits for so many healthy voters, and checks that they have the key that was written first. */
+async function settled(node: Host, voters: number): Promise<void> {
+  const counts = `'"voters":${voters},.*"healthyVoters":${voters},'`;
+  await node.until(withCtl(`ctl fleet status -w json | tee /dev/stderr | grep -q ${counts}`));
+  await node.sh("kubectl rollout status statefulset/holdfast");
+  assert.equal(await node.sh(withCtl("ctl get greeting --print-value-only")), "hello");
+}
+
+test("Kubernetes pages: kubeadm on a fleet, then the chart under a real kubelet", {
+  skip: whyNoNode(),
+}, async (t) => {
+  const boot = await hostNetwork(t);
+  const fleet = await startTlsFleet(boot);
+  const node = await boot(10);
+  const members = async (): Promise<string[]> =>
+    (await node.sh(withCtl("ctl member list"))).split("\n");
+
+  let original: string[] = [];
+  let skip: string | false = false;
+  const step = (name: string, body: () => Promise<void>): Promise<void> =>
+    t.test(name, { skip }, () =>
+      body().catch(async (error: unknown) => {
+        skip = "an earlier step failed";
+        t.diagnostic((await node.try(DIAGNOSIS)).stdout);
+        throw error;
+      }),
+    );
+
+  await step("kubeadm init", async () => {
+    await fleet.equip(node);
+    await prepareNode(node);
+    await node.sh(kubeadmPage("Issue the API server's certificate"));
+    await node.sh(kubeadmPage("Create the cluster"));
+    assert.match(await node.sh(kubeadmPage("Check it")), /^ok.*\/namespaces\/kube-system$/ms);
+    await admitPods(node, 16);
+  });
+
+  await step(
+    "the manifest of 0.2.0, with every restriction of the Pod Security Standards",
+    async () => {
+      await importImage(node, releasedImage(RELEASE.image, RELEASE.commit));
+      await importImage(node, builtImage(`holdfast:${HOLDFAST_VERSION}`));
+      await node.sh(`ln -s ${ROOT}/deploy deploy
+    kubectl label namespace default pod-security.kubernetes.io/enforce=restricted`);
+      await node.sh("kubectl create -f -", JSON.stringify(BACKUP_CLAIM));
+      await node.sh(page("Certificates"));
+      await node.sh(
+        "kubectl apply -f -; kubectl rollout status statefulset/holdfast",
+        releasedManifest(),
+      );
+      await node.sh(withCtl("ctl put greeting hello"));
+      original = await members();
+      assert.equal(original.length, 3);
+    },
+  );
+
+  await step("the new manifest applies over it, and the chart takes it over", async () => {
+    await node.sh("kubectl apply --dry-run=server -f deploy/kubernetes/holdfast.yaml");
+    await setValues(node, 3);
+    await node.sh(page("Move from the manifest to the chart"));
+    await settled(node, 3);
+    assert.deepEqual(await members(), original);
+    assert.equal((await node.sh(page("Connect"))).split(HOLDFAST_VERSION).length - 1, 3);
+  });
+
+  await step("scaling up and down", async () => {
+    for (const replicas of [4, 3]) {
+      await setValues(node, replicas);
+      await node.sh(page("Install"));
+      await settled(node, replicas);
+    }
+  });
+
+  await step("a lost volume", async () => {
+    await node.sh(page("Replace a volume"));
+    await node.until("kubectl wait --for=condition=Ready pod/holdfast-1");
+    await settled(node, 3);
+    assert.equal((await members()).filter((member) => original.includes(member)).length, 2);
+  });
+
+  await step("a lost majority", async () => {
+    await node.sh(`kubectl delete pvc data-holdfast-1 data-holdfast-2 --wait=false
+    kubectl delete pod holdfast-1 holdfast-2`);
+    await node.until(`echo yes | ${page("Lost majority")}`);
+    await settled(node, 3);
+  });
+
+  await step("a restore", async () => {
+    await node.sh(page("Restore a backup"));
+    await settled(node, 3);
+  });
+
+  await step("Kubernetes loses the leader of its store", async () => {
+    await fleet.crashLeader();
+    await node.until("kubectl label namespace default survived=yes --overwrite");
+    await settled(node, 3);
+  });
+});
