@@ -15,7 +15,8 @@ const FIRST_SEED = numberFromEnv("SEED", 1);
 class Run {
   readonly world: World;
   readonly #config: object;
-  #renumbered = 0;
+  /** These are cut off until their lease follows, and may rightly report that. */
+  readonly #renumbered: SimulatedHost[] = [];
   /** The subnet that each host got first. */
   readonly #subnets = new Map<SimulatedHost, string | undefined>();
 
@@ -104,9 +105,9 @@ class Run {
 
   renumber(host: SimulatedHost): void {
     this.world.excuse(host);
-    this.#renumbered += 1;
+    this.#renumbered.push(host);
     this.world.note(`${host.address} gets another address`);
-    host.address = `192.168.100.${this.#renumbered}`;
+    host.address = `192.168.100.${this.#renumbered.length}`;
   }
 
   forget(host: SimulatedHost): void {
@@ -132,7 +133,7 @@ class Run {
           subnet: host.subnet?.text,
           leases: leases.map(({ v4, isRestored }) => [v4.text, isRestored]),
           problems: host.problems.active,
-          blamed: host.problems.count("overlay-unreachable"),
+          blamed: this.#renumbered.includes(host) ? 0 : host.problems.count("overlay-unreachable"),
           failure: host.failure,
         },
         { subnet, leases: [[subnet, false]], problems: [], blamed: 0, failure: undefined },

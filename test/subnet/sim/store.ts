@@ -32,6 +32,7 @@ export interface Link {
   later(action: () => void): void;
   isCut: boolean;
   isDeaf: boolean;
+  isOpen?: boolean;
   /** It was opened from an address that the host no longer has. */
   isStale?: boolean;
 }
@@ -165,6 +166,7 @@ export class SimulatedStore {
 
   /** Request and response each take time, and either can be lost to an outage. */
   #call<T>(link: Link, serve: () => T): Promise<T> {
+    link.isOpen = true;
     return new Promise((resolve, reject) => {
       const isDown = (): boolean => !this.isUp || link.isCut || link.isStale === true;
       link.later(() => {
@@ -204,7 +206,7 @@ export class SimulatedStore {
       commit: (writes) => this.#call(link, () => this.commit(writes)),
       grant: (ttlSeconds) => this.#call(link, () => this.grant(ttlSeconds)),
       renew: (id) => this.#call(link, () => this.#renew(id)),
-      reconnect: () => void (link.isStale = false),
+      reconnect: () => void (link.isOpen = link.isStale = false),
       watch: ({ revision, incarnation }, handler) => {
         const watcher = { nextRevision: revision + 1, incarnation, handler, link };
         link.isDeaf = false;

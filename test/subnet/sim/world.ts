@@ -55,7 +55,7 @@ export class SimulatedHost {
 
   set address(address: string) {
     this.kernel.renumber(address);
-    if (this.process) this.process.isStale = true;
+    if (this.process?.isOpen) this.process.isStale = true;
   }
 
   /** A new machine with a copy of this one's disk. */
