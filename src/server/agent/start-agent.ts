@@ -1,6 +1,12 @@
 /** Puts `holdfast agent` together. It holds the data directory and the peer ports until it ends. */
 import { accessSync, constants } from "node:fs";
-import { Agent, checkDisaster, httpTransport, usedMachineId } from "../../agent/index.ts";
+import {
+  Agent,
+  type AgentSettings,
+  checkDisaster,
+  httpTransport,
+  usedMachineId,
+} from "../../agent/index.ts";
 import { errorText } from "../../base/index.ts";
 import { pathsOf, resumeConversion } from "../../datadir/index.ts";
 import { finishRecovery, recoverStopped, serveAgentSocket } from "../../disaster/index.ts";
@@ -13,7 +19,7 @@ import {
   systemEntropy,
   systemTimers,
 } from "../../host/index.ts";
-import type { Logger } from "../../io/index.ts";
+import type { Logger, Timer } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
@@ -42,21 +48,9 @@ export async function startAgent(
 ): Promise<RunningAgent> {
   const logger = parent.child("agent");
   const settings = agentSettingsOf(config, await usedMachineId(hostDisk, config.dataDirectory));
-  const entries = joinEntriesOf(config);
-  const join = new JoinAddresses({
-    entries,
-    isLocalFleet: settings.peerUrls.some((url) => isLoopback(hostOf(url))),
-    dns: SYSTEM_DNS,
-    logger,
-  });
-  const { dataDirectory: directory, walDirectory, hostId, zone, peerUrls } = settings;
-  logger.info("starting the agent", { "host-id": hostId, zone, "peer-urls": peerUrls });
-  if (settings.usesMachineId) {
-    logger.warn(
-      "the host id is still the machine ID, as in the release that set this host up, and the " +
-        "fleet's status shows it; set --host-id to keep the machine ID private",
-    );
-  }
+  const join = joinAddressesOf(config, logger);
+  const { dataDirectory: directory, walDirectory } = settings;
+  logIdentity(settings, logger);
   await makeMemberDirectories(config);
   const lock = await lockMemberDirectories(config);
   // Until these are finished, the directory could be taken for an empty one.
@@ -87,20 +81,8 @@ export async function startAgent(
   });
   host.answerPeers();
   await join.refresh();
-  const followAddress = async (): Promise<void> => {
-    const from = hostOf(peerUrls[0] ?? "");
-    const to = await nextAddress(from, entries, SYSTEM_NETWORK);
-    if (to === undefined) return;
-    logger.warn("this host's address has changed; restarting", { from, to });
-    ended.resolve("restart");
-  };
-  const dns = systemTimers.every(DNS_PERIOD_MS, () => {
-    void join.refresh();
-    if (!isAddressDerived) return;
-    followAddress().catch((error: unknown) =>
-      logger.warn("cannot check this host's address", { error: errorText(error) }),
-    );
-  });
+  const timers = [systemTimers.every(DNS_PERIOD_MS, () => void join.refresh())];
+  if (isAddressDerived) timers.push(watchAddress(config, logger, () => ended.resolve("restart")));
   const socket = await serveAgentSocket(directory, {
     check: () => checkDisaster(agent.hosts()),
     recover: async () => {
@@ -115,7 +97,7 @@ export async function startAgent(
     serving: serving.promise,
     ended: ended.promise,
     close: async () => {
-      dns.cancel();
+      for (const timer of timers) timer.cancel();
       socket.close();
       await agent.close();
       await host.releaseClientPorts();
@@ -123,6 +105,45 @@ export async function startAgent(
       await lock.release();
     },
   };
+}
+
+function joinAddressesOf(config: ServerConfig, logger: Logger): JoinAddresses {
+  const isLocalFleet = config.advertisePeerUrls.some((url) => isLoopback(hostOf(url)));
+  return new JoinAddresses({
+    entries: joinEntriesOf(config),
+    isLocalFleet,
+    dns: SYSTEM_DNS,
+    logger,
+  });
+}
+
+function logIdentity(
+  { hostId, zone, peerUrls, usesMachineId }: AgentSettings,
+  logger: Logger,
+): void {
+  logger.info("starting the agent", { "host-id": hostId, zone, "peer-urls": peerUrls });
+  if (!usesMachineId) return;
+  logger.warn(
+    "the host id is still the machine ID, as in the release that set this host up, and the " +
+      "fleet's status shows it; set --host-id to keep the machine ID private",
+  );
+}
+
+/** Calls `restart` when the agent should advertise another address than it does. */
+function watchAddress(config: ServerConfig, logger: Logger, restart: () => void): Timer {
+  const from = hostOf(config.advertisePeerUrls[0] ?? "");
+  const entries = joinEntriesOf(config);
+  const check = async (): Promise<void> => {
+    const to = await nextAddress(from, entries, SYSTEM_NETWORK);
+    if (to === undefined) return;
+    logger.warn("this host's address has changed; restarting", { from, to });
+    restart();
+  };
+  return systemTimers.every(DNS_PERIOD_MS, () => {
+    check().catch((error: unknown) =>
+      logger.warn("cannot check this host's address", { error: errorText(error) }),
+    );
+  });
 }
 
 /**
