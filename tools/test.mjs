@@ -2,31 +2,42 @@
  * `npm test [-- pattern ...]`: sets up, checks types, lint and format, and runs the tests.
  *
  * With patterns only the matching test files run, without the checks; a pattern that is in no
- * file's path selects tests by name instead. `--long` raises the run counts of the suites that
- * have one, `--seed N` fixes the seed of every random test, `--minutes N` ends the run in time.
+ * file's path selects tests by name instead. docs/testing.md describes the options.
  */
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { bin, fail, filesBelow, nodePath, ROOT, runInForeground, say, setUp } from "./setup.mjs";
+import {
+  bin,
+  fail,
+  filesBelow,
+  nodePath,
+  ROOT,
+  runInForeground,
+  say,
+  setUp,
+  setUpPackages,
+} from "./setup.mjs";
+import { summarizeSkips } from "./skips.mjs";
+import { isUnitTest } from "./unit-tests.mjs";
 
-const LONG = {
-  FUZZ_RUNS: "200000",
-  PROP_RUNS: "20000",
-  CRASH_RUNS: "50",
-  ROBUSTNESS_RUNS: "20",
-  DIFF_RUNS: "100000",
-  SIM_SEEDS: "1000",
-  SIM_MS: "60000",
-  LIVES_SCHEDULES: "10000",
-  TIME_TRAVEL_RUNS: "100",
-  TIME_TRAVEL_HISTORIES: "1000",
-  CARE_RUNS: "50",
-  BYTES_RUNS: "50",
-  HEAL_MB: "100",
-  LONG_SUITE: "1",
+/** Numbers of random runs in the long suite, which `--scale` multiplies. */
+const LONG_RUNS = {
+  FUZZ_RUNS: 200_000,
+  PROP_RUNS: 20_000,
+  CRASH_RUNS: 50,
+  ROBUSTNESS_RUNS: 20,
+  DIFF_RUNS: 100_000,
+  SIM_SEEDS: 1_000,
+  LIVES_SCHEDULES: 10_000,
+  TIME_TRAVEL_RUNS: 100,
+  TIME_TRAVEL_HISTORIES: 1_000,
+  CARE_RUNS: 50,
+  BYTES_RUNS: 50,
 };
+const LONG_SETTINGS = { SIM_MS: "60000", HEAL_MB: "100", LONG_SUITE: "1" };
 const COMPARED_WITH_34 = /^test\/compat\/(ctl|etcdctl|differential|hashkv|membership|restore)/;
 /** One more than CI has cores, since tests with real processes wait much of the time. */
 const CONCURRENCY = "3";
@@ -39,13 +50,17 @@ function parse() {
       allowPositionals: true,
       options: {
         long: { type: "boolean", default: false },
+        scale: { type: "string", default: "1" },
+        unit: { type: "boolean", default: false },
+        strict: { type: "boolean", default: false },
         seed: { type: "string" },
         minutes: { type: "string" },
         "check-only": { type: "boolean", default: false },
       },
     });
   } catch (error) {
-    return fail(`${error.message}; the options are --long, --seed N, --minutes N, --check-only`, 2);
+    const options = "--unit, --long, --scale F, --strict, --seed N, --minutes N, --check-only";
+    return fail(`${error.message}; the options are ${options}`, 2);
   }
 }
 
@@ -74,7 +89,7 @@ function check() {
 function select(patterns) {
   const all = ["src", "test", "tools", "bench"]
     .flatMap((directory) => filesBelow(directory))
-    .filter((path) => path.endsWith(".test.ts"));
+    .filter((path) => path.endsWith(".test.ts") && (!values.unit || isUnitTest(path)));
   if (patterns.length === 0) return { files: all, names: [] };
   const files = all.filter((path) => patterns.some((pattern) => path.includes(pattern)));
   if (files.length > 0) return { files, names: [] };
@@ -83,19 +98,27 @@ function select(patterns) {
 
 const { values, positionals } = parse();
 process.chdir(ROOT);
-const built = setUp();
+if (values.unit) setUpPackages();
+const built = !values.unit && setUp();
 
 // Each file has a process of its own, and many start servers: what one has compiled serves others.
 const env = { NODE_COMPILE_CACHE: join(ROOT, ".cache", "compiled"), ...process.env };
 // Tests start the program that ships, which also takes half the CPU time to start.
 if (built) env.HOLDFAST_UNDER_TEST ??= join(ROOT, "dist", "program", "main.js");
-if (values.long) for (const [name, value] of Object.entries(LONG)) env[name] ??= value;
+const scale = Number(values.scale);
+if (!(scale > 0)) fail(`--scale "${values.scale}" is not a positive number`, 2);
+if (values.long) {
+  for (const [name, runs] of Object.entries(LONG_RUNS)) env[name] ??= `${Math.ceil(runs * scale)}`;
+  for (const [name, value] of Object.entries(LONG_SETTINGS)) env[name] ??= value;
+}
 if (values.seed !== undefined) env.SEED = values.seed;
 else if (values.long) env.SEED ??= String(randomInt(2 ** 31));
-const shown = [...Object.keys(LONG), "SEED"].filter((name) => env[name] !== undefined);
+const shown = [...Object.keys({ ...LONG_RUNS, ...LONG_SETTINGS }), "SEED"].filter(
+  (name) => env[name] !== undefined,
+);
 if (shown.length > 0) say(shown.map((name) => `${name}=${env[name]}`).join(" "));
 
-const narrowed = positionals.length > 0;
+const narrowed = values.unit || positionals.length > 0;
 const passed = narrowed || (check() && built);
 if (values["check-only"]) process.exit(passed ? 0 : 1);
 
@@ -108,7 +131,13 @@ if (!narrowed) {
 const { files, names } = select(positionals);
 const timeoutMs = (values.long ? FILE_MINUTES_MAX.long : FILE_MINUTES_MAX.short) * 60_000;
 const limits = [`--test-concurrency=${CONCURRENCY}`, `--test-timeout=${timeoutMs}`];
-const args = ["--test", ...limits, ...names, ...files];
+const skipFile = join(ROOT, ".cache", `skips-${process.pid}.jsonl`);
+mkdirSync(join(ROOT, ".cache"), { recursive: true });
+const reporters = [
+  ...["--test-reporter=spec", "--test-reporter-destination=stdout"],
+  ...["--test-reporter=./tools/skip-reporter.mjs", `--test-reporter-destination=${skipFile}`],
+];
+const args = ["--test", ...limits, ...reporters, ...names, ...files];
 let timer;
 if (values.minutes !== undefined) {
   const minutes = Number(values.minutes);
@@ -127,4 +156,13 @@ if (code === 0 && values.long && env.COMPARE_WITH === undefined && compared.leng
   code = await runInForeground(nodePath(), again, { ...env, COMPARE_WITH: "3.4" });
 }
 clearTimeout(timer);
-process.exitCode = code !== 0 ? code : passed ? 0 : 1;
+
+const skipLines = existsSync(skipFile) ? readFileSync(skipFile, "utf8").split("\n") : [];
+rmSync(skipFile, { force: true });
+const skips = skipLines.filter((line) => line !== "").map((line) => JSON.parse(line));
+const { expected, unexpected } = summarizeSkips(skips, values.long);
+for (const line of expected) say(line);
+for (const line of unexpected) say(values.strict ? `unexpected: ${line}` : line);
+const isComplete = !values.strict || unexpected.length === 0;
+if (!isComplete) say("with --strict these tests must run; .ci/install installs what they need");
+process.exitCode = code !== 0 ? code : passed && isComplete ? 0 : 1;

@@ -116,7 +116,7 @@ async function etcdctl(clientUrl: string, ...parts: string[]): Promise<string> {
 }
 
 test("real etcd: leads by our votes, and its writes are committed by our acknowledgements (PE-01, PE-02, PE-03, PE-05, PE-06, PE-12, PE-30, PE-31, PE-32, PE-33, PE-34, PE-36, PE-39, PV-02, PV-04)", {
-  skip: !existsSync(ETCD),
+  skip: !existsSync(ETCD) && "etcd is not installed",
   timeout: 60_000,
 }, async (t) => {
   let clusterId = 0n;
@@ -176,7 +176,7 @@ async function putMany(clientUrl: string, count: number): Promise<void> {
 }
 
 test("real etcd: a member that is far behind → its snapshot arrives as a store's file (PE-04, PE-36)", {
-  skip: !existsSync(ETCD),
+  skip: !existsSync(ETCD) && "etcd is not installed",
   timeout: 60_000,
 }, async (t) => {
   const { clientUrl, standIns } = await startCluster(t, { cluster: () => {} }, [

@@ -233,7 +233,7 @@ const hasNamespaces = spawnSync("unshare", [...AS_PROCESS_1.slice(1), "true"]).s
 
 // The kernel does nothing by itself for process 1 of a container: `docker stop` waited, and killed.
 test("program: process 1 that still starts → ends at SIGTERM", {
-  skip: !hasNamespaces,
+  skip: !hasNamespaces && "user namespaces are not available",
 }, async (t) => {
   // A member to join that takes connections and says nothing.
   const silent = createServer().listen(0, "127.0.0.1");

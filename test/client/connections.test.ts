@@ -65,7 +65,7 @@ describe("client library over TLS", () => {
   if (hasEtcd()) tlsScenario("etcd");
 });
 
-describe("client library with users", { skip: !hasEtcd() }, () => {
+describe("client library with users", { skip: !hasEtcd() && "etcd is not installed" }, () => {
   let server: Server;
   const user = { name: "root", password: "secret" };
 

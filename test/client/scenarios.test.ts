@@ -452,4 +452,6 @@ async function killEach(cluster: Cluster): Promise<void> {
 }
 
 describe("client library on Holdfast", () => scenarios("holdfast"));
-describe("client library on etcd", { skip: !hasEtcd() }, () => scenarios("etcd"));
+describe("client library on etcd", { skip: !hasEtcd() && "etcd is not installed" }, () =>
+  scenarios("etcd"),
+);

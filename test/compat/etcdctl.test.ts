@@ -381,7 +381,9 @@ describe("etcdctl", { skip }, () => {
     }
   });
 
-  test("etcdctl: check perf → the small load passes (a minute)", { skip: !isLong }, async () => {
+  test("etcdctl: check perf → the small load passes (a minute)", {
+    skip: !isLong && "in the long suite",
+  }, async () => {
     const [, ours] = places;
     assert.ok(ours !== undefined);
     const result = await etcdctl(ours.server, ["check", "perf", "--load", "s"], {

@@ -239,7 +239,7 @@ describe("backups", () => {
 
   test("backups: a location that is full → no half file, told, and the member goes on", {
     skip: process.getuid?.() === 0 ? false : "mounting needs root",
-  }, async () => {
+  }, async (t) => {
     const location = join(root, "full");
     mkdirSync(location);
     const size = ["-o", "size=512k"];
@@ -263,12 +263,17 @@ describe("backups", () => {
     await server.says(/cannot back up the store.*ENOSPC/);
     await server.says(/cannot archive the WAL.*ENOSPC/);
     const { revision } = await loaded.stop();
-    // It is tried again after 15 s.
-    if (!IS_LONG) return;
-    rmSync(join(location, "filler"));
-    await poll("made up for", () => Math.max(...revisionsOf(location, "log")) >= revision, 40_000);
-    const found = await restored(join(root, "state"), "--from", location, "--bump-revision", "0");
-    assert.deepEqual(found, await hashOf(server.address, 0));
+    const skip = !IS_LONG && "in the long suite";
+    await t.test("with space again, the retry after 15 s catches up", { skip }, async () => {
+      rmSync(join(location, "filler"));
+      await poll(
+        "made up for",
+        () => Math.max(...revisionsOf(location, "log")) >= revision,
+        40_000,
+      );
+      const found = await restored(join(root, "state"), "--from", location, "--bump-revision", "0");
+      assert.deepEqual(found, await hashOf(server.address, 0));
+    });
   });
 
   test("backups: a location that hangs → no write waits for it", {

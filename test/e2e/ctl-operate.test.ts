@@ -298,7 +298,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
   });
 
   test("browse: a pseudo terminal → typed letters are obeyed, and it is left as it was", {
-    skip: !hasScript(),
+    skip: !hasScript() && "script is not installed",
   }, async () => {
     await run("put", "typed/key", "a value on a terminal");
     const { program, args } = holdfastCommand();

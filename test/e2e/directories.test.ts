@@ -164,8 +164,10 @@ test(
     ]) {
       await failWith(name, (path) => chmodSync(path, 0o400), "chmod u\\+rwX");
     }
-    if (process.getuid?.() !== 0) return;
-    await failWith("member/format", (path) => chownSync(path, 12_345, 12_345), "chown -R 1000");
+    const skip = process.getuid?.() !== 0 && "only root can give files away";
+    await t.test("a file of another owner", { skip }, () =>
+      failWith("member/format", (path) => chownSync(path, 12_345, 12_345), "chown -R 1000"),
+    );
   },
 );
 

@@ -1,0 +1,24 @@
+name: CI
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    container:
+      image: debian:12
+      # The tests make network namespaces, cgroups and small file systems.
+      options: --privileged --init
+    steps:
+      - run: apt-get update && apt-get install --yes git ca-certificates curl bzip2
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade tests run earlier releases from the history.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/run

@@ -1,0 +1,34 @@
+name: Qualification
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  qualify:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    container:
+      image: debian:12
+      # The tests make network namespaces, cgroups and small file systems.
+      options: --privileged --init
+    steps:
+      - run: apt-get update && apt-get install --yes git ca-certificates curl bzip2
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade tests run earlier releases from the history.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/qualify --hours 2
+      - if: always()
+        run: cat .cache/qualify/report.md >>"$GITHUB_STEP_SUMMARY"
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: qualification
+          path: |
+            .cache/qualify
+            .cache/sim
+          include-hidden-files: true
