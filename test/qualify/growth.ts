@@ -1,0 +1,24 @@
+/** Decides whether a resource grows under a steady load. */
+
+export interface Growth {
+  /** Medians of the second and the last third of the samples. The first third is the warm-up. */
+  readonly before: number;
+  readonly after: number;
+  readonly isGrowing: boolean;
+}
+
+/** Garbage collection and WAL purging make a sawtooth, whose median still varies a little. */
+const TOLERANCE = 1.1;
+
+/** `slack` is the absolute increase that never counts, in the unit of the samples. */
+export function growthOf(samples: readonly number[], slack: number): Growth {
+  const third = Math.floor(samples.length / 3);
+  if (third === 0) throw new RangeError(`${samples.length} samples are too few to judge growth`);
+  const before = median(samples.slice(-2 * third, -third));
+  const after = median(samples.slice(-third));
+  return { before, after, isGrowing: after > before * TOLERANCE + slack };
+}
+
+function median(samples: readonly number[]): number {
+  return samples.toSorted((a, b) => a - b)[samples.length >> 1] as number;
+}

@@ -1,0 +1,91 @@
+/** A rolling upgrade from each earlier release under writes, and the way back for one member. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { connect } from "../../src/client/index.ts";
+import { ClusterMember } from "../harness/cluster.ts";
+import { ctl } from "../harness/ctl.ts";
+import { fetchJson, v2 } from "../harness/http-api.ts";
+import { LoopbackNetwork } from "../harness/network.ts";
+import { poll, temporaryDirectory } from "../harness/process.ts";
+import { checkOutRelease, type Release, RELEASES, skipWithoutRelease } from "../harness/release.ts";
+
+const NAMES = ["a", "b", "c"] as const;
+
+for (const release of Object.keys(RELEASES) as Release[]) {
+  const skip = process.env.LONG_SUITE !== "1" ? "in the long suite" : skipWithoutRelease(release);
+
+  test(`upgrade from ${release}: no write is lost, and no member diverges`, { skip }, async (t) => {
+    const hasAuthAndV2 = release !== "0.1.0";
+    const network = new LoopbackNetwork();
+    const places = { a: await network.place(), b: await network.place(), c: await network.place() };
+    const initialCluster = NAMES.map(
+      (name) => `${name}=http://${places[name].peerHost}:${places[name].peerPort}`,
+    ).join(",");
+    const data = temporaryDirectory("upgrade");
+    const membersOf = (root?: string): ClusterMember[] =>
+      NAMES.map((name) => {
+        const flags = hasAuthAndV2 ? ["--enable-v2", "--bcrypt-cost=4"] : [];
+        const options = { directory: join(data, name), initialCluster, flags, env: {}, root };
+        const member = new ClusterMember("holdfast", name, places[name], {
+          ...options,
+          state: "new",
+        });
+        t.after(() => member.dispose());
+        return member;
+      });
+    const [old, current] = [membersOf(checkOutRelease(release)), membersOf()];
+    await Promise.all(old.map((member) => member.start()));
+    const endpoints = old.map(({ clientUrl }) => clientUrl);
+    const [url = ""] = endpoints;
+    if (hasAuthAndV2) {
+      await poll(
+        "a v2 write",
+        async () => (await v2(url, "PUT", "/k", { value: "v" })).status < 300,
+      );
+      for (const words of ["user add root:pw", "user grant-role root root", "auth enable"]) {
+        const { code, stderr } = await ctl([`--endpoints=${url}`, ...words.split(" ")]);
+        assert.equal(code, 0, stderr);
+      }
+    }
+
+    const user = hasAuthAndV2 ? { user: { name: "root", password: "pw" } } : {};
+    using client = connect({ endpoints, timeoutMs: 60_000, ...user });
+    const { id: lease } = await client.lease.grant(3_600);
+    const acknowledged = new Set<string>();
+    let isWriting = true;
+    const writer = (async () => {
+      for (let count = 0; isWriting; count += 1) {
+        // A write fails, with an unknown outcome, when its member stops.
+        const [outcome] = await Promise.allSettled([client.kv.put(`k/${count}`, "v", { lease })]);
+        if (outcome.status === "fulfilled") acknowledged.add(`k/${count}`);
+        await new Promise((resolve) => setTimeout(resolve, 20));
+      }
+    })();
+    t.after(() => (isWriting = false));
+    const replace = async (at: number, from: ClusterMember[], to: ClusterMember[]) => {
+      await from[at]?.stop();
+      await to[at]?.start(120_000);
+      const wanted = acknowledged.size + 50;
+      await poll("writes go on", () => acknowledged.size >= wanted, 120_000);
+    };
+    for (const at of NAMES.keys()) await replace(at, old, current);
+    await replace(2, current, old);
+    await replace(2, old, current);
+    isWriting = false;
+    await writer;
+
+    for (const endpoint of endpoints) {
+      const { kvs } = await client.kv.get("k/", { prefix: true, endpoint });
+      const stored = new Set(kvs.filter((kv) => kv.lease === lease).map(({ key }) => String(key)));
+      assert.deepEqual([...acknowledged.difference(stored)], []);
+    }
+    for (const { server } of [...old, ...current])
+      assert.doesNotMatch(server.log, /quarantin|CORRUPT|TIME_TRAVEL/);
+    if (!hasAuthAndV2) return;
+    const headers = { authorization: `Basic ${btoa("root:pw")}` };
+    assert.equal((await fetchJson(`${url}/v2/keys/k`, { headers })).body.node.value, "v");
+    using stranger = connect({ endpoints });
+    await assert.rejects(stranger.kv.get("k/0"), /user name is empty/);
+  });
+}
