@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Code } from "./code.ts";
 import { EtcdError } from "./error.ts";
@@ -19,6 +19,23 @@ test("errors: docs/reference/errors.md has each row of the table, and no other",
     rows.map((row) => `| ${row.id} | ${codeName(row.code)} | \`${row.message}\``),
   );
   for (const cells of documented) assert.match(cells[3] ?? "", /^[A-Z`].*\. \|$/);
+});
+
+test("errors: the page also names each error that is defined outside the table", () => {
+  // These reach no client.
+  const internal = new Set(["AlreadyApplied", "MemberRunsElsewhere"]);
+  const sources = globSync(`${import.meta.dirname}/../**/*.ts`).filter(
+    (path) => !/\.test\.ts$|\/testing\//.test(path),
+  );
+  const ids = sources.flatMap((path) =>
+    [...readFileSync(path, "utf8").matchAll(/new EtcdError\(\s*"(\w+)"/g)].map(([, id = ""]) => id),
+  );
+  assert.ok(ids.includes("AuthNotSupported"));
+  const text = readFileSync(page, "utf8");
+  assert.deepEqual(
+    ids.filter((id) => !internal.has(id) && !text.includes(id)),
+    [],
+  );
 });
 
 test("errors: ids are the names they are used by, texts are unique", () => {

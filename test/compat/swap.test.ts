@@ -149,7 +149,7 @@ for (const series of SWAPPED_SERIES) {
   });
 }
 
-test("swap: etcd 3.4 → refused beside running members, converted and back when all are stopped", {
+test("swap: etcd 3.4 → refused beside running members, converted and back when all are stopped (DB-05)", {
   skip: etcdBinaries("3.4").skip || (!LONG && "long suite"),
 }, async (t) => {
   const cluster = await Cluster.start("etcd", { members: 3, series: "3.4" });

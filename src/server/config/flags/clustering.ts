@@ -1,9 +1,10 @@
 /** Flags for bootstrapping a cluster and changing its membership. */
 import type { FlagSpecs } from "./spec.ts";
 
-/** A first start that depends on one is refused: see bootstrap-checks.ts. */
 const NO_DISCOVERY_SERVICE =
   "discovery services are not supported; bootstrap with --initial-cluster or --discovery-srv";
+/** See bootstrap-checks.ts. */
+const REFUSED_AT_FIRST_START = `${NO_DISCOVERY_SERVICE}. A first start with this flag is refused`;
 
 export const CLUSTERING_FLAGS = {
   "advertise-client-urls": {
@@ -60,12 +61,12 @@ export const CLUSTERING_FLAGS = {
   "discovery-token": {
     kind: "string",
     help: "Token of the cluster to bootstrap through a v3 discovery service.",
-    ignored: NO_DISCOVERY_SERVICE,
+    ignored: REFUSED_AT_FIRST_START,
   },
   "discovery-endpoints": {
     kind: "list",
     help: "Endpoints of the v3 discovery service.",
-    ignored: NO_DISCOVERY_SERVICE,
+    ignored: REFUSED_AT_FIRST_START,
   },
   "discovery-dial-timeout": {
     kind: "duration",
@@ -138,7 +139,7 @@ export const CLUSTERING_FLAGS = {
     kind: "string",
     help: "URL of a v2 discovery service to bootstrap with.",
     untilMinor: 6,
-    ignored: NO_DISCOVERY_SERVICE,
+    ignored: REFUSED_AT_FIRST_START,
   },
   "discovery-proxy": {
     kind: "string",
