@@ -135,6 +135,18 @@ class Requests {
   }
 }
 
+/**
+ * A Lock or Campaign that finds its key in place writes it again in Holdfast, and not in etcd
+ * (docs/compatibility.md). This makes the same write in etcd, so that all else can be compared.
+ */
+async function adoptKey(url: string, { lease, value }: Json): Promise<void> {
+  const key = base64(`name${lease}/${BigInt(lease).toString(16)}`);
+  const put = { key, lease, value, ignore_value: value === undefined };
+  const exists = { key, target: "CREATE", result: "GREATER", create_revision: 0 };
+  const txn = { compare: [exists], success: [{ request_put: put }] };
+  assert.equal((await gateway(url, "kv/txn", txn)).status, 200);
+}
+
 const { skip } = etcdBinaries("3.7");
 
 test("gateway: random requests get etcd 3.7's status and JSON (GW-01, GW-03, GW-07, GW-12)", {
@@ -145,6 +157,7 @@ test("gateway: random requests get etcd 3.7's status and JSON (GW-01, GW-03, GW-
   const succeeded = new Set<string>();
   for (let count = 0; count < REQUESTS; count += 1) {
     const [path, body] = requests.next();
+    if (path === "lock/lock" || path === "election/campaign") await adoptKey(urls[0] ?? "", body);
     const answers = await Promise.all(urls.map((url) => gateway(url, path, body)));
     const [theirs, ours] = answers.map(({ status, body }) => comparable({ status, body }));
     assert.deepEqual(ours, theirs, `request ${count}: ${path} ${JSON.stringify(body)}`);
