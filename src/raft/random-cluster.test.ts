@@ -131,6 +131,7 @@ export class RandomCluster {
       readEpoch: BigInt(this.prng.uint32()),
       asyncStorageWrites: this.#isAsync,
       preVote: this.#preVote,
+      commitInVotes: this.#options.seed % 2 === 1,
       checkQuorum: this.#checkQuorum,
       stepDownOnRemoval: true,
     });
