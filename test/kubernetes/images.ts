@@ -17,7 +17,8 @@ export function programs(...names: string[]): Files {
 }
 
 function librariesOf(files: Files): Files {
-  const { stdout } = spawnSync("ldd", Object.values(files), { encoding: "utf8" });
+  // For some Go programs ldd lists nothing, though they need the loader. The shell brings it in.
+  const { stdout } = spawnSync("ldd", ["/bin/sh", ...Object.values(files)], { encoding: "utf8" });
   return Object.fromEntries((stdout.match(/\/\S+(?= \(0x)/g) ?? []).map((path) => [path, path]));
 }
 
