@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Problem } from "../../src/subnet/agent/problems.ts";
 import { parseLease } from "../../src/subnet/index.ts";
 import { numberFromEnv } from "../harness/process.ts";
 import type { Data } from "./sim/store.ts";
@@ -121,8 +122,14 @@ class Run {
     // Long enough for any route that is going to be removed.
     await world.run(4_500);
     await world.join(hosts, 0);
+    // A snapshot may bring back the lease of a retired host, which rightly fails its probes.
+    const retired = world.hosts.filter((host) => !host.isOn).map(({ address }) => address);
+    const isAboutRetired = ({ detail }: Problem): boolean =>
+      retired.some((address) => detail.startsWith(`overlay probes to ${address} fail;`));
+    const problemsOf = (host: SimulatedHost): Problem[] =>
+      host.problems.active.filter((problem) => !isAboutRetired(problem));
     await world.until("the probes pass again", 10_000, () =>
-      hosts.every(({ problems }) => !problems.has("peer-unreachable")),
+      hosts.every((host) => problemsOf(host).every(({ reason }) => reason !== "peer-unreachable")),
     );
     assert.deepEqual(world.violations, [], world.explain(world.violations[0] ?? ""));
     assert.equal(world.table.entries.get("config")?.value, JSON.stringify(this.#config));
@@ -132,7 +139,7 @@ class Run {
         {
           subnet: host.subnet?.text,
           leases: leases.map(({ v4, isRestored }) => [v4.text, isRestored]),
-          problems: host.problems.active,
+          problems: problemsOf(host),
           blamed: this.#renumbered.includes(host) ? 0 : host.problems.count("overlay-unreachable"),
           failure: host.failure,
         },
