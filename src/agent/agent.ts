@@ -106,6 +106,7 @@ export class Agent {
     const others = this.#neighbors.reports();
     const local = this.#running?.local;
     const cluster = this.#cluster();
+    const listings = cluster === undefined ? this.#options.listings() : [];
     return {
       ...{ id, name, zone, version, peerUrls, bootstrapExpect },
       formerUrls: this.#state.ownUrls?.filter((url) => !peerUrls.includes(url)) ?? [],
@@ -119,7 +120,8 @@ export class Agent {
       backups: this.#backups,
       neighbors: others.flatMap((other) => other.peerUrls.slice(0, 1)),
       servers: this.#neighbors.servers(),
-      silent: cluster === undefined ? this.#neighbors.silent(this.#options.listings()) : undefined,
+      silent: this.#neighbors.silent(listings),
+      unresolved: listings.filter(({ hosts }) => hosts === undefined).map((entry) => entry.name),
       setAside: this.#setAside,
       note: this.#note,
     };

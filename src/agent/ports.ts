@@ -93,8 +93,8 @@ export interface Listing {
   readonly name: string;
   /** Empty if the name has not resolved yet. */
   readonly urls: readonly string[];
-  /** How many hosts it stands for. One host may have several URLs. */
-  readonly hosts: number;
+  /** How many hosts it stands for. One host may have several URLs. Undefined if unknown. */
+  readonly hosts: number | undefined;
 }
 
 export interface AgentOptions {

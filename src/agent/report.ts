@@ -72,6 +72,8 @@ export interface HostReport {
   readonly servers: readonly string[];
   /** Before it has a cluster: the hosts of its --join that do not respond. Absent up to 0.2.0. */
   readonly silent?: readonly string[] | undefined;
+  /** Before it has a cluster: entries of its --join with an unknown number of hosts. */
+  readonly unresolved?: readonly string[] | undefined;
   /** Directories with data that it has moved aside. */
   readonly setAside: readonly string[];
   /** What it is waiting for, if it is neither a member nor a standby. */
@@ -120,6 +122,7 @@ export const HOST_REPORT = object<HostReport>({
   neighbors: list(text),
   servers: list(text),
   silent: optional(list(text)),
+  unresolved: optional(list(text)),
   setAside: list(text),
   note: optional(text),
 });

@@ -15,7 +15,9 @@ const FAULTS_MS = 40_000;
 const SETTLE_MS_MAX = 120_000;
 /** A leader takes a member for healthy for up to an election timeout after it died. */
 const NOTICE_MS = 1_500;
+/** Clones are added up to the first number of hosts, and groups of new hosts up to the second. */
 const HOSTS_MAX = 7;
+const SCALED_HOSTS_MAX = 9;
 
 interface Row {
   readonly id: string;
@@ -289,7 +291,7 @@ export class SimulatedFleet implements World {
       case "same-id":
         return isEstablished;
       case "scale":
-        return room >= bootstrapExpect && isEstablished;
+        return this.hosts.length + bootstrapExpect <= SCALED_HOSTS_MAX && isEstablished;
       default:
         return true;
     }
@@ -369,7 +371,7 @@ export class SimulatedFleet implements World {
 export const FAULTS = [
   ...(["crash", "crash", "return", "return", "return", "blackout", "move"] as const),
   ...(["wipe", "wipe", "wipe", "lose", "partition", "partition", "heal", "heal"] as const),
-  ...(["resize", "drain", "restart", "scale"] as const),
+  ...(["resize", "drain", "restart", "scale", "scale"] as const),
   ...(["dns", "clone", "clone-disk", "clone-disk", "same-id"] as const),
 ] as const;
 type Fault = (typeof FAULTS)[number];

@@ -68,14 +68,8 @@ export function decideBootstrap(
     const found = `waiting for ${expected} hosts to bootstrap; found ${namesOf(hosts)}`;
     return wait([found, ...duplicatesAmong(all).map(duplicateText)].join("; "));
   }
-  const silent = all.map((host) => host.silent ?? []).sort((a, b) => b.length - a.length)[0] ?? [];
-  // With --bootstrap-expect=1 the operator asks for a cluster before any other host runs.
-  if (self.bootstrapExpect > 1 && silent.length >= self.bootstrapExpect) {
-    return wait(
-      `not creating a cluster, because ${silent.length} hosts of --join do not respond and may ` +
-        `have one (${[...new Set(silent)].sort().join(", ")}); start them, or take them out of --join`,
-    );
-  }
+  const doubt = unseenHosts(self, all);
+  if (doubt !== undefined) return wait(`not creating a cluster, because ${doubt}`);
   if (first.id === self.id && first !== self) return wait(duplicateText([first, self]));
   if (first !== self) {
     const { id, name, ticket, peerUrls } = first;
@@ -84,6 +78,22 @@ export function decideBootstrap(
   const pledged = hosts.filter((host) => host === self || host.pledge === self.ticket);
   if (pledged.length >= expected) return { kind: "bootstrap" };
   return wait(`waiting for ${namesOf(hosts.filter((host) => !pledged.includes(host)))} to agree`);
+}
+
+/** Why hosts that are out of sight may have a cluster. Undefined if they are too few. */
+function unseenHosts(self: HostReport, all: readonly HostReport[]): string | undefined {
+  const { bootstrapExpect, unresolved = [] } = self;
+  // With --bootstrap-expect=1 the operator asks for a cluster before any other host runs.
+  if (bootstrapExpect === 1) return undefined;
+  if (unresolved.length > 0) {
+    return `${unresolved.join(", ")} of --join has not resolved yet, and its hosts may have one`;
+  }
+  const silent = all.map((host) => host.silent ?? []).sort((a, b) => b.length - a.length)[0] ?? [];
+  if (silent.length < bootstrapExpect) return undefined;
+  return (
+    `${silent.length} hosts of --join do not respond and may have one ` +
+    `(${[...new Set(silent)].sort().join(", ")}); start them, or take them out of --join`
+  );
 }
 
 /** One for each host id. The first is to bootstrap: one that can restore, else the lowest id. */

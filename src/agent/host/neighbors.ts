@@ -79,7 +79,7 @@ export class Neighbors {
       const last = this.#responders.get(url);
       return last !== undefined && clock.monotonicMs() - last.askedMs <= validMs ? [last.boot] : [];
     };
-    return listings.flatMap(({ name, urls, hosts }) => {
+    return listings.flatMap(({ name, urls, hosts = 0 }) => {
       const responding = new Set(urls.flatMap(responderAt)).size;
       return Array.from({ length: Math.max(0, hosts - responding) }, () => name);
     });

@@ -250,6 +250,7 @@ test("bootstrap: needs enough pledges, and no sign of a cluster", () => {
     decideHost(self, others, undefined).kind;
   assert.equal(kindFor(pledged), "bootstrap");
   assert.equal(kindFor(pledged, host("a")), "wait");
+  assert.equal(kindFor(pledged, empty("a", { unresolved: ["srv+hosts"] })), "wait");
   assert.equal(kindFor([empty("b", { pledge: "ticket-a" }), empty("c")]), "wait");
   assert.equal(
     kindFor([empty("b", { pledge: "ticket-a" }), empty("c", { id: "b", pledge: "ticket-a" })]),

@@ -71,14 +71,19 @@ test("--join: counts hosts, not URLs", async () => {
   };
   const dns: Dns = {
     addresses: async (name) => records[name] ?? Promise.reject(new Error(`no ${name}`)),
-    services: async () => ["a.", "b."].map((name) => ({ name, port: 2380 })),
+    services: async (query) =>
+      query === "late"
+        ? Promise.reject(new Error("no answer"))
+        : ["a.", "b."].map((name) => ({ name, port: 2380 })),
   };
   const logger = { warn: () => undefined } as unknown as Logger;
   for (const [list, hosts] of [
     ["dual", 1],
     ["pool", 3],
     ["self", 0],
-    ["late", 1],
+    ["late,dual", 2],
+    ["late", Number.NaN],
+    ["srv+late,dual", Number.NaN],
     ["srv+all", 2],
     ["dual,dual:2380", 1],
   ] as const) {
@@ -86,7 +91,7 @@ test("--join: counts hosts, not URLs", async () => {
     const join = new JoinAddresses({ entries, isLocalFleet: false, dns, logger });
     await join.refresh();
     assert.equal(
-      join.listings.reduce((sum, listing) => sum + listing.hosts, 0),
+      join.listings.reduce((sum, listing) => sum + (listing.hosts ?? Number.NaN), 0),
       hosts,
       list,
     );

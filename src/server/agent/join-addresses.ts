@@ -103,11 +103,15 @@ export class JoinAddresses {
     this.#options = options;
   }
 
-  /** Each name once. An entry that has never resolved stands for one host. */
+  /**
+   * Each name once. A host name that fails while other entries resolve is taken for one host that
+   * does not exist yet. Of any other entry that has never resolved, the number is unknown.
+   */
   get listings(): Listing[] {
-    const all = this.#options.entries.flatMap(
-      (entry) => this.#answers.get(entry) ?? [{ name: nameOf(entry), urls: [], hosts: 1 }],
-    );
+    const all = this.#options.entries.flatMap((entry): readonly Listing[] => {
+      const hosts = entry.kind === "host" && this.#answers.size > 0 ? 1 : undefined;
+      return this.#answers.get(entry) ?? [{ name: nameOf(entry), urls: [], hosts }];
+    });
     return [...new Map(all.map((listing) => [listing.name, listing])).values()];
   }
 
