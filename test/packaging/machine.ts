@@ -12,7 +12,7 @@ import {
 import { rootFileSystem } from "./root-file-system.ts";
 import { type IsolatedNetwork, Sandbox } from "./sandbox.ts";
 
-export const WAIT_MS_MAX = 240_000;
+const WAIT_MS_MAX = 240_000;
 const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 export class Machine {
@@ -39,6 +39,7 @@ export class Machine {
       shift 2
       exec systemd-nspawn --directory=root "$@"`;
     const flags = ["--boot", "--register=no", "--keep-unit", "--console=pipe"];
+    flags.push("--capability=CAP_NET_ADMIN");
     flags.push("--link-journal=no", "--resolv-conf=off", "--timezone=off");
     flags.push(`--machine=holdfast-test-${process.pid}-${this.name}`, `--hostname=${this.name}`);
     flags.push(`--network-namespace-path=${this.#networkNamespace}`, `--bind=${this.#shared}:/mnt`);
@@ -80,9 +81,11 @@ export class Machine {
   attempt(script: string): Promise<CommandResult> {
     assert.ok(this.#running !== undefined, `${this.name} is not running`);
     const enter = ["--target", String(this.#running.pid), "--all", "--root", "--wd"];
-    const shell = ["env", "-i", "-C", "/root", `PATH=${PATH}`, "HOME=/root", "bash"];
+    const shell = ["env", "-i", "-C", "/root", `PATH=${PATH}`, "HOME=/root"];
+    // Killing nsenter would leave the script running.
+    shell.push("timeout", "--signal=KILL", String(WAIT_MS_MAX / 1000), "bash");
     const args = [...enter, ...shell, "--norc", "-euo", "pipefail", "-c", script];
-    return run("nsenter", args, { deadlineMs: WAIT_MS_MAX });
+    return run("nsenter", args, { deadlineMs: 2 * WAIT_MS_MAX });
   }
 
   /** Returns the script's output. Fails, with the end of the journal, if the script does. */
