@@ -194,7 +194,7 @@ describe("install.md under systemd", { skip }, () => {
     await setPrimary("dc1");
     await host.sh(`printf '#!/bin/sh\\nexec sleep infinity\\n' >/usr/local/bin/replicate
       chmod +x /usr/local/bin/replicate
-      chown holdfast /etc/holdfast/{ca,client,client-key}.pem
+      install -m 0640 -g holdfast /mnt/pki/{ca,client,client-key}.pem /etc/holdfast/
       cp /opt/holdfast/deploy/systemd/holdfast-guard.env /etc/holdfast/guard/job.env
       systemctl enable --now holdfast-guard@job`);
     await host.eventually(`${jobs} | grep 'sleep infinity'`);
