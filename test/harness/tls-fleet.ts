@@ -5,7 +5,7 @@ import { Pki } from "./pki.ts";
 import { holdfastCommand } from "./process.ts";
 
 export interface TlsFleet {
-  /** Gives a host `holdfast`, and the clients' CA as ca.pem and ca.key. */
+  /** Gives a host `holdfast`, and the clients' CA as ca.pem and ca-key.pem. */
   equip(host: Host): Promise<void>;
   crashLeader(): Promise<void>;
 }
@@ -15,7 +15,7 @@ export async function startTlsFleet(boot: (number: number) => Promise<Host>): Pr
   const { program, args } = holdfastCommand();
   const equip = async (host: Host): Promise<void> => {
     await host.install("holdfast", `exec ${program} ${args.join(" ")} "$@"`);
-    await host.sh(`cp ${clients.caFile} ${dirname(clients.caFile)}/ca.key .`);
+    await host.sh(`cp ${clients.caFile} ${dirname(clients.caFile)}/ca.key .; mv ca.key ca-key.pem`);
   };
   const hosts = [await boot(1), await boot(2), await boot(3)];
   for (const host of hosts) {
