@@ -51,9 +51,7 @@ export async function withPlainSnapshot<T>(
   dataDirectory: string,
   restore: (plainPath: string) => Promise<T>,
 ): Promise<T> {
-  const file = await hostDisk.open(path, "read");
-  const format = await otherFormatOf(file).finally(() => file.close());
-  const decompressor = DECOMPRESSORS[format?.compression ?? ""];
+  const decompressor = await decompressorOf(path);
   if (decompressor === undefined) return restore(path);
   const scratch = `${dataDirectory}/${RESTORE_SCRATCH}`;
   const plainPath = `${scratch}/snapshot.db`;
@@ -66,6 +64,15 @@ export async function withPlainSnapshot<T>(
     throw new CliError(error.message.replace(plainPath, () => `${path} (decompressed)`));
   } finally {
     if (await hostDisk.exists(scratch)) await hostDisk.remove(scratch);
+  }
+}
+
+async function decompressorOf(path: string): Promise<(() => Transform) | undefined> {
+  const file = await hostDisk.open(path, "read");
+  try {
+    return DECOMPRESSORS[(await otherFormatOf(file))?.compression ?? ""];
+  } finally {
+    await file.close();
   }
 }
 
