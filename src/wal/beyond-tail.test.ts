@@ -5,7 +5,7 @@ import { SimulatedDisk } from "../testing/index.ts";
 import { findLaterBatch } from "./beyond-tail.ts";
 import { DIRECTORY, entries, entry, newLog, readAll, state, written } from "./fixture.test.ts";
 
-/** A log of `count` batches, and where each of them begins. */
+/** Builds a WAL of `count` batches and returns the start offset of each. */
 async function batches(count: number): Promise<{ path: string; bytes: Buffer; starts: number[] }> {
   const { disk, wal } = await newLog({ segmentBytes: 40_000 });
   const starts: number[] = [];
@@ -25,7 +25,7 @@ async function diskWith(path: string, bytes: Buffer): Promise<SimulatedDisk> {
   return disk;
 }
 
-test("log: a sector that was acknowledged is lost → refused, though it looks like a tear (WL-06)", async () => {
+test("readWal: a zeroed sector before the last batch is corruption, not a torn tail (WL-06)", async () => {
   const { path, bytes, starts } = await batches(30);
   const lastBatch = starts.at(-1) as number;
   for (let sector = 1; (sector + 1) * 512 < lastBatch; sector += 1) {
@@ -41,11 +41,11 @@ test("log: a sector that was acknowledged is lost → refused, though it looks l
   }
 });
 
-test("log: sectors of the last batch alone are missing → a tear, whatever came of it (WL-06)", async () => {
+test("readWal: missing sectors in the last batch only are a torn tail (WL-06)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: 40_000, zeroAheadBytes: 0 });
   await wal.append(entries(1, 5), state(0));
   const { bytes: before } = await written(disk);
-  // One batch of several appends, each with a state: one state is written, at its end.
+  // These appends share a batch, which gets a single hard state record at its end.
   const first = wal.append([entry(5)], state(4));
   const others = [6, 7, 8].map((index) =>
     wal.append([entry(index, Buffer.alloc(900, index))], state(4)),
@@ -67,7 +67,7 @@ test("log: sectors of the last batch alone are missing → a tear, whatever came
   }
 });
 
-test("search: zeros, noise and a state at the very end prove nothing", async () => {
+test("findLaterBatch: finds a record after a hard state, and ignores zeros, noise and a final hard state", async () => {
   const { path, bytes, starts } = await batches(6);
   const find = async (content: Buffer, offset: number): Promise<number | undefined> => {
     const disk = await diskWith(path, content);

@@ -1,13 +1,13 @@
 /**
- * Looks behind the end of a log for proof that the end is no crash's doing.
+ * Tells lost acknowledged records from a torn tail, by searching past the apparent end of the WAL.
  *
- * A batch ends with its state, and the next batch is written after that one is durable. So where a
- * state is followed by one more record, everything before was on the medium once; if the log breaks
- * off before them, what is missing was acknowledged, and the disk has lost it since.
+ * A batch ends with its hard state record, and the next batch is written only once that one is
+ * durable. So if a hard state is followed by another record, everything before it was once on disk.
+ * If the WAL breaks off earlier, the disk has lost acknowledged data.
  *
- * Two records prove each other: the crc of the first seeds that of the second. The log broke off
- * inside its frames, so records are looked for at each multiple of 8. Behind a clean end there are
- * only zeros, and reading them is all that this costs.
+ * Two adjacent records validate each other, because the CRC of the first seeds that of the second.
+ * Frame boundaries are unknown after the break, so every multiple of 8 is tried. After a clean end
+ * there are only zeros, and the only cost is reading them.
  */
 import { crc32c } from "../base/index.ts";
 import type { OpenFile } from "../io/index.ts";
@@ -16,10 +16,10 @@ import { Frame, parseFrame } from "./frame.ts";
 
 const WINDOW_BYTES = 1024 * 1024;
 const ZEROS = Buffer.alloc(WINDOW_BYTES);
-/** What is looked through behind the end at most; a segment is a quarter of it. */
+/** The most bytes searched past the end: about four segments' worth. */
 const SEARCH_BYTES_MAX = 256 * 1024 * 1024;
 
-/** Offset of a record, at or after `offset`, that follows the end of a batch. */
+/** Returns the offset of a record, at or after `offset`, that follows the end of a batch. */
 export async function findLaterBatch(file: OpenFile, offset: number): Promise<number | undefined> {
   const { lo, hi } = await nonZeroRange(file, offset);
   if (lo >= hi) return undefined;
@@ -41,7 +41,7 @@ function search(bytes: Buffer): number | undefined {
   return undefined;
 }
 
-/** From the first byte that is not zero to after the last, widened to multiples of 8. */
+/** The range from the first to the last non-zero byte, widened to multiples of 8. */
 async function nonZeroRange(file: OpenFile, offset: number): Promise<{ lo: number; hi: number }> {
   const window = Buffer.allocUnsafeSlow(WINDOW_BYTES);
   let lo = Number.MAX_SAFE_INTEGER;

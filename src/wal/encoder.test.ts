@@ -6,7 +6,7 @@ import { entry } from "./fixture.test.ts";
 import { Frame, parseFrame } from "./frame.ts";
 import { marshalMetadata, marshalSnapshot, readEntry, RecordType } from "./record.ts";
 
-test("record: the head of a log has the bytes of etcd's (WL-02, WL-03, WL-04, WL-05)", () => {
+test("RecordBuffer: the first records of a WAL match etcd's byte for byte (WL-02, WL-03, WL-04, WL-05)", () => {
   const records = new RecordBuffer();
   records.addCrc(0);
   const metadata = { nodeId: 3319814642761637952n, clusterId: 324952591200643719n };
@@ -23,7 +23,7 @@ test("record: the head of a log has the bytes of etcd's (WL-02, WL-03, WL-04, WL
   assert.equal(crc, 0xd1b1_4607);
 });
 
-test("record: an entry of any size, with any crc → is read back, 8-aligned (WL-02)", () => {
+test("RecordBuffer: entries of any size and CRC length round-trip and are 8-byte aligned (WL-02)", () => {
   const prng = new Prng(11);
   const records = new RecordBuffer();
   const frame = new Frame();
@@ -47,7 +47,7 @@ test("record: an entry of any size, with any crc → is read back, 8-aligned (WL
   assert.ok(shortCrcs > 5, "the data was moved for a short crc in some of the rounds");
 });
 
-test("record buffer: cleared → the next record stands alone", () => {
+test("RecordBuffer: clear drops all earlier records", () => {
   const records = new RecordBuffer();
   records.addEntry(0, entry(1, Buffer.alloc(3_000_000)));
   records.clear();

@@ -1,9 +1,9 @@
 /**
  * Writes records into one growing buffer, so that a batch is one disk write.
  *
- * An entry is encoded in place and costs no allocation. A record's crc stands before its data and
- * is a varint of 1 to 5 bytes known only afterwards: the data is written where a 5-byte crc puts it
- * and moved in the one case of 16 where the crc is shorter.
+ * Entries are encoded in place, without allocation. The CRC precedes the data and is a varint of 1
+ * to 5 bytes, so its length is not known in advance. The data is written assuming a 5-byte CRC, and
+ * is moved in the 1 case in 16 where the CRC is shorter.
  */
 import { assert, ByteWriter, crc32c, sizeOfUint } from "../base/index.ts";
 import { encodeEntry, type Entry, sizeEntry } from "../wire/index.ts";
@@ -11,7 +11,7 @@ import { FRAME_BYTES, RecordType } from "./record.ts";
 
 /** Type (2), a 5-byte crc with its tag (6) and the tag of the data (1). */
 const FIELD_BYTES = 9;
-/** What a frame adds to its data at most: length word, fields, data length, padding. */
+/** Maximum frame overhead: length word, fields, data length and padding. */
 const OVERHEAD_BYTES_MAX = FRAME_BYTES + FIELD_BYTES + 6 + 7;
 const START_BYTES = 256 * 1024;
 
@@ -23,7 +23,7 @@ export class RecordBuffer {
     return this.#writer.length;
   }
 
-  /** What was written. Borrowed until the next `add` or `clear`. */
+  /** The encoded bytes. Valid until the next `add` or `clear`. */
   get written(): Buffer {
     return this.#writer.view();
   }
@@ -32,7 +32,7 @@ export class RecordBuffer {
     this.#writer.reset();
   }
 
-  /** Adds an entry record; the running crc after it. */
+  /** Adds an entry record and returns the new running CRC. */
   addEntry(crcBefore: number, entry: Entry): number {
     const writer = this.#writer;
     const entryBytes = sizeEntry(entry);
@@ -45,7 +45,7 @@ export class RecordBuffer {
     return this.#frame(RecordType.ENTRY, crcBefore, start, lo);
   }
 
-  /** Adds a record of any type but entry and crc; the running crc after it. */
+  /** Adds a record of any type except entry and CRC, and returns the new running CRC. */
   addRecord(type: number, crcBefore: number, data: Uint8Array): number {
     const writer = this.#writer;
     writer.ensure(data.length + OVERHEAD_BYTES_MAX);
@@ -56,7 +56,7 @@ export class RecordBuffer {
     return this.#frame(type, crcBefore, start, lo);
   }
 
-  /** Adds the record that opens a segment: no data, the crc so far. */
+  /** Adds a segment's first record, which holds only the running CRC. */
   addCrc(crc: number): void {
     const writer = this.#writer;
     writer.ensure(OVERHEAD_BYTES_MAX);
@@ -66,7 +66,7 @@ export class RecordBuffer {
     this.#seal(start);
   }
 
-  /** The data stands from `lo` to the writer's end, after room for a header with a 5-byte crc. */
+  /** Frames the data from `lo` to the writer's end. `lo` leaves space for a 5-byte CRC's header. */
   #frame(type: number, crcBefore: number, start: number, lo: number): number {
     const writer = this.#writer;
     const hi = writer.length;

@@ -1,4 +1,4 @@
-/** Where a log is broken, and how it was told. */
+/** The location and description of WAL corruption. */
 export interface WalFault {
   readonly path: string;
   /** Byte position of the frame or field in the file. */
@@ -8,8 +8,8 @@ export interface WalFault {
 }
 
 /**
- * The log holds what no crash can leave behind. The member must not start on it: entries that it
- * has acknowledged may be missing.
+ * The WAL has damage that a crash cannot explain. The member must not start from it, because
+ * entries that it acknowledged may be missing.
  */
 export class WalCorrupt extends Error {
   readonly path: string;

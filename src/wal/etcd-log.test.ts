@@ -27,12 +27,12 @@ async function logAfter(write: (wal: Wal) => Promise<void>) {
   };
 }
 
-test("etcd log: a later leader replaced entries → only the wanted ones that stand", async () => {
+test("readEtcdLog: returns the wanted entries, without those that a later leader replaced", async () => {
   const log = await logAfter((wal) => wal.append(entries(2, 3), { term: 2, vote: 0n, commit: 2 }));
   assert.deepEqual(log, { entries: ["2@1", "3@2"], snapshots: [0], range: [1, 3] });
 });
 
-test("etcd log: a snapshot contradicts an entry → that entry and those after it are void", async () => {
+test("readEtcdLog: a snapshot that contradicts an entry discards it and all later entries", async () => {
   const log = await logAfter((wal) =>
     wal.installSnapshot({ index: 3, term: 2 }, { term: 2, vote: 0n, commit: 3 }),
   );

@@ -27,7 +27,7 @@ import { SegmentReader } from "./segment-reader.ts";
 export interface EtcdLog {
   readonly metadata: WalMetadata;
   readonly hardState: HardState;
-  /** Oldest first. One beyond the commit index was never installed, and is left out. */
+  /** Oldest first. Snapshots beyond the commit index were never installed and are omitted. */
   readonly snapshots: readonly WalSnapshot[];
   /** The wanted entries, ascending, without those that a later leader replaced. */
   readonly entries: readonly Entry[];
@@ -122,7 +122,7 @@ class Collector {
 
 export interface LogContent {
   readonly metadata: WalMetadata;
-  /** Where the store ends. Index 0: the entries begin with the first. */
+  /** The store's last applied entry. At index 0, `entries` starts at index 1. */
   readonly snapshot: WalSnapshot;
   readonly entries: readonly Entry[];
   readonly hardState: HardState;

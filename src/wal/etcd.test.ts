@@ -1,4 +1,4 @@
-/** Logs of real etcd: read, written again with equal bytes, and handed back after our repair. */
+/** Tests on WALs written by real etcd: identical re-encoding, and etcd reading our repair. */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ interface Rewritten {
   readonly types: number[];
 }
 
-/** Every record of a segment, decoded and encoded anew. */
+/** Decodes and re-encodes every record of a segment. */
 async function rewrite(path: string): Promise<Rewritten> {
   const file = await hostDisk.open(path, "read");
   const segment = new SegmentReader(file, { isLast: true, crc: undefined });
@@ -58,7 +58,7 @@ async function rewrite(path: string): Promise<Rewritten> {
   return { bytes: Buffer.from(records.written), types };
 }
 
-/** Entries of 3.4 also hold requests of the v2 store, which are none of ours (RA-14). */
+/** etcd 3.4 also logs v2 store requests, which this skips (RA-14). */
 function putOf(data: Buffer): PutRequest | undefined {
   try {
     const { operation } = decodeRaftRequest(data);
@@ -75,7 +75,7 @@ async function putMany(url: string, count: number): Promise<void> {
   }
 }
 
-test("etcd's log: every record is decoded and encoded again with equal bytes (WL-01 to WL-06)", {
+test("RecordBuffer: re-encodes every record of a real etcd WAL to identical bytes (WL-01 to WL-06)", {
   skip,
 }, async () => {
   using directory = temporaryDirectory();
@@ -104,7 +104,7 @@ test("etcd's log: every record is decoded and encoded again with equal bytes (WL
   assert.equal(puts[39]?.value.length, 39 * 37);
 });
 
-test("etcd's log: its torn tail is cut by us → etcd starts on it and has the rest (WL-06)", {
+test("resumeWal: etcd starts from a WAL whose torn tail we cut and appended to (WL-06)", {
   skip,
 }, async () => {
   using directory = temporaryDirectory();
@@ -115,7 +115,7 @@ test("etcd's log: its torn tail is cut by us → etcd starts on it and has the r
   const wal = join(data, "member", "wal");
   const path = join(wal, "0000000000000000-0000000000000000.wal");
   const before = await readAll(hostDisk, START, wal);
-  // In the middle of the last put: the entry and its state are gone.
+  // Truncate inside the last put, which loses the entry and its hard state.
   const tail = before.reader.tail?.offset ?? 0;
   truncateSync(path, tail - 24 - 100);
   const { reader, entries } = await readAll(hostDisk, START, wal);
@@ -125,7 +125,7 @@ test("etcd's log: its torn tail is cut by us → etcd starts on it and has the r
   const log = await resumeWal(reader, { clock });
   const last = entries.at(-1);
   assert.ok(last !== undefined);
-  // What we append is etcd's to read: the record that was lost, and its state.
+  // Append the lost entry and its hard state again. etcd must be able to read them.
   const lost = before.entries.at(-1);
   assert.ok(lost !== undefined);
   await log.append([lost], before.reader.hardState);

@@ -1,6 +1,4 @@
-/**
- * What the tests of this room share: logs in memory, entries, and real etcd's log to compare with.
- */
+/** Shared WAL test helpers: in-memory logs, entries, and a real etcd to compare with. */
 import { spawn } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
@@ -19,7 +17,7 @@ export const DIRECTORY = "/member/wal";
 export const ETCD = "/usr/bin/etcd";
 export const hasEtcd = existsSync(ETCD);
 
-/** Does not move: durations are not what these tests look at. */
+/** A frozen clock: these tests do not measure durations. */
 export const clock = { wallMs: () => 0, monotonicMs: () => 0 };
 
 export function entry(index: number, data: string | Buffer = `entry ${index}`, term = 1): Entry {
@@ -44,7 +42,7 @@ export async function newLog(
   return { disk, wal };
 }
 
-/** Reads all that stands after `from`. */
+/** Reads all entries after `from`. */
 export async function readAll(
   disk: Disk,
   from: LogPoint = START,
@@ -95,7 +93,7 @@ async function freePort(): Promise<number> {
   return typeof address === "object" && address !== null ? address.port : 0;
 }
 
-/** Real etcd on a data directory; settles when it serves. */
+/** Starts real etcd on a data directory and resolves once it serves clients. */
 export async function startEtcd(directory: string): Promise<EtcdProcess> {
   const url = `http://127.0.0.1:${await freePort()}`;
   const peerUrl = `http://127.0.0.1:${await freePort()}`;

@@ -24,17 +24,17 @@ function changed(at: number, value: number): Buffer {
   return bytes;
 }
 
-test("frame: known in part → short, until the last byte is there (WL-02)", () => {
+test("parseFrame: a frame is short until its last byte is available (WL-02)", () => {
   const bytes = sample();
   for (let hi = 0; hi < bytes.length; hi += 1) assert.equal(step(bytes, hi), "short");
   assert.equal(step(bytes), "record");
 });
 
-test("frame: zeros → nothing written here (WL-06)", () => {
+test("parseFrame: zeros are reported as unwritten space (WL-06)", () => {
   assert.equal(step(Buffer.alloc(64)), "zero");
 });
 
-test("frame: bytes that no crc covers are changed → the fault is told with its place", () => {
+test("parseFrame: corruption outside the CRC's coverage is reported with its offset", () => {
   const bytes = sample();
   assert.equal(bytes.toString("hex", 0, 20), "1b00000000000085080210e7c9f0f40b1a110800");
   assert.match(step(changed(7, 0x84)), /^0: length word 1b00000000000084, not a top byte of 85/);
@@ -50,7 +50,7 @@ test("frame: bytes that no crc covers are changed → the fault is told with its
   assert.match(step(changed(35, 0x01)), /^35: padding 01, not 00/);
 });
 
-test("frame: a crc record takes no data, every other needs some", () => {
+test("parseFrame: a CRC record must have no data, and every other record must have data", () => {
   const records = new RecordBuffer();
   records.addCrc(77);
   const crc = Buffer.from(records.written);
@@ -60,7 +60,7 @@ test("frame: a crc record takes no data, every other needs some", () => {
   assert.match(step(changed(9, RecordType.CRC)), /a crc record of 27 bytes, not 8 bytes/);
 });
 
-test("frame: random and mutated bytes → a verdict inside the bytes, never an exception", () => {
+test("parseFrame: random and mutated input never throws or yields positions out of bounds", () => {
   const runs = Number(process.env["FUZZ_RUNS"] ?? 2000);
   const prng = new Prng(0xf4a3e);
   const records = new RecordBuffer();

@@ -1,14 +1,14 @@
 /**
- * Finds one frame in a window of a segment, strictly: what etcd's encoder never writes (another
- * padding, an unknown type, a second way to write a varint) is a fault, so that a flipped bit in
- * the bytes that no checksum covers is seen as well.
+ * Strict parser for one WAL frame. Anything that etcd's encoder never writes (other padding, an
+ * unknown type, a non-minimal varint) is an error, which also catches flipped bits in the bytes
+ * that the CRC does not cover.
  *
- * Pure: bytes in, one step out. The running crc is the caller's.
+ * The parser is stateless. The caller checks the running CRC.
  */
 import { FRAME_BYTES, RecordType } from "./record.ts";
 
 export type FrameStep =
-  /** A whole frame, in the fields of the Frame. */
+  /** A complete frame, described by the fields of the Frame. */
   | "record"
   /** The window ends inside the frame; `frame.end` says how far it must reach. */
   | "short"
@@ -24,9 +24,9 @@ export class Frame {
   crc = 0;
   dataLo = 0;
   dataHi = 0;
-  /** After the padding. */
+  /** The end of the frame, including padding. */
   end = 0;
-  /** The bytes that are wrong, where a step was "bad": [faultAt, faultHi). */
+  /** After a "bad" step, the invalid bytes are [faultAt, faultHi). */
   faultAt = 0;
   faultHi = 0;
   found = "";
@@ -41,7 +41,7 @@ export class Frame {
   }
 }
 
-/** The frame that starts at `lo` of `window`, of which [lo, hi) is known. */
+/** Parses the frame that starts at `lo`. Only [lo, hi) of `window` holds data. */
 export function parseFrame(window: Buffer, lo: number, hi: number, frame: Frame): FrameStep {
   frame.end = lo + FRAME_BYTES;
   if (frame.end > hi) return "short";
@@ -59,7 +59,7 @@ export function parseFrame(window: Buffer, lo: number, hi: number, frame: Frame)
   return parseRecord(window, lo + FRAME_BYTES, recordBytes, hi, frame);
 }
 
-/** A record of which less than all may be known: its head is judged as far as it can be seen. */
+/** Parses a record that may be incomplete, validating as much of its header as is available. */
 function parseRecord(
   window: Buffer,
   lo: number,
@@ -135,7 +135,7 @@ function checkPadding(window: Buffer, lo: number, frame: Frame): FrameStep {
   return "record";
 }
 
-/** Bytes of the varint at `at`, 0 when it does not end before `hi`; never more than 10. */
+/** Length of the varint at `at`, at most 10. Returns 0 if it does not end before `hi`. */
 function varintBytes(window: Buffer, at: number, hi: number): number {
   const end = Math.min(hi, at + 10);
   for (let position = at; position < end; position += 1) {
@@ -154,7 +154,7 @@ function varint(window: Buffer, at: number, count: number): number {
   return value;
 }
 
-/** Written longer than needed: the last of several bytes is zero. */
+/** True for a non-minimal varint: one of several bytes whose last byte is zero. */
 function isPadded(window: Buffer, at: number, count: number): boolean {
   return count > 1 && window[at + count - 1] === 0;
 }

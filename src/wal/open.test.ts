@@ -18,7 +18,7 @@ import { createWal, resumeWal } from "./open.ts";
 import { walExists } from "./segment.ts";
 import { readWal } from "./reader.ts";
 
-test("resume: a torn tail → the segment is kept as .broken, cut, and appended to (WL-06)", async () => {
+test("resumeWal: saves a torn segment as .broken, cuts the tail and accepts appends (WL-06)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: 8192 });
   await wal.append(entries(1, 9), state(5));
   await wal.close();
@@ -37,10 +37,10 @@ test("resume: a torn tail → the segment is kept as .broken, cut, and appended 
 });
 
 /**
- * A full disk ended the member in the middle of a write. The operator made room, and each start
- * filled it with copies of the whole segment, of which most are zeros.
+ * Regression: a full disk stopped the member in mid-write. The operator freed space, but each start
+ * filled it again with a full copy of the segment, which is mostly zeros.
  */
-test("resume: no room for a copy of the torn segment → none is kept, and the log goes on (WL-06)", async () => {
+test("resumeWal: skips the .broken copy if the disk is full, and accepts appends (WL-06)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: 8192 });
   await wal.append(entries(1, 9), state(5));
   await wal.close();
@@ -58,12 +58,12 @@ test("resume: no room for a copy of the torn segment → none is kept, and the l
   assert.deepEqual((await readAll(disk)).entries, entries(1, 11));
 });
 
-test("resume: what a crash left behind the tail is wiped before anything is appended", async () => {
+test("resumeWal: zeroes what a crash left after the tail", async () => {
   const { disk, wal } = await newLog({ segmentBytes: 8192 });
   await wal.append(entries(1, 3), state(1));
   await wal.close();
   const { path, bytes } = await written(disk);
-  // The batch after the tail arrived but for its first sector.
+  // The next batch reached the disk except for its first sector.
   const behind = Buffer.alloc(8192);
   bytes.copy(behind);
   behind.fill(0xab, 1024, 3000);
@@ -75,7 +75,7 @@ test("resume: what a crash left behind the tail is wiped before anything is appe
   await again.close();
 });
 
-test("resume: spare segments that were never begun → removed (WL-01)", async () => {
+test("resumeWal: removes unused preallocated segments (WL-01)", async () => {
   const { disk, wal } = await newLog();
   await wal.close();
   disk.place(`${DIRECTORY}/0.tmp`, Buffer.alloc(10));
@@ -85,7 +85,7 @@ test("resume: spare segments that were never begun → removed (WL-01)", async (
   await again.close();
 });
 
-test("create: a crash right after → the whole head of the log is there (WL-05)", async () => {
+test("createWal: the initial records survive an immediate crash (WL-05)", async () => {
   for (let seed = 0; seed < 20; seed += 1) {
     const { disk } = await newLog({ segmentBytes: 8192, zeroAheadBytes: 0 });
     disk.crash(new Prng(seed));
@@ -95,7 +95,7 @@ test("create: a crash right after → the whole head of the log is there (WL-05)
   }
 });
 
-test("create: with the founding entries → a crash leaves them with the log, or neither", async () => {
+test("createWal: a crash leaves either a WAL with all bootstrap entries or no WAL", async () => {
   const founding = { entries: [entry(1)], hardState: state(1) };
   let calls = 0;
   for (let crashAt = 1, isDone = false; !isDone; crashAt += 1) {
@@ -129,21 +129,21 @@ test("create: with the founding entries → a crash leaves them with the log, or
   assert.ok(calls > 5);
 });
 
-test("resume: the wiped rest of the segment stays wiped after a crash", async () => {
+test("resumeWal: the zeroing after the tail survives a crash", async () => {
   for (let seed = 0; seed < 20; seed += 1) {
     const { disk, wal } = await newLog({ segmentBytes: 8192, zeroAheadBytes: 0 });
     await wal.append(entries(1, 3), state(1));
     await wal.close();
     const { path, bytes } = await written(disk);
-    // A record of a batch of which an earlier sector did not arrive.
+    // A stale record from a batch that lost an earlier sector.
     const behind = Buffer.alloc(8192);
     bytes.copy(behind);
     bytes.copy(behind, 1024, 64, 200);
     disk.place(path, behind);
     const { wal: again, reader } = await reopen(disk, { segmentBytes: 8192, zeroAheadBytes: 0 });
-    // A record that ends where the other begins: it would be read as the next one.
-    const room = 1024 - (reader.tail?.offset ?? 0);
-    await again.append([entry(3, Buffer.alloc(room - 30, 1))]);
+    // Append a record that ends exactly at the stale one, which would be read next if it survived.
+    const gapBytes = 1024 - (reader.tail?.offset ?? 0);
+    await again.append([entry(3, Buffer.alloc(gapBytes - 30, 1))]);
     const { bytes: full } = await written(disk);
     assert.equal(full.length, 1024);
     disk.crash(new Prng(seed));
@@ -151,9 +151,9 @@ test("resume: the wiped rest of the segment stays wiped after a crash", async ()
   }
 });
 
-// A process was killed between giving a segment its name and bringing that to the disk. The next
-// one wrote into the segment; a power cut then took the name, and all under it (seed 41).
-test("resume: names that are in memory alone → are on the disk before anything is appended (WL-05)", async () => {
+// Regression (seed 41): a process was killed between renaming a segment and syncing the directory.
+// The next process appended to the segment, and a power loss then undid the rename.
+test("resumeWal: syncs the directory before anything is appended (WL-05)", async () => {
   for (let seed = 0; seed < 20; seed += 1) {
     const { disk, wal } = await newLog({ segmentBytes: 8192, zeroAheadBytes: 0 });
     await wal.append(entries(1, 3), state(1));
@@ -169,7 +169,7 @@ test("resume: names that are in memory alone → are on the disk before anything
   }
 });
 
-test("resume: before everything was read → refused", async () => {
+test("resumeWal: rejects a reader that has not reached the end", async () => {
   const { disk, wal } = await newLog();
   await wal.close();
   const reader = await readWal(disk, DIRECTORY, { index: 0, term: 0 });

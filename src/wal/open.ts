@@ -1,4 +1,4 @@
-/** Makes a new log, and goes on with one that was read. */
+/** Creates a new WAL, or reopens one for appending after it has been read. */
 import type { Disk, OpenFile } from "../io/index.ts";
 import type { Entry, HardState } from "../wire/index.ts";
 import { RecordBuffer } from "./encoder.ts";
@@ -18,23 +18,23 @@ import { Wal, type WalOptions } from "./wal.ts";
 const COPY_BYTES = 1024 * 1024;
 
 export interface CreateWalOptions extends WalOptions {
-  /** The first records of a new cluster (RA-06): there with the log, or not at all. */
+  /** A new cluster's bootstrap records (RA-06), created atomically with the WAL. */
   readonly founding?: {
     readonly entries: readonly Entry[];
     readonly hardState: HardState;
-    /** Of a store that is there already: the log goes on after it. */
+    /** The position of an existing store. The entries continue after it. */
     readonly snapshot?: WalSnapshot;
   };
 }
 
-/** What a rename makes the log whole with: its directory, or the segment in one that is there. */
+/** The rename that publishes a new WAL: of its directory or, if that exists, of its segment. */
 interface Draft {
   readonly file: string;
   readonly from: string;
   readonly to: string;
 }
 
-/** A directory that exists may be a volume of its own, and hold segments that were set aside. */
+/** An existing directory is reused: it may be a mount point, or hold quarantined segments. */
 async function draftOf(disk: Disk, directory: string, name: string): Promise<Draft> {
   const isThere = await disk.exists(directory);
   if (isThere && (await walExists(disk, directory))) {
@@ -49,8 +49,8 @@ async function draftOf(disk: Disk, directory: string, name: string): Promise<Dra
 }
 
 /**
- * Makes the log of a new member in a directory that must be missing or empty. It is made beside it
- * and renamed, so a crash leaves a whole log or none.
+ * Creates a new member's WAL. `directory` must be missing or contain no segments. The WAL is built
+ * under a temporary name and renamed, so a crash leaves a complete WAL or none.
  */
 export async function createWal(
   disk: Disk,
@@ -95,8 +95,8 @@ export async function createWal(
 }
 
 /**
- * Opens the log for appending after all of it was read. A torn tail is cut: the segment as it was
- * is kept beside it as `<name>.broken`. Spare segments that were never begun are removed.
+ * Opens a fully read WAL for appending. A torn tail is cut off, and the original segment is kept as
+ * `<name>.broken`. Unused preallocated segments are removed.
  */
 export async function resumeWal(reader: WalReader, options: WalOptions): Promise<Wal> {
   const { tail, metadata } = reader;
@@ -114,12 +114,12 @@ export async function resumeWal(reader: WalReader, options: WalOptions): Promise
   if (segment === undefined) throw new Error("a log that was read has a segment");
   const file = await disk.open(segment.path, "write");
   if (tail.torn !== undefined) await keepBroken(disk, file, directory);
-  // What a crash left behind the tail must never be read as a record later.
+  // Zero everything after the tail, so that crash leftovers are never read as records.
   await file.truncate(tail.offset);
   await file.truncate(Math.max(options.segmentBytes ?? SEGMENT_BYTES, tail.offset));
   await file.sync();
-  // A process that was killed may have left names in memory alone: what is written under them from
-  // here on would go with them when the power fails.
+  // A killed process may have renamed a segment without syncing the directory. A power loss would
+  // then lose that segment, including everything appended from now on.
   await disk.syncDirectory(directory);
   const lastPage = Buffer.alloc(tail.offset - pageStart(tail.offset));
   await file.read(lastPage, pageStart(tail.offset));
@@ -143,8 +143,8 @@ export function brokenPath(segmentPath: string): string {
 }
 
 /**
- * Copies a segment whose tail is about to be cut, for whoever wants to know what was lost. A torn
- * tail often comes from a full disk: no room for the copy must not keep the member from starting.
+ * Copies a segment for inspection before its tail is cut. A torn tail often comes from a full disk,
+ * so lack of space for the copy must not keep the member from starting.
  */
 async function keepBroken(disk: Disk, file: OpenFile, directory: string): Promise<void> {
   const path = brokenPath(file.path);
@@ -163,7 +163,7 @@ async function keepBroken(disk: Disk, file: OpenFile, directory: string): Promis
   await disk.syncDirectory(directory);
 }
 
-/** Zeros, which most of a segment may be, take no room in the copy. */
+/** Makes a sparse copy, since most of a segment may be zeros. */
 async function copyUsed(file: OpenFile, copy: OpenFile): Promise<void> {
   const bytes = Buffer.allocUnsafeSlow(COPY_BYTES);
   const zeros = Buffer.alloc(COPY_BYTES);

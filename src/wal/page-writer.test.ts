@@ -6,7 +6,7 @@ import { SimulatedDisk } from "../testing/index.ts";
 import { DIRECTORY, entry, newLog, readAll, reopen } from "./fixture.test.ts";
 import { pageEnd, PageWriter } from "./page-writer.ts";
 
-/** Takes only what a real one takes past its cache, and never two writes of a page at once. */
+/** Accepts only aligned O_DIRECT writes, and rejects concurrent writes to the same page. */
 class StrictDisk extends SimulatedDisk {
   uncachedWrites = 0;
 
@@ -28,7 +28,7 @@ class StrictDisk extends SimulatedDisk {
   }
 }
 
-test("pages: writes of any length, one behind the other → the file has them, then zeros", async () => {
+test("PageWriter: consecutive writes of any length leave the data followed by zeros", async () => {
   const disk = new StrictDisk();
   const file = await disk.open("/a", "create");
   let wanted = Buffer.from("begun by somebody else");
@@ -47,14 +47,14 @@ test("pages: writes of any length, one behind the other → the file has them, t
   assert.deepEqual(await disk.readFile("/b"), Buffer.concat([Buffer.from("new")], 4096));
 });
 
-test("pages: a log through starts and segments → records and zeros all pass the cache", async () => {
+test("Wal: writes all records and zeros with O_DIRECT, across reopens and segments", async () => {
   const options = { segmentBytes: 700_001, zeroAheadBytes: 10_001 };
   const disk = new StrictDisk();
   const prng = new Prng(1);
   let { wal } = await newLog(options, disk);
   const written = [];
   for (let index = 1; index <= 300; index += 1) {
-    // The first one overtakes the zeros.
+    // The first entry extends past the preallocated zeros.
     const sizeBytes = index === 1 ? 550_000 : 1 + prng.below(12_000);
     written.push(entry(index, Buffer.alloc(sizeBytes, index)));
     await wal.append(written.slice(-1));

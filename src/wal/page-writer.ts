@@ -1,18 +1,18 @@
 /**
- * Brings records to the end of a segment in whole pages, past the system's cache: nobody reads them
- * soon, and to dirty a page, find it again and write it back takes longer (docs/design/storage.md).
+ * Appends records to a segment in whole pages with O_DIRECT. They are not read again soon, and
+ * going through the page cache is slower (docs/design/storage.md).
  *
- * The page in which the records before end is written again with them, and zeros fill the last one.
- * The disk gets what the cache would give it, so a crash tears nothing that it did not tear before.
+ * Each write rewrites the partly filled last page and pads its own last page with zeros. The page
+ * cache would write the same pages, so this adds no new way for a crash to tear data.
  *
- * Invariant: one write at a time; behind the records a segment holds only zeros.
+ * Invariant: one write at a time, and a segment holds only zeros after its records.
  */
 import { alignedBuffer } from "../base/index.ts";
 import type { OpenFile } from "../io/index.ts";
 
-/** No common disk has larger sectors, nor file system larger blocks. */
+/** At least the sector size of common disks and the block size of common file systems. */
 const PAGE_BYTES = 4096;
-/** A larger batch takes several writes. Memory is taken as far as batches have come. */
+/** A larger batch takes several writes. Only the part that batches have used is resident. */
 const STAGED_BYTES_MAX = 2 * 1024 * 1024;
 
 export function pageStart(offset: number): number {
@@ -23,7 +23,7 @@ export function pageEnd(offset: number): number {
   return pageStart(offset + PAGE_BYTES - 1);
 }
 
-/** Durable when it settles. `pages` of an aligned buffer are borrowed until then. */
+/** Resolves when durable. `pages` must be aligned, and is borrowed until then. */
 export function writePages(file: OpenFile, pages: Uint8Array, offset: number): Promise<void> {
   return file.writeUncached?.(pages, offset) ?? file.writeDurable(pages, offset);
 }
@@ -33,21 +33,21 @@ export class PageWriter {
   /** Where the records end in `#staged`. */
   #end: number;
 
-  /** `lastPage`: what the file holds from the start of the page in which its records end. */
+  /** `lastPage` is the file's content from the last page boundary to the end of its records. */
   constructor(lastPage: Uint8Array) {
     this.#staged.set(lastPage);
     this.#end = lastPage.length;
   }
 
   /**
-   * Durable when it settles; `bytes` is borrowed until then. `offset` is where the last write
-   * ended, or 0 in another file.
+   * Resolves when durable; `bytes` is borrowed until then. `offset` must be where the previous
+   * write ended, or 0 for a new file.
    */
   write(file: OpenFile, bytes: Uint8Array, offset: number): Promise<void> {
     const staged = this.#staged;
     const kept = offset % PAGE_BYTES;
-    const room = staged.length - kept;
-    if (bytes.length > room) return this.#writeInTwo(file, bytes, offset, room);
+    const freeBytes = staged.length - kept;
+    if (bytes.length > freeBytes) return this.#writeInTwo(file, bytes, offset, freeBytes);
     if (this.#end > kept) staged.copyWithin(0, this.#end - kept, this.#end);
     staged.set(bytes, kept);
     this.#end = kept + bytes.length;

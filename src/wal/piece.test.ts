@@ -32,14 +32,14 @@ async function read(bytes: Buffer): Promise<{ head: PieceHead; found: Entry[] }>
   return { head: reader.head, found };
 }
 
-test("piece: written in parts → read as it was, head and entries", async () => {
+test("PieceReader: reads back the header and entries that were written in chunks", async () => {
   const list = entries(5, 40);
   const { head, found } = await read(pieceBytes(list));
   assert.deepEqual(head, HEAD);
   assert.deepEqual(found, list);
 });
 
-test("piece: cut anywhere → refused, the file named", async () => {
+test("PieceReader: rejects a file truncated at any length, and names it", async () => {
   const bytes = pieceBytes(entries(5, 12));
   for (let length = 0; length < bytes.length; length += 1) {
     await assert.rejects(read(bytes.subarray(0, length)), (error) => {
@@ -50,19 +50,19 @@ test("piece: cut anywhere → refused, the file named", async () => {
   }
 });
 
-test("piece: bytes behind its end → refused", async () => {
+test("PieceReader: rejects trailing bytes", async () => {
   const bytes = pieceBytes(entries(5, 12));
   await assert.rejects(read(Buffer.concat([bytes, Buffer.alloc(512)])), WalCorrupt);
   await assert.rejects(read(Buffer.concat([bytes, bytes])), WalCorrupt);
 });
 
-test("piece: an entry missing or twice → refused", async () => {
+test("PieceReader: rejects a missing or duplicate entry", async () => {
   const list = entries(5, 12);
   await assert.rejects(read(pieceBytes(list.toSpliced(3, 1))), /entry 9 .* wanted entry 8/);
   await assert.rejects(read(pieceBytes(list.toSpliced(3, 0, ...list.slice(2, 3)))), WalCorrupt);
 });
 
-test("piece: any flipped bit → refused, or read as it was", async () => {
+test("PieceReader: rejects any flipped bit", async () => {
   const list = entries(5, 30);
   const bytes = pieceBytes(list);
   const prng = new Prng(11);

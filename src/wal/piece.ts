@@ -1,11 +1,11 @@
 /**
- * A part of the log as a file of its own: what backups keep between two snapshots of the store.
+ * Archived WAL segments ("pieces"): the entries that a backup keeps between two snapshots.
  *
- * Shape: a segment in etcd's format (WL-02 to WL-05): crc, metadata, a snapshot record for the
- *   point that the first entry follows, the entries, and a state whose commit is the last of them.
- *   Nothing stands behind it. The metadata hold one field more, which etcd's readers skip: text
- *   that the writer may choose.
- * Invariant: a piece is whole or refused. There is no torn end, since its name comes last.
+ * Format: an etcd segment (WL-02 to WL-05) with a CRC record, metadata, a snapshot record for the
+ *   position before the first entry, the entries, and a final hard state that commits the last
+ *   entry. The metadata has one extra free-text field, which etcd skips.
+ * Invariant: an incomplete file is rejected. A torn tail cannot occur, because the file gets its
+ *   final name only after it is complete.
  */
 import { ByteReader, ByteWriter, MalformedError } from "../base/index.ts";
 import type { OpenFile } from "../io/index.ts";
@@ -28,15 +28,15 @@ import { SegmentReader } from "./segment-reader.ts";
 /** Tag of field 100, bytes. */
 const NOTE_TAG = 100 * 8 + 2;
 
-/** What a piece says before its entries. */
+/** The header of an archived segment. */
 export interface PieceHead extends WalMetadata {
-  /** The entry before the first: entries go on at `after.index + 1`. */
+  /** The position before the first entry, which has index `after.index + 1`. */
   readonly after: LogPoint;
-  /** The writer's own. */
+  /** Free text chosen by the writer. */
   readonly note: string;
 }
 
-/** Encodes a piece in parts, so that memory holds one of them. */
+/** Encodes an archived segment in chunks, holding only one chunk in memory. */
 export class PieceWriter {
   readonly #records = new RecordBuffer();
   #crc: number;
@@ -58,20 +58,20 @@ export class PieceWriter {
     return this.#last;
   }
 
-  /** Entries go on where the last ones ended. */
+  /** `entries` must directly follow those added before. */
   add(entries: readonly Entry[]): void {
     for (const entry of entries) this.#crc = this.#records.addEntry(this.#crc, entry);
     this.#last = entries.at(-1) ?? this.#last;
   }
 
-  /** After the last `add`, before the last `take`. */
+  /** Adds the final record. Call it after the last `add` and before the last `take`. */
   end(): void {
     const { index, term } = this.#last;
     const state = marshalHardState({ term, vote: 0n, commit: index });
     this.#crc = this.#records.addRecord(RecordType.STATE, this.#crc, state);
   }
 
-  /** What was encoded since the last call; the caller's. */
+  /** Returns the bytes encoded since the last call. The caller owns them. */
   take(): Buffer {
     const bytes = Buffer.from(this.#records.written);
     this.#records.clear();
@@ -86,7 +86,7 @@ function marshalHead({ note, ...metadata }: PieceHead): Buffer {
   return Buffer.concat([marshalMetadata(metadata), writer.view()]);
 }
 
-/** Reads a piece from its beginning. */
+/** Reads an archived segment from its start. */
 export class PieceReader {
   readonly head: PieceHead;
   readonly #segment: SegmentReader;
@@ -98,7 +98,7 @@ export class PieceReader {
     this.head = head;
   }
 
-  /** Reads what stands before the entries. Throws WalCorrupt, and what the disk throws. */
+  /** Reads the header. Throws WalCorrupt or a disk error. */
   static async open(file: OpenFile): Promise<PieceReader> {
     const segment = new SegmentReader(file, { isLast: false, crc: undefined });
     await segment.open();
@@ -115,8 +115,8 @@ export class PieceReader {
   }
 
   /**
-   * The entries, in order and without gaps, in batches of about 1 MiB; the caller's. Ends normally
-   * only when the piece is whole. Throws WalCorrupt, and what the disk throws.
+   * Yields the entries in order and without gaps, in batches of about 1 MiB that the caller owns.
+   * Ends normally only if the file is complete. Throws WalCorrupt or a disk error.
    */
   async *batches(): AsyncGenerator<Entry[], void, void> {
     const segment = this.#segment;

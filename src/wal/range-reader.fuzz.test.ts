@@ -1,4 +1,4 @@
-/** Logs changed under a reader: the entries as written, or WalCorrupt; nothing else. */
+/** Fuzz tests: on a damaged WAL, RangeReader returns the original entries or throws WalCorrupt. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
@@ -23,7 +23,7 @@ async function outcome(read: Promise<Entry[]>): Promise<Entry[] | "refused"> {
   }
 }
 
-test("range read: any bit flipped on the medium → the entries, or a refusal (WL-04)", async () => {
+test("RangeReader: any flipped bit yields the original entries or WalCorrupt (WL-04)", async () => {
   const prng = new Prng(5);
   const { disk, wal } = await newLog({ segmentBytes: 4000, zeroAheadBytes: 0 });
   for (let lo = 1; lo <= LAST; lo += 12) await wal.append(entries(lo, lo + 12), state(lo));
@@ -47,7 +47,7 @@ test("range read: any bit flipped on the medium → the entries, or a refusal (W
   assert.ok(refused > RUNS / 10, `${refused} refusals`);
 });
 
-test("range read: records of any content under right checksums → entries asked for, or a refusal", async () => {
+test("RangeReader: arbitrary records with valid CRCs yield the requested entries or WalCorrupt", async () => {
   const prng = new Prng(6);
   const seen = { found: 0, refused: 0 };
   for (let run = 0; run < RUNS; run += 1) {

@@ -1,4 +1,4 @@
-/** Entries read back from a log that is being written, and what the reading costs. */
+/** Tests reading entries from a WAL that is being written, and how much I/O that takes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Disk, OpenFile } from "../io/index.ts";
@@ -26,7 +26,7 @@ function counting(disk: Disk): { disk: Disk; bytes: () => number } {
 
 const term1 = (): number => 1;
 
-test("range read: any range of a log of several segments → those entries (WL-01, WL-04)", async () => {
+test("RangeReader: returns any range of a WAL with several segments (WL-01, WL-04)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: 4000 });
   for (let lo = 1; lo < 400; lo += 7) await wal.append(entries(lo, lo + 7), state(lo));
   assert.ok(wal.segments.length > 4);
@@ -47,7 +47,7 @@ test("range read: any range of a log of several segments → those entries (WL-0
   await wal.close();
 });
 
-test("range read: entries that a later leader replaced → only those that stand (WL-08)", async () => {
+test("RangeReader: skips entries that a later leader replaced (WL-08)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: 3000 });
   await wal.append(entries(1, 31, 1), state(10, 1));
   await wal.append(entries(21, 61, 2), state(20, 2));
@@ -67,7 +67,7 @@ test("range read: entries that a later leader replaced → only those that stand
   await wal.close();
 });
 
-test("range read: a snapshot from elsewhere began the log anew → entries after it (WL-08)", async () => {
+test("RangeReader: returns the entries after an installed snapshot (WL-08)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: 3000 });
   await wal.append(entries(1, 30, 1), state(10, 1));
   await wal.installSnapshot({ index: 100, term: 4 });
@@ -79,7 +79,7 @@ test("range read: a snapshot from elsewhere began the log anew → entries after
   await wal.close();
 });
 
-test("range read: pages that follow each other → each byte of the log read about once", async () => {
+test("RangeReader: consecutive reads touch each byte of the WAL about once", async () => {
   const { disk: plain, wal } = await newLog({ segmentBytes: 8_000_000, zeroAheadBytes: 0 });
   const data = Buffer.alloc(1000, "x");
   for (let lo = 1; lo < 16_000; lo += 500) {
@@ -87,7 +87,7 @@ test("range read: pages that follow each other → each byte of the log read abo
   }
   const { disk, bytes } = counting(plain);
   const reader = new RangeReader(disk, wal);
-  // Two followers far apart take turns, and none costs the other its place.
+  // Two followers far apart read alternately. Neither may evict the other's resume position.
   let first = 1;
   let second = 8_001;
   await reader.read(second, 16_001, 1, term1);
@@ -108,7 +108,7 @@ test("range read: pages that follow each other → each byte of the log read abo
   await wal.close();
 });
 
-test("range read: while batches are written → only what is durable is looked at (WL-07)", async () => {
+test("RangeReader: reads only durable records while batches are being written (WL-07)", async () => {
   const disk = new SimulatedDisk({ delay: () => Promise.resolve() });
   const { wal } = await newLog({ segmentBytes: 6000 }, disk);
   const reader = new RangeReader(disk, wal);
@@ -134,7 +134,7 @@ test("range read: while batches are written → only what is durable is looked a
   await wal.close();
 });
 
-test("range read: the segment is purged under an open read → that read ends well (WL-10)", async () => {
+test("RangeReader: a read completes even if its segment is purged meanwhile (WL-10)", async () => {
   let onRead: (() => Promise<void>) | undefined;
   const { disk: plain, wal } = await newLog({ segmentBytes: 3000 });
   await wal.append(entries(1, 200), state(199));
@@ -155,7 +155,7 @@ test("range read: the segment is purged under an open read → that read ends we
     assert.ok((await wal.purge(1)).length > 0);
   };
   assert.deepEqual(await reader.read(1, 100, 1e9, term1), entries(1, 100));
-  // The next page is in a segment that is gone: refused by the index it begins at.
+  // The next range is in a purged segment. The error names the WAL's new first index.
   await assert.rejects(
     reader.read(100, 200, 1e9, term1),
     /begins at index .*wanted one that holds/,
@@ -164,7 +164,7 @@ test("range read: the segment is purged under an open read → that read ends we
   await wal.close();
 });
 
-test("range read: a flipped bit → refused by file and offset, other segments are read (WL-04)", async () => {
+test("RangeReader: a flipped bit fails reads of its own segment only (WL-04)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: 3000 });
   for (let lo = 1; lo < 400; lo += 50) await wal.append(entries(lo, lo + 50), state(lo));
   const [, second] = await listSegments(disk, DIRECTORY);
@@ -178,7 +178,7 @@ test("range read: a flipped bit → refused by file and offset, other segments a
   await wal.close();
 });
 
-test("range read: an entry of a term that the log does not hold → refused by name (WL-08)", async () => {
+test("RangeReader: rejects a term that the WAL lacks, naming index and term (WL-08)", async () => {
   const { disk, wal } = await newLog();
   await wal.append(entries(1, 20), state(19));
   const reader = new RangeReader(disk, wal);

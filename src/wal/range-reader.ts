@@ -1,18 +1,17 @@
 /**
- * Reads entries from anywhere in the log while it is being written: for followers that are behind
- * what is kept in memory.
+ * Reads entries from any position of a WAL that is being written, for followers that need entries
+ * no longer held in memory.
  *
- * An entry is known by its index and term: no two with both the same differ. So the caller says the
- * term that stands at an index, and what a later leader replaced is passed over without looking
- * ahead.
+ * Index and term identify an entry. The caller supplies the term of each index, so entries that a
+ * later leader replaced can be skipped without looking ahead.
  *
- * Records chain their checksums, so reading begins at a record whose running crc is known: at the
- * start of a segment, or at a mark set by an earlier read. A mark whose log ended at index n serves
- * for any entry above n: those that stand all come after it. Reading on where the last page ended
- * costs nothing beyond the page.
+ * CRCs are chained, so a read must start where the running CRC is known: at the start of a segment,
+ * or at a mark saved by an earlier read. A mark at which the last index was n works for any entry
+ * above n, since the current versions of those all come after it. A read that continues the
+ * previous one therefore rescans nothing.
  *
- * Errors: WalCorrupt for damage and for entries that are not where they must be; what the disk
- * rejects with, ENOENT among them when the segment was purged meanwhile.
+ * Errors: WalCorrupt for corrupt or missing entries. Disk errors propagate, including ENOENT if the
+ *   segment was purged meanwhile.
  */
 import type { Disk } from "../io/index.ts";
 import { type Entry, sizeEntry } from "../wire/index.ts";
@@ -21,23 +20,23 @@ import { readEntry, readSnapshot, RecordType } from "./record.ts";
 import type { Segment } from "./segment.ts";
 import { SegmentReader } from "./segment-reader.ts";
 
-/** The log as it grows: the part of Wal that is read. */
+/** The part of Wal that a reader needs. */
 export interface GrowingLog {
   readonly segments: readonly Segment[];
   readonly durableOffset: number;
 }
 
-/** A place between two records. */
+/** A position between two records, from which a read can start. */
 interface Mark {
   readonly sequence: number;
   readonly offset: number;
-  /** Running crc there; undefined at the start of a segment, whose first record says it. */
+  /** The running CRC here. Undefined at the start of a segment, whose first record holds it. */
   readonly crc: number | undefined;
-  /** Index of the newest entry of the log as it stood there. */
+  /** The log's last index at this position. */
   readonly newestIndex: number;
 }
 
-/** One read under way. */
+/** The state of one `read` call. */
 interface Search {
   readonly hi: number;
   readonly bytesMax: number;
@@ -49,21 +48,21 @@ interface Search {
   isDone: boolean;
 }
 
-/** Looked through in one go while the member serves: 5 ms of the smallest entries. */
+/** Bytes scanned without yielding to the event loop: about 5 ms with the smallest entries. */
 const WINDOW_BYTES = 256 * 1024;
-/** Marks are at least this far apart, so that they stay few: 64 a segment. */
+/** Minimum distance between marks, which limits them to about 64 per segment. */
 const MARK_DISTANCE_BYTES = 1024 * 1024;
-/** Beyond: the oldest place in the log is forgotten. */
+/** Above this count, the mark earliest in the WAL is dropped. */
 const MARKS_MAX = 1024;
-/** One for each member that lags, and some. */
+/** Enough for one per lagging follower, with a margin. */
 const ENDS_MAX = 16;
 
 export class RangeReader {
   readonly #disk: Disk;
   readonly #log: GrowingLog;
-  /** In the order of the log. */
+  /** Sorted by position in the WAL. */
   #marks: Mark[] = [];
-  /** Where the last reads ended, and the ones that follow them begin. */
+  /** Where recent reads ended, and so where the next ones are likely to start. */
   #ends: Mark[] = [];
 
   constructor(disk: Disk, log: GrowingLog) {
@@ -72,8 +71,8 @@ export class RangeReader {
   }
 
   /**
-   * Entries of [lo, hi), at least one, until they hold `bytesMax` or more. All of them must be
-   * durable and committed; `termOf` tells their terms. The data are views of what was read.
+   * Returns entries from [lo, hi), stopping once they total `bytesMax`. They must be durable and
+   * committed; `termOf` gives their terms. Entry data are views into the read buffer.
    */
   async read(
     lo: number,
@@ -109,7 +108,7 @@ export class RangeReader {
     });
   }
 
-  /** The last place that comes before every entry from `lo` on that stands. */
+  /** Returns the latest known position that precedes the current entries from `lo` on. */
   #startFor(lo: number, segments: readonly Segment[]): Mark {
     const oldest = segments[0] as Segment;
     const segment = segments.findLast(({ firstIndex }) => firstIndex <= lo);
@@ -137,7 +136,7 @@ export class RangeReader {
     return best;
   }
 
-  /** The running crc at its end. */
+  /** Returns the running CRC where reading stopped. */
   async #readSegment(
     path: string,
     from: Mark,
@@ -186,7 +185,7 @@ function isAfter(mark: Mark, other: Mark): boolean {
   return mark.offset > other.offset;
 }
 
-/** Takes the records that the segment's window holds, until the search is done. */
+/** Consumes the records in the segment's window until the search is done. */
 function take(segment: SegmentReader, search: Search): void {
   while (!search.isDone) {
     const type = segment.next();
@@ -215,7 +214,7 @@ function takeEntry(segment: SegmentReader, search: Search): void {
   search.isDone = search.next === search.hi || search.bytes >= search.bytesMax;
 }
 
-/** A snapshot from elsewhere took the log's place. */
+/** A snapshot beyond the last index was installed from the leader and replaced the log. */
 function takeSnapshot(segment: SegmentReader, search: Search): void {
   const snapshot = readSnapshot(segment.window, segment.frame.dataLo, segment.frame.dataHi);
   if (snapshot === undefined)

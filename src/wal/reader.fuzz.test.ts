@@ -1,4 +1,4 @@
-/** Whatever stands in the files of a log: a verdict, in bounded time and memory, never a crash. */
+/** Fuzz tests: any WAL content is read or rejected in bounded time and memory, without a crash. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c, Prng } from "../base/index.ts";
@@ -39,7 +39,7 @@ function log(prng: Prng): { bytes: Buffer; starts: number[] } {
   return { bytes: Buffer.from(records.written), starts };
 }
 
-/** A change that keeps the crc chain right, so that the record's content is what is judged. */
+/** Random records with a mostly valid CRC chain, so that content validation is exercised. */
 function forged(prng: Prng): Buffer {
   const records = new RecordBuffer();
   let crc = prng.chance(0.9) ? 0 : prng.uint32();
@@ -82,7 +82,7 @@ function mutated(prng: Prng, sample: { bytes: Buffer; starts: number[] }): Buffe
   return bytes;
 }
 
-test("log reader: mutated and forged segments → entries in order or WalCorrupt (WL-04, WL-06)", async () => {
+test("WalReader: mutated and forged segments yield ordered entries or WalCorrupt (WL-04, WL-06)", async () => {
   const prng = new Prng(0x10c);
   const sample = log(prng);
   let refused = 0;
@@ -109,7 +109,7 @@ test("log reader: mutated and forged segments → entries in order or WalCorrupt
   assert.ok(refused > RUNS / 10 && refused < RUNS);
 });
 
-test("record decoders: random bytes → a record or undefined, never an exception", () => {
+test("record decoders: random bytes yield a record or undefined, and never throw", () => {
   const prng = new Prng(0xdec0de);
   const samples = [
     marshalMetadata(METADATA),
@@ -138,7 +138,7 @@ test("record decoders: random bytes → a record or undefined, never an exceptio
       assert.ok(found === undefined || typeof found === "object");
     }
   }
-  // Keeps the checksum's contract in sight: a chained value equals the value over the whole.
+  // A chained CRC must equal the CRC of the concatenated data.
   const both = Buffer.concat([samples[0] as Buffer, samples[1] as Buffer]);
   assert.equal(crc32c(crc32c(0, samples[0] as Buffer), samples[1] as Buffer), crc32c(0, both));
 });

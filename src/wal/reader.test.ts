@@ -58,7 +58,7 @@ function items(list: readonly Entry[]): Item[] {
   return list.map((one) => ({ entry: one }));
 }
 
-test("read: entries that a later leader replaced are never handed out (WL-08)", async () => {
+test("WalReader: never returns entries that a later leader replaced (WL-08)", async () => {
   const disk = await logOf([
     ...HEAD,
     ...items(entries(1, 10)),
@@ -74,7 +74,7 @@ test("read: entries that a later leader replaced are never handed out (WL-08)", 
   assert.equal(reader.lastTerm, 3);
 });
 
-test("read: from the store's point → only what follows, with the point's term checked", async () => {
+test("WalReader: returns only entries after the applied index, and checks that entry's term", async () => {
   const disk = await logOf([...HEAD, ...items(entries(1, 10, 2)), { state: state(9, 2) }]);
   const { reader, entries: found } = await readAll(disk, { index: 7, term: 2 });
   assert.deepEqual(found, entries(8, 10, 2));
@@ -86,7 +86,7 @@ test("read: from the store's point → only what follows, with the point's term 
   });
 });
 
-test("read: the store is ahead of the log → lastIndex tells, nothing is appended (DB-02)", async () => {
+test("WalReader: lastIndex reveals a WAL behind its store, which resumeWal rejects (DB-02)", async () => {
   const disk = await logOf([...HEAD, ...items(entries(1, 10)), { state: state(9) }]);
   const { reader, entries: found } = await readAll(disk, { index: 20, term: 1 });
   assert.deepEqual(found, []);
@@ -96,7 +96,7 @@ test("read: the store is ahead of the log → lastIndex tells, nothing is append
   assert.equal(exact.reader.lastIndex, 9);
 });
 
-test("read: a gap, a term that goes back, a committed entry again → refused by offset", async () => {
+test("WalReader: rejects gaps, decreasing terms, foreign metadata and a snapshot ahead of the store", async () => {
   const cases: { name: string; items: Item[]; found: RegExp }[] = [
     { name: "gap", items: items([entry(1), entry(3)]), found: /^entry 3$/ },
     { name: "gap at the start", items: items([entry(2)]), found: /^entry 2$/ },
@@ -135,8 +135,8 @@ test("read: a gap, a term that goes back, a committed entry again → refused by
   }
 });
 
-test("read: entries that were handed out as committed come again → refused", async () => {
-  // Large enough that the first window ends, and what is committed is handed out, before the end.
+test("WalReader: rejects a rewrite of entries that it already returned as committed", async () => {
+  // Large enough that committed entries are yielded after the first window, before the end.
   const large = Array.from({ length: 8 }, (_, at) => entry(at + 1, Buffer.alloc(400_000)));
   const disk = await logOf([
     ...HEAD,
@@ -148,7 +148,7 @@ test("read: entries that were handed out as committed come again → refused", a
   await assert.rejects(readAll(disk), { found: "entry 2 again" });
 });
 
-test("read: a log that goes on after a snapshot from a leader → starts there", async () => {
+test("WalReader: continues after a snapshot installed from a leader", async () => {
   const disk = await logOf([
     ...HEAD,
     ...items(entries(1, 4)),
@@ -162,7 +162,7 @@ test("read: a log that goes on after a snapshot from a leader → starts there",
   assert.equal(reader.lastIndex, 103);
 });
 
-test("read: a directory without segments, or a log that begins too late → refused", async () => {
+test("readWal: rejects a directory without segments, and a WAL that starts too late", async () => {
   const disk = new SimulatedDisk();
   await disk.makeDirectory(DIRECTORY);
   await assert.rejects(readWal(disk, DIRECTORY, { index: 0, term: 0 }), { found: "no segment" });
@@ -175,7 +175,7 @@ test("read: a directory without segments, or a log that begins too late → refu
   assert.equal(found.length, 10);
 });
 
-test("read: large logs come in bounded batches, each index once", async () => {
+test("WalReader: returns a large WAL in bounded batches, each index once", async () => {
   const { disk, wal } = await newLog({ segmentBytes: 4_000_000 });
   const data = Buffer.alloc(200, 5);
   for (let index = 1; index < 40_000; index += 400) {
@@ -196,11 +196,11 @@ test("read: large logs come in bounded batches, each index once", async () => {
 });
 
 /**
- * A snapshot from the leader took the place of an end that was not the leader's, and that end began
- * with a segment of its own. Whoever read on from the snapshot began there, did not see which term
- * the log had had before, and took the log for damaged: `holdfast disaster` refused the member.
+ * Regression: a leader's snapshot replaced a conflicting tail that began at a segment boundary.
+ * Reading from the snapshot started in that segment, missed the earlier term, and reported
+ * corruption, so `holdfast disaster` refused the member.
  */
-test("read: from a snapshot that replaced the log's end, where a segment ends as well (WL-08)", async () => {
+test("WalReader: reads from a snapshot that replaced the tail at a segment boundary (WL-08)", async () => {
   const { disk, wal } = await newLog();
   await wal.append(entries(1, 6), state(3));
   assert.equal(await wal.cut(), 6);

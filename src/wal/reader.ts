@@ -1,11 +1,11 @@
 /**
- * Replays a log from a point on: which entries stand, which hard state, where the tail is.
+ * Replays the WAL from a given position to recover its entries, hard state and tail.
  *
- * Entries that a later leader replaced are never shown: an entry is handed out once the log itself
- * says that it is committed, and the rest at the end. So what is held in memory is one batch and
- * the entries beyond the newest commit seen.
+ * Entries that a later leader replaced are never returned: an entry is yielded once a hard state
+ * record commits it, and uncommitted entries are yielded at the end. Memory therefore holds one
+ * batch plus the entries beyond the latest commit index seen.
  *
- * Next: segment-reader.ts for the bytes, wal.ts for going on at the tail.
+ * See segment-reader.ts for record parsing and wal.ts for appending.
  */
 import type { Disk } from "../io/index.ts";
 import type { Entry, HardState } from "../wire/index.ts";
@@ -23,17 +23,17 @@ import { listSegments, type Segment, segmentHolding } from "./segment.ts";
 import { SegmentReader, type TornTail } from "./segment-reader.ts";
 import { TermRuns } from "./term-runs.ts";
 
-/** Entries handed out in one batch at most, and about how many bytes. */
+/** Limits of one yielded batch. The byte limit is approximate. */
 const BATCH_ENTRIES_MAX = 4096;
 const BATCH_BYTES_MAX = 1024 * 1024;
 
-/** A point in the log that the store stands at; {0, 0} for an empty store. */
+/** A log position, usually the store's last applied entry; {0, 0} for an empty store. */
 export interface LogPoint {
   readonly index: number;
   readonly term: number;
 }
 
-/** Where the writer goes on. */
+/** Where appending resumes. */
 export interface WalTail {
   readonly segments: readonly Segment[];
   readonly offset: number;
@@ -45,27 +45,27 @@ export class WalReader {
   readonly disk: Disk;
   readonly directory: string;
   readonly #segments: readonly Segment[];
-  /** What the store holds already. */
+  /** The last entry that the store has applied. */
   readonly from: LogPoint;
   readonly #first: number;
-  /** Entries after `from`, not yet handed out; contiguous. */
+  /** Contiguous entries after `from` that have not been yielded yet. */
   #held: Entry[] = [];
-  /** The newest entry of the log so far, or the snapshot that it goes on after. */
+  /** Index of the last entry read so far, or of the snapshot that replaced the log. */
   #newestIndex: number;
   #newestTerm = 0;
-  /** Of the entries read that stand, those up to `from` included; undefined before the first. */
+  /** Terms of the current entries, including those up to `from`. Undefined before the first. */
   #terms: TermRuns | undefined;
   #isDone = false;
   #tail: WalTail | undefined;
 
   metadata: WalMetadata | undefined;
-  /** The newest; its commit may lag behind what the store has applied (WL-11). */
+  /** The latest hard state. Its commit index may lag behind the store's applied index (WL-11). */
   hardState: HardState = { term: 0, vote: 0n, commit: 0 };
-  /** Snapshot records seen, oldest first, the newest `SNAPSHOTS_MAX` of them. */
+  /** The last `SNAPSHOTS_MAX` snapshot records seen, oldest first. */
   readonly snapshots: WalSnapshot[] = [];
   /**
-   * Of the newest entry that stands, after the end. Less than where reading began when the log is
-   * behind the store: then one of them is not the other's (DB-02), and nothing may be appended.
+   * Index of the last entry, final once reading ends. If it is below `from.index`, the WAL is
+   * behind the store: the two do not belong together (DB-02), and nothing may be appended.
    */
   lastIndex: number;
   lastTerm: number;
@@ -74,7 +74,7 @@ export class WalReader {
     place: { disk: Disk; directory: string },
     segments: readonly Segment[],
     from: LogPoint,
-    // A snapshot record tells by the term at its index whether what follows it here still counts.
+    // The term at a snapshot record's index decides whether the entries after it remain valid.
     termsFrom = from.index,
   ) {
     this.disk = place.disk;
@@ -82,15 +82,15 @@ export class WalReader {
     this.#segments = segments;
     this.from = from;
     this.#first = Math.max(0, segmentHolding(segments, Math.min(termsFrom, from.index)));
-    // A segment is named for the index after the newest entry before it.
+    // A segment's name holds the index after the last entry written before it.
     this.#newestIndex = Math.max((segments[this.#first]?.firstIndex ?? 0) - 1, 0);
     this.lastIndex = from.index;
     this.lastTerm = from.term;
   }
 
   /**
-   * The terms of the log as it stands, from as far back as entries can be read on disk: its base is
-   * the point before the first of them. Whole once `batches` has ended; the caller's from then on.
+   * The terms of the entries read from disk, based at the position before the first usable one.
+   * Complete once `batches` has ended, after which the caller owns it.
    */
   get terms(): TermRuns {
     return this.#terms ?? new TermRuns(this.from.index, this.from.term);
@@ -102,8 +102,8 @@ export class WalReader {
   }
 
   /**
-   * The entries after the point given, in order and without gaps, each index once. A batch and the
-   * data of its entries belong to the caller. Throws WalCorrupt, and what the disk throws.
+   * Yields the entries after `from` in order, without gaps or duplicates. The caller owns each
+   * batch and its entry data. Throws WalCorrupt or a disk error.
    */
   async *batches(): AsyncGenerator<Entry[], void, void> {
     let crc: number | undefined;
@@ -170,7 +170,7 @@ export class WalReader {
     };
   }
 
-  /** Takes every record that the segment's window holds. */
+  /** Consumes every record in the segment's window. */
   #take(segment: SegmentReader): void {
     for (let type = segment.next(); type !== 0; type = segment.next()) {
       if (type === RecordType.ENTRY) this.#takeEntry(segment);
@@ -206,12 +206,12 @@ export class WalReader {
     this.lastTerm = term;
   }
 
-  /** What the term at `index` is at least, when the entry before it was not read. */
+  /** A lower bound for the term at `index` when the previous entry was not read. */
   #termFrom(index: number): number {
     return index === this.from.index + 1 ? this.from.term : 0;
   }
 
-  /** The entry that reading begins with is the base, unless the one before it is known. */
+  /** The first entry read becomes the base, unless the term of its predecessor is known. */
   #addTerm(index: number, term: number): void {
     if (this.#terms !== undefined && index > this.#terms.baseIndex) {
       this.#terms.append(index, term);
@@ -260,7 +260,7 @@ export class WalReader {
     const { index, term } = snapshot;
     const logTerm = this.#terms?.term(index) ?? term;
     if (index <= this.#newestIndex && logTerm === term) return;
-    // From elsewhere: it took the place of a log that was too short, or not the leader's.
+    // The snapshot came from a leader and replaced a log that was too short or conflicting.
     if (index > this.from.index) {
       const wanted = `entry ${this.lastIndex + 1}, the first that the store has not applied`;
       throw segment.fault(`a snapshot at index ${index}`, wanted);
@@ -276,7 +276,7 @@ export class WalReader {
     this.#holdNothing();
   }
 
-  /** Hands out what is held up to `index`. */
+  /** Yields the held entries up to `index`. */
   *#settled(index: number): Generator<Entry[], void, void> {
     const count = Math.min(this.#held.length, index - (this.lastIndex - this.#held.length));
     if (count <= 0) return;
@@ -299,8 +299,8 @@ export class WalReader {
 const SNAPSHOTS_MAX = 64;
 
 /**
- * Begins to read the log that leads on from `from`. Nothing on the disk is changed. With
- * `termsFrom`, a lower index, reading begins there if it can, so that the terms are known.
+ * Returns a reader for the entries after `from`. Changes nothing on disk. If `termsFrom` is lower
+ * than `from.index`, reading starts there where possible, to learn those entries' terms.
  */
 export async function readWal(
   disk: Disk,
@@ -321,7 +321,7 @@ export async function readWal(
   return new WalReader({ disk, directory }, segments, from, termsFrom);
 }
 
-/** The snapshot records of a log, oldest first, the newest 64 of them. Reads all of it. */
+/** Reads the whole WAL and returns its last 64 snapshot records, oldest first. */
 export async function readSnapshots(disk: Disk, directory: string): Promise<WalSnapshot[]> {
   const segments = await listSegments(disk, directory);
   const end = { index: Number.MAX_SAFE_INTEGER - 1, term: 0 };

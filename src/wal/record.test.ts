@@ -12,7 +12,7 @@ import {
   readSnapshot,
 } from "./record.ts";
 
-test("record: metadata, state and snapshot → are read back (WL-03, WL-05)", () => {
+test("WAL records: metadata, hard state and snapshot round-trip (WL-03, WL-05)", () => {
   const metadata = { nodeId: 2n ** 64n - 1n, clusterId: 1n };
   const state = { term: 3, vote: 2n ** 63n, commit: 2 ** 40 };
   const snapshot = {
@@ -33,12 +33,12 @@ test("record: metadata, state and snapshot → are read back (WL-03, WL-05)", ()
   assert.deepEqual(readSnapshot(third, 0, third.length), snapshot);
 });
 
-test("record: zero scalars are written, as etcd's proto2 encoder does (WL-03)", () => {
+test("WAL records: zero scalars are written, as etcd's proto2 encoder does (WL-03)", () => {
   assert.equal(marshalHardState({ term: 0, vote: 0n, commit: 0 }).toString("hex"), "080010001800");
   assert.equal(marshalSnapshot({ index: 0, term: 0 }).toString("hex"), "08001000");
 });
 
-test("record: bytes of one type taken for another, cut, or beyond 2^53 → refused", () => {
+test("record decoders: reject another type's bytes, truncated input and values beyond 2^53", () => {
   const bytes = marshal(encodeEntry, entry(5, "data"));
   assert.equal(readHardState(bytes, 0, bytes.length), undefined);
   assert.equal(readMetadata(bytes, 0, bytes.length), undefined);

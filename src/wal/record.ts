@@ -22,10 +22,10 @@ import {
 export const RecordType = { METADATA: 1, ENTRY: 2, STATE: 3, CRC: 4, SNAPSHOT: 5 } as const;
 
 export const FRAME_BYTES = 8;
-/** What a torn write leaves whole: a disk sector is written or not. */
+/** The unit of a torn write: a disk sector is written completely or not at all. */
 export const SECTOR_BYTES = 512;
 
-/** etcdserverpb.Metadata: who writes this log. */
+/** etcdserverpb.Metadata: the member and cluster that own this WAL. */
 export interface WalMetadata {
   readonly nodeId: bigint;
   readonly clusterId: bigint;
@@ -71,8 +71,8 @@ function encodeWalSnapshot(writer: ByteWriter, snapshot: WalSnapshot): void {
 }
 
 /*
- * The crc does not cover a record's type. So the decoders take no field that is not the message's
- * own: the bytes of one type are then not taken for another's. They give undefined for such bytes.
+ * The CRC does not cover a record's type. So that one type is not mistaken for another, the
+ * decoders return undefined on any unknown field.
  */
 
 /** `data` of the result is a view of `bytes`. */

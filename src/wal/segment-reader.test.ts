@@ -29,7 +29,7 @@ function padded(bytes: Buffer): Buffer {
   return Buffer.concat([bytes, Buffer.alloc(SEGMENT_BYTES - bytes.length)]);
 }
 
-test("torn tail: the file ends at each byte of the last record → cut, nothing else lost (WL-06)", async () => {
+test("SegmentReader: a file that ends inside the last record loses only that record (WL-06)", async () => {
   for (const last of [Buffer.from("short"), Buffer.alloc(1300, 7)]) {
     const { path, bytes, lastAt } = await sample(last);
     for (let hi = lastAt; hi < bytes.length; hi += 1) {
@@ -42,7 +42,7 @@ test("torn tail: the file ends at each byte of the last record → cut, nothing 
   }
 });
 
-test("torn tail: zeros from each byte of the last record on → cut, nothing else lost (WL-06)", async () => {
+test("SegmentReader: zeros from any byte of the last record onward lose only that record (WL-06)", async () => {
   for (const last of [Buffer.from("short"), Buffer.alloc(1300, 7)]) {
     const { path, bytes, lastAt } = await sample(last);
     const paddingLo = bytes.length - 8;
@@ -55,7 +55,7 @@ test("torn tail: zeros from each byte of the last record on → cut, nothing els
   }
 });
 
-test("torn tail: any set of the last record's sectors unwritten → cut (WL-06)", async () => {
+test("SegmentReader: any unwritten sectors in the last record are a torn tail (WL-06)", async () => {
   const { path, bytes, lastAt } = await sample(Buffer.alloc(1300, 7));
   const first = Math.floor(lastAt / 512) + 1;
   const last = Math.floor((bytes.length - 1) / 512);
@@ -71,7 +71,7 @@ test("torn tail: any set of the last record's sectors unwritten → cut (WL-06)"
   }
 });
 
-test("flipped bit: anywhere in the log → refused by file, offset, found and wanted (WL-04)", async () => {
+test("SegmentReader: any flipped bit is reported with file, offset, found and wanted (WL-04)", async () => {
   const { path, bytes } = await sample(Buffer.from("the last entry"));
   const whole = padded(bytes);
   for (let at = 0; at < bytes.length; at += 1) {
@@ -90,7 +90,7 @@ test("flipped bit: anywhere in the log → refused by file, offset, found and wa
   }
 });
 
-test("damage: an unwritten sector before the last segment → refused, never cut (WL-06)", async () => {
+test("SegmentReader: a zeroed sector before the last segment is corruption, not a torn tail (WL-06)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES });
   for (let index = 1; wal.segments.length < 2; index += 1) {
     await wal.append([entry(index, Buffer.alloc(1500, 9))], state(index - 1));
@@ -106,7 +106,7 @@ test("damage: an unwritten sector before the last segment → refused, never cut
   }
 });
 
-test("damage: the first record is no crc, or none is there → refused", async () => {
+test("SegmentReader: rejects a segment that is empty or does not start with a CRC record", async () => {
   const path = `${DIRECTORY}/${segmentName(0, 0)}`;
   const { bytes } = await sample(Buffer.from("x"));
   const withoutCrc = await diskWith(path, bytes.subarray(16));

@@ -2,11 +2,10 @@
  * Reads the records of one segment in order through a window of bounded size, checks the crc chain,
  * and tells a torn tail from damage (WL-06).
  *
- * A crash leaves parts unwritten, whole sectors as a rule, and what was not written is zero. So a
- * tail is torn when the file ends inside the frame, when the frame is broken and one of its sectors
- * is all zero, or when it is broken and from some byte of it on the file holds only zeros; and a
- * length word of zero ends the log only when the rest of its sector is zero too. All else is
- * damage.
+ * A crash leaves parts of a write missing, usually whole sectors, and those read as zeros. The tail
+ * is therefore torn if the file ends inside a frame, or if a frame is invalid and either one of its
+ * sectors is all zeros or the file is all zeros from some byte of the frame onward. A zero length
+ * word ends the WAL only if the rest of its sector is zero too. Anything else is corruption.
  */
 import { crc32c } from "../base/index.ts";
 import type { OpenFile } from "../io/index.ts";
@@ -23,7 +22,7 @@ export interface TornTail {
 }
 
 interface BrokenFrame {
-  /** Positions in the window: the fault, and where zeros begin at the latest if it is a tear. */
+  /** Window positions: the fault, and the latest point where zeros start if the tail is torn. */
   readonly faultAt: number;
   readonly tornBelow: number;
   readonly found: string;
@@ -31,15 +30,15 @@ interface BrokenFrame {
 }
 
 export interface SegmentReaderOptions {
-  /** Only the last segment of a log that nobody writes may be torn. */
+  /** Allows a torn tail. Set it only for the last segment of a WAL that is not being written. */
   readonly isLast: boolean;
-  /** Running crc before the first record; undefined = the segment's own crc record says it. */
+  /** The running CRC before the first record. If undefined, the segment's CRC record sets it. */
   readonly crc: number | undefined;
-  /** Where a record begins: reading begins there. 0 by default. */
+  /** The record boundary at which reading starts. Defaults to 0. */
   readonly offset?: number;
-  /** Where the records end that may be read, in a segment that is being written. */
+  /** The end of the readable records, for a segment that is being written. */
   readonly limit?: number;
-  /** Bytes read, and looked through, at once. */
+  /** Bytes read and scanned at a time. */
   readonly windowBytes?: number;
 }
 
@@ -52,14 +51,14 @@ export class SegmentReader {
   #window: Buffer = Buffer.alloc(0);
   /** Offset in the file of the window's first byte. */
   #base = 0;
-  /** In the window: the next frame, and the end of what was read. */
+  /** Window positions: the next frame, and the end of the data read. */
   #at = 0;
   #known = 0;
-  /** The next frame, found broken. */
+  /** Set when the next frame is invalid; `fill` then decides between torn tail and corruption. */
   #suspect: BrokenFrame | undefined;
-  /** Up to where the window must be known for the next step. */
+  /** The window position up to which the next step needs data. */
   #needed = 0;
-  /** Of the record that `next` stepped over; positions in `window`. */
+  /** The record that `next` last returned. Positions are relative to `window`. */
   readonly frame = new Frame();
   /** Running crc over the data of all records so far; undefined before the first crc record. */
   crc: number | undefined;
@@ -90,8 +89,8 @@ export class SegmentReader {
   }
 
   /**
-   * Steps over the next record and says its type; 0 when `fill` must be called, or when `isAtEnd`.
-   * Throws WalCorrupt.
+   * Advances over the next record and returns its type. Returns 0 at the end (`isAtEnd`) or when
+   * `fill` must be called. Throws WalCorrupt.
    */
   next(): number {
     const frame = this.frame;
@@ -119,13 +118,13 @@ export class SegmentReader {
     return frame.type;
   }
 
-  /** Reads on after `next` said 0; sets `isAtEnd` where the log ends. Throws WalCorrupt. */
+  /** Reads more after `next` returned 0, or sets `isAtEnd`. Throws WalCorrupt. */
   async fill(): Promise<void> {
-    if (this.#suspect !== undefined) return this.#judge(this.#suspect);
+    if (this.#suspect !== undefined) return this.#checkTorn(this.#suspect);
     const reach = Math.min(this.#needed, this.#sizeBytes - this.#base);
     if (reach > this.#known) {
       await this.#more(reach - this.#at);
-      // The window starts at the next frame now: look again with what is known.
+      // The window now starts at the next frame, so `next` can parse it again.
       if (this.#known > 0) return;
     }
     const step = parseFrame(this.#window, this.#at, this.#known, this.frame);
@@ -139,14 +138,12 @@ export class SegmentReader {
     return this.#window.subarray(this.frame.dataLo, this.frame.dataHi);
   }
 
-  /** A fault at the record that `next` stepped over last. */
+  /** Builds a WalCorrupt, by default located at the record that `next` last returned. */
   fault(found: string, wanted: string, at = this.frame.dataLo): WalCorrupt {
     return new WalCorrupt({ path: this.#file.path, offset: this.#base + at, found, wanted });
   }
 
-  /**
-   * After the end of the last segment: throws WalCorrupt when later batches prove that it is none.
-   */
+  /** Call at the end of the last segment. Throws WalCorrupt if a later batch follows that end. */
   async checkBeyond(): Promise<void> {
     const later = await findLaterBatch(this.#file, this.offset);
     if (later === undefined) return;
@@ -159,7 +156,7 @@ export class SegmentReader {
     return this.#file.close();
   }
 
-  /** Makes `count` bytes from the next frame on known, or all that the file has. */
+  /** Loads at least `count` bytes starting at the next frame, or the rest of the file. */
   async #more(count: number): Promise<void> {
     const kept = this.#known - this.#at;
     const offset = this.offset;
@@ -172,7 +169,7 @@ export class SegmentReader {
     this.#base = offset;
     this.#at = 0;
     this.#known = kept + read;
-    // The file shrank while it was read: what is gone counts as never written.
+    // The file shrank during the read. Treat the missing part as never written.
     if (this.#known < wanted) this.#sizeBytes = offset + this.#known;
   }
 
@@ -193,9 +190,9 @@ export class SegmentReader {
   }
 
   /**
-   * [lo, hi) of the frame at `#at` is not what was written there. A sector of it that was never
-   * written makes it a torn tail at once; else `fill` looks at what follows. The sector of the
-   * length word was written.
+   * Handles an invalid range [lo, hi) in the frame at `#at`. An all-zero sector in the range means
+   * a torn tail; otherwise `fill` examines what follows. The length word's sector is not checked,
+   * since it was evidently written.
    */
   #broken(lo: number, hi: number, fault: BrokenFrame): 0 {
     const known = Math.min(this.#known, this.#sizeBytes - this.#base);
@@ -213,8 +210,8 @@ export class SegmentReader {
     return 0;
   }
 
-  /** The frame at `#at` is broken in sectors that were written: is it the end of all that was? */
-  async #judge(fault: BrokenFrame): Promise<void> {
+  /** The frame at `#at` is invalid without a zero sector. It is torn if only zeros follow. */
+  async #checkTorn(fault: BrokenFrame): Promise<void> {
     const zeroFrom = await this.#zeroFrom(this.offset);
     if (zeroFrom > this.#base + fault.tornBelow) {
       throw this.fault(fault.found, fault.wanted, fault.faultAt);
@@ -222,7 +219,7 @@ export class SegmentReader {
     this.#endTorn(`${fault.found} and zeros from ${zeroFrom} on`);
   }
 
-  /** From where on, at or after `offset`, the file holds nothing but zeros. */
+  /** Returns the first position at or after `offset` from which the file is all zeros. */
   async #zeroFrom(offset: number): Promise<number> {
     const bytes = Buffer.allocUnsafeSlow(WINDOW_BYTES);
     let zeroFrom = offset;
@@ -251,7 +248,7 @@ export class SegmentReader {
     return true;
   }
 
-  /** Where in the window the sector ends that holds the byte at `at`. */
+  /** Returns the window position at which the sector containing `at` ends. */
   #sectorEnd(at: number): number {
     return (Math.floor((this.#base + at) / SECTOR_BYTES) + 1) * SECTOR_BYTES - this.#base;
   }

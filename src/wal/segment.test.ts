@@ -10,7 +10,7 @@ async function directoryOf(...names: string[]): Promise<SimulatedDisk> {
   return disk;
 }
 
-test("segments: names are sequence and first index in hex, other files are left alone (WL-01)", async () => {
+test("listSegments: parses sequence and first index from hex names, and ignores other files (WL-01)", async () => {
   assert.equal(segmentName(10, 0xabcdef), "000000000000000a-0000000000abcdef.wal");
   const disk = await directoryOf(
     "0.tmp",
@@ -31,7 +31,7 @@ test("segments: names are sequence and first index in hex, other files are left 
   assert.equal(await walExists(await directoryOf("1.tmp"), "/w"), false);
 });
 
-test("segments: one is missing → refused by name", async () => {
+test("listSegments: rejects a gap in the sequence and names the missing segment", async () => {
   const disk = await directoryOf(segmentName(1, 1), segmentName(3, 9));
   await assert.rejects(listSegments(disk, "/w"), {
     name: "WalCorrupt",
@@ -41,7 +41,7 @@ test("segments: one is missing → refused by name", async () => {
   });
 });
 
-test("segments: where an index is found → the last segment begun at or before it (WL-08)", () => {
+test("segmentHolding: returns the last segment that starts at or before the index (WL-08)", () => {
   const segments = [0, 100, 90, 200].map((firstIndex, sequence) => ({
     path: "",
     sequence,

@@ -2,13 +2,13 @@
 import type { Disk } from "../io/index.ts";
 import { WalCorrupt } from "./errors.ts";
 
-/** etcd's size of a segment; one may end a little beyond, with the batch that filled it. */
+/** etcd's segment size. The batch that fills a segment may extend it beyond this. */
 export const SEGMENT_BYTES = 64_000_000;
 
 export interface Segment {
   readonly path: string;
   readonly sequence: number;
-  /** The first index that was free when the segment was begun. */
+  /** The log's next index when the segment was started. */
   readonly firstIndex: number;
 }
 
@@ -28,7 +28,7 @@ export async function walExists(disk: Disk, directory: string): Promise<boolean>
   return (await disk.list(directory)).some((name) => NAME.test(name));
 }
 
-/** All segments in order. Refuses a hole in the sequence; other files are none of its business. */
+/** Lists the segments in order, ignoring other files. Throws WalCorrupt on a sequence gap. */
 export async function listSegments(disk: Disk, directory: string): Promise<Segment[]> {
   const segments: Segment[] = [];
   for (const name of await disk.list(directory)) {
@@ -54,8 +54,8 @@ export async function listSegments(disk: Disk, directory: string): Promise<Segme
 }
 
 /**
- * Where reading must begin to see every entry after `index`: the last segment that was begun when
- * `index` or less was the newest but one. -1 when all begin later.
+ * Returns the position of the last segment whose first index is at most `index`, or -1. Reading
+ * from there sees every entry after `index`.
  */
 export function segmentHolding(segments: readonly Segment[], index: number): number {
   return segments.findLastIndex((segment) => segment.firstIndex <= index);

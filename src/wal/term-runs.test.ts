@@ -1,10 +1,10 @@
-/** Terms by index, against an array. */
+/** Tests TermRuns, also against a plain array as the model. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
 import { TermRuns } from "./term-runs.ts";
 
-test("term runs: an entry in place of an older one → what followed is gone (WL-08)", () => {
+test("TermRuns: overwriting an entry drops all later ones (WL-08)", () => {
   const runs = new TermRuns(4, 2);
   for (const [index, term] of [
     [5, 2],
@@ -23,7 +23,7 @@ test("term runs: an entry in place of an older one → what followed is gone (WL
   assert.deepEqual([runs.lastIndex, runs.lastTerm], [4, 2]);
 });
 
-test("term runs: a gap, a term that goes back, a cut of the base → a bug of the caller", () => {
+test("TermRuns: asserts on a gap, a decreasing term and an out-of-range truncate or forget", () => {
   const runs = new TermRuns(4, 2);
   assert.throws(() => runs.append(6, 2), /no gap/);
   assert.throws(() => runs.append(5, 1), /never goes back/);
@@ -31,7 +31,7 @@ test("term runs: a gap, a term that goes back, a cut of the base → a bug of th
   assert.throws(() => runs.forget(5), /in the log/);
 });
 
-test("term runs: appends, cuts, releases and resets at random → as an array would say", () => {
+test("TermRuns: random appends, overwrites, forgets and resets match an array model", () => {
   const prng = new Prng(11);
   let runs = new TermRuns(0, 0);
   let base = 0;

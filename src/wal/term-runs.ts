@@ -1,7 +1,7 @@
 /**
- * The terms of a log's entries, kept as runs: a term that lasts costs two numbers, however long.
+ * The terms of a log's entries, run-length encoded: each term costs two numbers.
  *
- * Invariant: terms never go down with the index; known are those of [baseIndex, lastIndex].
+ * Invariant: terms never decrease with the index, and are known for [baseIndex, lastIndex].
  */
 import { assert } from "../base/index.ts";
 
@@ -11,7 +11,7 @@ export class TermRuns {
   #terms: number[];
   #last: number;
 
-  /** A log that goes on after (index, term). */
+  /** Creates an empty log that continues after (index, term). */
   constructor(index: number, term: number) {
     this.#starts = [index];
     this.#terms = [term];
@@ -31,7 +31,7 @@ export class TermRuns {
     return this.#terms[this.#terms.length - 1] as number;
   }
 
-  /** The next entry, or one in place of what the log held from there on. */
+  /** Appends an entry. An existing index replaces that entry and drops all later ones. */
   append(index: number, term: number): void {
     if (index <= this.#last) this.truncate(index);
     assert(index === this.#last + 1, "term runs: an append leaves no gap");
@@ -81,7 +81,7 @@ export class TermRuns {
     this.#starts[0] = index;
   }
 
-  /** The log is now what follows (index, term), and empty. */
+  /** Resets to an empty log that continues after (index, term). */
   reset(index: number, term: number): void {
     this.#starts = [index];
     this.#terms = [term];

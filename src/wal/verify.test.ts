@@ -21,7 +21,7 @@ function verify({ disk, wal }: Awaited<ReturnType<typeof newLog>>, rests: number
   return verifyLog({ disk, log: wal, windowBytes: 2048, rest });
 }
 
-test("verify: a sound log, while it is being written → all of it read, in pieces", async () => {
+test("verifyLog: reads all of an intact, open WAL and pauses between windows", async () => {
   const made = await threeSegments();
   const rests: number[] = [];
   const bytes = await verify(made, rests);
@@ -30,7 +30,7 @@ test("verify: a sound log, while it is being written → all of it read, in piec
   await made.wal.close();
 });
 
-test("verify: one flipped bit anywhere in what was written → WalCorrupt with the file's name", async () => {
+test("verifyLog: any flipped bit throws WalCorrupt with the file name", async () => {
   const made = await threeSegments();
   const { disk, wal } = made;
   for (const [position, { path }] of wal.segments.entries()) {
@@ -52,7 +52,7 @@ test("verify: one flipped bit anywhere in what was written → WalCorrupt with t
   await wal.close();
 });
 
-test("verify: a segment that is purged meanwhile → passed over", async () => {
+test("verifyLog: skips a segment that is purged meanwhile", async () => {
   const { disk, wal } = await threeSegments();
   await wal.saveSnapshot({ index: wal.lastIndex, term: 1, confState: undefined });
   const rest = async () => {
@@ -64,7 +64,7 @@ test("verify: a segment that is purged meanwhile → passed over", async () => {
   await wal.close();
 });
 
-test("cut: the log goes on in a new segment → what is before it may go, and the rest is read back (WL-01)", async () => {
+test("Wal.cut: starts a new segment, so that earlier ones can be purged (WL-01)", async () => {
   const { disk, wal } = await newLog({ zeroAheadBytes: 0 });
   for (let index = 1; index <= 5; index += 1) await wal.append([entry(index)], state(index - 1));
   assert.equal(await wal.cut(), 6);

@@ -1,4 +1,4 @@
-/** Reads once more what the log holds, and believes none of it: rot is found before it matters. */
+/** Rereads the WAL and checks its CRCs, to find corruption before the entries are needed. */
 import type { Disk } from "../io/index.ts";
 import type { GrowingLog } from "./range-reader.ts";
 import { SegmentReader } from "./segment-reader.ts";
@@ -6,14 +6,14 @@ import { SegmentReader } from "./segment-reader.ts";
 export interface VerifyLogOptions {
   readonly disk: Disk;
   readonly log: GrowingLog;
-  /** Read at once; `rest` is awaited between. */
+  /** Bytes read at a time. `rest` is awaited after each window. */
   readonly windowBytes: number;
   readonly rest: (bytes: number) => Promise<void>;
 }
 
 /**
- * Segments that are removed meanwhile are passed over. Rejects with WalCorrupt, or with what the
- * disk does, and the bytes read so far are not told then.
+ * Returns the number of bytes verified, skipping segments that are purged meanwhile. Rejects with
+ * WalCorrupt or a disk error.
  */
 export async function verifyLog(options: VerifyLogOptions): Promise<number> {
   const { log } = options;

@@ -1,7 +1,7 @@
 /**
- * Crashes at any moment, again and again: what was acknowledged is there, in order, with its
- * content; what is there beyond it is what was sent, in order. The log is opened, repaired and
- * appended to after each crash, on the same disk.
+ * Crashes repeatedly at random moments. Acknowledged entries must survive intact and in order, and
+ * any further entries must be ones that were appended. After each crash the WAL is reopened,
+ * repaired and appended to on the same disk.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,17 +21,17 @@ const SEGMENT_BYTES = 24_000;
 class World {
   readonly prng: Prng;
   readonly disk: SimulatedDisk;
-  /** What may stand at an index: the entry acknowledged there and what was sent after it. */
+  /** The valid entries per index: the acknowledged one and any appended there later. */
   sent = new Map<number, Entry[]>();
   acknowledged = 0;
-  /** The store: durable up to here, so the log before may go. */
+  /** The store is durable up to here, so earlier entries may be purged. */
   store: LogPoint = { index: 0, term: 0 };
   term = 1;
   #order = 0;
-  /** The newest append that replaced what others had sent. */
+  /** Sequence number of the latest append that overwrote earlier entries. */
   #replacedAt = 0;
   #calls = 0;
-  /** The call of the disk at which the machine stops. */
+  /** The number of the disk call at which the machine crashes. */
   #crashAt = 0;
   #crashed: (() => void) | undefined;
 
@@ -46,7 +46,7 @@ class World {
     });
   }
 
-  /** Runs `work` until it ends or the machine stops under it. */
+  /** Runs `work` until it finishes or the machine crashes. */
   async untilCrash(work: (epoch: number) => Promise<void>): Promise<void> {
     this.#crashAt = this.#calls + 1 + this.prng.below(60);
     const crashed = new Promise<void>((resolve) => {
@@ -95,10 +95,10 @@ class World {
   async run(wal: Wal, epoch: number): Promise<void> {
     const appends: Promise<void>[] = [];
     for (let round = 0; round < 40; round += 1) {
-      // A process whose machine has stopped does nothing more.
+      // The process does not survive a machine crash.
       if (this.disk.epoch !== epoch) throw new DiskCrashed();
       const append = this.#append(wal);
-      // Awaited below, unless the machine stops before.
+      // Awaited below, unless the machine crashes first.
       append.catch(() => undefined);
       appends.push(append);
       if (this.prng.chance(0.3)) await Promise.all(appends);
@@ -130,7 +130,7 @@ class World {
       const versions = this.sent.get(entry.index) ?? [];
       this.sent.set(entry.index, versions.slice(versions.indexOf(entry)));
     }
-    // What a later append replaced or cut off meanwhile does not count.
+    // Ignore this acknowledgment if a later append has overwritten the entries meanwhile.
     if (order >= this.#replacedAt) this.acknowledged = Math.max(this.acknowledged, last);
   }
 
@@ -145,13 +145,13 @@ class World {
   }
 }
 
-test("log: crashes at any moment → everything acknowledged survives, in order (WL-04, WL-06, WL-08, WL-10)", async () => {
+test("Wal: all acknowledged entries survive crashes at any moment, in order (WL-04, WL-06, WL-08, WL-10)", async () => {
   let survived = 0;
   let torn = 0;
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const world = new World(seed);
     try {
-      for (let life = 0; life < 6; life += 1) {
+      for (let boot = 0; boot < 6; boot += 1) {
         await world.untilCrash(async (epoch) => {
           const wal = await world.open();
           await world.run(wal, epoch);

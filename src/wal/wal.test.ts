@@ -29,7 +29,7 @@ async function fill(
   return index;
 }
 
-test("append: entries and state → are read back with the member's ids (WL-03, WL-05)", async () => {
+test("Wal.append: entries, hard state and metadata are read back (WL-03, WL-05)", async () => {
   const { disk, wal } = await newLog();
   await wal.append(entries(1, 4), state(0));
   await wal.append(entries(4, 6), state(3));
@@ -43,7 +43,7 @@ test("append: entries and state → are read back with the member's ids (WL-03, 
   assert.equal(reader.lastTerm, 1);
 });
 
-test("append: calls while a write is under way → one write for all of them (WL-07)", async () => {
+test("Wal.append: calls made during a write share the next write (WL-07)", async () => {
   const { disk, wal } = await newLog({ zeroAheadBytes: 0 });
   const before = disk.counts.get("writeDurable") ?? 0;
   const promises = [];
@@ -56,7 +56,7 @@ test("append: calls while a write is under way → one write for all of them (WL
   assert.equal((await readAll(disk)).entries.length, 100);
 });
 
-test("append: an index the log has → replaces it and what follows (WL-08)", async () => {
+test("Wal.append: an existing index replaces that entry and all later ones (WL-08)", async () => {
   const { disk, wal } = await newLog();
   await wal.append(entries(1, 8), state(3));
   await wal.append(entries(5, 7, 2), state(3, 2));
@@ -67,7 +67,7 @@ test("append: an index the log has → replaces it and what follows (WL-08)", as
   assert.equal(reader.lastTerm, 2);
 });
 
-test("commit: a moved commit index alone → no write until the next batch or close (WL-07, WL-11)", async () => {
+test("Wal.setCommit: writes nothing until the next batch or close (WL-07, WL-11)", async () => {
   const { disk, wal } = await newLog();
   await wal.append(entries(1, 3), state(0));
   const before = disk.counts.get("writeDurable");
@@ -82,7 +82,7 @@ test("commit: a moved commit index alone → no write until the next batch or cl
   assert.deepEqual((await readAll(disk)).reader.hardState, state(3));
 });
 
-test("cut: a full segment → the next is named, chained, and starts with its head (WL-01, WL-04, WL-05)", async () => {
+test("Wal: a full segment is followed by a correctly named, CRC-chained one (WL-01, WL-04, WL-05)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES });
   const next = await fill(wal, 4);
   await wal.close();
@@ -99,7 +99,7 @@ test("cut: a full segment → the next is named, chained, and starts with its he
     found.map(({ index }) => index),
     Array.from({ length: next - 1 }, (_, at) => at + 1),
   );
-  // A segment that ended is as long as its records; the one in use is made full-sized.
+  // A finished segment ends with its records. The active one is preallocated to full size.
   const sizes = await Promise.all(
     names.map(async (name) => (await disk.readFile(`${DIRECTORY}/${name}`)).length),
   );
@@ -109,7 +109,7 @@ test("cut: a full segment → the next is named, chained, and starts with its he
   assert.equal(sizes.at(-1), SEGMENT_BYTES);
 });
 
-test("cut: a segment without entries yet → says who voted for whom (WL-05)", async () => {
+test("Wal: a new segment without entries holds the metadata and the vote (WL-05)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES });
   await wal.append([entry(1, Buffer.alloc(SEGMENT_BYTES))], state(0, 1));
   await wal.close();
@@ -121,7 +121,7 @@ test("cut: a segment without entries yet → says who voted for whom (WL-05)", a
   assert.equal(reader.lastIndex, 1);
 });
 
-test("cut: appends while the segment changes → all in order in the new one", async () => {
+test("Wal: appends during a segment switch are all kept, in order", async () => {
   const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES });
   const promises = [];
   for (let index = 1; index <= 200; index += 1) {
@@ -134,7 +134,7 @@ test("cut: appends while the segment changes → all in order in the new one", a
   assert.equal((await readAll(disk)).entries.length, 200);
 });
 
-test("release: what a snapshot record covers → oldest segments go, `max-wals` stay (WL-09, WL-10)", async () => {
+test("Wal.purge: removes the oldest released segments and keeps `max-wals` files (WL-09, WL-10)", async () => {
   const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES });
   const next = await fill(wal, 6);
   assert.deepEqual(await wal.purge(2), [], "nothing is released yet");
@@ -159,7 +159,7 @@ test("release: what a snapshot record covers → oldest segments go, `max-wals` 
   });
 });
 
-test("snapshot record: with its conf state → is read back, after the store is durable (WL-03, WL-09)", async () => {
+test("Wal.saveSnapshot: the record is read back with its conf state (WL-03, WL-09)", async () => {
   const { disk, wal } = await newLog();
   await wal.append(entries(1, 4), state(3));
   const confState = {
@@ -178,7 +178,7 @@ test("snapshot record: with its conf state → is read back, after the store is 
   ]);
 });
 
-test("failure: a failed write → that batch and every later call reject, nothing is retried", async () => {
+test("Wal: a failed write rejects its batch and all later calls, and is not retried", async () => {
   const { disk, wal } = await newLog({ zeroAheadBytes: 0 });
   await wal.append([entry(1)]);
   disk.failNext("writeDurable", "EIO");
@@ -198,7 +198,7 @@ test("failure: a failed write → that batch and every later call reject, nothin
   assert.deepEqual((await readAll(disk)).entries, entries(1, 2));
 });
 
-/** Ends durable writes when told to, once it is held. */
+/** While `isHeld` is set, durable writes complete only when the test calls `end`. */
 class HeldDisk extends SimulatedDisk {
   isHeld = false;
   readonly held: { readonly isZeros: boolean; readonly end: (error?: Error) => void }[] = [];
@@ -228,10 +228,10 @@ class HeldDisk extends SimulatedDisk {
 const turn = () => new Promise<void>((resolve) => void setImmediate(resolve));
 
 /**
- * Linux tells of pages that could not be written once for each open file. When that was at the sync
- * of the zeros, the sync of the record reported success, and the record was acknowledged.
+ * Regression: Linux reports a writeback error once per open file. When the preallocation write got
+ * the error, the record's own sync succeeded and the record was acknowledged.
  */
-test("failure: zeros ahead fail while a record is on its way → the record is not acknowledged", async () => {
+test("Wal: a record in flight is not acknowledged if preallocation fails meanwhile", async () => {
   const disk = new HeldDisk();
   const { wal } = await newLog({ segmentBytes: 8_000_000 }, disk);
   await wal.append([entry(1)]);
@@ -243,12 +243,12 @@ test("failure: zeros ahead fail while a record is on its way → the record is n
   await refused;
 });
 
-test("failure: a segment that cannot be begun → the batch for it rejects", async () => {
+test("Wal: an append rejects if its new segment cannot be created", async () => {
   for (const operation of ["rename", "open", "truncate", "sync"] as const) {
     const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES, zeroAheadBytes: 0 });
     await wal.append([entry(1, Buffer.alloc(7000))]);
     disk.failNext(operation, "ENOSPC");
-    // What is made ahead of its time is made again when it is needed.
+    // A failed preallocation is retried when the segment is needed, so fail that too.
     if (operation !== "rename") disk.failNext(operation, "ENOSPC");
     const outcome = async (): Promise<void> => {
       for (let index = 2; index < 40; index += 1) {
@@ -263,10 +263,10 @@ test("failure: a segment that cannot be begun → the batch for it rejects", asy
 });
 
 /**
- * The next segment was made while the disk was full. Hours later there was room again, the segment
- * was needed, and the member ended with "no space left on device".
+ * Regression: preallocating the next segment failed on a full disk. Hours later, with space free
+ * again, the segment was needed and the member exited with "no space left on device".
  */
-test("full disk: for the segment that is made ahead alone → made again when it is needed", async () => {
+test("Wal: a segment preallocation that hit ENOSPC is retried when the segment is needed", async () => {
   for (const operation of ["open", "truncate", "write", "sync"] as const) {
     const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES, zeroAheadBytes: 512 });
     await wal.append([entry(1, Buffer.alloc(10))]);
@@ -279,7 +279,7 @@ test("full disk: for the segment that is made ahead alone → made again when it
   }
 });
 
-test("close: twice, with work under way → all of it durable, then calls are refused", async () => {
+test("Wal.close: flushes pending appends, can be called twice, and rejects later calls", async () => {
   const { disk, wal } = await newLog();
   const append = wal.append(entries(1, 10), state(0));
   const closed = wal.close();
@@ -290,14 +290,14 @@ test("close: twice, with work under way → all of it durable, then calls are re
   assert.equal((await readAll(disk)).entries.length, 9);
 });
 
-test("append: a gap in the indexes or a term that goes back is a bug of the caller", async () => {
+test("Wal.append: asserts on an index gap or a decreasing term", async () => {
   const { wal } = await newLog();
   await wal.append(entries(1, 3), state(0, 2));
   assert.throws(() => wal.append([entry(4)]), { name: "AssertionError" });
   assert.throws(() => wal.append([entry(3)], state(0, 1)), { name: "AssertionError" });
 });
 
-test("full disk: zeros cannot be written ahead → the log goes on as long as records fit", async () => {
+test("Wal: an append settles and close succeeds after a write hits ENOSPC", async () => {
   const disk = new SimulatedDisk();
   const { wal } = await newLog({ segmentBytes: 1_000_000, zeroAheadBytes: 65_536 }, disk);
   disk.failNext("writeDurable", "ENOSPC", 0);
@@ -306,7 +306,7 @@ test("full disk: zeros cannot be written ahead → the log goes on as long as re
   await wal.close();
 });
 
-test("create: over a leftover draft, or a directory that has a log (WL-05)", async () => {
+test("createWal: replaces a leftover temporary directory, and rejects an existing WAL (WL-05)", async () => {
   const disk = new SimulatedDisk();
   await disk.makeDirectory(`${DIRECTORY}.tmp`);
   disk.place(`${DIRECTORY}.tmp/0000000000000000-0000000000000000.wal`, Buffer.from("half"));
@@ -317,7 +317,7 @@ test("create: over a leftover draft, or a directory that has a log (WL-05)", asy
   await assert.rejects(createWal(disk, DIRECTORY, METADATA, { clock }), { code: "ENOTEMPTY" });
 });
 
-test("create: in a directory that is there, with segments that were set aside → beside them, whole after a power cut (WL-05)", async () => {
+test("createWal: reuses an existing directory and keeps its quarantined segments (WL-05)", async () => {
   const disk = new SimulatedDisk();
   await disk.makeDirectory(DIRECTORY);
   disk.place(`${DIRECTORY}/0000000000000000-0000000000000000.wal.damaged-1`, Buffer.from("old"));
@@ -328,7 +328,7 @@ test("create: in a directory that is there, with segments that were set aside �
   assert.equal((await readAll(disk)).entries.length, 1);
 });
 
-test("reopen: appends go on after the tail, across segments, again and again", async () => {
+test("resumeWal: appends continue at the tail across repeated reopens and segments", async () => {
   const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES });
   await wal.append(entries(1, 3), state(1));
   await wal.close();

@@ -1,18 +1,17 @@
 /**
- * The writing end of the log: batches in, durable when the promise settles.
+ * The WAL writer. An append is durable when its promise resolves.
  *
- * Everything appended while one write is under way is encoded into the next batch and goes out with
- * it, so that there is one durable write in flight and one promise per batch, however many callers.
- * A record that need not be durable (a moved commit index) waits for the next batch.
+ * Appends made during a write are encoded into the next batch (group commit), so there is one
+ * durable write in flight and one promise per batch, however many callers there are. A change of
+ * the commit index alone need not be durable and waits for the next batch.
  *
- * Segments are made full-sized, and zeros are written a few MB ahead of the tail in the background:
- * a durable write into blocks that exist needs no change of the file system's own structures, which
- * makes it up to half as long (docs/design/storage.md). The next segment is made before it is
- * needed.
+ * Segments are created at full size, and zeros are written a few MB ahead of the tail in the
+ * background. A durable write to allocated blocks changes no file system metadata, which can halve
+ * its latency (docs/design/storage.md). The next segment is created in advance.
  *
- * Invariant: at most one batch is being written; batches reach the disk in the order of the calls.
- * Errors: the first failed write is final. The batch and every later call reject with WalFailed;
- *   nothing is tried again, because what a failed sync left behind cannot be known.
+ * Invariant: at most one batch is being written, and batches reach the disk in call order.
+ * Errors: the first failed write is final. That batch and every later call reject with WalFailed.
+ *   Nothing is retried, because the state after a failed sync is unknown.
  */
 import { assert, Counter, errorText, exponentialBounds, Histogram } from "../base/index.ts";
 import type { Clock, Disk, OpenFile } from "../io/index.ts";
@@ -47,13 +46,13 @@ export class WalMetrics {
   readonly writeBytes = new Counter();
 }
 
-/** Where a log stands that is being opened or was just made. */
+/** The initial state of a WAL that was just created or reopened. */
 export interface WalPosition {
   readonly metadata: WalMetadata;
   readonly segments: readonly Segment[];
   readonly file: OpenFile;
   readonly offset: number;
-  /** What the file holds from the start of a page to `offset`. Copied. */
+  /** The file's content from the last page boundary to `offset`. The Wal copies it. */
   readonly lastPage: Uint8Array;
   readonly crc: number;
   readonly lastIndex: number;
@@ -70,16 +69,16 @@ interface Settled {
 interface Batch {
   readonly records: RecordBuffer;
   readonly settled: Settled;
-  /** Set when the batch opens a segment, with whose header it begins. */
+  /** Set if the batch starts a new segment; its records then begin with the segment header. */
   segment: Segment | undefined;
 }
 
-/** Bytes that may wait behind the write in flight. Beyond: an append rejects, nothing is taken. */
+/** Limit on bytes queued behind the write in flight. Above it, appends reject without effect. */
 const WAITING_BYTES_MAX = 512 * 1024 * 1024;
-/** The next segment is made when this much is left of the one in use. */
-const SPARE_BEFORE_BYTES = 16_000_000;
+/** The next segment is preallocated when this many bytes remain in the active one. */
+const PREALLOCATE_BEFORE_BYTES = 16_000_000;
 const ZERO_AHEAD_BYTES = 4 * 1024 * 1024;
-/** After a larger batch the disk has enough to write without zeros (docs/design/storage.md). */
+/** No zeros are written after a larger batch: the disk is busy (docs/design/storage.md). */
 const ZERO_AHEAD_BATCH_BYTES_MAX = 128 * 1024;
 
 export class Wal {
@@ -97,8 +96,8 @@ export class Wal {
   #segments: Segment[];
   #file: OpenFile;
   #zeros: ZeroAhead;
-  /** The made, not yet begun, next segment; undefined in it: there was no room for it. */
-  #spare: Promise<OpenFile | undefined> | undefined;
+  /** The preallocated next segment. Resolves to undefined if creating it failed. */
+  #preallocated: Promise<OpenFile | undefined> | undefined;
   /** Offset of the next byte in the tail segment. */
   #offset: number;
   /** Running crc after everything encoded so far. */
@@ -107,13 +106,13 @@ export class Wal {
   #hardState: HardState;
   /** `#hardState` is newer than what was encoded. */
   #isStateWaiting = false;
-  /** And somebody waits for it. */
+  /** A caller is waiting for that hard state, so it must be written even without other records. */
   #isStateDue = false;
   #snapshotIndex: number;
   #releasedIndex = 0;
 
   #batch: Batch = newBatch(new RecordBuffer());
-  /** The buffer that the next batch takes: the two take turns. */
+  /** The buffer for the next batch. Two buffers alternate. */
   #idle = new RecordBuffer();
   /** Settles when nothing is left to write. */
   #writing: Promise<void> | undefined;
@@ -158,9 +157,9 @@ export class Wal {
   }
 
   /**
-   * Appends entries and, when given, the state that came with them; settles when they are durable.
-   * Entries are encoded before this returns and are not kept. An index that is not past the last
-   * one replaces what the log holds from there on (WL-08).
+   * Appends entries and an optional hard state, and resolves when they are durable. Entries are
+   * encoded before this returns and are not retained. An index at or below `lastIndex` replaces the
+   * log from that index on (WL-08).
    */
   append(entries: readonly Entry[], hardState?: HardState): Promise<void> {
     const refused = this.#refusal();
@@ -180,8 +179,8 @@ export class Wal {
   }
 
   /**
-   * Takes a state of which only the commit index is new: it is written with the next batch, because
-   * losing it loses nothing (RA-04, WL-11).
+   * Sets a hard state in which only the commit index changed. It is written with the next batch,
+   * because losing it is safe (RA-04, WL-11).
    */
   setCommit(hardState: HardState): void {
     assert(hardState.term >= this.#hardState.term, "a hard state's term never goes back");
@@ -190,8 +189,8 @@ export class Wal {
   }
 
   /**
-   * Records that the store holds everything up to this point, durably: call it after that is true
-   * (WL-09). The log before it may then be released.
+   * Records that the store is durable up to `snapshot`. Call it only once that is true (WL-09).
+   * Earlier entries may then be released.
    */
   async saveSnapshot(snapshot: WalSnapshot): Promise<void> {
     const refused = this.#refusal();
@@ -203,10 +202,9 @@ export class Wal {
   }
 
   /**
-   * Begins the log anew after a snapshot from elsewhere, whose image is durable already: entries go
-   * on at `snapshot.index + 1`, what was here before counts no more. The state written with it, the
-   * one that is known if none is given, says that the snapshot is committed: without that etcd
-   * takes the record for one that was never finished.
+   * Restarts the log after a leader's snapshot, which must already be durable. Earlier entries are
+   * discarded and the next index is `snapshot.index + 1`. Also writes a hard state (by default the
+   * current one) that commits the snapshot; without it etcd treats the install as unfinished.
    */
   installSnapshot(snapshot: WalSnapshot, hardState = this.#hardState): Promise<void> {
     const refused = this.#refusal();
@@ -219,8 +217,8 @@ export class Wal {
   }
 
   /**
-   * Goes on in a new segment, whatever room there is in this one: what was written so far can be
-   * removed once it is released. Settles with the first index of the new one.
+   * Starts a new segment even if the active one is not full, so that everything written so far can
+   * be purged once released. Resolves to the new segment's first index.
    */
   async cut(): Promise<number> {
     const refused = this.#refusal();
@@ -229,7 +227,7 @@ export class Wal {
     this.#isStateWaiting = true;
     this.#isStateDue = true;
     await this.#flush();
-    // The batch that begins the segment was made by the one before it.
+    // Sealing that batch queued the new segment's header as another batch. Wait for it too.
     await this.#flush();
     return (this.#segments.at(-1) as Segment).firstIndex;
   }
@@ -245,7 +243,7 @@ export class Wal {
 
   /**
    * Removes the oldest released segments until `segmentsMax` files are left; 0 keeps all (WL-10).
-   * The segment that holds the released index itself stays. The paths removed.
+   * The segment that holds the released index is kept. Returns the removed paths.
    */
   async purge(segmentsMax: number): Promise<string[]> {
     const removed: string[] = [];
@@ -276,7 +274,7 @@ export class Wal {
     this.#failure ??= new WalFailed("the write-ahead log is closed");
     await this.#writing;
     await this.#zeros.stop();
-    await this.#dropSpare();
+    await this.#dropPreallocated();
     await this.#file.close();
   }
 
@@ -289,7 +287,7 @@ export class Wal {
     return undefined;
   }
 
-  /** What the next write will bring to the disk. */
+  /** Bytes queued for the next write. */
   get waitingBytes(): number {
     return this.#batch.records.length;
   }
@@ -309,7 +307,7 @@ export class Wal {
     this.#add(RecordType.STATE, marshalHardState(this.#hardState));
   }
 
-  /** The promise of the batch that is being filled; starts the write when none is under way. */
+  /** Returns the promise of the batch being filled, and starts writing if idle. */
   #flush(): Promise<void> {
     if (!this.#hasWork()) return this.#writing ?? Promise.resolve();
     const { promise } = this.#batch.settled;
@@ -324,7 +322,7 @@ export class Wal {
       try {
         const { segment, records } = batch;
         const bytes = records.written;
-        if (segment !== undefined) await this.#takeSpare(segment);
+        if (segment !== undefined) await this.#switchSegment(segment);
         const offset = segment === undefined ? this.#offset : 0;
         const overlap = this.#zeros.claim(pageEnd(offset + bytes.length));
         if (overlap !== undefined) await overlap;
@@ -337,7 +335,7 @@ export class Wal {
           this.#segments = [...this.#segments, segment];
         }
         this.#offset = offset + bytes.length;
-        // The system tells of a lost write once: it may have told whoever writes zeros ahead.
+        // The kernel reports a writeback error only once, possibly to the preallocation write.
         if (this.failure !== undefined) throw this.failure;
         batch.settled.resolve();
         this.#prepare(bytes.length);
@@ -350,11 +348,9 @@ export class Wal {
     this.#writing = undefined;
   }
 
-  /**
-   * Takes the batch being filled and begins the next: with a new segment, when this one is full.
-   */
+  /** Returns the batch being filled and starts the next, in a new segment if this one is full. */
   #seal(): Batch {
-    // Last in its batch, and only there: it proves that the batch is whole (beyond-tail.ts).
+    // The hard state comes last, where it marks the end of the batch (see beyond-tail.ts).
     this.#encodeState();
     const batch = this.#batch;
     this.#batch = newBatch(this.#idle);
@@ -373,38 +369,38 @@ export class Wal {
     return batch;
   }
 
-  async #takeSpare(segment: Segment): Promise<void> {
+  async #switchSegment(segment: Segment): Promise<void> {
     await this.#zeros.stop();
     const ended = this.#file;
-    this.#file = (await this.#spare) ?? (await this.#makeSpare(segment.sequence));
-    this.#spare = undefined;
+    this.#file = (await this.#preallocated) ?? (await this.#preallocate(segment.sequence));
+    this.#preallocated = undefined;
     this.#zeros = this.#newZeros(this.#file, this.#zeroAheadBytes);
     try {
-      // A full segment ends with its records, as etcd's. Zeros that a crash leaves do no harm.
+      // Trim a full segment to its records, as etcd does. Zeros left by a crash are harmless.
       await ended.truncate(Math.max(this.#offset, this.#segmentBytes));
     } finally {
       await ended.close();
     }
   }
 
-  /** After its first batch is durable: a segment appears whole or not at all. */
+  /** Renames a segment once its first batch is durable, so it never appears without a header. */
   async #name(segment: Segment): Promise<void> {
-    await this.#disk.rename(this.#sparePath(segment.sequence), segment.path);
+    await this.#disk.rename(this.#preallocatedPath(segment.sequence), segment.path);
     await this.#disk.syncDirectory(this.#directory);
   }
 
-  /** What is done ahead of the writes, in the background. */
+  /** Starts background preallocation: zeros ahead of the tail, and the next segment. */
   #prepare(writtenBytes: number): void {
     if (writtenBytes <= ZERO_AHEAD_BATCH_BYTES_MAX) this.#zeros.advance(this.#offset);
-    if (this.#spare !== undefined || this.#batch.segment !== undefined) return;
-    if (this.#offset < this.#segmentBytes - SPARE_BEFORE_BYTES) return;
+    if (this.#preallocated !== undefined || this.#batch.segment !== undefined) return;
+    if (this.#offset < this.#segmentBytes - PREALLOCATE_BEFORE_BYTES) return;
     const { sequence } = this.#segments.at(-1) as Segment;
-    // A disk that is full now may have room when the segment is needed: then it is made again.
-    this.#spare = this.#makeSpare(sequence + 1).catch(() => undefined);
+    // On failure (such as a full disk), `#switchSegment` tries again when the segment is needed.
+    this.#preallocated = this.#preallocate(sequence + 1).catch(() => undefined);
   }
 
-  async #makeSpare(sequence: number): Promise<OpenFile> {
-    const file = await this.#disk.open(this.#sparePath(sequence), "create");
+  async #preallocate(sequence: number): Promise<OpenFile> {
+    const file = await this.#disk.open(this.#preallocatedPath(sequence), "create");
     try {
       await file.truncate(this.#segmentBytes);
       const zeros = Math.min(this.#zeroAheadBytes, this.#segmentBytes);
@@ -418,12 +414,12 @@ export class Wal {
     }
   }
 
-  async #dropSpare(): Promise<void> {
-    const spare = this.#spare;
-    if (spare === undefined) return;
-    this.#spare = undefined;
+  async #dropPreallocated(): Promise<void> {
+    const preallocated = this.#preallocated;
+    if (preallocated === undefined) return;
+    this.#preallocated = undefined;
     try {
-      const file = await spare;
+      const file = await preallocated;
       if (file === undefined) return;
       await file.close();
       await this.#disk.remove(file.path);
@@ -432,7 +428,7 @@ export class Wal {
     }
   }
 
-  #sparePath(sequence: number): string {
+  #preallocatedPath(sequence: number): string {
     return joinPath(this.#directory, `${sequence % 2}.tmp`);
   }
 
@@ -442,7 +438,7 @@ export class Wal {
     return new ZeroAhead(file, limits, (error) => this.#fail(error, undefined));
   }
 
-  /** Final: the batch that failed and the one being filled are refused, and all that follow. */
+  /** Fails the WAL permanently, rejecting the failed batch, the queued one and all later calls. */
   #fail(cause: unknown, batch: Batch | undefined): void {
     const reason = errorText(cause);
     this.#failure ??= new WalFailed(

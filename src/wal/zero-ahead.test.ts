@@ -29,7 +29,7 @@ function make(slow: SlowFile, failures: unknown[] = []): ZeroAhead {
   return new ZeroAhead(slow.file, options, (error) => failures.push(error));
 }
 
-test("zeros: the tail comes near → run after run, until enough is ahead or the segment ends", async () => {
+test("ZeroAhead: writes one run at a time and stops at the end of the segment", async () => {
   const slow = new SlowFile();
   const zeros = make(slow);
   zeros.advance(1000);
@@ -51,7 +51,7 @@ test("zeros: the tail comes near → run after run, until enough is ahead or the
   );
 });
 
-test("zeros: records claim what is being written → they wait for it; below it they do not", async () => {
+test("ZeroAhead.claim: waits only for a run of zeros that overlaps the claimed range", async () => {
   const slow = new SlowFile();
   const zeros = make(slow);
   zeros.advance(1000);
@@ -68,7 +68,7 @@ test("zeros: records claim what is being written → they wait for it; below it 
   assert.equal(other.writes[0]?.lo, RUN);
 });
 
-test("zeros: a full disk ends them, any other failure is told (a lost write is told once)", async () => {
+test("ZeroAhead: stops silently on ENOSPC and reports any other error", async () => {
   const failures: unknown[] = [];
   const slow = new SlowFile();
   const zeros = make(slow, failures);

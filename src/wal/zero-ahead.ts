@@ -1,17 +1,17 @@
 /**
- * Writes zeros ahead of a segment's tail, so that durable writes meet blocks that exist.
+ * Preallocates a segment by writing zeros ahead of its tail, so that durable writes go to blocks
+ * that are already allocated.
  *
- * Invariant: a zero is never written below an offset that was claimed, and at most one run of zeros
- *   is being written.
- * Offsets are starts of pages, as `PageWriter` writes them: zeros in the cache would have to be
- * thrown out of it for each record.
+ * Invariant: no run of zeros starts below a claimed offset, and at most one run is in flight.
+ * Offsets are page-aligned and zeros use O_DIRECT, like `PageWriter`: cached zeros would have to be
+ * evicted for each record.
  */
 import { alignedBuffer } from "../base/index.ts";
 import type { OpenFile } from "../io/index.ts";
 import { writePages } from "./page-writer.ts";
 
 const RUN_BYTES = 512 * 1024;
-/** Made when first needed: tools that only read a log load this too. */
+/** Allocated lazily, because tools that only read a WAL also load this module. */
 let zeros: Buffer | undefined;
 
 export class ZeroAhead {
@@ -19,7 +19,7 @@ export class ZeroAhead {
   readonly #limit: number;
   readonly #aheadBytes: number;
   readonly #onFailure: (error: unknown) => void;
-  /** All below was written, with zeros or with records. */
+  /** Everything below this offset is written or claimed, with zeros or records. */
   #at: number;
   #run: { lo: number; done: Promise<void> } | undefined;
   #tail = 0;
@@ -37,7 +37,7 @@ export class ZeroAhead {
     this.#onFailure = onFailure;
   }
 
-  /** The records end at `tail`: writes on where too little is left. */
+  /** Notes that the records end at `tail`, and writes more zeros if too few lie ahead of it. */
   advance(tail: number): void {
     this.#tail = tail;
     if (this.#run !== undefined || this.#isStopped) return;
@@ -47,7 +47,7 @@ export class ZeroAhead {
     this.#run = { lo, done: this.#write(lo, this.#at) };
   }
 
-  /** Records will be written up to `hi`. What to wait for first, when zeros are under way there. */
+  /** Reserves the file up to `hi` for records. Returns a promise to await if zeros overlap it. */
   claim(hi: number): Promise<void> | undefined {
     if (hi > this.#at) this.#at = hi;
     return this.#run !== undefined && this.#run.lo < hi ? this.#run.done : undefined;
@@ -68,8 +68,8 @@ export class ZeroAhead {
     } catch (error) {
       this.#run = undefined;
       this.#isStopped = true;
-      // A full disk refuses the records themselves soon enough. Any other failure may have taken
-      // the place of theirs: the kernel reports a lost write once.
+      // Ignore ENOSPC: record writes will hit it soon enough. Report any other error, because the
+      // kernel reports a writeback error only once and this one may concern the records.
       if ((error as { code?: unknown }).code !== "ENOSPC") this.#onFailure(error);
     }
   }
