@@ -1,11 +1,11 @@
 /**
- * What each batch writes last, into table `local`: the rows of every table, and the applied point.
+ * The commit record: each table's row count and the applied position, which every batch writes
+ * last, into table `local`.
  *
- * Checksums protect rows; they cannot tell that a row is gone. A flipped bit in LMDB's own pages
- * can make rows, a whole table or the applied index invisible, so a store is compared with this
- * record when it is opened.
+ * Row checksums cannot detect a missing row. A flipped bit in LMDB's own pages can hide rows, a
+ * whole table or the applied index, so the store is compared with this record when it is opened.
  *
- * Shape: a double LE for each table of TABLE_NAMES, then index and term.
+ * Format: a little-endian double for each table of TABLE_NAMES, then index and term.
  */
 import { DamagedTable } from "./errors.ts";
 import { type BinaryDatabase, type Environment, lastPage } from "./lmdb-env.ts";
@@ -20,7 +20,7 @@ const RECORD_BYTES = (TABLE_NAMES.length + 2) * FIELD_BYTES;
 /** A file with more pages than this has seen a commit. */
 const UNUSED_PAGES_MAX = 64;
 
-/** Within a write transaction, at its end. */
+/** Must be called at the end of a write transaction. */
 export function writeCommitRecord(environment: Environment): void {
   const record = Buffer.alloc(RECORD_BYTES + CHECKSUM_BYTES);
   TABLE_NAMES.forEach((name, position) => {
@@ -40,8 +40,8 @@ export function hasCommitRecord(environment: Environment): boolean {
 }
 
 /**
- * Throws DamagedTable or CorruptRecord. Reads all rows of all tables but `key`, which is too large
- * for that: whoever reads it finds out.
+ * Throws DamagedTable or CorruptRecord. Reads every row of every table except `key`, which is too
+ * large; its rows are checked when they are read.
  */
 export function verifyEnvironment(environment: Environment): void {
   const record = readRecord(databaseOf(environment, "local"), "local", KEY);

@@ -16,7 +16,7 @@ function temporary(t: TestContext): string {
   return directory;
 }
 
-/** Loaded before the process's own code, in its threads too. */
+/** Makes directory syncs fail. Preloaded into the child process and its worker threads. */
 const NO_DIRECTORY_SYNCS = `data:text/javascript,
   import fs from "node:fs";
   import { syncBuiltinESMExports } from "node:module";
@@ -28,10 +28,10 @@ const NO_DIRECTORY_SYNCS = `data:text/javascript,
   syncBuiltinESMExports();`;
 
 /**
- * The copy had its name already when the disk refused to sync the directory. The store went on in
- * the old file; the next start took the copy, which lacked everything since, and removed the other.
+ * Regression: the directory sync failed after the copy was renamed. The store kept writing to the
+ * old file, and the next start chose the stale copy and removed the old file.
  */
-test("defragment: the directory of the whole copy cannot be synced → nothing acknowledged is lost", async (t) => {
+test("LmdbBackend.defragment: a failed directory sync loses no acknowledged write", async (t) => {
   const directory = temporary(t);
   const args = ["--import", NO_DIRECTORY_SYNCS, CHILD, "defragment", directory];
   const child = spawnSync(process.execPath, args, { encoding: "utf8", timeout: 60_000 });
@@ -44,10 +44,10 @@ test("defragment: the directory of the whole copy cannot be synced → nothing a
 });
 
 /**
- * The writing thread had moved to the copy when this one could not open it, for want of a file
- * descriptor. Batches went into the copy, reads to the old file: what was written was not found.
+ * Regression: the writer thread had switched to the copy, but the main thread ran out of file
+ * descriptors opening it. Writes went to the copy and reads to the old file, which lacked them.
  */
-test("defragment: the copy cannot be opened for reading → the store is dead, and hides nothing", async (t) => {
+test("LmdbBackend.defragment: if the copy cannot be opened, commits fail but reads stay correct", async (t) => {
   const backend = await openLmdbBackend({ directory: temporary(t) });
   backend.put("key", Buffer.from("1"), Buffer.from("before"));
   await backend.commit();

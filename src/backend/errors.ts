@@ -1,13 +1,13 @@
 import type { Table } from "./types.ts";
 
-/** A record whose checksum does not fit: what was read is not what was written. */
+/** A record failed its checksum. */
 export class CorruptRecord extends Error {
   readonly table: Table;
   readonly key: Buffer;
   readonly found: number;
   readonly wanted: number;
 
-  /** `file` is where the record is kept, if that is known already. */
+  /** `file` is the store file that holds the record, if known. */
   constructor(table: Table, key: Buffer, found: number, wanted: number, file?: string) {
     const place = file === undefined ? "" : `${file}, `;
     super(
@@ -21,13 +21,13 @@ export class CorruptRecord extends Error {
     this.wanted = wanted;
   }
 
-  /** The same, from somebody who knows where the record is kept. */
+  /** Returns a copy of this error that names the file. */
   inFile(file: string): CorruptRecord {
     return new CorruptRecord(this.table, this.key, this.found, this.wanted, file);
   }
 }
 
-/** A table whose rows cannot be as they were written, whatever their checksums say. */
+/** A table is corrupt in a way that row checksums do not show, such as missing rows. */
 export class DamagedTable extends Error {
   readonly table: Table;
 
@@ -38,7 +38,7 @@ export class DamagedTable extends Error {
   }
 }
 
-/** The medium refused a write or a sync; `code` is Node's or LMDB's, such as ENOSPC. */
+/** A disk write or sync failed. `code` is Node's or LMDB's, such as ENOSPC. */
 export class BackendFailed extends Error {
   readonly code: string;
 
@@ -49,7 +49,7 @@ export class BackendFailed extends Error {
   }
 }
 
-/** The file is no store, or one that cannot be read: `code` says what LMDB calls it. */
+/** The file is not a store, or is corrupt. `code` is LMDB's error code. */
 export class DamagedFile extends BackendFailed {
   constructor(message: string, code: string, cause?: unknown) {
     super(message, code, cause);
@@ -57,7 +57,7 @@ export class DamagedFile extends BackendFailed {
   }
 }
 
-/** LMDB's own numbers that speak of the file, and not of space, readers or the way it is used. */
+/** LMDB error codes that indicate a bad file, as opposed to lack of space or readers, or misuse. */
 const DAMAGE_CODES: ReadonlySet<string> = new Set([
   "DAMAGED",
   "LMDB -30798",
@@ -72,13 +72,13 @@ const DAMAGE_CODES: ReadonlySet<string> = new Set([
   "LMDB -30780",
 ]);
 
-/** `code` is what the writing thread calls an error. */
+/** Rebuilds an error from the message and code that the writer thread reported. */
 export function backendError(message: string, code: string): BackendFailed {
   const isDamage = DAMAGE_CODES.has(code);
   return isDamage ? new DamagedFile(message, code) : new BackendFailed(message, code);
 }
 
-/** What stands in the file is not what was written: not its disk, its space or the program. */
+/** True if the file's content is corrupt; false for I/O errors, lack of space and bugs. */
 export function isStoreDamage(error: unknown): error is Error {
   return (
     error instanceof CorruptRecord || error instanceof DamagedFile || error instanceof DamagedTable

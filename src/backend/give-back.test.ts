@@ -15,9 +15,9 @@ import { giveBack } from "./give-back.ts";
 
 const MiB = 1024 * 1024;
 
-// A defragmentation of 1 GB ended in a second in which its member answered nobody: the thread that
-// serves closed the old file, and that freed all of it.
-test("give back: a removed file has next to nothing left when it is closed, one that is there keeps all", async () => {
+// Regression: defragmenting 1 GB ended with a one-second stall, because the main thread closed the
+// old file and so freed all its blocks at once.
+test("giveBack: shrinks a removed file before closing it, and leaves a linked file intact", async () => {
   const directory = mkdtempSync(join(tmpdir(), "give-back-"));
   const path = join(directory, "store");
   try {

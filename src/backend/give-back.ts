@@ -1,7 +1,7 @@
 /**
- * The room of a file that was removed while it was open. Whoever closes it last frees all of it at
- * once, and where the file system tells the disk (ext4 with `discard`) that takes half a second for
- * a GB, in which no log is synced. In steps, a log waits for one of them.
+ * Gradually frees the space of a file that was removed while open. The last close would free it all
+ * at once, which on ext4 with `discard` blocks WAL syncs for half a second per GB. With truncation
+ * in steps, a WAL sync waits for at most one step.
  */
 import { close, fstat, ftruncate } from "node:fs";
 import { promisify } from "node:util";
@@ -10,8 +10,8 @@ import { promisify } from "node:util";
 const STEP_BYTES = 4 * 1024 * 1024;
 
 /**
- * Closes the descriptor, which must be open for writing. Nobody may read the file any more, and
- * least of all have it mapped.
+ * Closes the descriptor, which must be open for writing. The file must no longer be read or, above
+ * all, memory-mapped.
  */
 export async function giveBack(descriptor: number): Promise<void> {
   try {

@@ -1,4 +1,4 @@
-/** Images of a store: by the thread of the LMDB store, and by slices for any other. */
+/** Tests store snapshots, built by the LMDB snapshot thread or in slices by `imageOfView`. */
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -44,7 +44,7 @@ async function bytesOf(image: StoreImage, offset = 0): Promise<Buffer> {
   return Buffer.concat(pieces);
 }
 
-test("image: the thread makes the bytes that slices make, of the size it said (MA-07)", async (t) => {
+test("openImage: produces the same bytes as imageOfView, with the announced size (MA-07)", async (t) => {
   const backend = await filled(directoryOf(t));
   const image = await open(backend);
   const bytes = await bytesOf(image);
@@ -59,7 +59,7 @@ test("image: the thread makes the bytes that slices make, of the size it said (M
   await backend.close();
 });
 
-test("image: read again, from any offset, two at a time → the same bytes", async (t) => {
+test("openImage: repeated, concurrent and offset reads return the same bytes", async (t) => {
   const backend = await filled(directoryOf(t));
   const image = await open(backend);
   const [bytes, again] = await Promise.all([bytesOf(image), bytesOf(image)]);
@@ -67,7 +67,7 @@ test("image: read again, from any offset, two at a time → the same bytes", asy
   for (const offset of [1, 4096, 1024 * 1024, bytes.length - 1, bytes.length]) {
     assert.ok((await bytesOf(image, offset)).equals(bytes.subarray(offset)), `from ${offset}`);
   }
-  // Given up in the middle.
+  // Abandon a read partway.
   for await (const piece of image.read(0)) {
     assert.ok(piece.length > 0);
     break;
@@ -77,7 +77,7 @@ test("image: read again, from any offset, two at a time → the same bytes", asy
   await backend.close();
 });
 
-test("image: writes and a defragmentation go on → it stays as it was", async (t) => {
+test("openImage: the snapshot is unaffected by later writes and defragmentation", async (t) => {
   const backend = await filled(directoryOf(t));
   const [opening, moved] = [open(backend), backend.defragment()];
   const image = await opening;
@@ -98,10 +98,10 @@ test("image: writes and a defragmentation go on → it stays as it was", async (
 });
 
 /**
- * LMDB crashed in a transaction that frees many pages when it was the first one in a compacted
- * copy: a store that was defragmented and then scrubbed after a compaction took its member down.
+ * Regression: LMDB crashed if the first transaction in a compacted copy freed many pages. Deleting
+ * compacted revisions right after a defragmentation took the member down.
  */
-test("defragment: then a batch that deletes half of all rows → it is committed", async (t) => {
+test("LmdbBackend.defragment: the next batch can delete half of all rows", async (t) => {
   const backend = await filled(directoryOf(t));
   await backend.defragment();
   for (let at = 0; at < ROWS; at += 2) backend.delete("key", keyOf(at));
@@ -110,7 +110,7 @@ test("defragment: then a batch that deletes half of all rows → it is committed
   await backend.close();
 });
 
-test("image: a flipped byte in the store → reading it rejects with table and key (AP-01)", async (t) => {
+test("openImage: a flipped byte in the store fails the read with table and key (AP-01)", async (t) => {
   const directory = directoryOf(t);
   await (await filled(directory)).close();
   const path = join(directory, readdirSync(directory).find((name) => name.endsWith(".mdb")) ?? "");
@@ -130,7 +130,7 @@ test("image: a flipped byte in the store → reading it rejects with table and k
   await backend.close();
 });
 
-test("image: the store or the snapshot is closed while it is read → the reader is told, nothing hangs", async (t) => {
+test("openImage: reads reject instead of hanging once the store or snapshot is closed", async (t) => {
   const backend = await filled(directoryOf(t));
   const image = await open(backend);
   const reading = image.read(0)[Symbol.asyncIterator]();
@@ -143,7 +143,7 @@ test("image: the store or the snapshot is closed while it is read → the reader
   await assert.rejects(bytesOf(image), /snapshot is closed|snapshot thread exited/);
 });
 
-test("image: a cluster version → storageVersion follows it from 3.6 on, and is absent before", async (t) => {
+test("openImage: storageVersion follows the cluster version from 3.6 on, and is absent before", async (t) => {
   const backend = await openLmdbBackend({ directory: directoryOf(t) });
   backend.put("meta", Buffer.from("storageVersion"), Buffer.from("3.6.0"));
   for (const [cluster, storage] of [

@@ -1,15 +1,16 @@
 /**
- * The whole store as a bbolt file, read from one consistent view while the store goes on.
+ * Store snapshots ("images"): the whole store as a bbolt file, read from one consistent view while
+ * writes continue.
  *
- * `imageOfView` makes it on the loop in slices, for any backend; lmdb-image.ts has a thread for it.
+ * `imageOfView` works for any backend, in slices on the main thread. lmdb-image.ts uses a worker.
  */
 import { BboltPlanner, BboltWriter, type BboltPlan } from "../snapshot/index.ts";
 import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
 import { type ReadView, type StoreImage, TABLES, type Table } from "./types.ts";
 
-/** etcd's buckets in the byte order of their names. What is a member's own is not among them. */
+/** etcd's buckets in the byte order of their names. Excludes the `local` table. */
 export const BUCKETS: readonly Table[] = [...TABLES].sort((a, b) => (a < b ? -1 : 1));
-/** Pieces in which an image is handed over. */
+/** Size of the chunks in which a snapshot is read. */
 export const IMAGE_PIECE_BYTES = 1024 * 1024;
 
 const SLICE_ROWS = 512;
@@ -17,7 +18,7 @@ const SLICE_BYTES = 256 * 1024;
 const NOTHING = Buffer.alloc(0);
 const ZERO = Buffer.alloc(1);
 
-/** Takes over the view. `turn` lets the event loop turn between two slices. */
+/** Takes ownership of `view`. `turn` yields to the event loop between slices. */
 export async function imageOfView(view: ReadView, turn: () => Promise<void>): Promise<StoreImage> {
   try {
     const planner = new BboltPlanner();
@@ -72,7 +73,7 @@ async function* slices(view: ReadView, table: Table, turn: () => Promise<void>) 
   }
 }
 
-/** Leaves out the first bytes: a tree of pages can only be made from its beginning. */
+/** Skips the first `offset` bytes, since the file can only be generated from its start. */
 async function* piecesFrom(
   offset: number,
   pieces: AsyncIterable<Buffer>,

@@ -45,7 +45,7 @@ function storeFile(directory: string): string {
   return join(directory, "data-000001.mdb");
 }
 
-test("lmdb: a flipped byte in a stored value → CorruptRecord names table and key, others are read (AP-01)", async () => {
+test("LmdbBackend: a flipped byte in a value throws CorruptRecord for that row only (AP-01)", async () => {
   const directory = await filled();
   const whole = readFileSync(storeFile(directory));
   for (const at of [0, 17, 299]) {
@@ -74,7 +74,7 @@ test("lmdb: a flipped byte in a stored value → CorruptRecord names table and k
   rmSync(directory, { recursive: true });
 });
 
-test("lmdb: a flipped byte in a small table → the store is not opened", async () => {
+test("openLmdbBackend: rejects a flipped byte in a small table", async () => {
   const directory = await filled();
   const bytes = readFileSync(storeFile(directory));
   const position = bytes.lastIndexOf("authEnabled");
@@ -87,7 +87,7 @@ test("lmdb: a flipped byte in a small table → the store is not opened", async 
   rmSync(directory, { recursive: true });
 });
 
-test("lmdb: any flipped bit in the file → the right rows or an error, never other rows", async () => {
+test("LmdbBackend: any flipped bit in the file yields the correct rows or an error", async () => {
   const source = await filled();
   const whole = readFileSync(storeFile(source));
   const directory = mkdtempSync(join(tmpdir(), "holdfast-lmdb-flip-"));
@@ -96,13 +96,13 @@ test("lmdb: any flipped bit in the file → the right rows or an error, never ot
   assert.equal(wanted.status, 0, wanted.stdout);
   for (let run = 0; run < FLIPS; run += 1) {
     const bytes = Buffer.from(whole);
-    // Half of them where LMDB keeps its own structures: at the start of a page.
+    // Half of the flips hit the start of a page, where LMDB keeps its own structures.
     const page = prng.below(whole.length / PAGE_BYTES) * PAGE_BYTES;
     const at = prng.chance(0.5) ? page + prng.below(64) : prng.below(whole.length);
     bytes[at] = (bytes[at] as number) ^ (1 << prng.below(8));
     writeFileSync(storeFile(directory), bytes);
     const found = readRows(directory);
-    // LMDB trusts its pages, and would end the process: it is not let at them.
+    // LMDB would crash on a corrupt page, so the page check must reject it first.
     assert.equal(found.signal, null, `byte ${at} ended the process`);
     if (found.status === 0) assert.equal(found.stdout, wanted.stdout, `byte ${at}`);
     else assert.ok(found.stdout.startsWith("error"), `byte ${at}`);
@@ -117,7 +117,7 @@ function readRows(directory: string): ReturnType<typeof spawnSync> & { stdout: s
   return spawnSync(process.execPath, [CHILD, "read", directory], options);
 }
 
-test("lmdb: abandoned with half an entry waiting → neither commit nor close writes it, reads go on", async () => {
+test("LmdbBackend.abandon: pending writes stay readable, but neither commit nor close writes them", async () => {
   const directory = await filled();
   const backend = await openLmdbBackend({ directory });
   backend.put("key", keyOf(ROWS), valueOf(ROWS));
@@ -132,7 +132,7 @@ test("lmdb: abandoned with half an entry waiting → neither commit nor close wr
   rmSync(directory, { recursive: true });
 });
 
-test("lmdb: a medium that takes no more → commit rejects, the backend is dead, reads go on", async () => {
+test("LmdbBackend: after a failed write, all commits reject and reads still work", async () => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-lmdb-full-"));
   const command = `ulimit -f 2000; exec "$0" "$1" full "$2"`;
   const child = spawnSync("bash", ["-c", command, process.execPath, CHILD, directory], {
@@ -144,7 +144,7 @@ test("lmdb: a medium that takes no more → commit rejects, the backend is dead,
   rmSync(directory, { recursive: true });
 });
 
-test("lmdb: a full disk → the error says so, not LMDB's I/O error", (t) => {
+test("LmdbBackend: a full disk is reported as ENOSPC, not as LMDB's I/O error", (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-lmdb-full-"));
   const mount = `mount -t tmpfs -o size=2m tmpfs "$2"`;
   if (spawnSync("unshare", ["-rm", "sh", "-c", mount, "sh", "", directory]).status !== 0) {
@@ -162,11 +162,11 @@ test("lmdb: a full disk → the error says so, not LMDB's I/O error", (t) => {
   rmSync(directory, { recursive: true });
 });
 
-test("lmdb: kill -9 between commits → each batch that was reported is there, whole", async () => {
+test("LmdbBackend: after kill -9, every acknowledged batch is present and complete", async () => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-lmdb-kill-"));
   const prng = new Prng(5);
   let least = 0;
-  for (let life = 0; life < 3; life += 1) {
+  for (let boot = 0; boot < 3; boot += 1) {
     const child = spawn(process.execPath, [CHILD, "write", directory], {
       stdio: ["ignore", "pipe", "inherit"],
     });
@@ -196,19 +196,19 @@ async function grown(): Promise<{ directory: string; backend: Backend }> {
   return { directory, backend };
 }
 
-test("lmdb: ascending keys → pages are filled, not split in halves", async () => {
+test("LmdbBackend: ascending keys fill pages instead of splitting them in half", async () => {
   const { directory, backend } = await grown();
   let bytes = 0;
   for (let at = 0; at < 20_000; at += 1) bytes += keyOf(at).length + valueOf(at).length + 4;
   const { total, inUse } = backend.sizeBytes();
   assert.ok(inUse <= total);
-  // Each row has 8 to 10 bytes of LMDB's own, and each page a header.
+  // LMDB adds 8 to 10 bytes per row, and a header per page.
   assert.ok(inUse < bytes * 1.2, `${inUse} bytes in use for ${bytes}`);
   await backend.close();
   rmSync(directory, { recursive: true });
 });
 
-test("defragment: the file shrinks, the old one goes, an interrupted copy is cleared away", async () => {
+test("LmdbBackend.defragment: shrinks the store; old files and partial copies are removed", async () => {
   const { directory, backend } = await grown();
   for (let at = 0; at < 19_000; at += 1) backend.delete("key", keyOf(at));
   await backend.commit();
@@ -233,7 +233,7 @@ test("defragment: the file shrinks, the old one goes, an interrupted copy is cle
   rmSync(directory, { recursive: true });
 });
 
-test("defragment: a copy that the disk refuses → rejects, and the store goes on as it was", async () => {
+test("LmdbBackend.defragment: a failed copy rejects and leaves the store usable", async () => {
   const { directory, backend } = await grown();
   mkdirSync(join(directory, "data-000002.mdb"));
   backend.put("key", keyOf(1), Buffer.from("before"));
@@ -249,14 +249,14 @@ test("defragment: a copy that the disk refuses → rejects, and the store goes o
   rmSync(directory, { recursive: true });
 });
 
-test("lmdb: a directory that is a file → one clear error", async () => {
+test("openLmdbBackend: rejects a directory path that is a file", async () => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-lmdb-"));
   writeFileSync(join(directory, "store"), "");
   await assert.rejects(openLmdbBackend({ directory: join(directory, "store") }), /EEXIST|ENOTDIR/);
   rmSync(directory, { recursive: true });
 });
 
-test("lmdb: a file that is no LMDB file, or part of one → one clear error", async () => {
+test("openLmdbBackend: rejects a foreign or truncated file with a clear error", async () => {
   const source = await filled();
   const whole = readFileSync(storeFile(source));
   const directory = mkdtempSync(join(tmpdir(), "holdfast-lmdb-"));
@@ -282,10 +282,10 @@ test("lmdb: a file that is no LMDB file, or part of one → one clear error", as
 });
 
 /**
- * A client read a large range slowly while a snapshot took the place of the store: ten seconds
- * later the old one was closed under it, that was taken for damage, and the new one was condemned.
+ * Regression: a client was slowly reading a large range when a snapshot replaced the store. The old
+ * store was closed during the read, and the error marked the new store as corrupt.
  */
-test("lmdb: read after it was closed → a failure, and no damage", async () => {
+test("LmdbBackend: a read after close fails, but is not reported as corruption", async () => {
   const directory = await filled();
   const backend = await openLmdbBackend({ directory });
   await backend.close();
@@ -300,8 +300,8 @@ test("lmdb: read after it was closed → a failure, and no damage", async () => 
   }
 });
 
-// A store that a member had just taken over was checked twice: two seconds for one of 1 GB.
-test("lmdb: a store that was open a moment ago → its pages are not checked again", async () => {
+// Regression: a newly installed store was checked twice, which took two seconds for 1 GB.
+test("openLmdbBackend: isChecked skips the page check", async () => {
   const directory = await filled();
   const file = storeFile(directory);
   const bytes = readFileSync(file);

@@ -1,9 +1,9 @@
 /**
- * The backend over LMDB: this thread reads, a writing thread commits.
+ * The LMDB backend. The main thread reads and a writer thread commits.
  *
- * Shape: `<directory>/data-000001.mdb`; the number grows with each defragmentation, and the file
- *   with the highest number is the store. Each value is followed by its checksum
- *   (record-checksum.ts). Beside it `in-use` (use-mark.ts).
+ * Layout: the store is `<directory>/data-NNNNNN.mdb` with the highest number, which grows with each
+ *   defragmentation. Each value is followed by its checksum (record-checksum.ts). The file `in-use`
+ *   counts unclean exits (use-mark.ts).
  * See docs/design/storage.md.
  */
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync } from "node:fs";
@@ -46,7 +46,7 @@ import { WriterChannel } from "./writer-channel.ts";
 export interface LmdbBackendOptions {
   /** Created when missing; its parent must exist. Owned by this backend alone. */
   readonly directory: string;
-  /** This process has had it open a moment ago: its pages were checked then. */
+  /** Skips the page check, because this process has just opened and checked the file. */
   readonly isChecked?: boolean;
 }
 
@@ -57,13 +57,13 @@ interface Waiting {
   reject(error: Error): void;
 }
 
-/** An open file; a replaced one is closed when its last view is. */
+/** An open store file. Once replaced, it is closed when its last view closes. */
 interface OpenFile {
   readonly environment: Environment;
   readonly path: string;
-  /** So that closing the rest does not free a removed file: see give-back.ts. */
+  /** Keeps a removed file's blocks allocated until `giveBack` frees them gradually. */
   readonly descriptor: number;
-  /** Those of threads that make images included. */
+  /** Open read views, including those of snapshot threads. */
   views: number;
   isRetired: boolean;
 }
@@ -80,7 +80,7 @@ export async function openLmdbBackend(options: LmdbBackendOptions): Promise<Back
     return new LmdbBackend({ directory, mark }, sequence, channel, await channel.opened);
   } catch (error) {
     await channel.close();
-    // It was read as far as it can be, and nobody died of it.
+    // The open failed without crashing the process, so it does not count as an unclean exit.
     unmarkUse(directory, mark);
     throw error;
   }
@@ -97,19 +97,19 @@ class LmdbBackend implements Backend {
   #file: OpenFile;
   #size: EnvironmentSize;
   readonly #overlay = new Overlay();
-  /** Sealed, oldest first. */
+  /** Sealed batches that are not yet durable, oldest first. */
   readonly #waiting: Waiting[] = [];
-  /** Those of them that wait until the writing thread is let go. */
+  /** The subset of `#waiting` that is held back while the writer is paused. */
   readonly #unsent: Waiting[] = [];
   #isWriterHeld = false;
-  /** Settles when the writing thread is let go. */
+  /** Resolves when the writer is resumed. */
   #writerReleased: Promise<void> = Promise.resolve();
   readonly #closeViews = new Set<() => void>();
   #isDefragmenting = false;
   #isAbandoned = false;
   /** Settles when the running defragmentation has ended. */
   #defragmented: Promise<unknown> = Promise.resolve();
-  /** Images whose threads have not opened the file yet: it must not be replaced under them. */
+  /** Snapshots whose threads have not opened the file yet. Defragmentation waits for them. */
   readonly #openingImages = new Set<Promise<void>>();
   readonly #images = new Set<StartedImage>();
   #isClosed = false;
@@ -185,7 +185,7 @@ class LmdbBackend implements Backend {
     }
   }
 
-  /** A store that was replaced is closed under whoever still reads it: that damages nothing. */
+  /** A replaced store may be closed during a read. That must not be reported as corruption. */
   #readFailure(table: Table, error: unknown): unknown {
     if (this.#isClosed)
       return new BackendFailed(
@@ -239,7 +239,7 @@ class LmdbBackend implements Backend {
     const { root, tables } = file.environment;
     root.resetReadTxn();
     const transaction = root.useReadTransaction();
-    // Later reads of the backend go on with a transaction of their own.
+    // Later reads on the backend must use a separate transaction.
     root.resetReadTxn();
     file.views += 1;
     let isOpen = true;
@@ -309,7 +309,7 @@ class LmdbBackend implements Backend {
     }
   }
 
-  /** Once it settles no batch is being written, and none will be before the answer is called. */
+  /** Waits for batches in flight, and pauses the writer until the returned function is called. */
   async #holdWriter(): Promise<() => void> {
     while (this.#isWriterHeld) await this.#writerReleased;
     this.#isWriterHeld = true;
@@ -323,10 +323,10 @@ class LmdbBackend implements Backend {
     };
   }
 
-  /** In the writing thread: between two batches the file stands still. */
+  /** Runs on the writer thread, between batches, when the file does not change. */
   async verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice> {
     if (this.#isClosed) throw new BackendFailed("the store is closed", "CLOSED");
-    // The file would be another by the time that the thread comes to it.
+    // The file would be replaced before the thread got to it. Report no progress.
     if (this.#isDefragmenting) return { bytes: 0, next: lo };
     const { descriptor } = this.#file;
     const reply = await this.#channel.request({
@@ -350,8 +350,8 @@ class LmdbBackend implements Backend {
   }
 
   /**
-   * Copies what is in use into a new file and goes on with that one. Batches wait in the overlay
-   * meanwhile, so there is nothing to catch up with; reads see the old file until the switch.
+   * Copies the live pages into a new file and switches to it. Batches wait in the overlay
+   * meanwhile, so the copy needs no catch-up. Reads use the old file until the switch.
    */
   async defragment(): Promise<void> {
     if (this.failure !== undefined) throw this.failure;
@@ -384,7 +384,7 @@ class LmdbBackend implements Backend {
     try {
       this.#file = openFile(path);
     } catch (error) {
-      // What is written goes there from now on, and would not be found in the old file.
+      // Fatal: the writer has switched to the new file, so the old one would give stale reads.
       throw this.#notOpened(path, (error as Error).message, failureCode(error));
     }
     this.#sequence += 1;
@@ -407,7 +407,7 @@ class LmdbBackend implements Backend {
     try {
       await last;
     } finally {
-      // LMDB must not be closed under a reader; what still reads is told by an assertion.
+      // LMDB must not be closed with open readers. Later reads on these views fail an assertion.
       for (const closeView of this.#closeViews) closeView();
       const images = [...this.#images];
       for (const image of images) image.close();
@@ -438,7 +438,7 @@ class LmdbBackend implements Backend {
     const waiting = this.#waiting.shift();
     assert(waiting !== undefined, "a reply belongs to a batch");
     this.#size = reply.size;
-    // The next read must see what the writer made durable before the overlay lets go of it.
+    // Reads must see the committed batch in LMDB before the overlay drops it.
     this.#file.environment.root.resetReadTxn();
     this.durable = waiting.batch.applied;
     this.#overlay.dropOldest();
@@ -465,7 +465,7 @@ function openFile(path: string): OpenFile {
 
 async function closeFile({ environment, descriptor }: OpenFile): Promise<void> {
   await environment.root.close();
-  // Not waited for: it takes its time, and its only failure is that all is freed at once.
+  // Not awaited: it is slow, and a failure only means that the space is freed all at once.
   void giveBack(descriptor).catch(() => undefined);
 }
 
@@ -478,7 +478,7 @@ function closeWhenUnused(file: OpenFile): void {
   if (file.isRetired && file.views === 0) void closeFile(file);
 }
 
-/** The number of the store's file; what a defragmentation left behind is removed. */
+/** Returns the current store file's number, and removes leftovers of a defragmentation. */
 function newestFile(directory: string): number {
   const names = readdirSync(directory);
   const newest = newestSequence(names) ?? 1;
@@ -491,7 +491,7 @@ function newestFile(directory: string): number {
   return newest;
 }
 
-/** What LMDB itself stumbles over is damage too. */
+/** Classifies a read error. Unexpected LMDB errors count as corruption. */
 function namedError(table: Table, error: unknown, file: string): unknown {
   if (error instanceof CorruptRecord) return error.inFile(file);
   if (error instanceof DamagedTable) return error;

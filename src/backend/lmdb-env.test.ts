@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { openLmdbBackend } from "./lmdb-backend.ts";
 import { PAGE_BYTES, STORE_FILE_NAME, TABLES } from "./types.ts";
 
-test("store file: the unused part of a new page → holds nothing of the process's memory", async (t) => {
+test("openEnvironment: the unused part of a new page leaks no process memory", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-pages-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const backend = await openLmdbBackend({ directory });
@@ -14,7 +14,7 @@ test("store file: the unused part of a new page → holds nothing of the process
     backend.put("key", Buffer.from(`${1_000 + at}`), Buffer.alloc(500, "secret"));
   }
   await backend.commit();
-  // Tables that were empty: each gets a new page, in memory that the commit before has used.
+  // Each empty table gets a new page, in memory that the previous commit used.
   const tables = TABLES.filter((table) => table !== "key" && table !== "meta");
   for (const table of tables) backend.put(table, Buffer.from("k"), Buffer.from(`<${table}>`));
   await backend.close();

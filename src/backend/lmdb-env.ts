@@ -1,17 +1,17 @@
-/** What the reading and the writing thread must open alike. */
+/** LMDB environment setup shared by all threads, which must use the same options. */
 import { open, type Database, type RootDatabase } from "lmdb";
 import { checkHeader } from "./lmdb-header.ts";
 import { TABLE_NAMES } from "./overlay.ts";
 import { PAGE_BYTES, type Table } from "./types.ts";
 
-/** Of the store's files: nobody else's to read. */
+/** Store files are accessible to their owner only. */
 export const FILE_MODE = 0o600;
 
 export type BinaryDatabase = Database<Buffer, Buffer>;
 
 /**
- * How lmdb-js turns bytes into keys and values. Its own way for binary data makes two array buffers
- * of their own for each row, which costs more than reading the row; these copy into Node's pool.
+ * Key and value codecs for lmdb-js. Its built-in binary codec allocates two ArrayBuffers per row,
+ * which costs more than the read itself. These copy into Node's buffer pool instead.
  */
 export const keyEncoder = {
   writeKey(key: Buffer, target: Buffer, start: number): number {
@@ -27,15 +27,15 @@ export const keyEncoder = {
 
 const valueEncoder = {
   encode: (value: Buffer): Buffer => value,
-  /** With its checksum. */
+  /** The result includes the trailing checksum. */
   decode(source: Uint8Array, size = source.length): Buffer {
     return copyOf(source, size);
   },
 };
 
 /**
- * What lmdb-js has read, in memory that the next read reuses or that is the map itself. Its buffer
- * shows the length of the value, but is longer: only explicit bounds are right.
+ * Copies a value out of lmdb-js's reused read buffer or the memory map. That buffer reports the
+ * value's length but is really longer, so the copy needs explicit bounds.
  */
 export function copyOf(source: Uint8Array, size: number): Buffer {
   const copy = Buffer.allocUnsafe(size);
@@ -114,7 +114,7 @@ export function environmentSize(environment: Environment): EnvironmentSize {
   };
 }
 
-/** No transaction has freed a page that is not in use again. */
+/** True if LMDB's free list has no entries. */
 export function isFreelistEmpty(environment: Environment): boolean {
   return (environment.root.getStats() as EnvironmentStats).free.entryCount === 0;
 }

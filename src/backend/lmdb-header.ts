@@ -1,6 +1,6 @@
 /**
- * A look at LMDB's two meta pages before the library opens the file: it takes much of what stands
- * there on trust, and ends the process over what is no LMDB file at all.
+ * Validates LMDB's two meta pages before the library opens the file. LMDB trusts most of their
+ * content, and crashes the process on a file in another format.
  *
  * Source: MDB_page_header and MDB_meta in lmdb-js's liblmdb/mdb.c.
  */
@@ -23,12 +23,12 @@ const PAGE_BYTES_MAX = 0x10000;
 /** An empty tree has no root page. */
 const NO_PAGE = 0xffff_ffff_ffff_ffffn;
 
-/** What stands there is no store's header. */
+/** The file does not start with valid LMDB meta pages. */
 export class DamagedHeader extends Error {}
 
 /**
- * The size of a page; undefined for a file that is missing or empty, since it is a new one. Throws
- * a DamagedHeader that says what was found.
+ * Validates the header and returns the page size, or undefined for a missing or empty (new) file.
+ * Throws DamagedHeader.
  */
 export function checkHeader(path: string): number | undefined {
   let descriptor: number;

@@ -1,9 +1,8 @@
 /**
- * The thread behind one image of the store: reads the rows by itself, in a transaction of its own,
- * and makes the pages of the bbolt file (lmdb-image.ts is its other end).
+ * The worker thread that builds one store snapshot. It reads the rows in its own transaction and
+ * produces the pages of the bbolt file. lmdb-image.ts is the main thread's side.
  *
- * Rows are not made into objects: LMDB's cursor leaves key and value in its own memory, from where
- * they are checked and copied into the page being filled.
+ * Values are checked and copied into the current page directly from LMDB's memory.
  */
 import { existsSync } from "node:fs";
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
@@ -22,7 +21,7 @@ export interface ImageThreadOptions {
 }
 
 export type ImageRequest =
-  /** One more piece of the file's reading number `reading`, which the first of them begins. */
+  /** Asks for the next chunk of read number `reading`. The first request starts that read. */
   | { readonly kind: "next"; readonly reading: number; readonly offset: number }
   | { readonly kind: "end"; readonly reading: number }
   | { readonly kind: "close" };
@@ -37,24 +36,24 @@ export interface ThreadFault {
 }
 
 export type ImageReply =
-  /** The view stands: what is written from now on is not in the image. */
+  /** The read transaction is open: later writes are not in the snapshot. */
   | { readonly kind: "viewed"; readonly applied: AppliedPoint }
   | { readonly kind: "planned"; readonly sizeBytes: number }
-  /** Undefined bytes = the file has ended. */
+  /** `bytes` is undefined at the end of the file. */
   | { readonly kind: "piece"; readonly reading: number; readonly bytes: Uint8Array | undefined }
   | { readonly kind: "failed"; readonly reading: number | undefined; readonly fault: ThreadFault };
 
 const port = parentPort as MessagePort;
 const { path } = workerData as ImageThreadOptions;
 const LOWEST_KEY = Buffer.of(0);
-/** Where a row lies until the cursor moves on. */
+/** A row whose value is valid only until the cursor advances. */
 interface RawRow {
   readonly key: Buffer;
   readonly value: { readonly bytes: Uint8Array; readonly size: number };
 }
 
 function openView() {
-  // LMDB would make what is missing.
+  // LMDB would create a missing file.
   if (!existsSync(path)) throw new Error(`${path} no longer exists`);
   const environment = openEnvironment(path);
   environment.root.resetReadTxn();
@@ -117,8 +116,8 @@ function planFile(): BboltPlan {
   return planner.finish();
 }
 
-/** Rows between two looks at the pieces. */
-const ROWS_PER_LOOK = 64;
+/** Rows written between two checks for full chunks. */
+const ROWS_PER_CHUNK_CHECK = 64;
 
 function* fileOf(plan: BboltPlan): Generator<Buffer, void, void> {
   const writer = new BboltWriter(plan, IMAGE_PIECE_BYTES);
@@ -137,7 +136,7 @@ function* fileOf(plan: BboltPlan): Generator<Buffer, void, void> {
         checkRecord(table, key, value.bytes, valueBytes);
         writer.row(key, value.bytes, valueBytes);
         count += 1;
-        if (count % ROWS_PER_LOOK === 0) yield* writer.takeFull();
+        if (count % ROWS_PER_CHUNK_CHECK === 0) yield* writer.takeFull();
       }
     } finally {
       rows.return?.();
@@ -176,7 +175,7 @@ function handle(request: ImageRequest): void {
   try {
     sendPiece(reading, request.offset);
   } catch (error) {
-    // What is asked ahead must not begin anew.
+    // Requests that are already queued must not restart the read.
     readings.set(reading, [].values());
     port.postMessage({ kind: "failed", reading, fault: faultOf(error) } satisfies ImageReply);
   }
@@ -202,7 +201,7 @@ function sendPiece(reading: number, offset: number): void {
 function* from(offset: number, pieces: Iterable<Buffer>): Generator<Buffer, void, void> {
   let left = offset;
   for (const piece of pieces) {
-    // A piece that was given out has moved to the other thread: its length is gone.
+    // Use the length before yielding: transferring a chunk to the main thread detaches it.
     const skipped = Math.min(left, piece.length);
     left -= skipped;
     if (skipped < piece.length) yield skipped === 0 ? piece : piece.subarray(skipped);

@@ -1,6 +1,6 @@
 /**
- * An image of an LMDB store, made by a thread of its own (lmdb-image-thread.ts): the loop only
- * passes pieces on.
+ * A snapshot of an LMDB store, built by a worker thread (lmdb-image-thread.ts). The main thread
+ * only forwards the chunks.
  */
 import { Worker } from "node:worker_threads";
 import { BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
@@ -12,7 +12,7 @@ import type {
 } from "./lmdb-image-thread.ts";
 import type { StoreImage, AppliedPoint } from "./types.ts";
 
-/** Pieces under way at once: the thread makes one while another is sent. */
+/** Chunks requested ahead, so that the worker builds one while another is sent. */
 const PIECES_AHEAD = 3;
 
 interface Reading {
@@ -21,8 +21,8 @@ interface Reading {
 }
 
 /**
- * Starts the thread. `viewed` settles when its view stands (the file may then be replaced), `image`
- * when the size is known. Both reject together.
+ * Starts the worker. `viewed` resolves once its read transaction is open (the file may then be
+ * replaced), and `image` once the size is known. A failure rejects whichever is still pending.
  */
 export function startImage(path: string): StartedImage {
   return new ImageThread(path);
@@ -60,7 +60,7 @@ class ImageThread implements StoreImage, StartedImage {
     const image = Promise.withResolvers<StoreImage>();
     this.viewed = viewed.promise;
     this.image = image.promise;
-    // Whoever waits for one of them only is told by that one.
+    // A caller may await only one of them; the other must not become an unhandled rejection.
     viewed.promise.catch(() => undefined);
     image.promise.catch(() => undefined);
     this.#settle = {
@@ -130,7 +130,7 @@ class ImageThread implements StoreImage, StartedImage {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    // Until the thread has ended, so that whoever waits for that is told.
+    // Keep the process alive until the worker exits, so that `ended` resolves.
     this.#worker.ref();
     if (this.#failure === undefined) this.#send({ kind: "close" });
     this.#fail(new BackendFailed("the snapshot is closed", "CLOSED"));
@@ -152,7 +152,7 @@ class ImageThread implements StoreImage, StartedImage {
         return;
       case "planned":
         this.sizeBytes = reply.sizeBytes;
-        // An image that nobody reads does not keep the process alive.
+        // An idle snapshot must not keep the process alive.
         this.#worker.unref();
         this.#settle.planned();
         return;

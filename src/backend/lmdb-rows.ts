@@ -1,4 +1,4 @@
-/** Reading rows of an LMDB table, each checked. */
+/** Reads rows of an LMDB table and verifies their checksums. */
 import { DamagedTable } from "./errors.ts";
 import { type BinaryDatabase, copyOf } from "./lmdb-env.ts";
 import type { RowSource } from "./merge.ts";
@@ -38,7 +38,7 @@ export function borrowRecord(
   return checkedValue(table, key, Buffer.isBuffer(found) ? found : copyOf(found, found.length));
 }
 
-/** Bytes of the value, unread. */
+/** Returns the value's size without copying or checking it. */
 export function recordSize(database: BinaryDatabase, key: Buffer): number | undefined {
   const found = (database as FastDatabase).getBinaryFast(key);
   return found === undefined ? undefined : Math.max(0, found.length - CHECKSUM_BYTES);
@@ -74,7 +74,7 @@ export function rowsOf(
   };
 }
 
-/** Reads a whole table; throws at the first row that is not right. Returns the rows found. */
+/** Checks every row of a table and returns the row count. Throws at the first corrupt row. */
 export function verifyTable(database: BinaryDatabase, table: Table): number {
   const { next, close } = rowsOf(database, table, LOWEST_KEY, undefined);
   let count = 0;
@@ -86,7 +86,7 @@ export function verifyTable(database: BinaryDatabase, table: Table): number {
   return count;
 }
 
-/** Empty when the table is. */
+/** Returns the table's highest key, or an empty buffer if the table is empty. */
 export function lastKey(database: BinaryDatabase): Buffer {
   for (const key of database.getKeys({ reverse: true, limit: 1 })) return key;
   return Buffer.alloc(0);

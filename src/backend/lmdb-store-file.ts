@@ -1,10 +1,10 @@
 /**
- * The store's own file, read by others while the store goes on.
+ * Gives consistent read access to the raw LMDB file while the store keeps accepting writes.
  *
- * LMDB never changes a page that a read transaction may look at, so the file can be read as it lies
- * there for as long as one is open. Two things do change: the two meta pages, which are kept from
- * the beginning, and pages that were free then, whose content nobody looks at. So two readings of
- * the same file are the same store, and may differ in bytes.
+ * LMDB never modifies a page that an open read transaction can reach, so the file can be read
+ * directly while one is held. Only two things change: the two meta pages, which are saved at the
+ * start, and pages that were free then, whose content is irrelevant. Two reads of the file
+ * therefore yield the same store, but not necessarily the same bytes.
  */
 import { close, closeSync, constants, fstatSync, openSync, read } from "node:fs";
 import { BackendFailed } from "./errors.ts";
@@ -12,8 +12,8 @@ import { readHead } from "./lmdb-header.ts";
 import type { ReadView, StoreFile, Table } from "./types.ts";
 
 /**
- * Takes over the view, which must be of the newest transaction: the caller sees to it that none is
- * written meanwhile.
+ * Takes ownership of `view`, which must be of the latest transaction. The caller must prevent
+ * commits between opening the view and this call's return.
  */
 export function openStoreFile(path: string, view: ReadView): StoreFile {
   let descriptor = -1;
@@ -33,7 +33,7 @@ class LmdbStoreFile implements StoreFile {
   readonly sizeBytes: number;
   readonly #view: ReadView;
   readonly #descriptor: number;
-  /** The meta pages as they were. */
+  /** The meta pages at the time of opening. */
   readonly #head: Buffer;
   /** The same file with O_DIRECT. */
   #uncached: number | undefined;
@@ -79,7 +79,7 @@ class LmdbStoreFile implements StoreFile {
   #readSome(into: Uint8Array, offset: number): Promise<number> {
     if (this.#uncached === undefined) return this.#readOnce(this.#descriptor, into, offset);
     return this.#readOnce(this.#uncached, into, offset).catch((error: NodeJS.ErrnoException) => {
-      // Not aligned as the file system wants it.
+      // EINVAL: the read is not aligned for O_DIRECT. Fall back to the page cache.
       if (error.code !== "EINVAL") throw error;
       return this.#readOnce(this.#descriptor, into, offset);
     });
@@ -112,7 +112,7 @@ class LmdbStoreFile implements StoreFile {
   }
 }
 
-/** Not by its path, which a defragmentation may have removed. Undefined where the system cannot. */
+/** Reopens via /proc, as defragmentation may have removed the path. Undefined if unsupported. */
 function openUncached(descriptor: number): number | undefined {
   try {
     return openSync(`/proc/self/fd/${descriptor}`, constants.O_RDONLY | constants.O_DIRECT);

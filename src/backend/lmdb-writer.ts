@@ -1,9 +1,9 @@
 /**
- * The writing thread: takes sealed batches in order and makes each durable in one transaction.
+ * The writer thread: commits sealed batches in order, each in one durable transaction.
  *
- * A thread of its own because a batch of 10 000 records takes 10 to 20 ms of CPU and a sync; the
- * main thread only hands over memory that it has filled anyway (docs/design/storage.md). Between
- * batches it looks for rot, when it is asked to (docs/design/integrity.md).
+ * A batch of 10 000 records takes 10 to 20 ms of CPU and a sync, too long for the main thread,
+ * which only passes memory that it has already filled (docs/design/storage.md). Between batches,
+ * this thread also checks the file for corruption on request (docs/design/integrity.md).
  */
 import { chmodSync, closeSync, fsyncSync, openSync, renameSync, rmSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
@@ -29,7 +29,7 @@ export type WriterRequest =
   | { readonly kind: "close" }
   | VerifyRequest;
 
-/** Keys as one-byte strings: of a buffer all would be sent that it is a view of. */
+/** Keys are latin1 strings, because posting a Buffer would copy its whole backing store. */
 interface VerifyRequest {
   readonly kind: "verify";
   readonly descriptor: number;
@@ -47,7 +47,7 @@ export type ReplyTo<Request> = Request extends VerifyRequest ? VerifyReply : Siz
 
 export interface WriterOptions {
   readonly path: string;
-  /** How much of the file is checked before it is opened; undefined = it was a moment ago. */
+  /** How much of the file to check before opening it; undefined if it was just checked. */
   readonly check: PageCheck | undefined;
 }
 
@@ -72,8 +72,8 @@ function openAt(file: string): void {
 }
 
 /**
- * A compacted copy has no free pages at all, and LMDB cannot begin its list of them within a
- * transaction that frees many: it looks for one where none is and crashes. A small one comes first.
+ * A compacted copy has no free list, and LMDB crashes if it must create one in a transaction that
+ * frees many pages. Commit a small transaction first to create the list.
  */
 function beginFreelist(opened: Environment): void {
   if (!hasCommitRecord(opened)) return;
@@ -112,7 +112,7 @@ function writeBatch(segments: readonly SentSegment[]): void {
     writeCommitRecord(environment as Environment);
   });
   for (const { id, bytes } of segments) {
-    // Memory of a large operation: freed now, not at some later collection.
+    // Free a large operation's private buffer now instead of at a later GC.
     if (id === 0) (bytes as Transferable).buffer.transfer(0);
   }
 }
@@ -129,8 +129,8 @@ function memoryOf({ id, bytes }: SentSegment): Buffer {
 }
 
 /**
- * A compacted copy under a name that only a whole and synced file ever has. From then on the next
- * start takes it, so nothing may be written to the old file any more: "open" comes next.
+ * Writes a compacted copy, and renames it to `target` once it is complete and synced. From then on
+ * a restart uses the copy, so the old file must not be written again: "open" must come next.
  */
 async function copyTo(target: string): Promise<void> {
   const draft = `${target}.tmp`;
@@ -160,7 +160,7 @@ function verify({ descriptor, lo, bytesMax }: VerifyRequest): VerifyReply {
     const { bytes, next } = verifyFile(descriptor, Buffer.from(lo, "latin1"), bytesMax);
     return { kind: "verified", bytes, next: next?.latin1Slice() };
   } catch (error) {
-    // What the disk cannot read any more is as lost as what it reads wrong.
+    // Treat an unreadable page as corruption: its data is lost either way.
     const code = (error as { code?: unknown }).code === "EIO" ? "DAMAGED" : errorCode(error);
     const message =
       error instanceof CorruptRecord
@@ -180,7 +180,7 @@ async function handle(request: Exclude<WriterRequest, VerifyRequest>): Promise<v
       await copyTo(request.path);
       return;
     case "open":
-      // A copy's name, without which all that is written to it from here on could vanish.
+      // Make the copy's rename durable, or a power loss could lose every later write.
       if (request.check === undefined) syncPath(dirname(request.path));
       await environment?.root.close();
       if (request.check !== undefined) checkFile(request.path, request.check);
@@ -192,7 +192,7 @@ async function handle(request: Exclude<WriterRequest, VerifyRequest>): Promise<v
   }
 }
 
-/** LMDB calls a write that the disk took only in part an I/O error. */
+/** Needed because LMDB reports a short write on a full disk as EIO. */
 function isDiskFull(): boolean {
   try {
     const { bavail, bsize } = statfsSync(dirname(path));
@@ -226,7 +226,7 @@ function reply(message: WriterReply): void {
 }
 
 async function serve(request: WriterRequest): Promise<void> {
-  // After a failed write nothing is tried again: the main thread gives the backend up.
+  // A failed write is never retried: the main thread marks the backend as failed.
   if (broken !== undefined && request.kind !== "close") return reply(broken);
   if (request.kind === "verify") return reply(verify(request));
   try {
@@ -243,7 +243,7 @@ async function serve(request: WriterRequest): Promise<void> {
     const reason = errorText(error);
     const message = code === "ENOSPC" ? `no space left on device (${dirname(path)})` : reason;
     const failure = { kind: "failed", code, message } as const;
-    // A copy that did not come about leaves the store as it was.
+    // A failed copy leaves the store intact.
     if (request.kind !== "copy") broken = failure;
     reply(failure);
     if (request.kind === "close") port.close();

@@ -1,8 +1,8 @@
 /**
- * The backend in memory, with the medium's crash semantics: for the simulator and for tests.
+ * An in-memory backend with a disk's crash semantics, for the simulator and tests.
  *
- * A `MemoryMedium` is the disk: it outlives a backend, as a file outlives a process. What was put
- * reaches it batch by batch, when the batch becomes durable.
+ * A `MemoryMedium` stands for the disk and outlives the backend, as a file outlives a process.
+ * Writes reach it one batch at a time, when the batch becomes durable.
  */
 import { assert } from "../base/index.ts";
 import { BackendFailed, CorruptRecord } from "./errors.ts";
@@ -39,7 +39,7 @@ interface SealedBatch {
 class MemoryTable {
   readonly keys: string[];
   readonly values: Map<string, Buffer>;
-  /** Of all keys and values. */
+  /** Total size of all keys and values. */
   bytes: number;
 
   constructor(keys: string[] = [], values: Map<string, Buffer> = new Map(), bytes = 0) {
@@ -84,7 +84,7 @@ class MemoryTable {
 
 type Tables = Map<Table, MemoryTable>;
 
-/** What survives a crash. */
+/** The simulated disk: the state that survives a crash. */
 export class MemoryMedium {
   tables: Tables = new Map(TABLE_NAMES.map((name) => [name, new MemoryTable()]));
   applied: AppliedPoint = { index: 0, term: 0 };
@@ -96,7 +96,7 @@ export class MemoryMedium {
     this.damaged.add(damageName(table, key.latin1Slice()));
   }
 
-  /** All of it as it is now, in a medium of its own. */
+  /** Returns an independent copy of the current state. */
   image(): MemoryMedium {
     const copy = new MemoryMedium();
     copy.tables = new Map([...this.tables].map(([name, table]) => [name, table.clone()]));
@@ -105,7 +105,7 @@ export class MemoryMedium {
     return copy;
   }
 
-  /** Damages the last records of a table, as many as there are up to `count`; how many. */
+  /** Corrupts up to `count` of a table's last records, and returns how many. */
   damageNewest(table: Table, count: number): number {
     const newest = tableOf(this.tables, table).keys.slice(-count);
     for (const key of newest) this.damage(table, Buffer.from(key, "latin1"));
@@ -122,7 +122,7 @@ export class MemoryMedium {
 }
 
 export interface MemoryBackendOptions {
-  /** Shared by a backend and the one opened after its crash; a new one when missing. */
+  /** Shared with the backend that is opened after a crash. Defaults to an empty one. */
   readonly medium?: MemoryMedium;
   /** "auto": a commit is durable in the next microtask. "manual": by `settleOldest`. */
   readonly settle?: "auto" | "manual";
@@ -232,13 +232,13 @@ export class MemoryBackend implements Backend {
     return true;
   }
 
-  /** The medium refuses the oldest batch and all that follow. */
+  /** Simulates a disk failure: all sealed batches and later commits reject. */
   fail(code: string): void {
     this.failure = new BackendFailed(`the store could not be written: ${code}`, code);
     for (const batch of this.#sealed.splice(0)) batch.reject(this.failure);
   }
 
-  /** The process dies: everything not durable is gone, and this object with it. */
+  /** Simulates a crash: closes this backend and returns a new one with only the durable data. */
   crash(): MemoryBackend {
     this.#isClosed = true;
     this.#sealed = [];

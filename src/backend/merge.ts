@@ -1,17 +1,17 @@
 import type { OverlayCursor } from "./overlay.ts";
 import type { Row } from "./types.ts";
 
-/** A row with its key as a one-byte string too. */
+/** A row that also carries its key as a latin1 string. */
 export interface TextRow extends Row {
   readonly text: string;
 }
 
-/** Rows of the medium in key order; undefined at the end. */
+/** Returns the next stored row in key order, or undefined at the end. */
 export type RowSource = () => TextRow | undefined;
 
 /**
- * Merges overlay cursors (newest first) over the rows of the medium: the newest operation on a key
- * wins, deletes hide what lies below.
+ * Merges overlay cursors (newest first) with the stored rows. The newest operation on a key wins,
+ * and a delete hides older values.
  */
 export function mergeRows(
   source: RowSource,

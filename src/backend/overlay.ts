@@ -1,12 +1,12 @@
 /**
- * What was put and is not yet durable: one `Batch` that grows, and sealed ones on their way.
+ * The overlay holds writes that are not yet durable: the current `Batch` and the sealed ones that
+ * are being committed.
  *
- * A batch is an arena of segments in shared memory, written once when an operation arrives: the
- * writer thread reads the same bytes, so sealing a batch copies nothing and 10 000 operations cost
- * the main thread 10 000 small copies spread over time instead of one long pause.
+ * A batch is an arena of shared-memory segments, and each operation is copied in once, on arrival.
+ * The writer thread reads the same bytes, so sealing copies nothing and causes no long pause.
  *
- * Shape: operation = value length u32 LE (0xffffffff = delete) | key length u16 LE | table u8 |
- *   flags u8 | key | value | its checksum u32 LE.
+ * Format: operation = value length u32 LE (0xffffffff = delete) | key length u16 LE | table u8 |
+ *   flags u8 | key | value | checksum u32 LE.
  */
 import { assert, compareShort, copyShort, NumberList } from "../base/index.ts";
 import { CHECKSUM_BYTES, rowChecksum } from "./record-checksum.ts";
@@ -22,10 +22,10 @@ export const FLAG_APPEND = 1;
 export const APPEND_TABLE: Table = "key";
 
 const OFFSET_MASK = SEGMENT_BYTES - 1;
-/** Up to this length a slow copy costs less than the call of a fast one. */
+/** Up to this length, `set`'s bytewise copy is cheaper than the call overhead of `fill`. */
 const SET_BYTES_MAX = 384;
 
-/** The operations of one batch on one table, but for appended rows. */
+/** One batch's operations on one table, excluding appended rows. */
 export class TableBatch {
   /** Key to the location of its last operation. */
   readonly locations = new Map<string, number>();
@@ -54,8 +54,8 @@ export class Batch {
   readonly segments: Segment[] = [];
   readonly tables = new Map<Table, TableBatch>();
   /**
-   * Locations of the rows appended to APPEND_TABLE. Their keys ascend, so a search finds them and
-   * they need neither a string nor a place in a map: most of what is written is of this kind.
+   * Locations of the rows appended to APPEND_TABLE, which are most writes. Their keys ascend, so
+   * binary search finds them without a string key or a map entry.
    */
   readonly appended = new NumberList();
   operations = 0;
@@ -69,8 +69,8 @@ export class Batch {
   }
 
   /**
-   * `value` undefined = delete. Keys of appended rows must be greater than all before. Returns the
-   * row's checksum, made of what stands here now; 0 for a delete.
+   * Adds a put, or a delete if `value` is undefined. An appended row's key must be greater than all
+   * earlier ones. Returns the checksum of the copied row, or 0 for a delete.
    */
   add(table: Table, key: Buffer, value: Buffer | undefined, isAppended: boolean): number {
     const valueBytes = value === undefined ? 0 : value.length;
@@ -134,7 +134,7 @@ export class Batch {
   findAppended(key: Buffer): number | undefined {
     const { appended } = this;
     const count = appended.length;
-    // What is asked for is nearly always older than the whole batch.
+    // Fast path: nearly all lookups are for keys older than the whole batch.
     if (count === 0 || this.#compare(appended.at(0), key) > 0) return undefined;
     const position = this.appendedFrom(key);
     if (position === count || this.#compare(appended.at(position), key) !== 0) return undefined;
@@ -153,7 +153,7 @@ export class Batch {
     return low;
   }
 
-  /** Gives the segments back; the batch must not be read afterwards. */
+  /** Returns the segments to the pool. The batch must not be read afterwards. */
   recycle(): void {
     for (const segment of this.segments) this.#pool.give(segment);
     this.segments.length = 0;
@@ -249,10 +249,10 @@ export class Overlay {
     return undefined;
   }
 
-  /** Whether a key is beyond all before; then it is the last one from now on. */
+  /** Returns whether `key` can be appended and, if so, records it as the highest key. */
   #isAppended(key: Buffer): boolean {
     if (compareShort(this.#lastKey, 0, this.#lastKeyBytes, key, 0, key.length) >= 0) return false;
-    // A delete of the very key, before it was ever put, would hide the row.
+    // An earlier delete of this key in the same batch would hide the appended row.
     const others = this.current.tables.get(APPEND_TABLE);
     if (others?.locations.has(key.latin1Slice()) === true) return false;
     this.setLastKey(key);
@@ -267,21 +267,21 @@ export class Overlay {
     return batch;
   }
 
-  /** What the writing thread needs of a sealed batch, with the memory that moves to it. */
+  /** Builds the writer thread's message for a sealed batch, and its transfer list. */
   message(batch: Batch): { segments: SentSegment[]; forget: number[]; transfer: ArrayBuffer[] } {
     const transfer: ArrayBuffer[] = [];
     const segments = batch.segments.map((segment) => this.#pool.send(segment, transfer));
     return { segments, forget: this.#pool.takeForgotten(), transfer };
   }
 
-  /** The oldest sealed batch is durable and can be read elsewhere. */
+  /** Drops the oldest sealed batch, once it is durable and readable from LMDB. */
   dropOldest(): void {
     const batch = this.sealed.shift();
     assert(batch !== undefined, "a sealed batch is there to drop");
     batch.recycle();
   }
 
-  /** Cursors over the operations on `table` with lo <= key, those that win first. */
+  /** Cursors over the operations on `table` with lo <= key, newest first. */
   cursors(table: Table, lo: Buffer): OverlayCursor[] {
     const cursors: OverlayCursor[] = [];
     const text = lo.latin1Slice();
@@ -303,7 +303,7 @@ function sizeIn(batch: Batch, location: number): number | undefined {
   return batch.sizeAt(location);
 }
 
-/** A place among the operations of a batch. */
+/** Iterates over a batch's operations in key order. */
 export interface OverlayCursor {
   /** Undefined at the end. */
   readonly key: string | undefined;

@@ -28,7 +28,7 @@ function revisionKey(revision: number): Buffer {
   return key;
 }
 
-test("pages: rows come, go and grow, files move and are opened again → nothing is found in any of them", async (t) => {
+test("checkFile: accepts a store after random writes, deletes, defragmentations and reopens", async (t) => {
   const directory = temporary(t);
   const prng = new Prng(3);
   let backend = await openLmdbBackend({ directory });
@@ -60,7 +60,7 @@ test("pages: rows come, go and grow, files move and are opened again → nothing
   await backend.close();
 });
 
-test("pages: a store that was made with pages of 4 KiB → keeps them, and its rows", async (t) => {
+test("LmdbBackend: a store created with 4 KiB pages keeps its page size and rows", async (t) => {
   const directory = temporary(t);
   await open({ path: storeFileOf(directory, 1), pageSize: 4096, overlappingSync: false }).close();
   const backend = await openLmdbBackend({ directory });
@@ -75,11 +75,10 @@ test("pages: a store that was made with pages of 4 KiB → keeps them, and its r
 });
 
 /**
- * A large value was written over and over, then a small one, and a compaction dropped the rest
- * before the batch was due: its pages were numbered and never written. At the next start the store
- * of a few pages was taken for damaged, on each member.
+ * Regression: large values were written and compacted away within one batch, so LMDB allocated
+ * their pages but never wrote them. At the next start, every member rejected its store as corrupt.
  */
-test("pages: large values that came and went within a batch → the store is sound", async (t) => {
+test("checkFile: accepts a store whose large values were put and deleted in one batch", async (t) => {
   const directory = temporary(t);
   const backend = await openLmdbBackend({ directory });
   for (let at = 1; at <= 7; at += 1) backend.put("key", revisionKey(at), Buffer.alloc(1_000_000));
@@ -91,7 +90,7 @@ test("pages: large values that came and went within a batch → the store is sou
   await again.close();
 });
 
-test("pages: a page number, a head, a length of rows that nobody has read is wrong → found where rows are read, page numbers always", async (t) => {
+test("checkPages: always detects corrupt branch pages, and corrupt key leaves only in a whole check", async (t) => {
   const directory = temporary(t);
   const backend = await openLmdbBackend({ directory });
   for (let revision = 1; revision <= 400; revision += 1) {
@@ -128,7 +127,7 @@ test("pages: a page number, a head, a length of rows that nobody has read is wro
   }
 });
 
-test("pages: a store that is damaged where LMDB would end the process → DamagedFile, each time", async (t) => {
+test("openLmdbBackend: pages that would crash LMDB are rejected with DamagedFile at every start", async (t) => {
   const directory = temporary(t);
   const backend = await openLmdbBackend({ directory });
   for (let revision = 1; revision <= 400; revision += 1) {
@@ -139,7 +138,7 @@ test("pages: a store that is damaged where LMDB would end the process → Damage
   const path = storeFileOf(directory, 1);
   const bytes = readFileSync(path);
   for (let page = 2 * PAGE_BYTES; page < bytes.length; page += PAGE_BYTES) {
-    // The free space's bounds, which rows are reached through.
+    // Corrupt the upper bound of the page's free space, which LMDB uses to locate rows.
     bytes.writeUInt16LE(0xfff0, page + 22);
   }
   writeFileSync(path, bytes);
@@ -148,7 +147,7 @@ test("pages: a store that is damaged where LMDB would end the process → Damage
   }
 });
 
-/** A file without tables in which all pages but the first few are free, each told by itself. */
+/** Builds a file without tables in which nearly all pages are free, each listed individually. */
 function freePages(count: number): { bytes: Buffer; sizeBytes: number } {
   const valueBytes = 8 * (count + 1);
   const listPages = Math.ceil((24 + valueBytes) / PAGE_BYTES);
@@ -185,10 +184,10 @@ function freePages(count: number): { bytes: Buffer; sizeBytes: number } {
 }
 
 /**
- * Half of a store of 12 GB was free after compactions, page by page. The list of that did not fit
- * into the writing thread's memory, which ended at each start: the store could not be opened.
+ * Regression: compactions had freed half of a 12 GB store as single pages. Checking that free list
+ * exhausted the writer thread's heap at every start, so the store could not be opened.
  */
-test("pages: a million and a half are free → they are checked in the memory that the writing thread has", async () => {
+test("checkPages: checks 1.5 million free pages within the writer thread's heap limit", async () => {
   const code = `const { workerData } = require("node:worker_threads");
     const { url, bytes, sizeBytes, pageBytes } = workerData;
     const read = (page) => Buffer.from(bytes.buffer).subarray(page * pageBytes, (page + 1) * pageBytes);

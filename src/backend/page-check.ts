@@ -1,9 +1,8 @@
 /**
- * Whether LMDB may be let at a file: its meta pages, all of its trees, its list of free pages, and
- * that each page belongs to one of them alone.
+ * Checks that a file is safe for LMDB to open: its meta pages, all its trees and its free list, and
+ * that no page belongs to more than one of them.
  *
- * Source: MDB_meta in lmdb-js's liblmdb/mdb.c; which of the two metas counts is mdb_pick_meta's
- * choice, and the same here.
+ * Source: MDB_meta in lmdb-js's liblmdb/mdb.c. The current meta page is chosen as in mdb_pick_meta.
  */
 import { closeSync, openSync } from "node:fs";
 import { checkHeader } from "./lmdb-header.ts";
@@ -29,10 +28,10 @@ const FREE_TREE = 48;
 const MAIN_TREE = FREE_TREE + TREE_BYTES;
 const LAST_PAGE = 144;
 const TRANSACTION = 152;
-/** Keys of the free list are transactions. */
+/** The free list is keyed by transaction ID. */
 const INTEGER_KEYS = 0x08;
 const ENCRYPTED = 0x2000;
-/** More can be no length of a map; transactions and page numbers beyond are as impossible. */
+/** Upper bound for a plausible map size or transaction ID. */
 const NUMBER_MAX = 2 ** 46;
 /** As lmdb-js writes the names of tables: C strings. */
 const nameOf = (table: Table): string => `${table}\0`;
@@ -40,8 +39,8 @@ const NAMES: ReadonlySet<string> = new Set(TABLE_NAMES.map(nameOf));
 const KEYS = nameOf("key");
 
 /**
- * "structure": all but the pages that hold rows of table `key`, which are nearly all of a large
- * file: their numbers are known, they are not read. "whole": those as well.
+ * "whole" reads every page in use. "structure" skips the leaves of table `key`, which are nearly
+ * all of a large file, and checks only their page numbers.
  */
 export type PageCheck = "structure" | "whole";
 
@@ -52,7 +51,7 @@ interface MetaPage {
   readonly main: Tree;
 }
 
-/** Throws DamagedHeader or DamagedPages. A file that is not there has nothing wrong. */
+/** Throws DamagedHeader or DamagedPages. A missing file passes. */
 export function checkFile(path: string, check: PageCheck): void {
   const pageBytes = checkHeader(path);
   if (pageBytes === undefined) return;
@@ -65,7 +64,7 @@ export function checkFile(path: string, check: PageCheck): void {
   }
 }
 
-/** Throws DamagedPages. The header's magic, version and page size are known to be right. */
+/** Throws DamagedPages. The caller must have checked the magic, version and page size. */
 export function checkPages(file: PageFile, check: PageCheck): void {
   const { transaction, lastPage, free, main } = newestMetaPage(file);
   const taken = new Uint8Array(lastPage + 1);
@@ -79,7 +78,7 @@ export function checkPages(file: PageFile, check: PageCheck): void {
   walk.walk(FREE, free, list);
 }
 
-/** The newest tree of a table, and what walks it. Throws DamagedPages. */
+/** Returns a table's current tree and a walker for it. Throws DamagedPages. */
 export function findTable(file: PageFile, table: Table): { walk: PageWalk; tree: Tree } {
   const { transaction, lastPage, main } = newestMetaPage(file);
   const walk = new PageWalk({ file, transaction, lastPage });
@@ -134,16 +133,16 @@ function readMetaPage(file: PageFile, page: number): MetaPage {
 }
 
 /**
- * Pages that were given back before they were written may lie behind the file's end, as many as a
- * transaction had; LMDB numbers none behind the end of its map.
+ * Upper bound for the last page number. Pages freed before they were ever written can lie past the
+ * end of the file, but LMDB allocates none past the end of its map.
  */
 function lastPossible({ sizeBytes, pageBytes }: PageFile, meta: Buffer): number {
   return Math.max(sizeBytes, readNumber(meta, MAP_BYTES)) / pageBytes;
 }
 
 /**
- * Lists of pages by the transaction that freed them: n, then n numbers; -c before c in a row. None
- * is kept: a large store may have more of them than the thread that looks has memory.
+ * Checks the free list. Each value is a count n and n numbers: a page, or -c followed by the first
+ * of c consecutive pages. Nothing is retained, since a large list can exceed the thread's heap.
  */
 class FreeList implements LeafVisitor {
   readonly #file: PageFile;

@@ -1,16 +1,16 @@
-/** Pages of a file, read in pieces, since trees mostly lie in the order of their keys. */
+/** Reads a file's pages through a cache of chunks, since pages mostly lie in key order. */
 import { fstatSync, readSync } from "node:fs";
 
 export interface PageFile {
   readonly pageBytes: number;
   readonly sizeBytes: number;
-  /** Not to be changed; undefined when the file ends before. */
+  /** The result must not be modified. Undefined if the page lies past the end of the file. */
   read(page: number): Buffer | undefined;
 }
 
-/** For who reads most pages. */
+/** Chunk size for callers that read most pages. */
 export const LARGE_PIECE_BYTES = 256 * 1024;
-/** Kept in memory, the newest. */
+/** Number of most recently loaded chunks to cache. */
 const PIECES_MAX = 32;
 
 export class DiskPageFile implements PageFile {
@@ -20,7 +20,7 @@ export class DiskPageFile implements PageFile {
   readonly #pieceBytes: number;
   readonly #pieces = new Map<number, Buffer>();
 
-  /** `pieceBytes`: read at once, a multiple of `pageBytes`. The descriptor stays the caller's. */
+  /** `pieceBytes` is the read size, a multiple of `pageBytes`. The caller keeps the descriptor. */
   constructor(descriptor: number, pageBytes: number, pieceBytes: number) {
     this.#pieceBytes = pieceBytes;
     this.#descriptor = descriptor;

@@ -1,8 +1,8 @@
 /**
- * Walks the pages of an LMDB file and checks whatever the library takes on trust. LMDB reads its
- * file as memory: one flipped byte in a page's head, a node's length or a page number can end the
- * process, let it run in circles, or give away a page that is in use. Rows are checked by their own
- * checksums, when they are read; this is about what leads to them.
+ * Walks the pages of an LMDB file and validates what the library trusts. LMDB memory-maps the file,
+ * so one flipped byte in a page header, node length or page number can cause a crash, an endless
+ * loop, or reuse of a live page. This checks only the tree structure; rows have their own
+ * checksums, which are verified on read.
  *
  * Source: MDB_page_header, MDB_node, MDB_ovpage and MDB_db in lmdb-js's liblmdb/mdb.c,
  * little-endian and with 8-byte page numbers; free lists as mdb_midl_xmerge reads them.
@@ -11,7 +11,7 @@ import { compareShort } from "../base/index.ts";
 import type { PageFile } from "./page-file.ts";
 import { KEY_BYTES_MAX } from "./types.ts";
 
-/** What stands there is not what LMDB writes. */
+/** The page structure is not one that LMDB writes. */
 export class DamagedPages extends Error {}
 
 export interface Tree {
@@ -26,7 +26,7 @@ export interface Tree {
 
 export const TREE_BYTES = 48;
 const NO_ROOT = 0xffff_ffff_ffff_ffffn;
-/** Keys in another order, or several values of a key: no table of ours. */
+/** Flags for custom key order and duplicate values, which Holdfast's tables never use. */
 const ORDER_FLAGS = 0x7e;
 const DEPTH_MAX = 32;
 
@@ -39,7 +39,7 @@ const OVERFLOW = 0x04;
 const NODE_BIG = 0x01;
 const NODE_TREE = 0x02;
 
-/** The record of a tree at `at`; `orderFlags` are those that its keys must have. */
+/** Reads the tree record (MDB_db) at `at`. Its ordering flags must equal `orderFlags`. */
 export function readTree(bytes: Buffer, at: number, orderFlags: number): Tree {
   const root = bytes.readBigUInt64LE(at + 40);
   const tree = {
@@ -61,9 +61,9 @@ export function readTree(bytes: Buffer, at: number, orderFlags: number): Tree {
 }
 
 export interface LeafVisitor {
-  /** A row that lies in the page itself: its bounds in `page`. */
+  /** An inline row; `key` and `value` are its bounds in `page`. */
   row?(page: Buffer, key: readonly [number, number], value: readonly [number, number]): void;
-  /** A value that has pages of its own. */
+  /** A value stored in overflow pages. */
   large?(page: number, valueBytes: number, key: Buffer): void;
   /** The root of another tree. */
   tree?(key: string, tree: Tree): void;
@@ -71,21 +71,21 @@ export interface LeafVisitor {
 
 export interface WalkOptions {
   readonly file: PageFile;
-  /** The newest transaction: no page is younger. */
+  /** The latest transaction ID. No page may have a higher one. */
   readonly transaction: number;
-  /** Of the last page. */
+  /** The highest valid page number. */
   readonly lastPage: number;
-  /** One for each page: whether some tree or list has it already. For who walks all of them. */
+  /** One flag per page, set once a tree or the free list claims it. Only for full walks. */
   readonly taken?: Uint8Array;
 }
 
-/** The rows of a table from `lo` on, until there were enough. */
+/** A table's rows from `lo` on, until `isEnough` returns true. */
 export interface Part {
   readonly lo: Buffer;
   isEnough(): boolean;
 }
 
-/** Where keys of a page must lie. */
+/** The range [lo, hi) in which a page's keys must lie. */
 interface Bounds {
   readonly lo: Buffer | undefined;
   readonly hi: Buffer | undefined;
@@ -105,7 +105,7 @@ export class PageWalk {
     this.#options = options;
   }
 
-  /** `visitor` undefined: pages with rows are not read, unless the root is one. */
+  /** Walks a whole tree. Without `visitor`, leaf pages are counted but not read. */
   walk(name: string, tree: Tree, visitor: LeafVisitor | undefined): void {
     this.#branchPages = 0;
     this.#leafPages = 0;
@@ -125,7 +125,7 @@ export class PageWalk {
     }
   }
 
-  /** Reads no page that the part does not need. Returns the key of the row behind it, if any. */
+  /** Reads only the pages that `part` needs. Returns the first key after it, if any. */
   walkPart(tree: Tree, part: Part, visitor: LeafVisitor): Buffer | undefined {
     const of: WalkedTree = { visitor, isIntegerKey: false, part };
     if (tree.root >= 0) this.#page(tree.root, tree.depth, EVERYWHERE, of);
@@ -169,7 +169,7 @@ export class PageWalk {
       const end = at + NODE_HEADER_BYTES + keyBytes;
       if (end > bytes.length) fail(`page ${page}: node ${node} ends at ${end}`);
       usedBytes += even(NODE_HEADER_BYTES + keyBytes);
-      // The first stands for everything below the second.
+      // The first child has no key of its own and covers everything below the second key.
       keys.push(node === 0 ? bounds.lo : bytes.subarray(at + NODE_HEADER_BYTES, end));
       children.push(bytes.readUInt32LE(at) + bytes.readUInt16LE(at + 4) * 0x1_0000_0000);
     }
@@ -259,10 +259,10 @@ export class PageWalk {
 
 interface WalkedTree {
   readonly visitor: LeafVisitor | undefined;
-  /** Keys are 8 bytes, in the order of the numbers they stand for. */
+  /** Keys are 8-byte integers, compared numerically. */
   readonly isIntegerKey: boolean;
   readonly part?: Part;
-  /** Of the first row behind the part, once that was met. */
+  /** The first key after the part, once it has been reached. */
   next?: Buffer;
 }
 
@@ -271,7 +271,7 @@ function isPageWanted({ hi }: Bounds, of: WalkedTree): boolean {
   return of.next === undefined && isAscending({ lo: of.part.lo, hi }, of);
 }
 
-/** Notes the first that is not wanted any more. */
+/** Whether the row is in the part. Records the first key after the part in `of.next`. */
 function isRowWanted(bytes: Buffer, keyLo: number, keyHi: number, of: WalkedTree): boolean {
   const { part } = of;
   if (part === undefined) return true;
@@ -280,7 +280,7 @@ function isRowWanted(bytes: Buffer, keyLo: number, keyHi: number, of: WalkedTree
   return of.next === undefined;
 }
 
-/** A copy of a value that has pages of its own, from page `first` on. */
+/** Copies a value from the overflow pages that start at page `first`. */
 export function largeValue(file: PageFile, first: number, valueBytes: number): Buffer {
   const end = PAGE_HEADER_BYTES + valueBytes;
   const pages: Buffer[] = [];
@@ -304,7 +304,7 @@ function subtree(
   visitor.tree(bytes.latin1Slice(keyLo, keyHi), readTree(bytes, keyHi, 0));
 }
 
-/** The number of nodes of a page; the bounds of its free space are right. */
+/** Validates a page's free space bounds and returns its node count. */
 function nodesOf(bytes: Buffer, page: number): number {
   const lower = bytes.readUInt16LE(20);
   const upper = bytes.readUInt16LE(22);
@@ -323,7 +323,7 @@ function nodeAt(bytes: Buffer, node: number, page: number): number {
   return at;
 }
 
-/** Nodes lie side by side up to the page's end. */
+/** Checks that the nodes exactly fill the space up to the end of the page. */
 function checkUsed(bytes: Buffer, usedBytes: number, page: number): void {
   const wanted = bytes.length - PAGE_HEADER_BYTES - bytes.readUInt16LE(22);
   if (usedBytes !== wanted) fail(`page ${page}: ${usedBytes} bytes in use, expected ${wanted}`);

@@ -20,7 +20,7 @@ async function filled(t: TestContext): Promise<string> {
   return directory;
 }
 
-test("store read only: what stands in it is read, nothing is written, and nothing changes", async (t) => {
+test("openStoreReadOnly: reads the store, rejects writes and leaves the file unchanged", async (t) => {
   const directory = await filled(t);
   const before = readFileSync(storeFileOf(directory, 2));
   const backend = await openStoreReadOnly(directory);
@@ -38,7 +38,7 @@ test("store read only: what stands in it is read, nothing is written, and nothin
   assert.deepEqual(readFileSync(storeFileOf(directory, 2)), before);
 });
 
-test("store read only: a flipped byte → CorruptRecord where it is read; no file, another file → BackendFailed", async (t) => {
+test("openStoreReadOnly: reports a flipped byte on read, and rejects a missing or foreign file", async (t) => {
   const directory = await filled(t);
   const path = storeFileOf(directory, 2);
   const bytes = readFileSync(path);
@@ -56,7 +56,7 @@ test("store read only: a flipped byte → CorruptRecord where it is read; no fil
   await assert.rejects(openStoreReadOnly(directory), /no store in/);
 });
 
-test("store read only: of several files the one with the highest number is the store", () => {
+test("newestSequence: returns the highest store file number, ignoring temporary and lock files", () => {
   const names = [
     "data-000002.mdb",
     "data-000010.mdb",

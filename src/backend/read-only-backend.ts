@@ -1,7 +1,6 @@
 /**
- * A store as it lies there, for whoever must not change it. No thread writes, nothing is tidied up,
- * and what would change something is a bug that is told by an assertion. Nobody else may write to
- * it meanwhile.
+ * Read-only access to a store. There is no writer thread and no cleanup of leftover files, and any
+ * write fails an assertion. Nothing else may write to the store meanwhile.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -24,8 +23,8 @@ import { verifyByScan } from "./verify.ts";
 const FILE_NAME = /^data-(\d{6})\.mdb$/;
 
 /**
- * The number of the store's file among the names in its directory: a defragmentation makes one with
- * a higher number, whole from the start. Undefined when there is none.
+ * Returns the highest store file number among `names`, or undefined if there is none. That file is
+ * the store: a defragmented copy gets its higher number only once it is complete.
  */
 export function newestSequence(names: readonly string[]): number | undefined {
   let newest: number | undefined;
@@ -42,8 +41,8 @@ export function storeFileOf(directory: string, sequence: number): string {
 }
 
 /**
- * The store in `directory`, which must have one. Rejects with BackendFailed for one that cannot be
- * opened, with CorruptRecord or DamagedTable for one that is not as it was written.
+ * Opens the existing store in `directory`. Rejects with BackendFailed if it cannot be opened, and
+ * with CorruptRecord or DamagedTable if its rows are corrupt.
  */
 export async function openStoreReadOnly(directory: string): Promise<Backend> {
   const sequence = newestSequence(readdirSync(directory));
@@ -66,7 +65,7 @@ export async function openStoreReadOnly(directory: string): Promise<Backend> {
   }
 }
 
-/** The name of an error of the system's own, which says nothing of the file. */
+/** Returns the code of an operating system error, which does not imply corruption. */
 function systemCode(error: unknown): string | undefined {
   const { code } = error as { code?: unknown };
   if (typeof code === "string") return code;

@@ -15,13 +15,13 @@ function stored(checksum: number): Buffer {
   return bytes;
 }
 
-test("checksum: a row in one piece has that of its key and its value", () => {
+test("rowChecksum: equals recordChecksum of the same key and value", () => {
   const row = Buffer.concat([Buffer.alloc(3), key, value]);
   const found = rowChecksum(row, 3, 3 + key.length, row.length);
   assert.equal(found, recordChecksum(key, value, value.length));
 });
 
-test("checksum: any flipped bit, or a byte that changes sides → CorruptRecord", () => {
+test("checkRecord: detects any flipped bit and a shifted key/value boundary", () => {
   const sound = stored(recordChecksum(key, value, value.length));
   checkRecord("key", key, sound, value.length);
   for (let bit = 0; bit < sound.length * 8; bit += 1) {
@@ -33,6 +33,6 @@ test("checksum: any flipped bit, or a byte that changes sides → CorruptRecord"
   assert.notEqual(ab, recordChecksum(Buffer.from("a"), Buffer.from("bc"), 2));
 });
 
-test("checksum: a row of an older store, with a CRC-32C → taken", () => {
+test("checkRecord: accepts the CRC-32C of older stores", () => {
   checkRecord("key", key, stored(crc32c(crc32c(0, key), value)), value.length);
 });

@@ -1,6 +1,6 @@
 /**
- * What stands behind each value in the store, 4 bytes little-endian: it changes with the key, the
- * value, and where one ends and the other begins.
+ * The checksum stored after each value, 4 bytes little-endian. It covers the key, the value and the
+ * boundary between them.
  */
 import { crc32c, xxh32 } from "../base/index.ts";
 import { CorruptRecord } from "./errors.ts";
@@ -12,12 +12,12 @@ export function recordChecksum(key: Uint8Array, value: Uint8Array, valueBytes: n
   return xxh32(xxh32(key.length, key), value, 0, valueBytes);
 }
 
-/** The same of a row in one piece: its key from `keyAt`, its value from `valueAt` to `end`. */
+/** `recordChecksum` of a contiguous row: key at [keyAt, valueAt), value at [valueAt, end). */
 export function rowChecksum(row: Uint8Array, keyAt: number, valueAt: number, end: number): number {
   return xxh32(xxh32(valueAt - keyAt, row, keyAt, valueAt), row, valueAt, end);
 }
 
-/** Throws CorruptRecord when what stands behind the value in `stored` does not fit. */
+/** Throws CorruptRecord if the checksum after the value in `stored` does not match. */
 export function checkRecord(
   table: Table,
   key: Buffer,
@@ -38,7 +38,7 @@ export function checkRecord(
   throw new CorruptRecord(table, Buffer.from(key), found, wanted);
 }
 
-/** The value in front of its checksum; a view. Throws CorruptRecord. */
+/** Verifies `stored` and returns a view of it without the checksum. Throws CorruptRecord. */
 export function checkedValue(table: Table, key: Buffer, stored: Buffer): Buffer {
   const valueBytes = stored.length - CHECKSUM_BYTES;
   if (valueBytes < 0) throw new CorruptRecord(table, key, 0, 0);

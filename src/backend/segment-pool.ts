@@ -1,17 +1,17 @@
 /**
- * The memory of batches, in pieces that two threads see and that are used again and again.
+ * A pool of reusable shared-memory segments for batches.
  *
- * A piece is sent to the writing thread once and known there by its number from then on: each
- * sending would leave an object behind that keeps the memory until that thread's next full
- * collection, which an idle thread never makes.
+ * Each segment is sent to the writer thread once and referred to by ID afterwards. Every send would
+ * create an object that pins the memory until that thread's next major GC, which an idle thread
+ * never runs.
  */
 const SEGMENT_BITS = 20;
 export const SEGMENT_BYTES = 1 << SEGMENT_BITS;
-/** Free segments kept for the next batches; those beyond are forgotten on both sides. */
+/** Free segments kept for reuse. Both threads drop any beyond this count. */
 const FREE_MAX = 32;
 
 export interface Segment {
-  /** 0: memory of its own for one large operation, not shared. */
+  /** 0 for an unshared buffer that holds one large operation. */
   readonly id: number;
   readonly bytes: Buffer;
   used: number;
@@ -47,9 +47,7 @@ export class SegmentPool {
     else if (this.#sent.delete(segment.id)) this.#forgotten.push(segment.id);
   }
 
-  /**
-   * Memory that is not shared is copied and moves over: it must be in `transfer` of the message.
-   */
+  /** An unshared segment is copied, and the copy is added to the message's `transfer` list. */
   send(segment: Segment, transfer: ArrayBuffer[]): SentSegment {
     const { id, bytes, used } = segment;
     if (id === 0) {
@@ -62,7 +60,7 @@ export class SegmentPool {
     return { id, used, bytes };
   }
 
-  /** Numbers that the writing thread can let go of, each told once. */
+  /** Returns the IDs of segments that the writer thread can drop, each only once. */
   takeForgotten(): number[] {
     const forgotten = this.#forgotten;
     this.#forgotten = [];

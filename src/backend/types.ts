@@ -1,11 +1,11 @@
 /**
- * An ordered byte store with named tables, one writer, and batches that are whole or absent.
+ * An ordered key-value store with named tables, one writer and atomic batches.
  *
- * Invariant: what `put` and `delete` did is visible to `get` and `scan` at once (the overlay), and
- *   durable only when the batch that holds it is; batches become durable in order.
- * Owns: keys and values given in are copied; buffers given out belong to the caller.
- * Errors: a failed commit or sync is fatal to the backend; it is never tried again. From then on
- *   `failure` is set, `commit` rejects with it and the store must be opened anew.
+ * Invariant: `put` and `delete` are visible to `get` and `scan` at once, through the overlay, and
+ *   become durable with their batch. Batches become durable in order.
+ * Ownership: keys and values passed in are copied; returned buffers belong to the caller.
+ * Errors: a failed commit or sync is fatal and never retried. From then on `failure` is set,
+ *   `commit` rejects with it, and the store must be reopened.
  */
 
 export const TABLES = [
@@ -22,15 +22,15 @@ export const TABLES = [
 ] as const;
 /** etcd's buckets, under etcd's names. */
 export type EtcdTable = (typeof TABLES)[number];
-/** `local` holds what concerns this member's files alone: never hashed, never in a snapshot. */
+/** `local` holds this member's own bookkeeping. It is never hashed or put in a bbolt snapshot. */
 export type Table = EtcdTable | "local";
 
 /** Keys of table `meta` that the backend itself writes (8 bytes big-endian each). */
 export const META_CONSISTENT_INDEX = "consistent_index";
 export const META_TERM = "term";
 /**
- * Key of table `meta`: what the state comes to at the applied index (StateDigest of wire/). Another
- * way to make digests gets another name, and another STATE_DIGEST_TAG: the two are not compared.
+ * Key of table `meta`: the state digest at the applied index (StateDigest in wire/). A new digest
+ * algorithm needs a new key and STATE_DIGEST_TAG, so that the two kinds are never compared.
  */
 export const META_DIGEST = Buffer.from("holdfast_digest2");
 
@@ -45,15 +45,15 @@ export const CLUSTER_FEATURES = Buffer.from("features");
 export const CLUSTER_ORIGIN = Buffer.from("origin");
 export const CLUSTER_TOKENS = Buffer.from("tokens");
 
-/** What the file of a new store is called. */
+/** The file name of a new store. */
 export const STORE_FILE_NAME = "data-000001.mdb";
 
 /** Longest key. Names that clients choose are checked against it before they come here. */
 export const KEY_BYTES_MAX = 1978;
 
 /**
- * Of a new store's file; one that exists keeps its own. Rows of 1 KiB leave a fifth of 4 KiB
- * unused, and all of the file is written, cached and sent to new members (docs/design/storage.md).
+ * Page size of a new store; an existing one keeps its own. With 4 KiB pages, 1 KiB rows waste a
+ * fifth of the file, which is still written, cached and sent to peers (docs/design/storage.md).
  */
 export const PAGE_BYTES = 8192;
 
@@ -67,7 +67,7 @@ export interface Row {
   readonly value: Buffer;
 }
 
-/** What was durable when the view was opened, whatever is written since. Must be closed. */
+/** The durable state at the time of opening, unaffected by later writes. Must be closed. */
 export interface ReadView {
   readonly applied: AppliedPoint;
   get(table: Table, key: Buffer): Buffer | undefined;
@@ -77,40 +77,40 @@ export interface ReadView {
 }
 
 /**
- * The store's own file as it was when this was opened, whatever is written since. Two readings make
- * the same store; in places that the store does not use their bytes may differ. Must be closed.
+ * The raw store file at the time of opening, unaffected by later writes. Two reads yield the same
+ * store, but may differ in unused pages. Must be closed.
  */
 export interface StoreFile {
   readonly applied: AppliedPoint;
   readonly sizeBytes: number;
-  /** What stands in it. Throws CorruptRecord. */
+  /** Reads a row as of the time of opening. Throws CorruptRecord. */
   get(table: Table, key: Buffer): Buffer | undefined;
-  /** From here on whole pages are read into a base/alignedBuffer past the system's cache. */
+  /** Makes later reads use O_DIRECT, if they are of whole pages into an `alignedBuffer`. */
   bypassCache?(): void;
   /** Fills `into` from `offset`; settles with the bytes read, fewer only at the end. */
   read(into: Uint8Array, offset: number): Promise<number>;
-  /** What is still being read is let finish. May be called again. */
+  /** Reads in progress are allowed to finish. Idempotent. */
   close(): void;
 }
 
 /** The whole store as a bbolt file. */
 export interface StoreImage {
-  /** What the image holds; nothing later. */
+  /** The last entry that the snapshot includes. */
   readonly applied: AppliedPoint;
   readonly sizeBytes: number;
   /**
-   * The file from `offset` on, the same bytes each time, in pieces of any size that belong to the
-   * caller. Rejects with CorruptRecord or DamagedTable when a row is not as it was written.
+   * Yields the file from `offset` on, with the same bytes each time, in chunks of any size that the
+   * caller owns. Rejects with CorruptRecord or DamagedTable on a corrupt row.
    */
   read(offset: number): AsyncIterable<Buffer>;
-  /** Ends what still reads and lets go of the view. May be called again. */
+  /** Aborts reads in progress and releases the view. Idempotent. */
   close(): void;
 }
 
 export interface VerifiedSlice {
-  /** Of the keys and values that were found sound. */
+  /** Total size of the keys and values verified. */
   readonly bytes: number;
-  /** Where to go on; undefined at the end of the table. */
+  /** The key at which to continue; undefined at the end of the table. */
   readonly next: Buffer | undefined;
 }
 
@@ -123,58 +123,57 @@ export interface Backend {
   /** Bytes of the value, which is neither copied nor checked; undefined when absent. */
   sizeOf(table: Table, key: Buffer): number | undefined;
   /**
-   * Rows with lo <= key < hi (undefined = to the end), in key order, at most `limit`, and no more
-   * than pass `bytesMax` of values (one row always fits). Taken at once from one consistent view,
-   * so callers bound `limit` and come back for more. `lo` may be empty.
+   * Returns rows with lo <= key < hi (undefined = no upper bound) in key order: at most `limit`
+   * rows and `bytesMax` bytes of values, but one row always fits. The rows are read synchronously
+   * from one consistent view, so callers should page with a small `limit`. `lo` may be empty.
    */
   scan(table: Table, lo: Buffer, hi: Buffer | undefined, limit: number, bytesMax?: number): Row[];
   /** Keys have 1 to KEY_BYTES_MAX bytes. Returns a checksum of key and value, kept with them. */
   put(table: Table, key: Buffer, value: Buffer): number;
   delete(table: Table, key: Buffer): void;
-  /** The point that the effects put so far belong to; goes into the same batch. */
+  /** Sets the log position of the writes so far. It is committed in the same batch. */
   setApplied(point: AppliedPoint): void;
-  /** As put last (overlay included). */
+  /** The position last given to `setApplied`, durable or not. */
   readonly applied: AppliedPoint;
-  /** The point up to which effects are on the medium: the log before it may be released. */
+  /** The position up to which writes are on disk. Earlier WAL entries may be released. */
   readonly durable: AppliedPoint;
   /** Operations waiting in the overlay and not yet given to a batch. */
   readonly pendingOperations: number;
-  /** Their bytes, keys and values. */
+  /** The size of those operations, including keys and values. */
   readonly pendingBytes: number;
   /** Bytes that the overlay holds: waiting, and sealed but not yet durable. */
   readonly overlayBytes: number;
-  /** Set once the medium failed; nothing more becomes durable. */
+  /** Set after a disk failure. Nothing becomes durable from then on. */
   readonly failure: Error | undefined;
   /**
-   * Seals what is waiting into one batch and writes it off the loop; settles when it is durable,
-   * and with it every batch before.
+   * Seals the pending operations into a batch and writes it off the main thread. Resolves when it
+   * and all earlier batches are durable.
    */
   commit(): Promise<void>;
   /**
-   * What waits is a part of something, and must never be on the medium: no batch is sealed any
-   * more, by `commit` or `close`. Reads go on, and see it.
+   * Declares the pending operations incomplete, such as half an entry, so that neither `commit` nor
+   * `close` ever writes them. Reads still see them.
    */
   abandon(): void;
   /** A consistent view of what is durable now; `commit()` first to see everything applied. */
   openReadView(): ReadView;
   /**
-   * A consistent image of what is durable, as a bbolt file; `commit()` first to see everything
-   * applied. Must be closed. Missing where the store has no thread for it: `imageOfView` then makes
-   * one from a read view.
+   * Opens a consistent bbolt snapshot of the durable state; `commit()` first to include everything
+   * applied. Must be closed. For backends without this method, use `imageOfView`.
    */
   openImage?(): Promise<StoreImage>;
   /**
-   * The store's file, of what is durable; `commit()` first to see everything applied. Such a file,
-   * alone under the name STORE_FILE_NAME in a directory, is opened as a store, table `local` of its
-   * origin included. Missing where the store is no file.
+   * Opens the raw store file at its durable state; `commit()` first to include everything applied.
+   * A copy saved alone in a directory as STORE_FILE_NAME opens as a store, including the source's
+   * `local` table. Absent if the backend has no file.
    */
   openFile?(): Promise<StoreFile>;
   /**
-   * Looks for rot in about `bytesMax` of table `key`, from `lo` on (may be empty), and in what
-   * leads to those rows. Rejects with what it finds (`isStoreDamage`), or with why it cannot look.
+   * Checks about `bytesMax` of table `key` from `lo` (may be empty), and the pages leading to those
+   * rows. Rejects if it finds corruption (`isStoreDamage`) or cannot run the check.
    */
   verify(lo: Buffer, bytesMax: number): Promise<VerifiedSlice>;
-  /** Rows of a table on the medium, as the medium itself counts them: the overlay is left out. */
+  /** The table's row count on disk, excluding the overlay. */
   storedRows(table: Table): number;
   /**
    * Size of the store on disk, with and without free pages. `fixed` is the part of `inUse` that no
@@ -188,27 +187,26 @@ export interface Backend {
 }
 
 /**
- * When a batch is due. etcd's rhythm is 100 ms or 10 000 operations; the log has made the writes
- * durable, so the only price of a longer one is a replay of that much more at a start, which the
- * operations limit, while each commit's own syncs stand in the way of the log's
- * (docs/design/storage.md).
+ * When to commit a batch. etcd commits every 100 ms or 10 000 operations. The WAL already makes
+ * writes durable, so a longer interval only lengthens the replay at startup, which the operation
+ * limit bounds, while every commit's syncs delay the WAL's (docs/design/storage.md).
  */
 export interface CommitInterval {
   readonly intervalMs: number;
   readonly operations: number;
 }
 export const COMMIT_INTERVAL: CommitInterval = { intervalMs: 5_000, operations: 10_000 };
-/** Large values fill memory before they fill the count. */
+/** Also commit at this size, since large values fill memory before the operation limit. */
 export const COMMIT_BYTES = 8 * 1024 * 1024;
 
 /** Whether the driver should call `commit` now, `sinceLastMs` after it did so last. */
 export function shouldCommit(
   backend: Backend,
   sinceLastMs: number,
-  rhythm: CommitInterval = COMMIT_INTERVAL,
+  interval: CommitInterval = COMMIT_INTERVAL,
 ): boolean {
-  if (backend.pendingOperations >= rhythm.operations) return true;
+  if (backend.pendingOperations >= interval.operations) return true;
   if (backend.pendingBytes >= COMMIT_BYTES) return true;
-  if (sinceLastMs < rhythm.intervalMs) return false;
+  if (sinceLastMs < interval.intervalMs) return false;
   return backend.pendingOperations > 0 || backend.applied.index !== backend.durable.index;
 }

@@ -20,7 +20,7 @@ function temporary(t: TestContext): string {
   return directory;
 }
 
-test("use mark: ends without a close are counted in a row; a close begins anew", (t) => {
+test("markUse: counts consecutive unclean exits, and unmarkUse resets the count", (t) => {
   const directory = temporary(t);
   const marks = [markUse(directory), markUse(directory), markUse(directory)];
   assert.deepEqual(
@@ -32,7 +32,7 @@ test("use mark: ends without a close are counted in a row; a close begins anew",
   assert.equal(markUse(directory).ends, 0);
 });
 
-test("use mark: another store took the place of this one before it was closed → that one's mark stays", (t) => {
+test("unmarkUse: keeps the marker of a store that replaced this one", (t) => {
   const root = temporary(t);
   const [place, aside] = [join(root, "store"), join(root, "store.old")];
   mkdirSync(place);
@@ -44,7 +44,7 @@ test("use mark: another store took the place of this one before it was closed �
   assert.equal(markUse(place).ends, 1);
 });
 
-test("use mark: any byte of it rots → it is a mark all the same, and the next one is sound", (t) => {
+test("markUse: a corrupt marker still counts as an unclean exit and is rewritten", (t) => {
   const directory = temporary(t);
   const path = join(directory, "in-use");
   for (let at = 0; at < 2; at += 1) {
@@ -60,7 +60,7 @@ test("use mark: any byte of it rots → it is a mark all the same, and the next 
   }
 });
 
-test("use mark: small files are checked whole always, large ones after such ends, none is left out for ever", (t) => {
+test("checkAfter: the size limit for a whole check rises with each unclean exit", (t) => {
   const path = join(temporary(t), "file");
   assert.equal(checkAfter({ ends: 0 }, path), "whole");
   const checks = (bytes: number): string[] => {

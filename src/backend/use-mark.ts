@@ -1,49 +1,48 @@
 /**
- * A mark beside the store while it is in use, so that the next start knows of an end that was not
- * orderly. LMDB may end the process over a page that rotted, and such a death looks like a kill: it
- * must not come again and again. So the more ends of that kind there were in a row, the more of the
- * store is checked before LMDB is let at it.
+ * A marker file that exists while the store is open, so that the next start detects an unclean
+ * exit. A corrupt page can crash LMDB, which looks like any other kill. To prevent a crash loop,
+ * more of the store is checked before opening it after each consecutive unclean exit.
  *
- * Shape: `<directory>/in-use`, the number of such ends before this use, in decimal. It need not
- * outlive a power cut, which is not LMDB's doing.
+ * Format: `<directory>/in-use` holds the number of consecutive unclean exits, in decimal. It is not
+ *   synced, because a power loss is not an LMDB crash.
  */
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { PageCheck } from "./page-check.ts";
 
 const NAME = "in-use";
-/** Files up to this are checked whole: after an orderly end, and after one that was not. */
+/** The largest files that get a whole check, after zero and after one unclean exit. */
 const WHOLE_BYTES_MAX = [64 * 1024 * 1024, 1024 * 1024 * 1024] as const;
 
 export interface UseMark {
-  /** How many ends before this use were not orderly, in a row. */
+  /** Consecutive unclean exits before this open. */
   readonly ends: number;
-  /** Of the directory: another store may have taken its name when this one is closed. */
+  /** The directory's inode: another store may have taken its path by the time this one closes. */
   readonly inode: number;
 }
 
-/** Sets the mark. */
+/** Writes the marker, counting an existing one as an unclean exit. */
 export function markUse(directory: string): UseMark {
   const path = join(directory, NAME);
-  const ends = endsBefore(path);
+  const ends = countUncleanExits(path);
   writeFileSync(path, `${ends}\n`, { mode: 0o600 });
   return { ends, inode: statSync(directory).ino };
 }
 
-/** The store was closed. */
+/** Removes the marker on close, unless another store has replaced the directory. */
 export function unmarkUse(directory: string, { inode }: UseMark): void {
   const found = statSync(directory, { throwIfNoEntry: false });
   if (found?.ino === inode) rmSync(join(directory, NAME), { force: true });
 }
 
-/** How much of the file is to be checked; from the second such end on all of it. */
+/** Chooses how much of the file to check: all of it from the second unclean exit on. */
 export function checkAfter({ ends }: Pick<UseMark, "ends">, file: string): PageCheck {
   const bytesMax = WHOLE_BYTES_MAX[ends] ?? Number.POSITIVE_INFINITY;
   const bytes = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
   return bytes <= bytesMax ? "whole" : "structure";
 }
 
-function endsBefore(path: string): number {
+function countUncleanExits(path: string): number {
   let text: string;
   try {
     text = readFileSync(path, "latin1");
@@ -52,6 +51,6 @@ function endsBefore(path: string): number {
     throw error;
   }
   const counted = Number(text);
-  // A mark that rotted is a mark all the same.
+  // A corrupt marker still indicates an unclean exit.
   return Number.isSafeInteger(counted) && counted >= 0 ? counted + 1 : 1;
 }

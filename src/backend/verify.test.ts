@@ -30,7 +30,7 @@ async function storeOf(t: TestContext, values: readonly Buffer[]) {
   return { backend, path: storeFileOf(directory, 1) };
 }
 
-/** The bytes of each slice. */
+/** Verifies the whole table and returns the size of each slice. */
 async function pass(backend: Backend, bytesMax = 128 * 1024): Promise<number[]> {
   const slices: number[] = [];
   let lo: Buffer | undefined = START;
@@ -46,7 +46,7 @@ function sum(numbers: Iterable<number>): number {
   return [...numbers].reduce((all, number) => all + number, 0);
 }
 
-test("verify: rows come and go, the file moves → each row is read once a pass, nothing is found", async (t) => {
+test("LmdbBackend.verify: each pass reads every row once, across writes and defragmentations", async (t) => {
   const { backend } = await storeOf(t, []);
   assert.deepEqual(await pass(backend), [0]);
   const prng = new Prng(Number(process.env["SEED"] ?? 1));
@@ -72,14 +72,14 @@ test("verify: rows come and go, the file moves → each row is read once a pass,
   }
 });
 
-test("verify: one page names many large values → a slice ends among them", async (t) => {
+test("LmdbBackend.verify: a slice can end between large values of one leaf page", async (t) => {
   const { backend } = await storeOf(t, Array(3).fill(Buffer.alloc(200_000)));
   assert.deepEqual(await pass(backend), Array(3).fill(KEY_BYTES + 200_000));
 });
 
 const MARK = "this one rots";
 const RECORD = /^corrupt record in .*data-000001\.mdb, table "key", key /;
-const ROT = [
+const CORRUPTIONS = [
   { what: "a value", valueBytes: 100, place: (at: number) => at, text: RECORD },
   { what: "the end of a large value", valueBytes: 50_000, place: (at: number) => at, text: RECORD },
   {
@@ -89,8 +89,8 @@ const ROT = [
     text: /data-000001\.mdb: page \d+: invalid free space from/,
   },
 ];
-for (const { what, valueBytes, place, text } of ROT) {
-  test(`verify: ${what} rots in an open store → damage, which names the file`, async (t) => {
+for (const { what, valueBytes, place, text } of CORRUPTIONS) {
+  test(`LmdbBackend.verify: corruption in ${what} is reported with the file name`, async (t) => {
     const values: Buffer[] = Array(300).fill(Buffer.alloc(100));
     values[200] = Buffer.from(MARK.padStart(valueBytes));
     const { backend, path } = await storeOf(t, values);
@@ -99,13 +99,13 @@ for (const { what, valueBytes, place, text } of ROT) {
     bytes[at] = (bytes[at] as number) ^ 0x40;
     writeFileSync(path, bytes, { flag: "r+" });
     await assert.rejects(pass(backend), { name: "DamagedFile", message: text });
-    // Its member has yet to note that it is damaged.
+    // The store must stay writable, so that the member can record the corruption.
     backend.put("local", Buffer.from("note"), START);
     await backend.commit();
   });
 }
 
-test("verify: while the store moves, and after its close → later, and no damage", async (t) => {
+test("LmdbBackend.verify: reports no corruption during defragmentation or after close", async (t) => {
   const { backend } = await storeOf(t, [START]);
   const [before, , during] = await Promise.all([
     pass(backend),
@@ -117,9 +117,9 @@ test("verify: while the store moves, and after its close → later, and no damag
   await assert.rejects(pass(backend), (error) => !isStoreDamage(error));
 });
 
-// The pass read through LMDB's map: each member came to have all of its store as resident memory,
-// though no client read anything.
-test("verify: a pass → no more of the file is resident than before", async (t) => {
+// Regression: verification read through LMDB's memory map, which made the whole store resident on
+// every member even if no client read it.
+test("LmdbBackend.verify: does not make more of the file resident", async (t) => {
   const { backend, path } = await storeOf(t, Array(4_000).fill(Buffer.alloc(1_000)));
   const residentKib = (): number => {
     const maps = readFileSync("/proc/self/smaps", "utf8").split(`${path}\n`).slice(1);

@@ -1,4 +1,4 @@
-/** Looking for rot in table `key`, a slice at a time (docs/design/integrity.md). */
+/** Checks table `key` for corruption, one slice at a time (docs/design/integrity.md). */
 import { readHead } from "./lmdb-header.ts";
 import { findTable } from "./page-check.ts";
 import { DiskPageFile } from "./page-file.ts";
@@ -9,7 +9,7 @@ import type { Backend, VerifiedSlice } from "./types.ts";
 const SLICE_ROWS = 512;
 const ZERO = Buffer.alloc(1);
 
-/** As Backend.verify, for a store that has nothing but its rows. */
+/** Implements Backend.verify with `scan`, which checks only the rows. */
 export function verifyByScan(backend: Backend, lo: Buffer, bytesMax: number): VerifiedSlice {
   const rows = backend.scan("key", lo, undefined, SLICE_ROWS, bytesMax);
   const last = rows.at(-1);
@@ -20,8 +20,8 @@ export function verifyByScan(backend: Backend, lo: Buffer, bytesMax: number): Ve
 }
 
 /**
- * As Backend.verify, for an LMDB file that nobody writes meanwhile. Not through LMDB: a page that
- * it has read stays in the memory of the process, and a rotten one may end it.
+ * Implements Backend.verify for an LMDB file that is not written meanwhile. It bypasses LMDB,
+ * because mapped pages stay resident once read and a corrupt one can crash the process.
  *
  * Errors: CorruptRecord, DamagedPages, DamagedHeader, and the system's.
  */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { WriterChannel } from "./writer-channel.ts";
 
-test("writer: it has failed, is ending, has ended → nobody waits for a reply in vain", async () => {
+test("WriterChannel: every request gets a reply, even if the thread has failed or exited", async () => {
   const channel = new WriterChannel({ path: import.meta.filename, check: "whole" });
   await assert.rejects(channel.opened, { name: "DamagedFile" });
   const ask = async (): Promise<string> => {
@@ -20,7 +20,7 @@ test("writer: it has failed, is ending, has ended → nobody waits for a reply i
   );
 });
 
-test("writer: the disk cannot read what is to be verified → damage", async (t) => {
+test("WriterChannel: EIO during a verify request is reported as corruption", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-writer-"));
   const channel = new WriterChannel({ path: join(directory, "store"), check: "whole" });
   // Nothing is mapped at address 0, so the kernel answers EIO.

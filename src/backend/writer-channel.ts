@@ -1,4 +1,4 @@
-/** Requests to the writing thread and their replies, in order. Each gets one, whatever happens. */
+/** Ordered requests to the writer thread. Each gets a reply, even if the thread exits. */
 import { Worker } from "node:worker_threads";
 import { backendError, BackendFailed } from "./errors.ts";
 import type { EnvironmentSize } from "./lmdb-env.ts";
