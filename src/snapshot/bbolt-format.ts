@@ -26,7 +26,7 @@ export const KEY_BYTES_MAX = 32_768;
 /** A leaf's or branch's elements are counted in 16 bits. */
 export const ELEMENTS_MAX = 65_535;
 
-/** A leaf with its overflow, as the writer fills it; a reader takes any. */
+/** Target size of a leaf, including overflow pages, when writing. Readers accept larger ones. */
 export const LEAF_RUN_BYTES = 32 * 1024;
 
 /** FNV-1a, 64 bits. */
@@ -80,7 +80,7 @@ export function putU64(into: Buffer, at: number, value: number): void {
   into.writeUInt32LE(Math.floor(value / 0x1_0000_0000), at + 4);
 }
 
-/** A whole number; one beyond 2^53 is rounded and so lies beyond any bound it is held against. */
+/** Values above 2^53 are rounded, but still fail every bounds check. */
 export function getU64(from: Buffer, at: number): number {
   return from.readUInt32LE(at) + from.readUInt32LE(at + 4) * 0x1_0000_0000;
 }

@@ -1,4 +1,4 @@
-/** Hostile bbolt files: every one is read or refused, in bounded steps. */
+/** Fuzz test: any malformed bbolt file is read or rejected in a bounded number of steps. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
@@ -39,7 +39,7 @@ function mutate(prng: Prng, sample: Buffer): Buffer {
         bytes.fill(0xff, at, Math.min(at + prng.below(9), bytes.length));
     }
   }
-  // A hostile writer makes the checksums right.
+  // Sometimes fix the meta checksums, as a deliberately crafted file would.
   if (prng.chance(0.5)) {
     for (const lo of [16, PAGE_BYTES + 16]) {
       bytes.writeBigUInt64LE(fnv1a64(bytes, lo, lo + 56), lo + 56);
@@ -48,7 +48,7 @@ function mutate(prng: Prng, sample: Buffer): Buffer {
   return prng.chance(0.05) ? bytes.subarray(0, prng.below(bytes.length)) : bytes;
 }
 
-test("bbolt reader: mutated files → rows in order or SnapshotCorrupt, in bounded steps", async () => {
+test("BboltFile: mutated files yield a bounded number of rows or SnapshotCorrupt", async () => {
   const prng = new Prng(0xb017);
   const whole = await snapshotBytes(
     sourceOf(

@@ -49,11 +49,11 @@ function sealMeta(bytes: Buffer, page: number): void {
   bytes.writeBigUInt64LE(fnv1a64(bytes, lo, lo + 56), lo + 56);
 }
 
-test("bbolt reader: FNV-1a of known bytes", () => {
+test("fnv1a64: matches a known test vector", () => {
   assert.equal(fnv1a64(Buffer.from("foobar"), 0, 6), 0x85944171f73967e8n);
 });
 
-test("bbolt reader: one meta is broken → the other serves; both → refused", async () => {
+test("BboltFile: falls back to the other meta page, and rejects a file without a valid one", async () => {
   for (const page of [0, 1]) {
     const bytes = await sample();
     bytes[page * PAGE + 40] = 0xff;
@@ -67,12 +67,12 @@ test("bbolt reader: one meta is broken → the other serves; both → refused", 
   await refused(Buffer.alloc(100_000, "x"), /without a valid meta page/);
 });
 
-test("bbolt reader: the file is shorter than its meta says → refused", async () => {
+test("BboltFile: rejects a file shorter than its meta page says", async () => {
   const bytes = await sample();
   await refused(bytes.subarray(0, bytes.length - PAGE), /bytes$/, /pages$/);
 });
 
-test("bbolt reader: a child that is no page, again, or deeper and deeper → refused, no loop", async () => {
+test("BboltFile: rejects out-of-range, cyclic and duplicate child references", async () => {
   const [branch] = pagesWith(await sample(), 1);
   assert.ok(branch !== undefined);
   const firstChild = branch * PAGE + 16 + 8;
@@ -87,7 +87,7 @@ test("bbolt reader: a child that is no page, again, or deeper and deeper → ref
   await refused(twice, /^page \d+ again/);
 });
 
-test("bbolt reader: a page with wrong id, flags, count, overflow or order → refused by page", async () => {
+test("BboltFile: rejects a page with a bad id, flags, count, overflow or key order", async () => {
   const whole = await sample();
   const leaf = pagesWith(whole, 2).find((id) => whole.readUInt16LE(id * PAGE + 10) > 100);
   assert.ok(leaf !== undefined);
@@ -116,14 +116,14 @@ test("bbolt reader: a page with wrong id, flags, count, overflow or order → re
   }
 });
 
-test("bbolt reader: a key outside any bucket → refused", async () => {
+test("BboltFile: rejects a key outside any bucket", async () => {
   const bytes = await sample();
   const root = Number(bytes.readBigUInt64LE(16 + 16));
   bytes.writeUInt32LE(0, root * PAGE + 16);
   await refused(bytes, /^a key outside any bucket/);
 });
 
-test("bbolt reader: a root page in the metas → refused", async () => {
+test("BboltFile: rejects a root that points to a meta page", async () => {
   const bytes = await sample();
   putU64(bytes, 32, 1);
   putU64(bytes, PAGE + 32, 1);
@@ -132,13 +132,13 @@ test("bbolt reader: a root page in the metas → refused", async () => {
   await refused(bytes, /^a reference to page 1 in page 0/);
 });
 
-test("bbolt reader: a bucket that is not there → no rows", async () => {
+test("BboltFile: a missing bucket has no rows", async () => {
   const db = await BboltFile.open(memoryFile(await sample()));
   assert.deepEqual(db.bucketNames, [...ROWS.keys()]);
   for await (const rows of db.rows("nothing")) assert.fail(`${rows.length} rows`);
 });
 
-test("bbolt reader: buffers that are used again → the same rows, page by page", async () => {
+test("BboltFile: reusesBuffers yields the same rows", async () => {
   const rows = content({
     alarm: [row("a", "")],
     key: Array.from({ length: 9000 }, (_, at) => put(at + 2, "k", Buffer.alloc(900, at))),

@@ -1,9 +1,9 @@
 /**
- * Reads the buckets of a bbolt file in order: a store of etcd's, or a snapshot of ours or theirs.
+ * Reads the buckets of a bbolt file in order: an etcd database, or an etcd or Holdfast snapshot.
  *
- * Made for files that nobody vouches for. Every position is checked against its page, keys must
- * ascend over the whole bucket, and a page is entered once, so a walk ends after at most as many
- * steps as the file has pages. Nested buckets, which no etcd writes, are refused.
+ * The file is untrusted. Every position is checked against its page, keys must ascend across the
+ * whole bucket, and each page is visited once, so a walk takes at most as many steps as the file
+ * has pages. Nested buckets, which etcd never writes, are rejected.
  */
 import type { OpenFile } from "../io/index.ts";
 import { BUCKET_HEADER_BYTES, getU64 } from "./bbolt-format.ts";
@@ -13,7 +13,7 @@ import type { BucketRow } from "./types.ts";
 
 const DEPTH_MAX = 64;
 
-/** A place in the tree on the way down. */
+/** One level of the path from the root to the current page. */
 interface Step {
   readonly page: Page;
   next: number;
@@ -29,8 +29,8 @@ export class BboltFile {
   }
 
   /**
-   * Opens the file and reads the list of its buckets. With `reusesBuffers`, rows are good until the
-   * next ones are asked for, and no longer. Throws SnapshotCorrupt.
+   * Opens the file and reads its bucket list. With `reusesBuffers`, rows are valid only until the
+   * next ones are requested. Throws SnapshotCorrupt.
    */
   static async open(file: OpenFile, options?: { reusesBuffers: boolean }): Promise<BboltFile> {
     const opened = new BboltFile(await PageSource.open(file, options?.reusesBuffers));
@@ -51,15 +51,15 @@ export class BboltFile {
     return [...this.#buckets.keys()];
   }
 
-  /** Bytes that the file's pages take; what follows them (a checksum) is no part of it. */
+  /** Total size of the file's pages, excluding any trailing checksum. */
   get sizeBytes(): number {
     const { pageCount, pageBytes } = this.#pages.meta;
     return pageCount * pageBytes;
   }
 
   /**
-   * The rows of a bucket in order, a page at a time; none for a bucket that is not there. Rows are
-   * views of buffers that are not written again, but for `reusesBuffers`. Throws SnapshotCorrupt.
+   * Yields a bucket's rows in order, one page at a time; none if the bucket is missing. Rows are
+   * views that stay valid unless `reusesBuffers` is set. Throws SnapshotCorrupt.
    */
   async *rows(bucket: string): AsyncGenerator<readonly BucketRow[], void, void> {
     const root = await this.#rootOf(bucket);

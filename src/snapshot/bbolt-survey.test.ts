@@ -5,7 +5,7 @@ import { content, memoryFile, put, row, snapshotBytes, sourceOf } from "./fixtur
 
 const KEYS = Array.from({ length: 900 }, (_, at) => put(at + 2, `k${at % 7}`, Buffer.alloc(60)));
 
-test("bbolt survey: a file of ours → every page is used once or free, the rows are counted (UT-08)", async () => {
+test("BboltPages.survey: finds no faults or free pages in a Holdfast snapshot, and counts its rows (UT-08)", async () => {
   const bytes = await snapshotBytes(sourceOf(content({ key: KEYS, meta: [row("a", "b")] })));
   const pages = await BboltPages.open(memoryFile(bytes));
   const { buckets, faults } = await pages.survey();
@@ -16,7 +16,7 @@ test("bbolt survey: a file of ours → every page is used once or free, the rows
   assert.ok(Array.from({ length: pages.pageCount }, (_, id) => id).every((id) => !isFree(id)));
 });
 
-test("bbolt survey: a freelist that names used pages, and pages twice → told, each (UT-08)", async () => {
+test("BboltPages.survey: reports reachable, duplicate and out-of-range pages in the freelist (UT-08)", async () => {
   const bytes = await snapshotBytes(sourceOf(content({ key: KEYS })));
   const at = 2 * 4096;
   bytes.writeUInt16LE(4, at + 10);

@@ -1,6 +1,6 @@
 /**
- * A bbolt file page by page: which pages its buckets are made of, which are free, which are neither
- * or both. For whoever looks into a file that may be damaged: what is wrong is told, page by page.
+ * Page-level inspection of a possibly corrupt bbolt file: which pages belong to buckets, which are
+ * free, and which are neither or both. Faults are reported per page.
  */
 import type { OpenFile } from "../io/index.ts";
 import {
@@ -16,14 +16,14 @@ import { type Page, PageSource, type RawPage } from "./page-source.ts";
 
 export type PageType = "meta" | "leaf" | "branch" | "freelist" | "unknown";
 
-/** What the pages of one bucket come to. */
+/** Page statistics of one bucket. */
 export interface BucketPages {
   readonly name: string;
-  /** Its only page is inside the row that names it. */
+  /** The bucket's only page is stored inside its row in the root bucket. */
   isInline: boolean;
   branchPages: number;
   branchOverflow: number;
-  /** In use, of the pages' bytes. */
+  /** Bytes in use in the branch pages. */
   branchBytes: number;
   leafPages: number;
   leafOverflow: number;
@@ -35,13 +35,13 @@ export interface BucketPages {
 
 export interface BboltSurvey {
   readonly buckets: readonly BucketPages[];
-  /** One line each; none = the file is sound. */
+  /** One line per fault; empty if the file is intact. */
   readonly faults: readonly string[];
 }
 
 const FAULTS_MAX = 1_000;
 const DEPTH_MAX = 64;
-/** A freelist that is longer than its page's count can say has the count in its first place. */
+/** This count in the header means that the freelist's real length is in its first element. */
 const COUNT_IS_FIRST = 0xffff;
 
 export class BboltPages {
@@ -64,7 +64,7 @@ export class BboltPages {
     return this.#pages.meta.pageCount;
   }
 
-  /** Any page. Throws SnapshotCorrupt for one that is not there or has another's header. */
+  /** Reads a page of any type. Throws SnapshotCorrupt if it is missing or has the wrong ID. */
   page(id: number): Promise<RawPage> {
     return this.#pages.raw(id);
   }
@@ -76,7 +76,7 @@ export class BboltPages {
     return flags === PageFlag.FREELIST ? "freelist" : "unknown";
   }
 
-  /** Rows of a leaf as they stand. Throws SnapshotCorrupt. */
+  /** The rows of a leaf page. Throws SnapshotCorrupt. */
   rowsOf({ id, bytes }: RawPage): readonly LeafRow[] {
     return leafRows(this.#pages, this.#pages.check(id, bytes), undefined);
   }
@@ -101,7 +101,7 @@ export class BboltPages {
     return Array.from({ length: total }, (_, at) => getU64(bytes, from + at * 8));
   }
 
-  /** Pages that are free: as the file lists them, or all that nothing refers to. */
+  /** Returns a test for free pages: those in the freelist or, without one, unreachable ones. */
   async freePages(): Promise<(id: number) => boolean> {
     const listed = await this.#listed();
     if (listed !== undefined) {
@@ -113,7 +113,7 @@ export class BboltPages {
     return (id) => !survey.isUsed(id);
   }
 
-  /** Reads every page that is in use. Rejects with what the disk says; faults are in the answer. */
+  /** Reads every page in use. Corruption is returned in `faults`; disk errors reject. */
   async survey(): Promise<BboltSurvey> {
     const survey = new Survey(this.#pages);
     await survey.run();
@@ -167,7 +167,7 @@ class Survey implements BboltSurvey {
     for (const { row, page } of found) await this.attempt(() => this.#bucket(row, page));
   }
 
-  /** What is broken is noted, and the rest goes on. */
+  /** Runs `part`, recording corruption as a fault so that the survey can continue. */
   async attempt(part: () => Promise<void>): Promise<void> {
     try {
       await part();
@@ -270,7 +270,7 @@ function emptyBucket(name: string): BucketPages {
   };
 }
 
-/** To the end of the last element's bytes. */
+/** Bytes from the start of the page to the end of its last element's data. */
 function usedBytes({ bytes, count: elements, isLeaf }: Page): number {
   if (elements === 0) return PAGE_HEADER_BYTES;
   const at = PAGE_HEADER_BYTES + (elements - 1) * ELEMENT_BYTES;

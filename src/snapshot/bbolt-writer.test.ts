@@ -23,14 +23,14 @@ async function bytesOf(buckets: readonly BucketSource[], pieceBytes?: number): P
   return bytes;
 }
 
-test("bbolt writer: no rows at all → a file with empty buckets (SN-03)", async () => {
+test("writeBboltFile: writes empty buckets if there are no rows (SN-03)", async () => {
   const rows = content({});
   const bytes = await bytesOf(sourceOf(rows));
   assert.equal(bytes.length % 4096, 0);
   assert.deepEqual(await readContent(memoryFile(bytes)), rows);
 });
 
-test("bbolt writer: rows of every size → the reader finds them as they were (SN-03, DB-03)", async () => {
+test("writeBboltFile: rows of every size round-trip (SN-03, DB-03)", async () => {
   const prng = new Prng(5);
   const rows: BucketRow[] = [];
   for (let main = 2; main < 4000; main += 1) {
@@ -46,7 +46,7 @@ test("bbolt writer: rows of every size → the reader finds them as they were (S
   assert.deepEqual(await readContent(memoryFile(bytes)), all);
 });
 
-test("bbolt writer: keys too long for two in a page → levels still shrink", async () => {
+test("writeBboltFile: builds a finite tree from keys too long for two to share a page", async () => {
   const rows = Array.from({ length: 300 }, (_, at) =>
     row(Buffer.concat([Buffer.alloc(5000, 1), Buffer.from([at >> 8, at & 255])]), "v"),
   );
@@ -54,7 +54,7 @@ test("bbolt writer: keys too long for two in a page → levels still shrink", as
   assert.deepEqual(await readContent(memoryFile(await bytesOf(sourceOf(all)))), all);
 });
 
-test("bbolt writer: pieces of any size → the same bytes", async () => {
+test("writeBboltFile: the output does not depend on the chunk size", async () => {
   const rows = content({
     key: Array.from({ length: 500 }, (_, at) => put(at + 2, "k", Buffer.alloc(300, at))),
   });
@@ -64,7 +64,7 @@ test("bbolt writer: pieces of any size → the same bytes", async () => {
   }
 });
 
-test("bbolt writer: rows that change between the passes → refused, not a broken file", async () => {
+test("writeBboltFile: rejects rows that changed since planning", async () => {
   const few = content({ key: [put(2, "a", Buffer.alloc(10))] });
   const many = content({
     key: Array.from({ length: 100 }, (_, at) => put(at + 2, "a", Buffer.alloc(100))),
@@ -76,7 +76,7 @@ test("bbolt writer: rows that change between the passes → refused, not a broke
   await assert.rejects(consume(), /changed while its snapshot was written/);
 });
 
-test("bbolt tree: rows out of order, an empty key or one too long → refused", () => {
+test("TreeBuilder: rejects unordered, empty and oversized keys", () => {
   const tree = (): TreeBuilder => new TreeBuilder(() => 3);
   const value = Buffer.from("v");
   assert.throws(() => tree().add(Buffer.alloc(0), value), /1 to 32768 bytes/);
@@ -88,7 +88,7 @@ test("bbolt tree: rows out of order, an empty key or one too long → refused", 
   assert.equal(ordered.rowCount, 1);
 });
 
-test("bbolt writer: 200 000 rows → a few pages of memory, whatever their number", async () => {
+test("writeBboltFile: buffers less than 1 MB while writing 200 000 rows", async () => {
   const count = 200_000;
   const value = Buffer.alloc(250, 7);
   let most = 0;
@@ -113,7 +113,7 @@ test("bbolt writer: 200 000 rows → a few pages of memory, whatever their numbe
   let written = 0;
   for await (const piece of writeBboltFile([source], plan)) {
     written += piece.length;
-    // What was read and is not yet given away.
+    // Bytes read but not yet emitted.
     most = Math.max(most, read * 290 - written);
   }
   assert.equal(written, plan.sizeBytes);
@@ -122,7 +122,7 @@ test("bbolt writer: 200 000 rows → a few pages of memory, whatever their numbe
   assert.ok(most < 1_000_000, `${most} bytes were held`);
 });
 
-test("snapshot: equal stores → equal bytes", async () => {
+test("streamSnapshot: equal stores produce identical bytes", async () => {
   const rows = content({ key: [put(2, "a", Buffer.from("b"))], meta: [row("term", "12345678")] });
   assert.ok((await snapshotBytes(sourceOf(rows))).equals(await snapshotBytes(sourceOf(rows, 1))));
 });

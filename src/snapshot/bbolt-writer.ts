@@ -1,15 +1,14 @@
 /**
- * Makes a bbolt file from sorted rows, front to back, in bounded memory.
+ * Writes a bbolt file sequentially from sorted rows, in bounded memory.
  *
- * The metas stand first and name the root, which is known last; and whoever receives the stream is
- * told its size first (MA-07). So the rows are gone through twice over the same view: a planner
- * counts the pages from the rows' lengths, a writer makes them. The second pass must find what the
- * first found, or it throws.
+ * The meta pages come first but name the root page, which is known last, and the receiver is told
+ * the size up front (MA-07). So there are two passes over one view: BboltPlanner counts pages from
+ * the row lengths, and BboltWriter produces them. It throws if the layout differs from the plan.
  *
- * Planner and writer are pushed, by whoever has the rows; `planBboltFile` and `writeBboltFile` pull
- * them from sources.
+ * Callers push rows into those two classes; `planBboltFile` and `writeBboltFile` instead pull rows
+ * from BucketSources.
  *
- * Shape: meta, meta, an empty freelist, the tree of each bucket in name order, the tree of buckets.
+ * Layout: meta, meta, an empty freelist, each bucket's tree in name order, the root bucket's tree.
  */
 import {
   BUCKET_HEADER_BYTES,
@@ -71,7 +70,7 @@ export class BboltPlanner {
   }
 }
 
-/** Makes the bytes of a planned file, in pieces of `pieceBytes` (the last may be shorter). */
+/** Produces a planned file, in chunks of `pieceBytes` (the last may be shorter). */
 export class BboltWriter {
   readonly #plan: BboltPlan;
   readonly #out: PieceWriter;
@@ -98,7 +97,7 @@ export class BboltWriter {
     (this.#bucket as TreeBuilder).add(key, value, valueBytes);
   }
 
-  /** Pieces that are full; each belongs to the caller. */
+  /** Returns the completed chunks, which the caller then owns. */
   takeFull(): Buffer[] {
     return this.#out.takeFull();
   }
@@ -156,8 +155,8 @@ export async function planBboltFile(buckets: readonly BucketSource[]): Promise<B
 }
 
 /**
- * The bytes of the file, in pieces of `pieceBytes` (the last may be shorter). Each piece belongs to
- * the caller. Throws when the rows are not those that were planned.
+ * Yields the file in chunks of `pieceBytes` (the last may be shorter), which the caller owns.
+ * Throws if the rows do not match the plan.
  */
 export async function* writeBboltFile(
   buckets: readonly BucketSource[],
@@ -194,7 +193,7 @@ function writeHead(out: PieceWriter, plan: BboltPlan): void {
     freelistPage: FREELIST_PAGE,
     pageCount: plan.sizeBytes / PAGE_BYTES,
   };
-  // The same content twice, one transaction apart, as bbolt's own copy of a file has it.
+  // Both meta pages have the same content, one transaction apart, as in a copy made by bbolt.
   putMetaPage(page, 0, { ...meta, transaction: TRANSACTION });
   out.write(page);
   putMetaPage(page, 1, { ...meta, transaction: TRANSACTION - 1 });
@@ -211,7 +210,7 @@ function writePage(out: PieceWriter, id: number, page: PageDraft, leafFlags: num
   putPageHeader(header, 0, { id, flags, count, overflow: page.pages - 1 });
   out.write(header);
   const elementsBytes = count * ELEMENT_BYTES;
-  // From an element to its bytes: what is left of the elements, then the way within the data.
+  // Make each position relative to its element: the remaining elements plus the data offset.
   const field = isLeaf ? 4 : 0;
   for (let at = 0; at < elementsBytes; at += ELEMENT_BYTES) {
     const place = elements.readUInt32LE(at + field);
@@ -223,7 +222,7 @@ function writePage(out: PieceWriter, id: number, page: PageDraft, leafFlags: num
   out.zeros(page.pages * PAGE_BYTES - page.bytes);
 }
 
-/** Cuts what is written into pieces of one size. */
+/** Splits the output into fixed-size chunks. */
 class PieceWriter {
   readonly #pieceBytes: number;
   #full: Buffer[] = [];

@@ -5,7 +5,7 @@
 import { crc32c } from "../base/index.ts";
 import type { BucketSource } from "./types.ts";
 
-/** What members with equal data may differ in; the Hash call leaves it out, tools do not. */
+/** Keys that can differ between equal members. The Hash RPC skips them; offline tools do not. */
 const LOCAL_META = new Set(["consistent_index", "term", "storageVersion"]);
 
 export class DbHash {

@@ -1,4 +1,4 @@
-/** A snapshot or store file that cannot be what it claims. */
+/** A snapshot or bbolt file is corrupt. */
 export class SnapshotCorrupt extends Error {
   readonly path: string;
   /** Byte position in the file. */

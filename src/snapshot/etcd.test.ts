@@ -1,4 +1,4 @@
-/** Real etcd and etcdctl on our files, and we on theirs. */
+/** Interoperability: real etcd and etcdctl read our files, and we read theirs. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -84,12 +84,12 @@ const rows = content({
   meta: [row("consistent_index", Buffer.from("0000000000000005", "hex"))],
 });
 
-/** Not the keys: 3.4 counts the rows of all buckets, later versions what is there. */
+/** Omits the key count: 3.4 counts the rows of all buckets, later versions the live keys. */
 function known({ hash, revision, totalSize }: EtcdStatus) {
   return { hash, revision, totalSize };
 }
 
-test("snapshot file: etcdctl accepts it and finds our hash, revision, keys and size (MA-07, UT-02)", {
+test("snapshotStatus: matches etcdctl's hash, revision and size for a Holdfast snapshot (MA-07, UT-02)", {
   skip,
 }, async () => {
   using directory = temporaryDirectory();
@@ -100,7 +100,7 @@ test("snapshot file: etcdctl accepts it and finds our hash, revision, keys and s
   }
 });
 
-test("snapshot file: 200 000 keys in one bucket → etcdctl agrees on every one (UT-02)", {
+test("snapshotStatus: matches etcdctl's hash for a bucket of 200 000 keys (UT-02)", {
   skip,
 }, async () => {
   using directory = temporaryDirectory();
@@ -116,7 +116,7 @@ test("snapshot file: 200 000 keys in one bucket → etcdctl agrees on every one 
   assert.equal(theirs.revision, 200_001);
 });
 
-test("snapshot file: restored by etcdctl → real etcd starts on it, serves and adds keys (SN-03)", {
+test("streamSnapshot: etcdctl restores the file, and etcd serves and modifies its keys (SN-03)", {
   skip,
 }, async () => {
   using directory = temporaryDirectory();
@@ -141,7 +141,7 @@ test("snapshot file: restored by etcdctl → real etcd starts on it, serves and 
   etcdctl(at, "put", "k17", "changed");
   etcdctl(at, "del", "k18");
   assert.equal(etcdctl(at, "get", "k17", "--print-value-only"), "changed\n");
-  // And back: what etcd makes of its store is ours to read.
+  // The other direction: read a snapshot that etcd saved.
   const back = join(directory.path, "back.db");
   etcdctl(at, "snapshot", "save", back);
   const checked = await withFile(back, (file) => verifySnapshotFile(file, createHash("sha256")));
@@ -159,7 +159,7 @@ test("snapshot file: restored by etcdctl → real etcd starts on it, serves and 
   assert.equal(pairs.at(-1)?.key.length, 18, "a tombstone");
 });
 
-test("etcd's own db file: buckets, rows and hash as etcdctl finds them (SN-03, DB-03)", {
+test("BboltFile: reads etcd's own db file, with the same hash as etcdctl (SN-03, DB-03)", {
   skip,
 }, async () => {
   using directory = temporaryDirectory();

@@ -1,4 +1,4 @@
-/** Sources, files and tools that the tests of this room share. */
+/** Shared snapshot test helpers: row sources, in-memory files and etcdctl. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -54,7 +54,7 @@ export function content(given: Record<string, readonly BucketRow[]>): Content {
   return new Map(BUCKETS.map((name) => [name, given[name] ?? []]));
 }
 
-/** In slices of `sliceRows`, so that pages end in the middle of them. */
+/** Serves rows in slices of `sliceRows`, so that page boundaries fall inside slices. */
 export function sourceOf(rowsOf: Content, sliceRows = 7): BucketSource[] {
   return [...rowsOf].map(([name, rows]) => ({
     name,

@@ -1,4 +1,4 @@
-/** What a leaf or a branch of a bbolt file holds, each position checked against its page. */
+/** Decodes the elements of bbolt leaf and branch pages, with bounds checks. */
 import { ELEMENT_BYTES, getU64, LEAF_FLAG_BUCKET, PAGE_HEADER_BYTES } from "./bbolt-format.ts";
 import type { Page, PageSource } from "./page-source.ts";
 import type { BucketRow } from "./types.ts";
@@ -42,7 +42,7 @@ export function childOf(pages: PageSource, page: Page, position: number): number
   return getU64(page.bytes, branchKey(pages, page, position).at + 8);
 }
 
-/** The key of a branch's element, a view; and where the element stands. */
+/** Returns a view of a branch element's key, and the element's offset in the page. */
 export function branchKey(
   pages: PageSource,
   page: Page,

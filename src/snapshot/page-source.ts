@@ -1,8 +1,7 @@
 /**
- * Pages of a bbolt file, read through a small cache, each checked before anyone looks into it.
+ * Reads the pages of a bbolt file through a small cache, validating each before it is used.
  *
- * The file may be hostile: an id, a length or a count is believed only inside the bounds of the
- * file.
+ * The file is untrusted: every ID, length and count is checked against the file's bounds.
  */
 import type { OpenFile } from "../io/index.ts";
 import {
@@ -19,7 +18,7 @@ import {
 import { SnapshotCorrupt } from "./errors.ts";
 import { refuseOtherFormat } from "./other-formats.ts";
 
-/** Pages of one element or many, with their overflow: the bytes from the header on. */
+/** A branch or leaf page. `bytes` includes its header and overflow pages. */
 export interface Page {
   readonly id: number;
   readonly bytes: Buffer;
@@ -27,13 +26,13 @@ export interface Page {
   readonly count: number;
 }
 
-/** A page of any kind, as it stands in the file. */
+/** A page of any type, with its elements unchecked. */
 export interface RawPage {
   readonly id: number;
   readonly flags: number;
   readonly count: number;
   readonly overflow: number;
-  /** With its overflow. */
+  /** Includes the overflow pages. */
   readonly bytes: Buffer;
 }
 
@@ -47,7 +46,7 @@ const CHUNKS_MAX = 16;
 export class PageSource {
   readonly #file: OpenFile;
   readonly #chunks = new Map<number, Buffer>();
-  /** Chunks that are out of use are filled again: a page is then good until others were read. */
+  /** Reuses evicted chunks, so a page is valid only until further pages are read. */
   readonly #reusesBuffers: boolean;
   #spare: Buffer | undefined;
   readonly meta: Meta;
@@ -122,7 +121,7 @@ export class PageSource {
     return overflow;
   }
 
-  /** A branch or leaf page with its overflow, its header checked. `from` names it in errors. */
+  /** Reads and checks a branch or leaf page. `from` is the referring page, for error messages. */
   async read(id: number, from: number): Promise<Page> {
     const { pageCount } = this.meta;
     if (id < 2 || id >= pageCount) {
@@ -130,13 +129,11 @@ export class PageSource {
     }
     const { bytes } = await this.raw(id);
     const page = this.check(id, bytes);
-    // A branch is come back to after all that is below it.
+    // Copy a branch page: the walk returns to it after reading its whole subtree.
     return this.#reusesBuffers && !page.isLeaf ? { ...page, bytes: Buffer.from(bytes) } : page;
   }
 
-  /**
-   * Checks a page's header against its bytes; `id` is where it stands (an inline page has none).
-   */
+  /** Checks a page's header against its bytes. For an inline page, `id` is the enclosing page. */
   check(id: number, bytes: Buffer): Page {
     if (bytes.length < PAGE_HEADER_BYTES) throw this.fault(id, "a cut page", "a page header");
     const flags = bytes.readUInt16LE(8);
@@ -150,7 +147,7 @@ export class PageSource {
     return { id, bytes, isLeaf: flags === PageFlag.LEAF, count };
   }
 
-  /** Bytes of the file, a view that nobody may change. Throws when the file ends before. */
+  /** Returns a view of the file that must not be modified. Throws if the file is too short. */
   async #bytes(offset: number, count: number): Promise<Buffer> {
     const chunk = Math.floor(offset / CHUNK_BYTES);
     const lo = offset - chunk * CHUNK_BYTES;
@@ -167,10 +164,13 @@ export class PageSource {
   }
 
   async #readChunk(chunk: number): Promise<Buffer> {
-    const room = this.meta.pageCount * this.meta.pageBytes - chunk * CHUNK_BYTES;
+    const remainingBytes = this.meta.pageCount * this.meta.pageBytes - chunk * CHUNK_BYTES;
     const spare = this.#spare ?? Buffer.allocUnsafeSlow(CHUNK_BYTES);
     this.#spare = undefined;
-    return this.#readInto(spare.subarray(0, Math.min(CHUNK_BYTES, room)), chunk * CHUNK_BYTES);
+    return this.#readInto(
+      spare.subarray(0, Math.min(CHUNK_BYTES, remainingBytes)),
+      chunk * CHUNK_BYTES,
+    );
   }
 
   #dropOldest(): void {

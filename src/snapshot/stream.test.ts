@@ -15,7 +15,7 @@ const ROWS = content({
   ],
 });
 
-test("snapshot stream: 32 KiB chunks that say what remains, then the checksum (MA-07)", async () => {
+test("streamSnapshot: sends 32 KiB chunks with the remaining byte count, then the checksum (MA-07)", async () => {
   const hash = createHash("sha256");
   const chunks = [];
   for await (const chunk of streamSnapshot(sourceOf(ROWS), createHash("sha256")))
@@ -35,7 +35,7 @@ test("snapshot stream: 32 KiB chunks that say what remains, then the checksum (M
   assert.equal((total + 32) % 512, 32);
 });
 
-test("verify: a right, a wrong, a missing checksum and a cut file (MA-07)", async () => {
+test("verifySnapshotFile: accepts a valid or absent checksum, rejects a wrong one and truncation (MA-07)", async () => {
   const bytes = await snapshotBytes(sourceOf(ROWS));
   const verify = (file: Buffer): Promise<unknown> =>
     verifySnapshotFile(memoryFile(file, "/s.db"), createHash("sha256"));
@@ -57,7 +57,7 @@ test("verify: a right, a wrong, a missing checksum and a cut file (MA-07)", asyn
   }
 });
 
-test("db hash: the Hash call leaves out what is a member's own, tools do not (MA-05, UT-02)", async () => {
+test("DbHash: the Hash RPC skips member-local meta keys, and snapshot status includes them (MA-05, UT-02)", async () => {
   const other = content({
     key: ROWS.get("key") ?? [],
     meta: [row("consistent_index", "87654321"), row("term", "hgfedcba")],
@@ -72,7 +72,7 @@ test("db hash: the Hash call leaves out what is a member's own, tools do not (MA
   assert.equal(otherStatus.version, "");
 });
 
-test("db hash: CRC-32C over name, key and value in order (MA-05)", () => {
+test("DbHash: is CRC-32C over bucket names, keys and values in order (MA-05)", () => {
   const hash = new DbHash({ leavesLocalOut: true });
   hash.bucket("1");
   hash.row(Buffer.from("23"), Buffer.from("456"));

@@ -1,4 +1,4 @@
-/** The Snapshot call's stream (MA-07): the file in chunks, then its SHA-256. */
+/** The Snapshot RPC's stream (MA-07): the file in chunks, then its SHA-256. */
 import { planBboltFile, writeBboltFile } from "./bbolt-writer.ts";
 import type { BucketSource, StreamHash } from "./types.ts";
 

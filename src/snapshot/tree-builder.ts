@@ -1,15 +1,14 @@
 /**
- * Builds one B+tree of a bbolt file from sorted rows, bottom up, page after page.
+ * Builds one B+tree of a bbolt file from sorted rows, bottom up.
  *
- * A page is given away as soon as it is full, and its parent, which knows the first keys of its
- * children, follows them when it is full itself. So page ids are handed out in the order in which
- * the pages stand in the file, a child's id is known before its parent is written, and only one
- * page of each level is in memory: a few pages for any number of rows.
+ * A page is emitted as soon as it is full, and its first key is added to its parent. Page IDs are
+ * therefore assigned in file order, a child's ID is known before its parent is written, and only
+ * one page per level is in memory, whatever the number of rows.
  *
- * A leaf is a run of pages, filled to the brim: in single pages, three rows of 1 KiB would leave a
- * quarter of each unused, and a snapshot sends what it does not use too. A row that fits no run
- * gets a longer one; a branch holds two children at least (the last of a level may hold one), so
- * that levels shrink whatever the keys are.
+ * A leaf is a run of several pages, filled completely: with single pages, three 1 KiB rows would
+ * leave a quarter of each unused, and a snapshot transfers unused space too. A larger row gets a
+ * longer run. A branch has at least two children (the last of a level may have one), so each level
+ * is smaller than the one below, however long the keys are.
  */
 import { assert } from "../base/index.ts";
 import {
@@ -22,7 +21,7 @@ import {
   putU64,
 } from "./bbolt-format.ts";
 
-/** Whether one more element of `added` bytes is too much for a page that holds some. */
+/** Whether the page must be emitted before an element of `added` bytes is added. */
 function isFull(isLeaf: boolean, bytes: number, count: number, added: number): boolean {
   if (count < (isLeaf ? 1 : 2)) return false;
   return bytes + added > (isLeaf ? LEAF_RUN_BYTES : PAGE_BYTES) || count === ELEMENTS_MAX;
@@ -44,7 +43,7 @@ export class TreeCounter {
   readonly #levels: CountedPage[] = [{ bytes: PAGE_HEADER_BYTES, count: 0, firstKeyBytes: 0 }];
   rowCount = 0;
 
-  /** `take` is told of each page and says which id it got. */
+  /** `take` allocates a run of `pages` pages and returns its first ID. */
   constructor(take: (pages: number) => number) {
     this.#take = take;
   }
@@ -59,7 +58,7 @@ export class TreeCounter {
     for (let level = 0; ; level += 1) {
       const page = this.#levels[level] as CountedPage;
       if (level === this.#levels.length - 1) return this.#take(pagesOf(page.bytes));
-      if (page.count > 0) this.#give(level);
+      if (page.count > 0) this.#emit(level);
     }
   }
 
@@ -68,13 +67,13 @@ export class TreeCounter {
       this.#levels.push({ bytes: PAGE_HEADER_BYTES, count: 0, firstKeyBytes: 0 });
     }
     const page = this.#levels[level] as CountedPage;
-    if (isFull(level === 0, page.bytes, page.count, added)) this.#give(level);
+    if (isFull(level === 0, page.bytes, page.count, added)) this.#emit(level);
     if (page.count === 0) page.firstKeyBytes = keyBytes;
     page.count += 1;
     page.bytes += added;
   }
 
-  #give(level: number): void {
+  #emit(level: number): void {
     const page = this.#levels[level] as CountedPage;
     this.#take(pagesOf(page.bytes));
     page.bytes = PAGE_HEADER_BYTES;
@@ -83,7 +82,7 @@ export class TreeCounter {
   }
 }
 
-/** A page on its way out, its elements apart from their bytes. Borrowed while it is called with. */
+/** A page being built, with elements and data kept apart. A PageSink only borrows it. */
 export class PageDraft {
   readonly isLeaf: boolean;
   /** The elements: positions are relative to the beginning of `data` until the page is written. */
@@ -109,7 +108,7 @@ export class PageDraft {
   clear(): void {
     this.count = 0;
     this.dataBytes = 0;
-    // Room that one huge row needed is not kept for the small ones.
+    // Release the large buffer that an oversized row needed.
     if (this.data.length > 4 * LEAF_RUN_BYTES) this.data = Buffer.alloc(LEAF_RUN_BYTES);
   }
 
@@ -131,7 +130,7 @@ export class PageDraft {
     putU64(this.elements, at + 8, page);
   }
 
-  /** Makes room for an element and puts its key; the place of the element. */
+  /** Reserves space for an element, copies its key and returns the element's offset. */
   #place(key: Buffer, valueBytes: number): number {
     const at = this.count * ELEMENT_BYTES;
     if (at === this.elements.length) this.elements = grown(this.elements, 2 * at);
@@ -145,7 +144,7 @@ export class PageDraft {
   }
 }
 
-/** Takes a page and says which id it got. */
+/** Writes a page and returns its ID. */
 export type PageSink = (page: PageDraft) => number;
 
 export class TreeBuilder {
@@ -160,10 +159,7 @@ export class TreeBuilder {
     this.#sink = sink;
   }
 
-  /**
-   * Adds the next row; what is given is copied. Throws when it does not come after the one before
-   * or bbolt has no place for it.
-   */
+  /** Copies in the next row. Throws if its key is out of order, empty or too long for bbolt. */
   add(key: Buffer, value: Uint8Array, valueBytes = value.length): void {
     if (key.length === 0 || key.length > KEY_BYTES_MAX) {
       throw new Error(`a bbolt key has 1 to ${KEY_BYTES_MAX} bytes, this one ${key.length}`);
@@ -176,21 +172,21 @@ export class TreeBuilder {
     this.rowCount += 1;
     const leaf = this.#levels[0] as PageDraft;
     const added = ELEMENT_BYTES + key.length + valueBytes;
-    if (isFull(true, leaf.bytes, leaf.count, added)) this.#give(0);
+    if (isFull(true, leaf.bytes, leaf.count, added)) this.#emit(0);
     leaf.addRow(key, value, valueBytes);
   }
 
-  /** Gives away what is left; the id of the tree's root. */
+  /** Emits the remaining pages and returns the root's ID. */
   finish(): number {
     for (let level = 0; ; level += 1) {
       const page = this.#levels[level] as PageDraft;
       if (level === this.#levels.length - 1) return this.#sink(page);
-      if (page.count > 0) this.#give(level);
+      if (page.count > 0) this.#emit(level);
     }
   }
 
-  /** The page of a level is full: into the file with it, and its first key into the level above. */
-  #give(level: number): void {
+  /** Emits the current page of `level` and adds its first key to the level above. */
+  #emit(level: number): void {
     const page = this.#levels[level] as PageDraft;
     assert(page.count > 0, "a page below a branch is not empty");
     const id = this.#sink(page);
@@ -199,7 +195,7 @@ export class TreeBuilder {
     if (level + 1 === this.#levels.length) this.#levels.push(new PageDraft(false));
     const parent = this.#levels[level + 1] as PageDraft;
     if (isFull(false, parent.bytes, parent.count, ELEMENT_BYTES + key.length)) {
-      this.#give(level + 1);
+      this.#emit(level + 1);
     }
     parent.addChild(key, id);
   }

@@ -1,8 +1,8 @@
 /**
- * What a snapshot is made of, and what the callers bring along.
+ * The inputs from which a snapshot is built.
  *
- * A source gives the same rows each time it is opened: it stands on one consistent view of the
- * store (a read transaction) that the caller opens before planning and closes after the last byte.
+ * A source must return the same rows each time it is opened. It reads one consistent view of the
+ * store (a read transaction), which the caller holds from before planning until the last byte.
  */
 export interface BucketRow {
   readonly key: Buffer;
@@ -21,7 +21,7 @@ export interface BucketSource {
   open(): RowCursor;
 }
 
-/** SHA-256, brought by the caller (node:crypto's createHash fits). */
+/** A SHA-256 supplied by the caller, such as node:crypto's createHash. */
 export interface StreamHash {
   update(bytes: Uint8Array): unknown;
   digest(): Uint8Array;

@@ -1,4 +1,4 @@
-/** Checks a snapshot file as its receivers do, and says what is in it (UT-02). */
+/** Verifies a snapshot file's checksum and summarizes its content (UT-02). */
 import type { OpenFile } from "../io/index.ts";
 import { keyValueKey } from "../wire/index.ts";
 import { BboltFile } from "./bbolt-reader.ts";
@@ -8,18 +8,18 @@ import { refuseOtherFormat } from "./other-formats.ts";
 import type { StreamHash } from "./types.ts";
 
 export const CHECKSUM_BYTES = 32;
-/** A file of whole pages plus a checksum has this remainder. */
+/** A file of whole pages is a multiple of this size. A trailing checksum leaves a remainder. */
 const SECTOR_BYTES = 512;
 const READ_BYTES = 1024 * 1024;
 
 export interface SnapshotFile {
-  /** Bytes of the store in it, without the checksum. */
+  /** Size of the bbolt data, without the checksum. */
   readonly dbBytes: number;
-  /** The file ends in a SHA-256 and it is right; a plain copy of a store has none. */
+  /** True if the file ends in a valid SHA-256. A plain copy of a db file has none. */
   readonly hasChecksum: boolean;
 }
 
-/** The SHA-256 that the file says its store has; undefined when it does not end in one. */
+/** Returns the file's trailing SHA-256 without verifying it, or undefined if there is none. */
 export async function checksumIn(file: OpenFile): Promise<Buffer | undefined> {
   const dbBytes = (await file.size()) - CHECKSUM_BYTES;
   if (dbBytes <= 0 || dbBytes % SECTOR_BYTES !== 0) return undefined;
@@ -28,7 +28,7 @@ export async function checksumIn(file: OpenFile): Promise<Buffer | undefined> {
   return checksum;
 }
 
-/** Throws SnapshotCorrupt when the checksum is wrong or the size is that of no snapshot. */
+/** Throws SnapshotCorrupt if the checksum is wrong or the size is impossible for a snapshot. */
 export async function verifySnapshotFile(file: OpenFile, hash: StreamHash): Promise<SnapshotFile> {
   await refuseOtherFormat(file);
   const sizeBytes = await file.size();
@@ -69,7 +69,7 @@ export interface SnapshotStatus {
   readonly hash: number;
   /** Main revision of the newest record; 0 for an empty store. */
   readonly revision: number;
-  /** Keys that are there at the newest revision, as etcdutl counts since 3.6. */
+  /** Live keys at the latest revision, as etcdutl counts since 3.6. */
   readonly totalKey: number;
   readonly totalSize: number;
   /** meta/storageVersion; "" where there is none. */
@@ -99,7 +99,7 @@ export async function snapshotStatus(file: OpenFile): Promise<SnapshotStatus> {
   return { hash: hash.value, revision, totalKey: liveKeys.size, totalSize: db.sizeBytes, version };
 }
 
-/** Of a revision in bucket `key`; a deletion's has a mark behind it. */
+/** Length of a revision in bucket `key`. A tombstone has one more byte. */
 const REVISION_BYTES = 17;
 
 function countKey(live: Set<string>, revision: Buffer, value: Buffer): void {
