@@ -1,7 +1,7 @@
 /** A running hash. */
 export interface Digest {
   update(bytes: Uint8Array): void;
-  /** Ends it. */
+  /** Finalizes the hash. */
   digest(): Buffer;
 }
 
@@ -9,8 +9,8 @@ export interface Digests {
   sha1(): Digest;
   sha256(): Digest;
   /**
-   * AES-128-GMAC (NIST SP 800-38D) with zeros for key and nonce: 16 bytes that find faults and not
-   * forgers, in a third of the time of SHA-256 (docs/design/replication.md).
+   * AES-128-GMAC (NIST SP 800-38D) with a zero key and nonce: 16 bytes that detect corruption but
+   * not tampering, in a third of the time of SHA-256 (docs/design/replication.md).
    */
   gmac(): Digest;
 }

@@ -1,6 +1,6 @@
 /**
- * The file system as the durable rooms see it. Errors are rejections that carry Node's `code`
- * (ENOENT, ENOSPC, EIO ...). Paths are absolute or relative to the process.
+ * The file system interface of the storage modules. Errors are rejections that carry Node's `code`
+ * (ENOENT, ENOSPC, EIO ...). Paths are absolute or relative to the working directory.
  */
 export interface OpenFile {
   readonly path: string;
@@ -9,15 +9,15 @@ export interface OpenFile {
   /** Writes all of `bytes` at `offset` and makes them durable, data and size, in one step. */
   writeDurable(bytes: Uint8Array, offset: number): Promise<void>;
   /**
-   * As `writeDurable`, and past the system's cache where that can be done: whole pages of a
-   * base/alignedBuffer. Missing where there is no cache to spare.
+   * Like `writeDurable`, but with O_DIRECT where supported. `bytes` must be whole pages of an
+   * `alignedBuffer`. Absent if the implementation has no page cache.
    */
   writeUncached?(bytes: Uint8Array, offset: number): Promise<void>;
   /** Fills `into` from `offset`; resolves to the bytes read, fewer only at the end of the file. */
   read(into: Uint8Array, offset: number): Promise<number>;
   size(): Promise<number>;
   truncate(sizeBytes: number): Promise<void>;
-  /** Data and size are on the medium (fdatasync). */
+  /** Makes data and size durable (fdatasync). */
   sync(): Promise<void>;
   close(): Promise<void>;
 }
@@ -34,9 +34,9 @@ export interface Disk {
   /** Makes renames, creations and removals in `directory` durable. */
   syncDirectory(directory: string): Promise<void>;
   readFile(path: string): Promise<Buffer>;
-  /** Of the disk that `path` is on: what an unprivileged process may still use, and all of it. */
+  /** Free space (for an unprivileged process) and total size of the file system at `path`. */
   space(path: string): Promise<DiskSpaceFound>;
-  /** Of all that this process has read, what the system did not have in its cache. */
+  /** Total bytes that this process has read from disk rather than from the page cache. */
   fetchedBytes?(): number;
 }
 

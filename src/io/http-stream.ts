@@ -1,13 +1,13 @@
 /**
- * HTTP/1.1 whose bodies are streams, both sides of it: what members speak to each other (peer/).
- * For small questions on the client port there is http.ts.
+ * Client and server interfaces for HTTP/1.1 with streamed bodies, used between members (peer/). See
+ * http.ts for small requests on the client port.
  */
 import type { PeerInfo } from "./net.ts";
 
 /** By lower-case name; repeated ones joined with ", ". */
 export type HttpHeaders = Readonly<Record<string, string>>;
 
-/** What the reader of a body is told. Exactly one of `onEnd` and `onError` is the last call. */
+/** Callbacks of a body's reader. Exactly one of `onEnd` and `onError` is the last call. */
 export interface HttpBodyEvents {
   /** `chunk` belongs to the receiver and is never written to again. */
   onData(chunk: Buffer): void;
@@ -16,9 +16,9 @@ export interface HttpBodyEvents {
   onError(error: Error): void;
 }
 
-/** A body that comes in. Nothing is read before `start`. */
+/** An incoming body. Nothing is read before `start`. */
 export interface HttpBody {
-  /** Silence of `silenceMs` ends the exchange with ETIMEDOUT; without it there is no limit. */
+  /** Fails with ETIMEDOUT after `silenceMs` without data. There is no timeout by default. */
   start(events: HttpBodyEvents, silenceMs?: number): void;
   pause(): void;
   resume(): void;
@@ -38,9 +38,9 @@ export interface HttpStreamRequest {
 }
 
 export interface HttpStreamEvents {
-  /** Room again, after a `write` that returned false. */
+  /** Writing may resume after a `write` that returned false. */
   onDrain(): void;
-  /** Once: the exchange is over, or its connection is. Nothing written later arrives. */
+  /** Called once, when the exchange or its connection ends. Later writes are dropped. */
   onClose(): void;
 }
 
@@ -48,13 +48,13 @@ export interface HttpStreamEvents {
 export interface HttpStreamResponse {
   /** Set by the handler before it returns; may stay unset. */
   events: HttpStreamEvents | undefined;
-  /** An answer that is there as a whole. A body left unread ends the connection. */
+  /** Sends a complete response. An unread request body closes the connection. */
   send(status: number, headers: HttpHeaders, body?: Buffer | string): void;
   /** Begins a body that lasts until `end`: sends the head at once. */
   writeHead(status: number, headers: HttpHeaders): void;
-  /** One call is one write to the connection. `bytes` is given away; false = wait for onDrain. */
+  /** Each call is one socket write and takes ownership of `bytes`. False: wait for onDrain. */
   write(bytes: Buffer): boolean;
-  /** Bytes not yet with the kernel. */
+  /** Bytes not yet handed to the kernel. */
   readonly bufferedBytes: number;
   end(): void;
   destroy(): void;
@@ -75,7 +75,7 @@ export interface HttpClientRequest {
   readonly headers: HttpHeaders;
   /** A stream is read as fast as the connection takes it; its error ends the request. */
   readonly body?: Buffer | AsyncIterable<Buffer>;
-  /** Asked for after the last chunk of a streamed body. */
+  /** Called after the last chunk of a streamed body. */
   readonly trailers?: () => HttpHeaders;
   /** For connecting, TLS included. */
   readonly connectTimeoutMs: number;
@@ -84,8 +84,8 @@ export interface HttpClientRequest {
   /** A streamed body that makes no progress for this long ends the request. */
   readonly writeTimeoutMs?: number;
   /**
-   * A connection of its own, closed afterwards, instead of one that is kept for the next. Streamed
-   * bodies have one anyway.
+   * Uses a dedicated connection and closes it afterwards, instead of a pooled one. Streamed bodies
+   * always do.
    */
   readonly isAlone?: boolean;
   readonly signal?: AbortSignal;

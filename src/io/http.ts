@@ -1,6 +1,6 @@
 import type { PeerInfo } from "./net.ts";
 
-/** One plain HTTP request, whole: the same for HTTP/1.1 and HTTP/2. */
+/** A fully received HTTP/1.1 or HTTP/2 request. */
 export interface HttpRequest {
   readonly method: string;
   /** Path and query exactly as they were sent. */
@@ -24,7 +24,7 @@ export interface HttpRequest {
 
 /** The body of a streamed response, or a WebSocket. Writing after its end does nothing. */
 export interface HttpChannel {
-  /** Room again, after a `write` that returned false. */
+  /** Writing may resume after a `write` that returned false. */
   onDrain: (() => void) | undefined;
   /** The connection is gone. May also follow `end` or `abort`. */
   onClose: (() => void) | undefined;

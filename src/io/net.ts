@@ -7,13 +7,13 @@ export interface PeerInfo {
   readonly isTls: boolean;
 }
 
-/** What an owner of a connection is told. Never called after `onClose`. */
+/** Callbacks of a connection's owner. None is called after `onClose`. */
 export interface ConnectionEvents {
   /** `chunk` belongs to the receiver and is never written to again. */
   onData(chunk: Buffer): void;
   /** Everything written so far was handed to the kernel, after a `write` that returned false. */
   onDrain(): void;
-  /** Once; `error` is missing on an orderly end. */
+  /** Called once. `error` is undefined after a clean close. */
   onClose(error?: Error): void;
 }
 
@@ -22,9 +22,9 @@ export interface Connection {
   readonly peer: PeerInfo;
   /** Set by the owner before it returns from the listener's callback. */
   events: ConnectionEvents;
-  /** Queues bytes; false asks the caller to wait for `onDrain`. `bytes` is given away. */
+  /** Queues `bytes` and takes ownership of them. False: wait for `onDrain`. */
   write(bytes: Uint8Array): boolean;
-  /** Bytes queued here and not yet with the kernel. */
+  /** Bytes queued and not yet handed to the kernel. */
   readonly bufferedBytes: number;
   /** If true, all bytes given to `write` may be overwritten whenever `bufferedBytes` is 0. */
   readonly releasesWrittenBytes?: boolean;
@@ -37,7 +37,7 @@ export interface Connection {
 }
 
 export interface Listener {
-  /** With the real port where 0 was asked for. */
+  /** Contains the assigned port if port 0 was requested. */
   readonly url: string;
   /** Stops accepting; open connections go on. */
   close(): Promise<void>;

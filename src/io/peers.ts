@@ -1,32 +1,31 @@
 /**
- * The members of one cluster to each other: `PeerNetwork` is what a member asks of the network
- * (peer/ speaks rafthttp; a simulator moves the messages itself), `PeerHandler` is what the network
- * tells a member.
+ * Interfaces between a member and its peers. The member calls `PeerNetwork` (implemented over
+ * rafthttp in peer/, and by the simulator), and the network calls the member's `PeerHandler`.
  */
 import type { Counter, Histogram } from "../base/index.ts";
 import { Code, EtcdError } from "../errors/index.ts";
 import type { Message } from "../wire/index.ts";
 
 /**
- * What travels: a bbolt file, which every member takes, or the store's own file with its key index,
- * which members of our own kind take.
+ * A snapshot's transfer format: a bbolt file, which every member accepts, or the raw store file
+ * with its key index, which only Holdfast members accept.
  */
 export type SnapshotFormat = "bbolt" | "store";
 
-/** A consistent image of the whole store, made while it is read. */
+/** A consistent snapshot of the whole store, generated as it is read. */
 export interface SnapshotImage {
-  /** Its sender does without most of it in the system's cache: so can its receiver. */
+  /** Most of it is not in the sender's page cache, so the receiver need not cache it either. */
   readonly isCold?: boolean;
   /** Missing = "bbolt". */
   readonly format?: SnapshotFormat;
   readonly sizeBytes: number;
   /**
-   * The bytes from `offset` to the end. Those of a bbolt file are the same each time; those of a
-   * store's own file may differ where the store does not use them. Chunks of a bbolt file belong
-   * to the receiver, one of a store's own file is borrowed until the next is asked for.
+   * Yields the bytes from `offset` on. "bbolt": every read is identical, and the consumer owns the
+   * chunks. "store": reads may differ in unused pages, and a chunk is valid only until the next one
+   * is requested.
    */
   read(offset: number): AsyncIterable<Buffer>;
-  /** Called once by whoever was given the image, when it is sent or given up. */
+  /** The owner calls this once, when the transfer has finished or been abandoned. */
   close(): void;
 }
 
@@ -45,7 +44,7 @@ export interface PeerMember {
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
-  /** It takes the place of a lost learner, and is not to vote either. Missing = no. */
+  /** It replaces a lost learner and must not be promoted. Defaults to false. */
   readonly staysLearner?: boolean;
 }
 
@@ -93,7 +92,7 @@ export interface PeerReport {
   readonly holdsData?: boolean | undefined;
   /** Identify the --initial-cluster-token values that the cluster's members were started with. */
   readonly tokenIds?: readonly string[] | undefined;
-  /** The etcd minor version that it took over with its data. */
+  /** The etcd minor version that it inherited with its imported data. */
   readonly keptMinorVersion?: number | undefined;
 }
 
@@ -113,7 +112,7 @@ export interface PeerVersions {
   readonly server: string;
   /** "3.7.0", or "not_decided". */
   readonly cluster: string;
-  /** Of members that are not ours. */
+  /** Set if the member is etcd rather than Holdfast. */
   readonly isEtcd?: true;
 }
 
@@ -124,11 +123,11 @@ export interface PeerHash {
   readonly hashRevision: number;
 }
 
-/** A member that lost what it had promised, and would come back under another id. */
+/** A member that lost acknowledged Raft state and asks to rejoin under a new ID. */
 export interface LostMember {
   readonly id: bigint;
   readonly peerUrls: readonly string[];
-  /** As far as it knows: what it has may be old. */
+  /** According to the member's own data, which may be stale. */
   readonly isLearner: boolean;
   /** Asks for `MemberNotLearner` if it is a voter by now. Holdfast 0.2 and older never set it. */
   readonly staysLearner?: boolean;
@@ -142,50 +141,50 @@ export const RUNS_ELSEWHERE = new EtcdError(
 );
 
 /**
- * Nothing here blocks or throws for a peer's fault. Questions reject with an EtcdError when the
- * peer refused with a known one, with a plain Error when it could not be asked.
+ * No method blocks or throws because of a peer's failure. Requests reject with an EtcdError if the
+ * peer returned a known error, and with a plain Error if it could not be reached.
  */
 export interface PeerNetwork {
   /** Keeps connections to a member from now on. */
   add(id: bigint, urls: readonly string[]): void;
   update(id: bigint, urls: readonly string[]): void;
-  /** Forgets a member: its streams are closed, and it is told 410 when it comes again. */
+  /** Forgets a member: closes its streams and answers its later requests with 410 Gone. */
   remove(id: bigint): void;
   /**
-   * Sends to `message.to`, in order per peer and kind. When the peer's queue is full or nothing
-   * leads to it, the message is dropped and the handler told `unreachable`. The message is encoded
-   * before this returns.
+   * Sends to `message.to`, in order per peer and kind. If the peer's queue is full or there is no
+   * connection, the message is dropped and the handler's `unreachable` is called. The message is
+   * encoded before this returns.
    */
   send(message: Message): void;
-  /** What was sent leaves now, rather than at the end of the turn of the event loop. */
+  /** Writes queued messages now instead of at the end of this event-loop iteration. */
   flush(): void;
-  /** Sends MsgSnap with its image; the outcome comes as `snapshotSent`. Takes over the image. */
+  /** Sends MsgSnap and takes ownership of `image`. The result is reported to `snapshotSent`. */
   sendSnapshot(message: Message, image: SnapshotImage): void;
-  /** Whether the member takes a store's own file as a snapshot. Missing = none is known to. */
+  /** Whether the member accepts snapshots in "store" format. If absent, no member does. */
   takesStores?(id: bigint): boolean;
-  /** Whether the member is known to be of our own kind, and not etcd's. */
+  /** Whether the member is known to be Holdfast rather than etcd. */
   isHoldfast(id: bigint): boolean;
   /**
    * As the member announced it on its last Raft stream; undefined until it has connected. Also
    * works for this member. To decide whether a feature may be used, ask `Member.features`.
    */
   releaseOf(id: bigint): PeerRelease | undefined;
-  /** Monotonic ms since when messages flow to the member; undefined = they do not. */
+  /** Monotonic time since which the member has been connected; undefined if it is not. */
   connectedSinceMs(id: bigint): number | undefined;
   versions(id: bigint): Promise<PeerVersions>;
   keepAlive(id: bigint, leaseId: bigint): Promise<number>;
   leaseTimes(id: bigint, leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer>;
   promote(id: bigint, learnerId: bigint, token?: string): Promise<readonly PeerMember[]>;
   hashKv(id: bigint, revision: number): Promise<PeerHash>;
-  /** Missing = nobody can be asked. */
+  /** Asks member `id` to replace `lost`. Absent if the network does not support that. */
   replace?(id: bigint, lost: LostMember): Promise<readonly PeerMember[]>;
   /** Asks the leader `id` which members must be removed before `member`. */
   removalBlockers(id: bigint, member: PeerMember): Promise<readonly PeerMember[]>;
-  /** Hands over what is queued for at most a moment, then ends all connections. */
+  /** Waits briefly for queued messages to be sent, then closes all connections. */
   close(): Promise<void>;
 }
 
-/** What became of a message that came in. */
+/** The outcome of delivering an incoming message. */
 export type Receipt = "taken" | "notForMe" | "senderRemoved";
 
 export interface SnapshotArrival {
@@ -194,15 +193,15 @@ export interface SnapshotArrival {
   readonly message: Message;
   /** Missing = "bbolt". */
   readonly format?: SnapshotFormat;
-  /** Where in the file `chunks` begins: what `snapshotOffset` answered, or 0. */
+  /** The file offset at which `chunks` starts: the result of `snapshotOffset`, or 0. */
   readonly offset: number;
-  /** A chunk's memory is gone when the next one is asked for. */
+  /** A chunk is valid only until the next one is requested. */
   readonly chunks: AsyncIterable<Buffer>;
   /** base/TransferChecksum of the whole file, known after the last chunk; none from etcd. */
   checksum(): Buffer | undefined;
 }
 
-/** The member as its peers meet it. */
+/** The member's handlers for peer messages and requests. */
 export interface PeerHandler {
   readonly id: bigint;
   readonly clusterId: bigint;
@@ -213,9 +212,9 @@ export interface PeerHandler {
   report(): PeerReport;
   /** Takes over the message and its buffers. */
   receive(message: Message): Receipt;
-  /** Settles when the file is kept and the consensus has been told; rejects when it is refused. */
+  /** Resolves once the file is stored and passed to Raft. Rejects if the snapshot is refused. */
   receiveSnapshot(arrival: SnapshotArrival): Promise<void>;
-  /** Bytes already here of a snapshot that broke off: the sender may go on from there. */
+  /** Bytes already received of an interrupted snapshot, from which the sender may resume. */
   snapshotOffset(
     from: bigint,
     index: number,
@@ -231,35 +230,36 @@ export interface PeerHandler {
   promoteForPeer(learnerId: bigint): Promise<readonly PeerMember[]>;
   hashKvForPeer(revision: number): Promise<PeerHash>;
   /**
-   * Answers all members. Only a leader does it; another member asks that for `lost` itself, which
-   * may not know it, and rejects with `NotLeader` for any other asker.
+   * Replaces `lost` and returns all members. A follower forwards the request to the leader if it
+   * comes from `lost` itself, which may not know the leader, and otherwise rejects with
+   * `NotLeader`.
    */
   replaceForPeer(lost: LostMember, from: bigint): Promise<readonly PeerMember[]>;
   /** The members that must be removed before `id`. Rejects with `NotLeader` on a follower. */
   blockersForPeer(id: bigint): Promise<readonly PeerMember[]>;
   /** A peer reaches another process at this member's URL. The network has closed itself. */
   duplicated(): void;
-  /** The last message to a member did not go. */
+  /** The last message to the member could not be sent. */
   unreachable(id: bigint): void;
   snapshotSent(id: bigint, isFailure: boolean): void;
-  /** Its host answers and nothing listens there any more: the process is gone. */
+  /** The member's host is up but refuses connections, so its process has exited. */
   processGone(id: bigint): void;
   /** A peer answered 410: this member was removed from the cluster (PE-20). */
   removedByPeers(): void;
 }
 
-/** Of one other member, since the start; its row stays while the member is known. */
+/** Metrics of one peer since this process started, kept while the peer is a member. */
 export interface PeerMetrics {
   readonly id: bigint;
   /** A stream is up, in either direction. */
   readonly isActive: boolean;
-  /** Up now: two that we have dialled and two that it has. */
+  /** Open streams: up to two dialed by this member and two by the peer. */
   readonly streams: number;
   readonly sentBytes: Counter;
   readonly receivedBytes: Counter;
   readonly sentFailures: Counter;
   readonly receivedFailures: Counter;
-  /** Times that it was active and ceased to be. */
+  /** Transitions from active to inactive. */
   readonly disconnects: Counter;
   readonly roundTripSeconds: Histogram;
   /** Its clock minus ours, seconds, as the last probe saw it; undefined before the first. */

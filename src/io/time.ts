@@ -1,6 +1,6 @@
-/** Wall and monotonic time. Rooms below floor 6 never see it: they are handed `nowMs` values. */
+/** Wall and monotonic time. The lower layers use no clock: callers pass them `nowMs`. */
 export interface Clock {
-  /** Milliseconds since the Unix epoch; may jump. For stamps shown to people and for ids. */
+  /** Milliseconds since the Unix epoch; may jump. For displayed timestamps and for IDs. */
   wallMs(): number;
   /** Milliseconds from an arbitrary start; never goes back. For timeouts and leases. */
   monotonicMs(): number;
@@ -14,6 +14,6 @@ export interface Timers {
   /** Calls `run` once, `delayMs` from now or later. Does not keep the process alive. */
   after(delayMs: number, run: () => void): Timer;
   every(periodMs: number, run: () => void): Timer;
-  /** Calls `run` after the input of the current turn of the event loop was handled. */
+  /** Calls `run` after the I/O of the current event-loop iteration has been handled. */
   soon(run: () => void): void;
 }
