@@ -1,25 +1,25 @@
 /**
- * The primary's deadlines: two queues of wake-up times over all leases.
+ * The primary's lease deadlines: one heap of wake-up times for expiry and one for checkpoints.
  *
- * A renewal only writes the new deadline into the lease. Its place in the queues is corrected when
- * the old wake-up time comes, so that a keep-alive costs no queue operation at all, and an idle
- * lease one in each period. All times are milliseconds of the caller's monotonic clock.
+ * A renewal only stores the new deadline in the lease. Its heap positions are corrected lazily, at
+ * the old wake-up time, so a keep-alive costs no heap operation and a lease costs one per period.
+ * All times are milliseconds of the caller's monotonic clock.
  */
 import { Heap } from "../base/index.ts";
 import type { LeaseCheckpoint } from "../wire/index.ts";
 import type { Lease } from "./lease.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
-/** After this an expired lease that is still there is handed out again (LE-08). */
+/** An expired lease that has not been revoked after this long is reported again (LE-08). */
 export const REVOKE_RETRY_MS = 7_000;
-/** From this many leases on a promotion spreads their deadlines (LE-09). */
+/** With at least this many leases, a promotion spreads their deadlines out (LE-09). */
 export const SPREAD_LEASES_MIN = 1_000;
-/** Deadlines in any one second after a spread promotion. */
+/** Maximum deadlines in any one second after spreading. */
 export const SPREAD_PER_SECOND_MAX = 750;
-/** Leases looked at in one call; the rest is due at the next. Keeps a call below a millisecond. */
+/** Leases visited per call, which keeps it under a millisecond. The rest wait for the next. */
 const VISITS_MAX = 2_000;
 
-/** How much of a lease's time may go by before its remaining time is replicated. */
+/** The interval between checkpoints of a lease's remaining TTL. */
 export function checkpointIntervalMs(ttlSeconds: number): number {
   return Math.max(1_000, ttlSeconds * 100);
 }
@@ -39,10 +39,10 @@ export class LeaseDeadlines {
       lease.checkpointPosition = position;
     },
   });
-  /** Granted since the last call that brought the time. */
+  /** Leases granted since the last `startFresh`. */
   #fresh: Lease[] = [];
 
-  /** A lease just granted: its deadline starts at the next call that brings the time. */
+  /** Adds a newly granted lease. Its deadline starts at the next `startFresh`. */
   admit(lease: Lease): void {
     this.#fresh.push(lease);
   }
@@ -52,12 +52,12 @@ export class LeaseDeadlines {
     const fresh = this.#fresh;
     this.#fresh = [];
     for (const lease of fresh) {
-      // A renewal may have been faster.
+      // A renewal may have started the deadline already.
       if (lease.expiryMs === NEVER) this.start(lease, nowMs, nowMs + lease.ttlSeconds * 1_000);
     }
   }
 
-  /** Sets a deadline that counts from `nowMs`, whatever there was before. */
+  /** Replaces the lease's deadline, and schedules its first checkpoint relative to `nowMs`. */
   start(lease: Lease, nowMs: number, expiryMs: number): void {
     lease.expiryMs = expiryMs;
     if (lease.expiryPosition < 0) {
@@ -80,11 +80,11 @@ export class LeaseDeadlines {
   drop(lease: Lease): void {
     this.#expiries.remove(lease);
     this.#checkpoints.remove(lease);
-    // Keeps `startFresh` from taking up a lease that was revoked within the same batch.
+    // Keeps `startFresh` from starting a lease that was revoked right after its grant.
     lease.expiryMs = 0;
   }
 
-  /** See `LeaseClock.promote`. Starts from no deadlines at all. */
+  /** See `LeaseClock.promote`. No lease may have a deadline yet. */
   startAll(leases: Iterable<Lease>, nowMs: number, extendMs: number): void {
     this.#fresh = [];
     const byRemaining = new Map<number, Lease[]>();
@@ -96,7 +96,7 @@ export class LeaseDeadlines {
       else group.push(lease);
       count += 1;
     }
-    // Deadlines given so far, in order: each is a second or more after the one 750 before it.
+    // A ring of the last 750 deadlines. Each must be at least a second after the one it replaces.
     const recent = new Float64Array(SPREAD_PER_SECOND_MAX).fill(Number.NEGATIVE_INFINITY);
     let given = 0;
     for (const seconds of [...byRemaining.keys()].sort((a, b) => a - b)) {
@@ -113,7 +113,7 @@ export class LeaseDeadlines {
     }
   }
 
-  /** Forgets everything, the deadlines in the leases too. */
+  /** Clears both heaps and every lease's deadlines. */
   stopAll(leases: Iterable<Lease>): void {
     this.#fresh = [];
     this.#expiries.clear();
@@ -128,19 +128,19 @@ export class LeaseDeadlines {
   }
 
   expired(nowMs: number, limit: number): bigint[] {
-    const over: bigint[] = [];
-    for (let visits = 0; visits < VISITS_MAX && over.length < limit; visits += 1) {
+    const expiredIds: bigint[] = [];
+    for (let visits = 0; visits < VISITS_MAX && expiredIds.length < limit; visits += 1) {
       const lease = this.#expiries.peek();
       if (lease === undefined || lease.expiryWakeMs > nowMs) break;
       if (lease.expiryMs <= nowMs) {
-        over.push(lease.id);
+        expiredIds.push(lease.id);
         lease.expiryWakeMs = nowMs + REVOKE_RETRY_MS;
       } else {
         lease.expiryWakeMs = lease.expiryMs;
       }
       this.#expiries.update(lease);
     }
-    return over;
+    return expiredIds;
   }
 
   dueCheckpoints(nowMs: number, limit: number): LeaseCheckpoint[] {
@@ -161,7 +161,7 @@ export class LeaseDeadlines {
   #collect(lease: Lease, nowMs: number, due: LeaseCheckpoint[]): void {
     // One at a time: see `Lessor.needsCheckpointClear`.
     if (lease.isCheckpointInFlight || lease.expiryMs <= nowMs) return;
-    // Rounded up, since a lease must not end earlier than its client was told.
+    // Round up, since a lease must not expire earlier than its client was told.
     const remaining = Math.ceil((lease.expiryMs - nowMs) / 1_000);
     const known = lease.remainingTtlSeconds > 0 ? lease.remainingTtlSeconds : lease.ttlSeconds;
     if (remaining >= known) return;
@@ -171,9 +171,9 @@ export class LeaseDeadlines {
 }
 
 /**
- * A lease that is kept alive regularly is checkpointed only when a renewal is overdue, so that one
- * renewed in time never costs an entry in the log; a lease without such a rhythm, after a tenth of
- * its time.
+ * The delay until a lease's first checkpoint. A regularly renewed lease is checkpointed only when a
+ * renewal is overdue, so timely keep-alives cost no log entries. Any other lease is checkpointed
+ * after a tenth of its TTL.
  */
 function firstCheckpointMs(lease: Lease): number {
   const overdueMs = Math.min(lease.renewIntervalMs * 1.25, lease.ttlSeconds * 500);

@@ -1,26 +1,24 @@
-/**
- * One lease: its replicated part and its deadlines. Only `StoredLessor` touches it.
- */
+/** A lease's replicated state and its local deadlines. Private to this module. */
 
 export interface Lease {
   readonly id: bigint;
   readonly ttlSeconds: number;
-  /** As stored by the last checkpoint; 0 = none, the full TTL counts. */
+  /** As stored by the last checkpoint; 0 means none, so the full TTL applies. */
   remainingTtlSeconds: number;
 
-  /** When the lease is over; Infinity on a member that is not primary. */
+  /** When the lease expires; Infinity on a member that is not primary. */
   expiryMs: number;
-  /** When the expiry queue looks at it next. Invariant: <= expiryMs unless the lease is over. */
+  /** Its key in the expiry heap. Invariant: <= expiryMs unless the lease has expired. */
   expiryWakeMs: number;
   expiryPosition: number;
-  /** When its remaining time should be replicated; Infinity = not before it is renewed. */
+  /** When its remaining TTL is next checkpointed; Infinity while it has no deadline. */
   checkpointMs: number;
-  /** When the checkpoint queue looks at it next. Invariant: <= checkpointMs. */
+  /** Its key in the checkpoint heap. Invariant: <= checkpointMs. */
   checkpointWakeMs: number;
   checkpointPosition: number;
-  /** A checkpoint was handed out and is neither applied nor known to be dropped. */
+  /** `dueCheckpoints` returned a checkpoint that is neither applied nor known to be dropped. */
   isCheckpointInFlight: boolean;
-  /** When it was granted or renewed last; 0 = never on this primary. */
+  /** When it was last renewed; 0 = never on this primary. */
   renewedMs: number;
   /** The time between its last two renewals; 0 = it was renewed less than twice. */
   renewIntervalMs: number;

@@ -1,9 +1,10 @@
 /**
- * Leases under elections, restarts and lost proposals, against what clients were told.
+ * Checks lease expiry against the deadlines given to clients, under elections, restarts and lost
+ * proposals.
  *
- * A toy cluster: a log that commits in order and late, a leader that does what member/ does, and
- * failovers that lose the proposals not yet committed. Each failover opens the state anew from the
- * backend, as another member or a restarted one would have it, with a clock of its own.
+ * The model cluster has a log that commits in order after a delay, a leader that behaves like
+ * member/, and failovers that lose uncommitted proposals. Each failover reopens the lessor from the
+ * backend with a different clock, like another member or a restarted one.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,7 +16,7 @@ import { openLessor } from "./lessor.ts";
 import type { Lessor } from "./types.ts";
 
 const RUNS = Number(process.env["PROP_RUNS"] ?? 60);
-/** None: nothing may hide behind the extra time that a new leader gives. */
+/** Zero, so that a new leader's extension cannot mask an early expiry. */
 const EXTEND_MS = 0;
 const SCAN_MS = 500;
 const COMMIT_MS_MAX = 3_000;
@@ -92,7 +93,7 @@ class Cluster {
     this.#propose({ kind: "checkpoint", checkpoints }, answer);
   }
 
-  /** The leader is lost: a part of what it proposed commits before the next one takes over. */
+  /** Replaces the leader. A prefix of its proposals commits before the next one takes over. */
   async failover(): Promise<void> {
     const survivors = this.prng.below(this.#log.length + 1);
     const kept = this.#log.slice(0, survivors);
@@ -132,7 +133,7 @@ class Cluster {
     else this.#propose({ kind: "checkpoint", checkpoints }, () => {});
   }
 
-  /** The client of a grant that was never answered knows of no deadline. */
+  /** A client whose grant was never answered has no deadline. */
   #checkNotEarly(id: bigint): void {
     const early = (this.told.get(id)?.deadlineMs ?? 0) - this.nowMs;
     assert.ok(early <= 0, `lease ${id} ends ${early} ms early`);
@@ -167,23 +168,21 @@ class Cluster {
   }
 }
 
-/**
- * A failover may lengthen a lease by what was not replicated of its age, and by the wait itself.
- */
+/** A failover may extend a lease by its uncheckpointed age plus the time without a leader. */
 function lateMsMax(told: Told): number {
   const unreplicatedMs = Math.max(
     checkpointIntervalMs(told.ttlSeconds),
     // A lease that was renewed regularly is checkpointed only once a renewal is overdue.
     Math.min(told.renewalGapMs * 1.25, told.ttlSeconds * 500),
   );
-  // A checkpoint may have been dropped, or lost with the leader: then the next one has to do.
+  // A checkpoint may be dropped or lost with the leader, which leaves it to the next one.
   const perFailoverMs =
     3 * unreplicatedMs + SCAN_MS * 2 + COMMIT_MS_MAX * 2 + DOWNTIME_MS_MAX + EXTEND_MS + 1_000;
   const retriesMs = 5 * (REVOKE_RETRY_MS + SCAN_MS);
   return retriesMs + COMMIT_MS_MAX * 2 + (told.failovers + 1) * perFailoverMs;
 }
 
-test("lease: never early, never forgotten, whatever happens to leaders and proposals (LE-08, LE-09, LE-07)", async () => {
+test("Lessor: leases never expire early and always expire, despite failovers and lost proposals (LE-08, LE-09, LE-07)", async () => {
   let revoked = 0;
   for (let run = 0; run < RUNS; run += 1) {
     const seed = 7_000 + run;

@@ -21,7 +21,7 @@ function grant(lessor: Lessor, id: bigint, ttlSeconds: number): void {
   assert.equal(lessor.grant(id, ttlSeconds), undefined);
 }
 
-test("lease: a grant is refused as etcd refuses it, and leaves nothing (LE-01)", () => {
+test("Lessor.grant: rejects invalid grants with etcd's errors and stores nothing for them (LE-01)", () => {
   const backend = new MemoryBackend();
   const lessor = openLessor(backend);
   grant(lessor, 5n, 60);
@@ -37,7 +37,7 @@ test("lease: a grant is refused as etcd refuses it, and leaves nothing (LE-01)",
   );
 });
 
-test("lease: a revocation deletes the row first, and readers see the lease until it is finished", () => {
+test("Lessor.startRevoke: deletes the row, but the lease stays visible until finishRevoke", () => {
   const backend = new MemoryBackend();
   const lessor = openLessor(backend);
   grant(lessor, 1n, 60);
@@ -49,7 +49,7 @@ test("lease: a revocation deletes the row first, and readers see the lease until
   assert.equal(lessor.startRevoke(1n), false);
 });
 
-test("lease: renewal answers the TTL, 0 for what is unknown or over (LE-04)", () => {
+test("Lessor.renew: returns the TTL, or 0 for an unknown or expired lease and on a follower (LE-04)", () => {
   const lessor = primary();
   grant(lessor, 1n, 10);
   lessor.expired(0, 10);
@@ -61,7 +61,7 @@ test("lease: renewal answers the TTL, 0 for what is unknown or over (LE-04)", ()
   assert.equal(lessor.renew(1n, 0), 0, "not the primary");
 });
 
-test("lease: a lease once over cannot be renewed while its revocation is on its way (LE-04)", () => {
+test("Lessor.renew: refuses an expired lease whose revocation is pending (LE-04)", () => {
   const lessor = primary();
   grant(lessor, 1n, 5);
   lessor.expired(0, 10);
@@ -69,7 +69,7 @@ test("lease: a lease once over cannot be renewed while its revocation is on its 
   assert.equal(lessor.renew(1n, 5_001), 0);
 });
 
-test("lease: time to live counts down in whole seconds; unknown is undefined (LE-05)", () => {
+test("Lessor.timeToLive: counts down in whole seconds, and is undefined for an unknown lease (LE-05)", () => {
   const lessor = primary();
   grant(lessor, 1n, 10);
   assert.deepEqual(lessor.timeToLive(1n, 0), { ttlSeconds: 10, grantedTtlSeconds: 10 });
@@ -80,7 +80,7 @@ test("lease: time to live counts down in whole seconds; unknown is undefined (LE
   assert.equal(lessor.timeToLive(2n, 0), undefined);
 });
 
-test("lease: the list has the one that expires first in front (LE-06)", () => {
+test("Lessor.list: orders leases by expiry (LE-06)", () => {
   const lessor = primary();
   for (const [id, ttl] of [
     [1n, 30],
@@ -97,7 +97,7 @@ test("lease: the list has the one that expires first in front (LE-06)", () => {
   assert.deepEqual(lessor.list(), [1n, 2n, 3n, 4n]);
 });
 
-test("lease: expired ones come in batches, and again when they were not revoked (LE-08)", () => {
+test("Lessor.expired: returns leases in batches, and again if they were not revoked (LE-08)", () => {
   const lessor = primary();
   for (let id = 1n; id <= 5n; id += 1n) grant(lessor, id, 10);
   grant(lessor, 9n, 20);
@@ -114,7 +114,7 @@ test("lease: expired ones come in batches, and again when they were not revoked 
   assert.deepEqual(lessor.expired(20_000, 10), [9n]);
 });
 
-test("lease: a deadline starts when the time is next told, never before the grant (LE-08)", () => {
+test("Lessor.expired: a new lease's deadline starts at the first scan after its grant (LE-08)", () => {
   const lessor = primary();
   lessor.expired(1_000, 10);
   grant(lessor, 1n, 10);
@@ -123,7 +123,7 @@ test("lease: a deadline starts when the time is next told, never before the gran
   assert.deepEqual(lessor.expired(11_500, 10), [1n]);
 });
 
-test("lease: a new primary gives every lease its full time and the extension (LE-09)", () => {
+test("Lessor.promote: gives each lease its full or checkpointed TTL plus the extension (LE-09)", () => {
   const lessor = openLessor(new MemoryBackend());
   grant(lessor, 1n, 10);
   grant(lessor, 2n, 100);
@@ -135,7 +135,7 @@ test("lease: a new primary gives every lease its full time and the extension (LE
   assert.deepEqual(lessor.expired(61_000, 10), [1n]);
 });
 
-test("lease: with 1 000 leases or more, no second sees over 750 of their ends (LE-09)", () => {
+test("Lessor.promote: spreads 1 000 or more leases to at most 750 expiries per second (LE-09)", () => {
   const lessor = openLessor(new MemoryBackend());
   const count = 5_000;
   for (let id = 1n; id <= count; id += 1n) grant(lessor, id, id % 3n === 0n ? 60 : 61);
@@ -156,14 +156,14 @@ test("lease: with 1 000 leases or more, no second sees over 750 of their ends (L
   assert.ok((endsMs[count - 1] as number) <= 60_500 + 1_000 * (count / 750 + 1));
 });
 
-test("lease: fewer than 1 000 leases are not spread (LE-09)", () => {
+test("Lessor.promote: does not spread fewer than 1 000 leases (LE-09)", () => {
   const lessor = openLessor(new MemoryBackend());
   for (let id = 1n; id <= 999n; id += 1n) grant(lessor, id, 60);
   lessor.promote(0, 0);
   assert.equal(lessor.expired(60_000, 10_000).length, 999);
 });
 
-test("lease: nothing expires on a member that is not primary (LE-10)", () => {
+test("Lessor: nothing expires on a member that is not primary (LE-10)", () => {
   const lessor = openLessor(new MemoryBackend());
   grant(lessor, 1n, 1);
   assert.deepEqual(lessor.expired(FAR, 10), []);
@@ -176,7 +176,7 @@ test("lease: nothing expires on a member that is not primary (LE-10)", () => {
   assert.deepEqual(lessor.expired(3 * FAR + 999, 10), [], "a new time begins");
 });
 
-test("lease: remaining time is due after a tenth of the TTL, a second at least (LE-07)", () => {
+test("Lessor.dueCheckpoints: a checkpoint is due after a tenth of the TTL, at least one second (LE-07)", () => {
   const lessor = primary();
   grant(lessor, 1n, 100);
   grant(lessor, 2n, 5);
@@ -189,7 +189,7 @@ test("lease: remaining time is due after a tenth of the TTL, a second at least (
   assert.deepEqual(lessor.dueCheckpoints(20_000, 10), [{ id: 1n, remainingTtlSeconds: 80 }]);
 });
 
-test("lease: remaining time is rounded up, and only said when it is news (LE-07)", () => {
+test("Lessor.dueCheckpoints: rounds the remaining TTL up, and skips one that is not lower (LE-07)", () => {
   const lessor = primary();
   grant(lessor, 1n, 100);
   lessor.expired(0, 10);
@@ -203,7 +203,7 @@ test("lease: remaining time is rounded up, and only said when it is news (LE-07)
   assert.deepEqual(late.dueCheckpoints(1_000, 10), [], "more is left than was granted");
 });
 
-test("lease: a stored remaining time is kept over a restart, and bounded by the TTL (LE-07)", async () => {
+test("Lessor.checkpoint: the remaining TTL survives a restart and is clamped to the granted TTL (LE-07)", async () => {
   const backend = new MemoryBackend();
   const before = openLessor(backend);
   grant(before, 1n, 100);
@@ -224,7 +224,7 @@ test("lease: a stored remaining time is kept over a restart, and bounded by the 
   assert.equal(after.timeToLive(1n, 0)?.grantedTtlSeconds, 100);
 });
 
-test("lease: a renewal asks for a stored remaining time to be cleared first (LE-04, LE-07)", () => {
+test("Lessor.needsCheckpointClear: is true while a checkpoint is stored or in flight (LE-04, LE-07)", () => {
   const lessor = primary();
   grant(lessor, 1n, 100);
   lessor.expired(0, 10);
@@ -239,7 +239,7 @@ test("lease: a renewal asks for a stored remaining time to be cleared first (LE-
   assert.equal(lessor.needsCheckpointClear(9n), false);
 });
 
-test("lease: clearing one remaining time does not excuse the next on its way (LE-07)", () => {
+test("Lessor.needsCheckpointClear: stays true if a later checkpoint is in flight after a clear (LE-07)", () => {
   const lessor = primary();
   grant(lessor, 1n, 10);
   lessor.expired(0, 10);
@@ -252,7 +252,7 @@ test("lease: clearing one remaining time does not excuse the next on its way (LE
   assert.equal(lessor.needsCheckpointClear(1n), true);
 });
 
-test("lease: a checkpoint that was not proposed is not waited for (LE-07)", () => {
+test("Lessor.checkpointsDropped: a dropped checkpoint no longer counts as in flight (LE-07)", () => {
   const lessor = primary();
   grant(lessor, 1n, 100);
   lessor.expired(0, 10);
@@ -263,7 +263,7 @@ test("lease: a checkpoint that was not proposed is not waited for (LE-07)", () =
   assert.equal(lessor.dueCheckpoints(30_000, 10).length, 1);
 });
 
-test("lease: one that is kept alive in time costs no checkpoints (LE-07)", () => {
+test("Lessor.dueCheckpoints: a lease that is renewed on time needs no checkpoints (LE-07)", () => {
   const lessor = primary();
   grant(lessor, 1n, 60);
   lessor.expired(0, 10);
@@ -279,16 +279,16 @@ test("lease: one that is kept alive in time costs no checkpoints (LE-07)", () =>
   assert.deepEqual(last, [{ id: 1n, remainingTtlSeconds: 35 }], "its client went away");
 });
 
-test("lease: rows that are no lease are passed over at start", () => {
+test("openLessor: skips malformed rows", () => {
   const backend = new MemoryBackend();
   backend.put("lease", Buffer.alloc(8, 1), Buffer.from("ffff", "hex"));
   assert.equal(openLessor(backend).size, 0);
 });
 
-test("lease: 100 000 leases cost a renewal no write and a scan of few of them", () => {
+test("Lessor: 100 000 leases renew without writes and all expire, none early", () => {
   const backend = new MemoryBackend();
   let writes = 0;
-  // The rows are not looked at here, and the backend in memory is slow with many.
+  // Only count writes: the rows are not needed, and MemoryBackend is slow with this many.
   backend.put = () => (writes += 1);
   backend.delete = () => void (writes += 1);
   const lessor = openLessor(backend);

@@ -1,6 +1,6 @@
 /**
- * Leases and their table: which exist and, on the primary, how long they live (deadlines.ts). The
- * key index knows which keys they hold (mvcc/lease-lists.ts).
+ * The lessor: tracks which leases exist and, on the primary, when they expire (deadlines.ts). The
+ * key index tracks their attached keys (mvcc/lease-lists.ts).
  *
  * Bucket `lease`: 8 bytes big-endian id -> leasepb.Lease.
  */
@@ -43,7 +43,7 @@ class StoredLessor implements Lessor {
       const lease = decodeLeaseRow(row);
       this.#leases.set(lease.id, lease);
     } catch (error) {
-      // The backend has checked the record: a row that is no lease was never written by apply.
+      // The row passed its checksum, so a malformed one is not corrupt but foreign. Skip it.
       if (!(error instanceof MalformedError)) throw error;
     }
   }
@@ -64,7 +64,7 @@ class StoredLessor implements Lessor {
     if (id === 0n) return errors.LeaseNotFound;
     if (!(ttlSeconds <= LEASE_TTL_SECONDS_MAX)) return errors.LeaseTTLTooLarge;
     if (this.#leases.has(id)) return errors.LeaseExist;
-    // Proposals carry the effective TTL (DV-06); a foreign member's may not.
+    // Holdfast proposes the effective TTL (DV-06), but an etcd member may not.
     const lease = newLease(id, Math.max(1, ttlSeconds), 0);
     this.#leases.set(id, lease);
     this.#backend.put("lease", leaseRowKey(id), encodeLeaseRow(lease));
@@ -113,7 +113,7 @@ class StoredLessor implements Lessor {
     if (!this.isPrimary) return 0;
     const lease = this.#leases.get(id);
     if (lease === undefined) return 0;
-    // Its revocation may be on its way: what is over stays over.
+    // An expired lease stays expired, since its revocation may already be proposed.
     if (lease.expiryMs <= nowMs) return 0;
     lease.renewIntervalMs = lease.renewedMs > 0 ? nowMs - lease.renewedMs : 0;
     lease.renewedMs = nowMs;

@@ -1,25 +1,25 @@
 /**
- * Leases. What is replicated (ids, TTLs, stored remaining times) changes only by
- * apply; deadlines exist on the leader alone, in memory, in the milliseconds of a monotonic clock
- * that the caller hands in.
+ * Lease interfaces. Replicated state (IDs, TTLs, checkpointed remaining TTLs) changes only through
+ * apply. Deadlines exist only in the leader's memory, in milliseconds of a monotonic clock that the
+ * caller supplies.
  */
 import type { EtcdError } from "../errors/index.ts";
 import type { LeaseCheckpoint } from "../wire/index.ts";
 
 export interface LeaseTimeToLive {
-  /** Whole seconds left, rounded down, never negative; where nothing expires, the granted TTL. */
+  /** Whole seconds left, rounded down and never negative. The granted TTL if it has no deadline. */
   readonly ttlSeconds: number;
   readonly grantedTtlSeconds: number;
 }
 
-/** The replicated side: only apply/ calls what changes something. */
+/** The replicated state. Only apply/ may call the mutating methods. */
 export interface LeaseTable {
   has(id: bigint): boolean;
   readonly size: number;
   /** 0 when there is no such lease. */
   grantedTtlSeconds(id: bigint): number;
 
-  /** Undefined when granted; a refusal leaves everything as it was. The TTL is taken as it is. */
+  /** Returns undefined on success; an error changes nothing. A TTL below 1 is raised to 1. */
   grant(id: bigint, ttlSeconds: number): EtcdError | undefined;
   /**
    * Deletes the lease's row; false when there is no such lease. The caller then deletes its keys,
@@ -27,11 +27,11 @@ export interface LeaseTable {
    */
   startRevoke(id: bigint): boolean;
   finishRevoke(id: bigint): void;
-  /** Stores remaining times; unknown leases are passed over (LE-07). */
+  /** Stores remaining TTLs, ignoring unknown leases (LE-07). */
   checkpoint(checkpoints: readonly LeaseCheckpoint[]): void;
 }
 
-/** The leader's side: time. On other members nothing expires. */
+/** Expiry tracking on the leader. Nothing expires on other members. */
 export interface LeaseClock {
   readonly isPrimary: boolean;
   /**
@@ -47,16 +47,16 @@ export interface LeaseClock {
    * client waits until a checkpoint of 0 for this lease, proposed after this call, was applied.
    */
   renew(id: bigint, nowMs: number): number;
-  /** A remaining time is stored, or on its way, that is shorter than what a client may be told. */
+  /** True if a checkpoint is stored or in flight, which could cut a renewal short on failover. */
   needsCheckpointClear(id: bigint): boolean;
   /** Undefined when there is no such lease. */
   timeToLive(id: bigint, nowMs: number): LeaseTimeToLive | undefined;
-  /** All ids, the one that expires first in front (LE-06). */
+  /** All lease IDs, earliest expiry first (LE-06). */
   list(): bigint[];
   /**
-   * At most `limit` leases whose time is over, for the caller to revoke by proposals. One that is
-   * still there REVOKE_RETRY_MS later is returned again (LE-08). Also starts the deadlines of
-   * leases granted since the last call, so it is to be called every 500 ms or more often.
+   * Returns at most `limit` expired leases, for which the caller proposes revocations. One that
+   * still exists REVOKE_RETRY_MS later is returned again (LE-08). Also starts the deadlines of
+   * newly granted leases, so call it at least every 500 ms.
    */
   expired(nowMs: number, limit: number): bigint[];
   /**
@@ -64,7 +64,7 @@ export interface LeaseClock {
    * LeaseCheckpoint entry.
    */
   dueCheckpoints(nowMs: number, limit: number): LeaseCheckpoint[];
-  /** Those checkpoints were never proposed (not: their fate is unknown). */
+  /** Reports checkpoints that were certainly not proposed. Not for an unknown outcome. */
   checkpointsDropped(checkpoints: readonly LeaseCheckpoint[]): void;
 }
 
