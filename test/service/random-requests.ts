@@ -13,6 +13,8 @@ const LOCKS = ["own/lock", "pub", "secret", "drop"];
 const NAMES = ["ann", "root", "left", "right", "n".repeat(1_025)];
 /** Leases, revisions, versions and limits that exist, and those that do not. */
 const NUMBERS = [-1n, 1n, 2n, 3n, 5n, 7n, 8n, 9n, 12n, 1_000_000n, 9_000_000_001n, 2n ** 63n - 1n];
+/** Compacted, kept and future. */
+const REVISIONS = [1n, 2n, 3n, 6n, 1_000_000n];
 /** Around the default --max-txn-ops, and around what the decoder takes. */
 const DEPTHS = [127, 128, 128, 129, 255, 256];
 const WIDTHS = [127, 128, 129];
@@ -66,7 +68,7 @@ function message(prng: Prng, type: string, depth: number): Buffer {
     // Most requests should pass validation, so that they reach authorization and the store.
     const isNeeded = /^(key|name|leader|ID|TTL)$/.test(name);
     if (isNeeded) return Number(prng.below(30) > 0);
-    return Number(prng.below(/^(prev_kv|keys|value)$/.test(name) ? 2 : 6) === 0);
+    return Number(prng.below(/^(prev_kv|keys|value|revision)$/.test(name) ? 2 : 6) === 0);
   };
   return Buffer.concat(
     rows.flatMap((row) => Array.from({ length: countOf(row) }, () => field(prng, row, depth))),
@@ -77,7 +79,7 @@ function field(prng: Prng, [number, name, type]: FieldRow, depth: number): Buffe
   if (type in SCHEMA_TABLE.messages) return delimited(number, message(prng, type, depth + 1));
   if (type === "string") return delimited(number, Buffer.from(prng.pick(NAMES)));
   if (type === "bytes") return delimited(number, Buffer.from(bytesFor(prng, name)));
-  let value = prng.pick(NUMBERS);
+  let value = prng.pick(name === "revision" ? REVISIONS : NUMBERS);
   if (type === "bool") value = 1n;
   const names = SCHEMA_TABLE.enums[type];
   if (names !== undefined) value = BigInt(prng.below(Object.keys(names).length + 1));
