@@ -75,12 +75,14 @@ test("docs: pages that code and deployment files name exist", () => {
   assert.deepEqual(broken, []);
 });
 
-test("docs: metrics that the operating pages name are in the reference", () => {
+test("docs: metrics that the operating pages and the alerts name are in the reference", () => {
   const reference = pageAt("docs/reference/metrics.md").text;
-  const named = PAGES.filter(({ path }) => path.startsWith("docs/operating/")).flatMap(
-    ({ prose }) => prose.match(/\b(?:etcd|holdfast|os|process)_[a-z_]+\b/g) ?? [],
-  );
-  assert.ok(named.length > 0);
+  const pages = PAGES.filter(({ path }) => path.startsWith("docs/operating/"));
+  const alerts = readFileSync(join(ROOT, "deploy/monitoring/alerts.yaml"), "utf8");
+  const named = [...pages.map(({ prose }) => prose), alerts]
+    .flatMap((text) => text.match(/\b(?:etcd|holdfast|os|process)_[a-z_]+\b/g) ?? [])
+    .map((name) => name.replace(/(?<=_seconds)_(?:bucket|count|sum)$/, ""));
+  assert.ok(named.length > 20);
   assert.deepEqual(
     named.filter((name) => !reference.includes(`| ${name} |`)),
     [],

@@ -1,7 +1,7 @@
 /** Linux signals by number. Node has no names for real-time signals, and no access to the mask. */
 import { call, signalCallback } from "./libc.ts";
 
-export const SIGNAL_MAX = 64;
+const SIGNAL_MAX = 64;
 const SIGKILL = 9;
 const SIGSTOP = 19;
 const SIG_IGN = 1n;

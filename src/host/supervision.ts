@@ -18,7 +18,6 @@ export {
   maskSignals,
   raiseWithDefaultAction,
   resetSignalActions,
-  SIGNAL_MAX,
   signalSet,
 } from "./signals.ts";
 export { IS_LINUX } from "./platform.ts";
