@@ -297,13 +297,15 @@ test("Wal.append: asserts on an index gap or a decreasing term", async () => {
   assert.throws(() => wal.append([entry(3)], state(0, 1)), { name: "AssertionError" });
 });
 
-test("Wal: an append settles and close succeeds after a write hits ENOSPC", async () => {
+test("Wal: ENOSPC while zeros are written ahead does not fail an append", async () => {
   const disk = new SimulatedDisk();
-  const { wal } = await newLog({ segmentBytes: 1_000_000, zeroAheadBytes: 65_536 }, disk);
-  disk.failNext("writeDurable", "ENOSPC", 0);
-  const first = wal.append([entry(1)]);
-  await assert.doesNotReject(first.catch(() => Promise.resolve()));
+  const { wal } = await newLog({ segmentBytes: 4_000_000, zeroAheadBytes: 65_536 }, disk);
+  // The first write is the record's. It reaches the end of the zeros, so the second adds more.
+  disk.failNext("writeDurable", "ENOSPC", 2);
+  await wal.append([{ ...entry(1), data: Buffer.alloc(120_000, 1) }]);
+  await wal.append([entry(2)]);
   await wal.close();
+  assert.equal((await readAll(disk)).entries.length, 2);
 });
 
 test("createWal: replaces a leftover temporary directory, and rejects an existing WAL (WL-05)", async () => {
