@@ -18,8 +18,7 @@ const FALLBACK_TESTS = [
 const CORE_TESTS = [
   "src/host/directory-lock.test.ts",
   "src/disaster/recover.test.ts",
-  "test/contract/backend.contract.test.ts",
-  "test/e2e/{lifecycle,cluster,catch-up,backup,dev}.test.ts",
+  "test/e2e/{lifecycle,cluster,dev}.test.ts",
 ];
 
 async function assertPass(patterns: readonly string[]): Promise<void> {

@@ -85,6 +85,23 @@ test("launcher: a runtime beside the package or on PATH, but none that is too ol
   assert.match(onPath.out, /^\d+ x /);
 });
 
+test("launcher: a release's own runtime → used without one on PATH; not executable → says why", (t) => {
+  const root = installed(t);
+  rmSync(join(root, "node_modules"), { recursive: true });
+  mkdirSync(join(root, "runtime", "bin"), { recursive: true });
+  const [launcher, node] = [join(root, "bin", "holdfast"), join(root, "runtime", "bin", "node")];
+  writeFileSync(node, "", { mode: 0o644 });
+  const refused = call(launcher, []);
+  assert.equal(refused.status, 1);
+  assert.match(
+    refused.err,
+    /^holdfast: cannot run .*runtime\/bin\/node; it needs Linux with glibc/,
+  );
+  rmSync(node);
+  symlinkSync(process.execPath, node);
+  assert.match(call(launcher, ["x"]).out, /^\d+ x /);
+});
+
 test("launcher: not built → one line that says how; older than its sources → told", (t) => {
   const root = installed(t);
   const launcher = join(root, "bin", "holdfast");

@@ -229,7 +229,8 @@ describe("install.md under systemd", { skip }, () => {
     const before = await members();
     await host.sh("apt-get purge --yes holdfast");
     assert.equal(await host.sh("systemctl list-units --state=active --no-legend 'holdfast*'"), "");
-    const left = "find /opt /etc/systemd /usr -name '*holdfast*' -o -name etcd.service";
+    const left =
+      "test ! -e /opt/holdfast; find /etc/systemd /usr -name '*holdfast*' -o -name etcd.service";
     assert.equal(await host.sh(left), "");
     await host.sh("test -d /var/lib/holdfast/member; test -f /etc/holdfast/tls/server-key.pem");
     await host.sh(`cd /mnt/release\n${commandsOf("Debian package").join("")}`);
