@@ -299,13 +299,17 @@ test("Wal.append: asserts on an index gap or a decreasing term", async () => {
 
 test("Wal: ENOSPC while zeros are written ahead does not fail an append", async () => {
   const disk = new SimulatedDisk();
+  // Only zeros are written in runs of this size.
+  disk.onCall = (operation, _path, _offset, bytes) => {
+    if (bytes === 512 * 1024) disk.failNext(operation, "ENOSPC", 0);
+  };
   const { wal } = await newLog({ segmentBytes: 4_000_000, zeroAheadBytes: 65_536 }, disk);
-  // The first write is the record's. It reaches the end of the zeros, so the second adds more.
-  disk.failNext("writeDurable", "ENOSPC", 2);
-  await wal.append([{ ...entry(1), data: Buffer.alloc(120_000, 1) }]);
-  await wal.append([entry(2)]);
+  for (let index = 1; index <= 3; index += 1) {
+    await wal.append([{ ...entry(index), data: Buffer.alloc(50_000, 1) }]);
+  }
   await wal.close();
-  assert.equal((await readAll(disk)).entries.length, 2);
+  assert.equal(disk.failed, 1);
+  assert.equal((await readAll(disk)).entries.length, 3);
 });
 
 test("createWal: replaces a leftover temporary directory, and rejects an existing WAL (WL-05)", async () => {
