@@ -19,8 +19,8 @@ interface Named {
 }
 
 /**
- * Every key with its revisions, leaving out what a compaction at `compacted` drops: an unfinished
- * one may have deleted records that the checkpoint still names, and deletes them again.
+ * Lists every key with its revisions, except those that a compaction at `compacted` drops. An
+ * unfinished compaction may have deleted records that the checkpoint still lists.
  */
 function dump(index: KeyIndex, compacted: number): string[] {
   const lines: string[] = [];
@@ -68,7 +68,7 @@ function recordingLogger(lines: LogFields[]): Logger {
 }
 
 for (let seed = 1; seed <= RUNS; seed += 1) {
-  test(`checkpoint: seed ${seed}, crashes and compactions around it → the index of a full scan (DB-01 DB-04)`, async () => {
+  test(`CheckpointFile: restores the same index as a full scan after crashes and compactions, seed ${seed} (DB-01 DB-04)`, async () => {
     const prng = new Prng(seed);
     const disk = new SimulatedDisk();
     await disk.makeDirectory(DIRECTORY);
@@ -76,7 +76,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     await disk.syncDirectory("/");
     let backend = new MemoryBackend();
     let store: MvccStore | undefined;
-    // Other work of the process: writes and scrubbing while a checkpoint is under way.
+    // Interleaves writes and compaction steps with a running checkpoint.
     const yieldToLoop = async (): Promise<void> => {
       if (store === undefined || prng.chance(0.5)) return;
       if (prng.chance(0.7)) write(store, prng, prng.below(4));
@@ -119,7 +119,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
   });
 }
 
-test("checkpoint: a flipped byte in the file → the reason is logged and all records are read", async () => {
+test("CheckpointFile: a corrupt file is logged and removed, and all records are read instead", async () => {
   const disk = new SimulatedDisk();
   await disk.makeDirectory(DIRECTORY);
   await disk.syncDirectory("/");

@@ -1,15 +1,14 @@
 /**
- * The key index in a file, so that a restart reads 25 bytes a key instead of every record.
+ * Saves the key index to a file, so that a restart reads 25 bytes per key instead of every record.
  *
- * A checkpoint is written while the store goes on: it may hold revisions newer than the one it
- * starts from, and the records after that one are read at the next start anyway. What it must never
- * miss is a key that is gone: once a compaction deletes the record of a tombstone that the
- * checkpoint does not know, nothing would tell of the deletion any more. So the first such record
- * takes the checkpoint's validity with it, and the driver writes a new one after the compaction.
+ * The store keeps accepting writes meanwhile, so a checkpoint may include revisions newer than its
+ * own. That is harmless: the next start replays all records after that revision. But once
+ * compaction removes a tombstone newer than the checkpoint, the replay would miss that deletion.
+ * Removing such a tombstone therefore invalidates the checkpoint, and the caller writes a new one
+ * after the compaction.
  *
- * Shape: `<directory>/index-<number>.ckpt`, a new number each time = blocks of length u32 LE |
- * CRC-32C u32 LE | bytes
- *   (index-codec.ts). Table `local` names the one file that is valid.
+ * Layout: `<directory>/index-<number>.ckpt`, with a new number each time, holds blocks of length
+ *   u32 LE | CRC-32C u32 LE | bytes (index-codec.ts). Table `local` names the one valid file.
  * Invariant: the entry in `local` becomes durable with, or after, all revisions in the file.
  */
 import type { Backend } from "../backend/index.ts";
@@ -25,19 +24,19 @@ import {
   CHECKPOINT_ROOM_SHARE,
 } from "./limits.ts";
 
-/** Of the row in table `local` that names the valid file. */
+/** Key of the row in table `local` that names the valid file. */
 export const CHECKPOINT_KEY = Buffer.from("indexCheckpoint", "latin1");
 const FILE_NAME = /^index-(\d+)\.ckpt$/;
 const BLOCK_HEADER_BYTES = 8;
 /**
- * Each is written durably: logs on the same disk wait for no more than that
+ * Each block is synced separately, so a WAL write on the same disk waits for at most one block
  * (docs/design/replication.md).
  */
 const BLOCK_BYTES = 256 * 1024;
-/** Revisions encoded before the loop turns: a put comes to this thread four times on its way. */
+/** Revisions encoded between yields. Small, because each put needs the main thread four times. */
 const SLICE_REVISIONS = 250;
 
-/** The number of the file that the row names; undefined when the row is not right. */
+/** The number of the file that the row names; undefined if the row is malformed. */
 export function checkpointNumber(row: Buffer): number | undefined {
   try {
     const { file } = JSON.parse(row.toString()) as CheckpointRecord;
@@ -63,11 +62,11 @@ export function recordsUntilCheckpoint(
 
 export interface CheckpointPlace {
   readonly disk: Disk;
-  /** Exists. Other files in it are left alone. */
+  /** Must exist. Other files in it are left alone. */
   readonly directory: string;
 }
 
-/** What table `local` says of the valid file. */
+/** The row in table `local` that describes the valid file. */
 interface CheckpointRecord {
   readonly file: string;
   /** Later revisions are to be read from the records. */
@@ -93,7 +92,7 @@ export class CheckpointFile {
   readonly #backend: Backend;
   readonly #place: CheckpointPlace;
   readonly #yieldToLoop: () => Promise<void>;
-  /** Of the valid file; -1 = none. */
+  /** Revision of the valid file; -1 = none. */
   revision = -1;
   #file: string | undefined;
 
@@ -103,7 +102,7 @@ export class CheckpointFile {
     this.#yieldToLoop = yieldToLoop;
   }
 
-  /** The index as the valid file has it, or why there is none. */
+  /** Returns the index from the valid file, or the reason why it cannot be loaded. */
   async load(): Promise<LoadedIndex | string> {
     const bytes = this.#backend.get("local", CHECKPOINT_KEY);
     if (bytes === undefined) return "no checkpoint";
@@ -119,8 +118,8 @@ export class CheckpointFile {
   }
 
   /**
-   * Writes a new file; the one before is valid until this one is. No compaction may scrub until
-   * this settles: the caller holds it. Rejects when the disk refuses, and leaves nothing there.
+   * Writes a new file; the previous one stays valid until then. The caller must pause compaction
+   * until this settles. On a disk error it rejects and removes the partial file.
    */
   async write(index: KeyIndex, revision: number, pacing: Pacing): Promise<void> {
     const name = await this.#unusedName();
@@ -160,21 +159,21 @@ export class CheckpointFile {
     return { sizeBytes, keys: encoder.keys };
   }
 
-  /** The record of a tombstone is about to be deleted. True: that ends the file's validity. */
+  /** Call before a tombstone is deleted. Returns true if that invalidates the checkpoint. */
   noteTombstoneDropped(main: number): boolean {
     if (this.revision === -1 || main <= this.revision) return false;
     this.discard();
     return true;
   }
 
-  /** The valid file has turned out to be wrong. */
+  /** Invalidates the current checkpoint. */
   discard(): void {
     this.revision = -1;
     this.#file = undefined;
     this.#backend.delete("local", CHECKPOINT_KEY);
   }
 
-  /** Files that are not the valid one. */
+  /** Removes all checkpoint files except the valid one. */
   async removeOthers(): Promise<void> {
     const { disk, directory } = this.#place;
     for (const name of await disk.list(directory)) {
@@ -183,7 +182,7 @@ export class CheckpointFile {
     }
   }
 
-  /** A start can do without it; the log, beside which it may stand, can not do without room. */
+  /** Fails beyond `bytesMax`: a checkpoint is optional, and the WAL may need the disk space. */
   async #writeBlocks(
     file: OpenFile,
     encoder: IndexEncoder,

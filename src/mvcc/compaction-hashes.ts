@@ -1,6 +1,6 @@
 /**
- * etcd hashes the history while it compacts it, and from then on answers HashKV for that revision
- * with this hash and the compact revision before it. So does this, for as many compactions.
+ * etcd hashes the history while it compacts, and afterwards answers HashKV for that revision with
+ * this hash and the previous compact revision. This does the same, and keeps as many hashes.
  */
 import { type Backend, isStoreDamage } from "../backend/index.ts";
 import { RecordHash } from "./hash-kv.ts";

@@ -1,9 +1,9 @@
 /**
- * Scrubbing after a compaction: walks the index, not the store. What the index drops names the
- * records to delete. Before that, the records are read once for the compaction's hash.
+ * Removes compacted records. It walks the index, not the store: the revisions that the index drops
+ * identify the records to delete. Before that, the records are read once for the compaction hash.
  *
- * Invariant: table `meta` holds `scheduledCompactRev` before the first record goes and
- *   `finishedCompactRev` after the last one, in this order on the medium too (CP-04, DB-04).
+ * Invariant: `scheduledCompactRev` is in table `meta` before the first record is deleted, and
+ *   `finishedCompactRev` after the last. They reach the disk in that order too (CP-04, DB-04).
  */
 import type { Backend } from "../backend/index.ts";
 import type { Key } from "../base/index.ts";
@@ -23,19 +23,19 @@ export class Compaction {
   /** -1 when never compacted. */
   revision = -1;
   isRunning = false;
-  /** What no reader can have any more: `revision`, but while the records still wait for readers. */
+  /** Older revisions are unreadable. Lags `revision` while removal waits for readers. */
   scrubbedRevision = -1;
-  /** Those who read at one revision in slices. */
+  /** Open cursors and pins, each reading at one revision. */
   readonly readers = new Set<{ readonly revision: number }>();
-  /** Since the store was opened. */
+  /** Counters since the store was opened. */
   readonly work = { indexSteps: 0, droppedRecords: 0 };
-  /** Steps for which the readers were waited for. */
+  /** Steps spent waiting for readers. */
   #waited = 0;
   /** Called before the record of a tombstone is deleted. */
   onTombstoneDropped: (main: number) => void = () => {};
-  /** Readers that need superseded revisions to stay a while: hashes, checkpoints. */
+  /** Number of running hashes and checkpoints, which need superseded revisions to stay. */
   #holds = 0;
-  /** Where the walk over the index is. */
+  /** The last key visited by the walk over the index. */
   #after: Key | undefined;
   #isWalked = false;
   #isIndexDone = false;
@@ -46,7 +46,7 @@ export class Compaction {
     this.hashes = new CompactionHashes(backend, index);
   }
 
-  /** Takes up what the store says: an unfinished compaction goes on from its start. */
+  /** Loads the state from table `meta`. An unfinished compaction restarts from the beginning. */
   restore(): void {
     const scheduled = readRevision(this.#backend, SCHEDULED);
     const finished = readRevision(this.#backend, FINISHED);
@@ -55,7 +55,7 @@ export class Compaction {
     this.isRunning = scheduled > finished;
   }
 
-  /** Takes out of an index what a finished compaction took out of the store. */
+  /** Drops from a loaded index the revisions that a finished compaction removed from the store. */
   async catchUp(yieldToLoop: () => Promise<void>): Promise<void> {
     if (this.revision === -1) return;
     const index = this.#index;
@@ -72,7 +72,7 @@ export class Compaction {
   }
 
   schedule(revision: number): void {
-    // Compactions that overtake each other must not keep the removal waiting for their hashes.
+    // Skip the hash if a compaction is running, so frequent compactions cannot starve removal.
     if (!this.isRunning) this.hashes.begin(revision, this.revision);
     this.revision = revision;
     this.isRunning = true;
@@ -106,7 +106,7 @@ export class Compaction {
   step(recordsMax: number): boolean {
     if (!this.isRunning) return false;
     if (this.hashes.step(recordsMax * STEPS_PER_RECORD)) return true;
-    if (this.#holds > 0 || this.#isRead()) return true;
+    if (this.#holds > 0 || this.#waitsForReaders()) return true;
     this.scrubbedRevision = this.revision;
     this.#waited = 0;
     if (this.#isIndexDone) this.#index.dropped.release(recordsMax, this.#drop);
@@ -117,8 +117,8 @@ export class Compaction {
     return false;
   }
 
-  /** Whether somebody still reads what is to go, and has not done so for too long. */
-  #isRead(): boolean {
+  /** Whether to wait another step for a reader of the revisions about to be removed. */
+  #waitsForReaders(): boolean {
     if (this.scrubbedRevision === this.revision || this.#waited >= READERS_STEPS_MAX) return false;
     this.#waited += 1;
     for (const { revision } of this.readers) {
@@ -127,7 +127,7 @@ export class Compaction {
     return false;
   }
 
-  /** The index first, as a whole: only then are all dropped revisions known and in order. */
+  /** The whole index is compacted first: only then are all dropped revisions known and sorted. */
   #stepIndex(recordsMax: number): void {
     this.work.indexSteps += 1;
     const { dropped } = this.#index;

@@ -22,7 +22,7 @@ function releaseAll(dropped: DroppedRevisions, max: number): string[] {
   return order;
 }
 
-test("dropped revisions: lists of several keys → out by revision, bucket by bucket", () => {
+test("DroppedRevisions: releases the lists of several keys in revision order", () => {
   const history = new RevisionHistory();
   const dropped = new DroppedRevisions(history);
   dropped.add(
@@ -43,7 +43,7 @@ test("dropped revisions: lists of several keys → out by revision, bucket by bu
   assert.equal(history.count, 0);
 });
 
-test("dropped revisions: a second compaction adds to a bucket → a tombstone still goes after the puts it hides (CP-04)", () => {
+test("DroppedRevisions: releases a tombstone after the puts it hides, across two compactions (CP-04)", () => {
   const history = new RevisionHistory();
   const dropped = new DroppedRevisions(history);
   dropped.add(list(history, [[5, false]]));

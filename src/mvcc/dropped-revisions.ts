@@ -1,37 +1,37 @@
 /**
  * Revisions that a compaction dropped, sorted by revision until their records are deleted.
  *
- * The index gives them up in key order; deleted in that order, each batch would touch pages all
- * over the store and rewrite most of it. In order of revision each page is rewritten about once.
- * The nodes of the history are relinked for it, so sorting takes next to no memory. They are sorted
- * into buckets of revisions first, and each bucket into groups of neighbors when its turn comes.
+ * The index yields them in key order. Deleting in that order would touch pages all over the store
+ * in every batch; in revision order, each page is rewritten about once. Sorting relinks the history
+ * nodes, so it needs almost no memory. Nodes go into buckets of revisions first, and each bucket is
+ * split into groups of adjacent revisions when it is released.
  *
- * Invariant: puts of a bucket leave before its tombstones, lower buckets before higher ones. So a
- *   tombstone goes after all that it hides, and a crash in between brings no key back to life.
+ * Invariant: lower buckets are released first, and a bucket's puts before its tombstones. So a
+ *   tombstone outlasts the puts that it hides, and a crash in between cannot resurrect a key.
  */
 import { assert } from "../base/index.ts";
 import type { RevisionHistory } from "./revision-history.ts";
 
-/** Main revisions in one bucket. */
+/** log2 of the main revisions per bucket. */
 const BUCKET_BITS = 12;
-/** Sub-revisions in one group: a transaction may have millions. */
+/** log2 of the sub-revisions per group. A transaction may have millions. */
 const GROUP_BITS = 8;
-/** Revisions that are put into groups for the cost of deleting one record. */
+/** Grouping this many revisions costs about as much as deleting one record. */
 const GROUPED_PER_RECORD = 16;
 
 export type DropRecord = (main: number, sub: number, isTombstone: boolean) => void;
 
 export class DroppedRevisions {
   readonly #history: RevisionHistory;
-  /** Twice the bucket, plus one for tombstones, to the first node. */
+  /** Maps 2 * bucket (+ 1 for tombstones) to the first node of its list. */
   readonly #heads = new Map<number, number>();
-  /** Lists as they were cut off, not sorted yet. */
+  /** Heads of the lists that are not sorted yet. */
   readonly #unsorted: number[] = [];
   /** Keys of `#heads`, highest first; empty while sorting. */
   #order: number[] = [];
-  /** What is not in `#groups` yet of the bucket that is being released. */
+  /** Head of the nodes in the current bucket that are not in `#groups` yet. */
   #ungrouped = 0;
-  /** That bucket's groups, to their first nodes. */
+  /** Maps each group of the current bucket to its first node. */
   readonly #groups = new Map<number, number>();
   /** Keys of `#groups`, highest first; empty while grouping. */
   #groupOrder: number[] = [];
@@ -73,7 +73,7 @@ export class DroppedRevisions {
     return budget;
   }
 
-  /** Gives at most `max` revisions out and forgets them. All must be sorted. */
+  /** Passes at most `max` revisions to `drop` and frees them. Sorting must be complete. */
   release(max: number, drop: DropRecord): void {
     const history = this.#history;
     if (this.#order.length === 0) this.#order = [...this.#heads.keys()].sort((a, b) => b - a);

@@ -1,8 +1,8 @@
 /**
  * HashKV, bit-equal to etcd's (MA-06): CRC-32C over the word `key`, then over each record of table
  * `key` up to the revision. Records at or below the compact revision count only when a compaction
- * at the hash revision would keep them, so that members which have scrubbed and members which have
- * not yet agree.
+ * at the hash revision would keep them, so members agree whether or not they have removed the
+ * compacted records yet.
  */
 import type { ReadView } from "../backend/index.ts";
 import { crc32c } from "../base/index.ts";
@@ -17,12 +17,12 @@ export interface HashJob {
   readonly view: ReadView;
   readonly index: KeyIndex;
   readonly revision: number;
-  /** As it was when the hash was asked for. */
+  /** The compact revision when the hash was requested. */
   readonly compactRevision: number;
   yieldToLoop(): Promise<void>;
 }
 
-/** The index must not be scrubbed meanwhile. */
+/** The caller must pause compaction until this settles. */
 export async function hashRecords(job: HashJob): Promise<number> {
   const { view, index, revision, compactRevision } = job;
   const hash = new RecordHash({ index, revision, compactRevision });
@@ -38,24 +38,24 @@ export async function hashRecords(job: HashJob): Promise<number> {
   }
 }
 
-/** The hash itself, over records in ascending order. */
+/** Accumulates the hash over records in ascending order. */
 export class RecordHash {
   readonly #scope: Pick<HashJob, "index" | "revision" | "compactRevision">;
-  /** Where a record is looked for that a compaction has passed. */
+  /** A record at or below the compact revision counts only if it is live at this revision. */
   readonly #keptAt: number;
   value = crc32c(0, Buffer.from("key", "latin1"));
 
   constructor(scope: Pick<HashJob, "index" | "revision" | "compactRevision">, keptAt?: number) {
     const { index, revision, compactRevision } = scope;
     this.#scope = scope;
-    // With no key left alive etcd's set of revisions to keep is empty, and then it skips none.
+    // With no live key, etcd's set of revisions to keep is empty, and then it skips none.
     this.#keptAt =
       keptAt ?? (index.count("", undefined, revision) === 0 ? compactRevision : revision);
   }
 
   record(key: Buffer, value: Buffer): void {
     const { index, compactRevision } = this.#scope;
-    // Neither etcd nor this counts a tombstone here, not even the one at the compact revision.
+    // As in etcd, a compacted tombstone is not hashed, even one at the compact revision.
     if (mainOf(key) <= compactRevision && !isKept(index, key, value, this.#keptAt)) return;
     this.value = crc32c(crc32c(this.value, key), value);
   }

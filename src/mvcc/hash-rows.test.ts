@@ -24,7 +24,7 @@ function change(store: MvccStore, prng: Prng): void {
   tx.end();
 }
 
-test("hash of rows: random histories with compactions, scrubbed or not → the store's own HashKV (UT-05)", async () => {
+test("hashRows: equals the store's HashKV for random histories, during and after compactions (UT-05)", async () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const prng = new Prng(seed);
     const backend = new MemoryBackend();
@@ -43,7 +43,7 @@ test("hash of rows: random histories with compactions, scrubbed or not → the s
   }
 });
 
-test("hash of rows: a revision beyond the newest, or compacted → said so", async () => {
+test("hashRows: reports a future or compacted revision", async () => {
   const backend = new MemoryBackend();
   const store = await openStore(backend, { yieldToLoop });
   for (let count = 0; count < 5; count += 1) change(store, new Prng(count));

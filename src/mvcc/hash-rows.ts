@@ -1,6 +1,6 @@
 /**
- * HashKV of records that are in no open store: those of a snapshot file, or of another store
- * (UT-05). The same sum as hash-kv.ts, with an index made for it when a compaction asks for one.
+ * HashKV over rows outside an open store, such as those of a snapshot file (UT-05). Gives the same
+ * hash as hash-kv.ts, and builds a temporary index if the rows were ever compacted.
  */
 import { indexRecord } from "./restore.ts";
 import { RecordHash } from "./hash-kv.ts";
@@ -14,17 +14,17 @@ interface Row {
 }
 
 export interface RowsToHash {
-  /** Table `key` in ascending order, from its beginning at each call. Slices are only borrowed. */
+  /** Reads table `key` in ascending order, from the start on each call. Slices are borrowed. */
   readonly open: () => AsyncIterable<readonly Row[]>;
-  /** 0 = the newest that there is. */
+  /** 0 = the newest revision. */
   readonly revision: number;
-  /** What table `meta` says was scheduled or finished, the higher; -1 = never compacted. */
+  /** The higher of the scheduled and finished revisions in table `meta`; -1 = never compacted. */
   readonly compactRevision: number;
 }
 
 /**
- * Reads the rows once, or twice when something was compacted. What the rows' source throws, and
- * MalformedError for a record that is no pair, come through.
+ * Reads the rows once, or twice if they were compacted. Propagates errors of the row source, and
+ * throws MalformedError for a record that is not a KeyValue.
  */
 export async function hashRows(given: RowsToHash): Promise<HashOutcome | "compacted" | "future"> {
   const { open, compactRevision } = given;

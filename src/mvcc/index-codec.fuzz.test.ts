@@ -1,4 +1,4 @@
-/** Checkpoint blocks are covered by a checksum; the decoder must still stand anything. */
+/** Checkpoint blocks have a checksum, but the decoder must still handle arbitrary input. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ByteWriter, MalformedError, Prng } from "../base/index.ts";
@@ -32,7 +32,7 @@ function decode(blocks: readonly Buffer[]): KeyIndex {
   return index;
 }
 
-test("index codec: slices of any size → the same bytes and the same index", () => {
+test("index codec: the slice size changes neither the bytes nor the decoded index", () => {
   for (let slice = 1; slice < 30; slice += 1) {
     const whole = Buffer.concat(encoded(new Prng(3), 1000));
     const blocks = encoded(new Prng(3), slice);
@@ -45,7 +45,7 @@ test("index codec: slices of any size → the same bytes and the same index", ()
   }
 });
 
-test("index codec: damaged blocks → an index or MalformedError, nothing else", () => {
+test("IndexDecoder: a corrupt block either decodes or throws MalformedError", () => {
   const prng = new Prng(77);
   for (let run = 0; run < RUNS; run += 1) {
     const block = Buffer.concat(encoded(new Prng(run % 7), 1000));
@@ -68,14 +68,14 @@ function blockOf(keys: readonly string[]): Buffer {
   return writer.take();
 }
 
-test("index codec: keys of any length, those that stand apart from their slots too → the same", () => {
+test("index codec: keys of any length round-trip, including those too long for a slot", () => {
   const keys = [0, 1, 8, 127, 128, 1000, 1001, 1023, 70_000].map((count) => "\xff".repeat(count));
   const found: string[] = [];
   decode([blockOf(keys)]).walk("", undefined, 2, (key) => found.push(key) > 0);
   assert.deepEqual(found, keys);
 });
 
-test("index codec: a key that does not come after the last of the block before → MalformedError", () => {
+test("IndexDecoder: rejects keys that are out of order across blocks", () => {
   for (const key of ["a", "b", "bb"]) {
     assert.throws(() => decode([blockOf(["bb"]), blockOf([key])]), /keys are out of order/);
   }

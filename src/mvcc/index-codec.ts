@@ -1,11 +1,11 @@
 /**
- * The key index as bytes, written and read in slices of any size: what a checkpoint file holds.
- * Keys go between slots and blocks as bytes: a string of each would cost more than all the rest.
+ * Serializes the key index for checkpoint files, in slices of any size. Keys are copied as bytes,
+ * because creating a string for each would dominate the cost.
  *
- * Shape: per key, in key order: key bytes | main | version (0 = tombstone) | main - create (not for
- *   tombstones) | sub * 4 + 2 if leased + 1 if there are older revisions | lease; then the older
- *   revisions, newest first: 1 + how much less their main is | sub * 2 + 1 for a tombstone; 0 ends
- *   them. Numbers are varints. A slice may end between any two revisions.
+ * Layout: per key, in key order: key bytes | main | version (0 = tombstone) | main - create (not
+ *   for tombstones) | sub * 4 + 2 if leased + 1 if there are older revisions | lease; then the
+ *   older revisions, newest first: 1 + decrease of main | sub * 2 + 1 for a tombstone; 0 ends them.
+ *   Numbers are varints. A slice may end between any two revisions.
  */
 import {
   ByteReader,
@@ -20,7 +20,7 @@ import type { KeyTreeLoader } from "./key-tree.ts";
 const LEASED = 2;
 const HAS_OLDER = 1;
 
-/** Writes an index that may change between slices; what changes is met again in the records. */
+/** The index may change between slices: those changes are replayed from the records on load. */
 export class IndexEncoder {
   readonly #index: KeyIndex;
   #after: Key | undefined;
@@ -91,7 +91,7 @@ export class IndexDecoder {
   #nodeMain = 0;
   /** Main and sub-with-tombstone of the open list, newest first. */
   #older: number[] = [];
-  /** The key read last: its slot, and where it stands in its block. */
+  /** The key read last: its slot, and its position in its block. */
   #slot = 0;
   #lastBlock: Buffer | undefined;
   #lastLo = 0;
@@ -113,7 +113,7 @@ export class IndexDecoder {
     }
   }
 
-  /** To be called at the end. */
+  /** Call after the last block. */
   finish(): void {
     if (this.#isListOpen) throw new MalformedError("the revision list of a key is truncated", 0);
     this.#loader.finish();
@@ -137,7 +137,7 @@ export class IndexDecoder {
     this.#nodeMain = main;
   }
 
-  /** Into a new slot. */
+  /** Reads a key into a new slot, and returns the slot. */
   #readKey(reader: ByteReader): number {
     const length = reader.length();
     const { buffer, pos: lo } = reader;

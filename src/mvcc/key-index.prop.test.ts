@@ -57,7 +57,7 @@ class Model {
   }
 }
 
-/** Beginnings that some keys share, and that end where others go on. */
+/** Shared key prefixes, some of which overlap. */
 const PREFIXES = [
   "",
   "p",
@@ -65,7 +65,7 @@ const PREFIXES = [
   "/registry/pods/ns-10/",
   "\0\0\0",
   "\xff".repeat(6),
-  // With a number behind it, some stand in typed memory and some apart (key-slots.ts).
+  // With the number appended, some keys fit in a slot and some do not (key-slots.ts).
   "l".repeat(997),
 ];
 
@@ -75,7 +75,7 @@ function randomKey(prng: Prng, span: number): string {
 }
 
 for (let seed = 1; seed <= RUNS; seed += 1) {
-  test(`key index: seed ${seed}, random changes and compactions → lookups, walks and counts at every revision (KV-03 KV-07 CP-03)`, () => {
+  test(`KeyIndex: lookups, walks and counts match a model at every revision, seed ${seed} (KV-03 KV-07 CP-03)`, () => {
     const prng = new Prng(seed);
     const index = new KeyIndex();
     const model = new Model();
@@ -115,7 +115,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
   });
 }
 
-/** As a start takes it from a checkpoint. */
+/** Round-trips the index through the checkpoint codec. */
 function copyOf(index: KeyIndex): KeyIndex {
   const copy = new KeyIndex();
   const writer = new ByteWriter();
@@ -168,7 +168,7 @@ function check(
   }
 }
 
-test("key index: a leaf between full ones loses all keys → keys of its range are found beside it", () => {
+test("KeyIndex: keys can be inserted and found in the range of a removed leaf", () => {
   const index = new KeyIndex();
   let revision = 1;
   // Appended in order, so that each family fills one leaf.
@@ -188,7 +188,7 @@ test("key index: a leaf between full ones loses all keys → keys of its range a
   assert.deepEqual(found, [...rest, "b/x0000", "b/y1", "b0", "bz"].sort());
 });
 
-test("key index: a count before a large, half-applied revision → right, and few keys are visited", () => {
+test("KeyIndex: a count just before a large, half-applied revision is correct and visits few keys", () => {
   const index = new KeyIndex();
   const keyOf = (at: number) => `k${100_000 + ((at * 7_919) % 50_000)}`;
   for (let at = 0; at < 50_000; at += 1) index.put(keyOf(at), 2, at, 0n);

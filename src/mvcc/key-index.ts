@@ -1,8 +1,8 @@
 /**
- * The keys in memory: where each key's revisions are, at every revision since the last compaction.
+ * The in-memory index: maps each key to its revisions since the last compaction.
  *
- * A key that was written once costs a slot, which holds its bytes, and a place in the tree; older
- * revisions stand in a shared history. Nothing here knows values.
+ * A key written once costs one slot, which holds its bytes, and one tree entry. Older revisions are
+ * in a shared history. The index holds no values.
  *
  * See docs/design/storage.md.
  */
@@ -17,14 +17,14 @@ import { type Cut, RevisionHistory } from "./revision-history.ts";
 export const LATEST = Number.MAX_SAFE_INTEGER;
 
 export class KeyIndex {
-  /** Newest and superseded revisions; shared with what writes and reads the index as a whole. */
+  /** Newest and superseded revisions. Public for the codec and the lease code. */
   readonly slots = new KeySlots();
   readonly history = new RevisionHistory();
   readonly #tree: KeyTree;
   readonly #cut: Cut = { head: 0, dropped: 0 };
-  /** What compactions took out of the index, until their records are deleted. */
+  /** Revisions that compaction removed from the index, held until their records are deleted. */
   readonly dropped = new DroppedRevisions(this.history);
-  /** What the last `locate`, `put` or `tombstone` found or made. */
+  /** Results of the last `locate`, `isNewest` or `put`. */
   main = 0;
   sub = 0;
   create = 0;
@@ -49,7 +49,7 @@ export class KeyIndex {
     return this.history.count;
   }
 
-  /** A new revision of `key`; `create` and `version` tell what its record says. */
+  /** Adds a revision of `key`, and sets `create` and `version` for its record. */
   put(key: Key, main: number, sub: number, lease: bigint): void {
     const slot = this.#slotFor(key);
     const version = this.slots.version(slot);
@@ -73,7 +73,7 @@ export class KeyIndex {
     return true;
   }
 
-  /** A revision found in the store, in ascending order; version 0 = a tombstone. */
+  /** Adds a revision read from the store. Call in ascending order; version 0 = a tombstone. */
   restore(key: Key, revision: RestoredRevision): void {
     const slot = this.#slotFor(key);
     const { slots } = this;
@@ -96,8 +96,8 @@ export class KeyIndex {
   }
 
   /**
-   * The first revision >= `revision` that wrote or deleted a key with lo <= key < hi; undefined =
-   * none has. Looks at `keysMax` keys: when there are more, the answer is `revision`.
+   * The first revision >= `revision` that wrote or deleted a key in [lo, hi); undefined if none.
+   * Returns `revision` if the range has more than `keysMax` keys.
    */
   nextChange(lo: Key, hi: Key, revision: number, keysMax: number): number | undefined {
     const { slots } = this;
@@ -120,9 +120,7 @@ export class KeyIndex {
     return next;
   }
 
-  /**
-   * After `locate` or a walk at LATEST: fills `create` and `version`; false when superseded since.
-   */
+  /** Whether the located revision is the key's newest. If so, sets `create` and `version`. */
   isNewest(slot: number): boolean {
     if (this.slots.main(slot) !== this.main || this.slots.sub(slot) !== this.sub) return false;
     this.create = this.slots.create(slot);
@@ -161,14 +159,14 @@ export class KeyIndex {
     let position = this.#tree.position;
     while (leaf !== undefined) {
       // A leaf with nothing live and nothing newer holds nothing for this revision.
-      const isBarren: boolean = leaf.live === 0 && leaf.newest <= revision;
-      const end = isBarren ? 0 : leaf.count;
+      const isSkippable: boolean = leaf.live === 0 && leaf.newest <= revision;
+      const end = isSkippable ? 0 : leaf.count;
       for (; position < end; position += 1) {
         const slot = leaf.slotAt(position);
         if (hi !== undefined && slots.compare(slot, hi, 0) >= 0) return;
         if (this.locateSlot(slot, revision) && !visit(slots.key(slot), slot)) return;
       }
-      if (hi !== undefined && isBarren && leaf.count > 0) {
+      if (hi !== undefined && isSkippable && leaf.count > 0) {
         if (slots.compare(leaf.slotAt(0), hi, 0) >= 0) return;
       }
       leaf = leaf.next;
@@ -189,13 +187,13 @@ export class KeyIndex {
     let leaf: Leaf | undefined = hi === undefined ? tree.lastLeaf() : tree.leaf;
     let position = hi === undefined ? leaf.count : tree.position;
     while (leaf !== undefined) {
-      const isBarren: boolean = leaf.live === 0 && leaf.newest <= revision;
-      for (position -= 1; !isBarren && position >= 0; position -= 1) {
+      const isSkippable: boolean = leaf.live === 0 && leaf.newest <= revision;
+      for (position -= 1; !isSkippable && position >= 0; position -= 1) {
         const slot = leaf.slotAt(position);
         if (slots.compare(slot, lo, 0) < 0) return;
         if (this.locateSlot(slot, revision) && !visit(slots.key(slot), slot)) return;
       }
-      if (isBarren && leaf.count > 0 && slots.compare(leaf.slotAt(0), lo, 0) < 0) return;
+      if (isSkippable && leaf.count > 0 && slots.compare(leaf.slotAt(0), lo, 0) < 0) return;
       leaf = leaf.previous;
       position = leaf?.count ?? 0;
     }
@@ -203,8 +201,8 @@ export class KeyIndex {
 
   /**
    * Compacts at most `keysMax` keys after `after` (undefined = from the first) at `revision`.
-   * What superseded revisions it drops are added to `dropped`. Returns the last key visited,
-   * undefined when there are no more.
+   * Dropped revisions are added to `dropped`. Returns the last key visited, or undefined at the
+   * end.
    */
   compact(after: Key | undefined, revision: number, keysMax: number): Key | undefined {
     const { slots } = this;
@@ -223,7 +221,7 @@ export class KeyIndex {
   /**
    * One slice of a pass over all keys, live or not: calls `visit` for those after `after`
    * (undefined = from the first) in their order, `keysMax` times or until it returns false. Returns
-   * the key to go on after, undefined at the end. No key may come or go meanwhile.
+   * the key to resume after, or undefined at the end. `visit` must not add or remove keys.
    */
   visitAfter(
     after: Key | undefined,
@@ -244,7 +242,7 @@ export class KeyIndex {
     return undefined;
   }
 
-  /** For an empty index: takes its `slots`, filled, in key order. */
+  /** Bulk-loads an empty index from filled slots in key order. */
   loader(): KeyTreeLoader {
     return this.#tree.loader();
   }
@@ -297,7 +295,7 @@ export class KeyIndex {
     return node !== 0 && !this.history.isTombstone(node);
   }
 
-  /** True when nothing of the key is left. */
+  /** Returns true if the key has no revision left. */
   #compactSlot(slot: number, revision: number): boolean {
     const { slots } = this;
     const older = slots.older(slot);

@@ -1,31 +1,30 @@
 /**
  * The nodes of a KeyTree, and the search inside one.
  *
- * A search must not read the keys themselves: they are far apart in memory, and each costs a cache
- * miss. So a node keeps a head of each of its keys: the four bytes behind those that all keys share
- * which may ever stand there, as a number. The heads of a node lie side by side in typed memory,
- * and a key itself is read only where its head is equal.
+ * Keys are scattered in memory, so reading one costs a cache miss. A node therefore stores a "head"
+ * for each key: the four bytes after the prefix that all keys in the node's range share, as a
+ * number. Heads are contiguous in a typed array, and a search reads a key only if its head matches.
  *
- * Shape: page of a leaf = 64 heads i32 | 64 slots i32; of a branch = 128 heads i32.
- * Invariant: the separators on both sides of a node share its first `skip` bytes; a node that has
- * none on one side skips nothing.
+ * Layout: leaf page = 64 heads i32 | 64 slots i32; branch page = 128 heads i32.
+ * Invariant: the separators on both sides of a node share their first `skip` bytes. If either is
+ *   missing, `skip` is 0.
  */
 import { assert, type Key } from "../base/index.ts";
 import { fourBytesOf, type KeySlots } from "./key-slots.ts";
 
-/** Entries of a leaf. */
+/** Maximum entries in a leaf. */
 export const FANOUT = 64;
 const PAGE_WORDS = 2 * FANOUT;
-/** Of a branch: the wider, the fewer levels, and each level costs cache misses. */
+/** Maximum children of a branch. Wide branches mean fewer levels, and so fewer cache misses. */
 export const CHILDREN_MAX = PAGE_WORDS;
-/** Memory that is not written to yet takes no room, so that a small store may have one, too. */
+/** Untouched pages use no physical memory, so a large chunk costs a small store little. */
 const CHUNK_PAGES = 1_024;
-/** Heads are compared as signed numbers: this turns their order into that of unsigned bytes. */
+/** Heads are compared as signed numbers. Flipping this bit gives them unsigned byte order. */
 const SIGN = 0x8000_0000;
-/** No heads yet. */
+/** Value of `skip` while the heads are not computed. */
 const UNKNOWN = -1;
 
-/** Instead of a node's `liveBefore`, when it is not known. */
+/** Value of `liveBefore` when it is unknown. */
 export const UNCOUNTED = -1;
 
 /** Gives each node its page of typed memory. */
@@ -63,7 +62,7 @@ export class Leaf {
   readonly base: number;
   /** Entries held. */
   count = 0;
-  /** Bytes of a key in front of its head. */
+  /** Length of the key prefix that precedes the head. */
   skip = UNKNOWN;
   live = 0;
   newest = 0;
@@ -102,20 +101,20 @@ export class Branch {
 
 export type Node = Leaf | Branch;
 
-/** What stands for `key` in a node that skips `skip` bytes: a number that sorts as the bytes do. */
+/** The head of `key` after `skip` bytes: a number that sorts as the bytes do. */
 export function headOf(key: Key, skip: number): number {
   return fourBytesOf(key, skip) ^ SIGN;
 }
 
-/** The same of the key that `slot` holds, without making a string of it. */
+/** `headOf` for the key in `slot`, without creating a string. */
 function slotHead(keys: KeySlots, slot: number, skip: number): number {
   return keys.fourBytes(slot, skip) ^ SIGN;
 }
 
-/** Where `key` is in the leaf; when it is not there, ~ of where it would be. */
+/** Position of `key` in the leaf, or the complement (~) of its insertion point. */
 export function searchLeaf(leaf: Leaf, keys: KeySlots, key: Key): number {
   const { words, base, count } = leaf;
-  // Keys that come in order: the one behind all others is not searched for.
+  // Fast path for ascending inserts: the key is greater than all others.
   if (leaf.next === undefined && count > 0) {
     if (keys.compare(leaf.slotAt(count - 1), key, leaf.skip) < 0) return ~count;
   }
@@ -142,7 +141,7 @@ export function searchBranch(branch: Branch, key: Key): number {
   const { words, base, separators } = branch;
   const count = separators.length;
   const head = headOf(key, branch.skip);
-  // At the ends of a level keys may well have one head; in order, they go to the last child.
+  // Fast path for ascending inserts. The outermost nodes skip nothing, so heads are often equal.
   if (head === words[base + count - 1] && (separators[count - 1] as Key) <= key) return count;
   let low = 0;
   let high = count;
@@ -155,7 +154,7 @@ export function searchBranch(branch: Branch, key: Key): number {
   return low;
 }
 
-/** Puts an entry into a leaf that has room. */
+/** Inserts an entry into a leaf that is not full. */
 export function insertEntry(leaf: Leaf, keys: KeySlots, position: number, slot: number): void {
   const { words, base, count } = leaf;
   for (let at = base + count; at > base + position; at -= 1) {
@@ -176,7 +175,7 @@ export function removeEntry(leaf: Leaf, position: number): void {
   }
 }
 
-/** Moves entries of `from` to the end of `to`: the one at `position` and all behind it. */
+/** Moves the entries of `from`, starting at `position`, to the end of `to`. */
 export function moveEntries(from: Leaf, position: number, to: Leaf): void {
   const source = from.base + position;
   const target = to.base + to.count;
@@ -196,7 +195,7 @@ export function appendSlot(leaf: Leaf, slot: number): void {
   leaf.count += 1;
 }
 
-/** Puts a separator into a branch that has room. */
+/** Inserts a separator into a branch that is not full. */
 export function insertSeparator(branch: Branch, position: number, separator: Key): void {
   const { words, base, separators } = branch;
   const end = base + separators.length;
@@ -205,7 +204,7 @@ export function insertSeparator(branch: Branch, position: number, separator: Key
   words[base + position] = headOf(separator, branch.skip);
 }
 
-/** Sets the separators on both sides of a node, undefined where there is none. */
+/** Updates `skip` and the heads for new bounding separators (undefined = unbounded). */
 export function setFences(node: Node, keys: KeySlots, lo: Key | undefined, hi: Key | undefined) {
   const skip = lo === undefined || hi === undefined ? 0 : sharedBytes(lo, hi);
   if (!node.isLeaf) {
@@ -213,14 +212,14 @@ export function setFences(node: Node, keys: KeySlots, lo: Key | undefined, hi: K
     refreshBranch(node);
     return;
   }
-  // Most halves of a leaf share no more than the whole did.
+  // A split rarely lengthens the shared prefix, so the heads usually stay valid.
   if (node.skip === skip) return;
   node.skip = skip;
   const { words, base, count } = node;
   for (let at = 0; at < count; at += 1) words[base + at] = slotHead(keys, node.slotAt(at), skip);
 }
 
-/** Makes the heads of a branch anew. */
+/** Recomputes the heads of a branch. */
 export function refreshBranch(branch: Branch): void {
   const { words, base, separators, skip } = branch;
   for (let at = 0; at < separators.length; at += 1) {
@@ -244,7 +243,7 @@ export function verifyHeads(
   }
 }
 
-/** How many bytes two keys have in common at their beginning. */
+/** Length of the common prefix of two keys. */
 function sharedBytes(one: Key, other: Key): number {
   const end = Math.min(one.length, other.length);
   let at = 0;
@@ -252,7 +251,7 @@ function sharedBytes(one: Key, other: Key): number {
   return at;
 }
 
-/** By hand: `splice` would make an array of what it removed. */
+/** Avoids `splice`, which allocates an array for its result. */
 export function insertAt<T>(items: T[], position: number, item: T): void {
   let at = items.length;
   items.push(item);

@@ -7,7 +7,7 @@ import { KeySlots } from "./key-slots.ts";
 const ALL_BYTES = String.fromCharCode(...Array.from({ length: 256 }, (_, at) => at));
 const KEYS = ["", "k", "key", "\xff\0\xff", ALL_BYTES, "x".repeat(1_000), "y".repeat(1_001)];
 
-test("key slots: keys of any length and byte → the same again, in the same order", () => {
+test("KeySlots: keys of any length and bytes round-trip and compare correctly", () => {
   const slots = new KeySlots();
   const all = KEYS.map((key) => slots.allocate(key));
   all.forEach((slot, at) => {
@@ -20,7 +20,7 @@ test("key slots: keys of any length and byte → the same again, in the same ord
   });
 });
 
-test("key slots: what stands beside a key does not touch its neighbours", () => {
+test("KeySlots: maximum field values do not overwrite adjacent slots", () => {
   const slots = new KeySlots();
   const all = KEYS.map((key) => slots.allocate(key));
   const most = Number.MAX_SAFE_INTEGER;
@@ -39,7 +39,7 @@ test("key slots: what stands beside a key does not touch its neighbours", () => 
   });
 });
 
-test("key slots: every lease id is one, the smallest of all included", () => {
+test("KeySlots: stores any 64-bit lease ID, including the minimum", () => {
   const slots = new KeySlots();
   const slot = slots.allocate("key");
   for (const lease of [1n, -1n, 1n << 32n, -(1n << 63n), (1n << 63n) - 1n, 0n]) {
@@ -48,7 +48,7 @@ test("key slots: every lease id is one, the smallest of all included", () => {
   }
 });
 
-test("key slots: a released one → taken again by a key as long, and nothing is left in it", () => {
+test("KeySlots: a released slot is cleared and reused for a key of the same size", () => {
   const slots = new KeySlots();
   for (const [first, second] of [
     ["key one", "key two"],
@@ -69,13 +69,13 @@ test("key slots: a released one → taken again by a key as long, and nothing is
   }
 });
 
-test("key slots: more than a chunk of memory holds → all are found", () => {
+test("KeySlots: 30 000 keys are all readable after allocation", () => {
   const slots = new KeySlots();
   const all = Array.from({ length: 30_000 }, (_, at) => slots.allocate(`key ${at}`));
   all.forEach((slot, at) => assert.equal(slots.key(slot), `key ${at}`));
 });
 
-test("key slots: one revision is all there is to say, until a lease, a version or an older one comes", () => {
+test("KeySlots: the inline revision survives setting a lease, an older revision or a sub-revision", () => {
   const slots = new KeySlots();
   const main = 2 ** 40 + 3;
   const all = (slot: number) => [
@@ -105,7 +105,7 @@ test("key slots: one revision is all there is to say, until a lease, a version o
   });
 });
 
-test("key slots: long keys are allocated and released at random → each stays intact", () => {
+test("KeySlots: long keys stay intact under random allocation and release", () => {
   const prng = new Prng(1);
   const slots = new KeySlots();
   const keys = new Map<number, string>();
@@ -122,7 +122,7 @@ test("key slots: long keys are allocated and released at random → each stays i
   for (const [slot, key] of keys) assert.equal(slots.compare(slot, key, 0), 0);
 });
 
-test("key slots: 160 MB of long keys → they are not on the V8 heap", () => {
+test("KeySlots: 160 MB of long keys stay off the V8 heap", () => {
   const slots = new KeySlots();
   const source = Buffer.alloc(4_000, "k");
   const before = getHeapStatistics().used_heap_size;

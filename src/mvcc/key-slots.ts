@@ -1,17 +1,17 @@
 /**
- * What the index knows about each key, its name included: a run of typed memory for each, so that a
- * lookup ends in one place, and the garbage collector has nothing to visit.
+ * Stores each key and its metadata in one contiguous "run" of typed memory, so a lookup touches one
+ * place and the garbage collector has nothing to trace.
  *
- * Most keys were written once and have no lease: their run has the revision that created them, and
- * the name. Those of which there is more to say have a rest, in a run of its own.
+ * Most keys are written once and have no lease: their run holds only the creating revision and the
+ * key. Other keys also have a second run, the "rest", for the remaining fields.
  *
- * Shape: main revision 53 bits, or the place of the rest 32 bits | length of the key 10 bits | 1 if
- *   there is a rest; then the key, and padding to 8 bytes. A rest is main revision f64 | create
- *   revision f64 | version f64 | lease u32 | unused u32 | sub u32 | older u32. Version 0 = the
- *   newest revision is a tombstone. `lease` is a node in LeaseLists, `older` a list in
- *   RevisionHistory. A slot is the place of a run, in units of 8 bytes.
- * Limits: released runs serve others of the same size. A long key is in LongKeys, and its run has
- *   the handle (f64) in place of the key.
+ * Layout: main revision 53 bits, or the address of the rest 32 bits | key length 10 bits | 1 if
+ *   there is a rest; then the key, padded to 8 bytes. A rest is main revision f64 | create revision
+ *   f64 | version f64 | lease u32 | unused u32 | sub u32 | older u32. Version 0 = the newest
+ *   revision is a tombstone. `lease` is a node in LeaseLists, `older` a list in RevisionHistory. A
+ *   slot is the address of a run, in units of 8 bytes.
+ * Limits: a released run is reused only for the same size. A long key is stored in LongKeys, and
+ *   its run holds the handle (f64) instead of the key.
  */
 import { assert, type ByteWriter, compareShort, type Key, NumberList } from "../base/index.ts";
 import { LeaseLists } from "./lease-lists.ts";
@@ -20,7 +20,7 @@ import { LongKeys } from "./long-keys.ts";
 const CHUNK_BITS = 17;
 const CHUNK_UNITS = 1 << CHUNK_BITS;
 const CHUNK_MASK = CHUNK_UNITS - 1;
-/** The second word of a run: upper bits of the revision, length, and the sign for a rest. */
+/** The second word of a run: upper bits of the revision, key length, and HAS_REST (sign bit). */
 const MAIN_MASK = (1 << 21) - 1;
 const LENGTH_SHIFT = 21;
 const LENGTH_MASK = (1 << 10) - 1;
@@ -29,11 +29,11 @@ const HIGH = 2 ** 32;
 /** Bytes of a run in front of its key. */
 const HEAD_BYTES = 8;
 const INLINE_BYTES_MAX = 1_000;
-/** Instead of a length: the key is in `#long`. */
+/** Length value that marks a key stored in `#long`. */
 const LONG = LENGTH_MASK;
-/** Place of the handle in the run of a long key. */
+/** Offset of the handle in the run of a long key. */
 const HANDLE = 1;
-/** Places in a rest: of its floats, and of its words. */
+/** Field offsets in a rest: CREATE and VERSION in floats, the others in 32-bit words. */
 const CREATE = 1;
 const VERSION = 2;
 const LEASE = 6;
@@ -55,7 +55,7 @@ export class KeySlots {
   readonly #chunks: Chunk[] = [];
   /** First unused unit of the last chunk. */
   #unused = CHUNK_UNITS;
-  /** Released runs by their units. */
+  /** Released runs, indexed by size in units. */
   readonly #free: (NumberList | undefined)[] = [];
   readonly #long = new LongKeys();
 
@@ -83,17 +83,17 @@ export class KeySlots {
     const at = slot & CHUNK_MASK;
     const head = words[2 * at + 1] as number;
     const length = lengthIn(head);
-    if (head < 0) this.#giveRun(words[2 * at] as number, REST_UNITS);
-    // Whoever still has the slot finds no revision there.
+    if (head < 0) this.#freeRun(words[2 * at] as number, REST_UNITS);
+    // A stale reference to the slot now finds no revision.
     words[2 * at] = 0;
     words[2 * at + 1] = 0;
     if (length === LONG) this.#long.release(this.#float(slot, HANDLE));
-    this.#giveRun(slot, unitsOf(length));
+    this.#freeRun(slot, unitsOf(length));
   }
 
   set(slot: number, main: number, sub: number, create: number, version: number): void {
     const isFirst = sub === 0 && create === main && version === 1;
-    const rest = isFirst ? this.#rest(slot) : this.#extended(slot);
+    const rest = isFirst ? this.#rest(slot) : this.#ensureRest(slot);
     if (rest < 0) {
       const { words } = this.#chunk(slot);
       const at = 2 * (slot & CHUNK_MASK);
@@ -130,7 +130,7 @@ export class KeySlots {
     writer.length += length;
   }
 
-  /** < 0, 0 or > 0: how the slot's key sorts to `key`, with which it shares its first bytes. */
+  /** Compares the slot's key with `key`, skipping `shared` bytes that are known to be equal. */
   compare(slot: number, key: Key, shared: number): number {
     const { words, bytes } = this.#chunk(slot);
     const at = slot & CHUNK_MASK;
@@ -205,7 +205,7 @@ export class KeySlots {
   }
 
   setOlder(slot: number, node: number): void {
-    const rest = node === 0 ? this.#rest(slot) : this.#extended(slot);
+    const rest = node === 0 ? this.#rest(slot) : this.#ensureRest(slot);
     if (rest >= 0) this.#chunk(rest).words[2 * (rest & CHUNK_MASK) + OLDER] = node;
   }
 
@@ -216,7 +216,7 @@ export class KeySlots {
   }
 
   setLease(slot: number, lease: bigint): void {
-    const rest = lease === 0n ? this.#rest(slot) : this.#extended(slot);
+    const rest = lease === 0n ? this.#rest(slot) : this.#ensureRest(slot);
     if (rest < 0) return;
     const before = this.#word(rest, LEASE);
     if (before !== 0) {
@@ -227,15 +227,15 @@ export class KeySlots {
     this.#chunk(rest).words[2 * (rest & CHUNK_MASK) + LEASE] = node;
   }
 
-  /** The run with the rest; -1 when there is none. */
+  /** Address of the slot's rest; -1 if it has none. */
   #rest(slot: number): number {
     const { words } = this.#chunk(slot);
     const at = 2 * (slot & CHUNK_MASK);
     return (words[at + 1] as number) < 0 ? (words[at] as number) : -1;
   }
 
-  /** The same, after giving the slot one that says no more if it had none. */
-  #extended(slot: number): number {
+  /** Address of the slot's rest, which is created from the inline fields if it is missing. */
+  #ensureRest(slot: number): number {
     const known = this.#rest(slot);
     if (known >= 0) return known;
     const main = this.main(slot);
@@ -243,7 +243,7 @@ export class KeySlots {
     const rest = this.#takeRun(REST_UNITS);
     const { floats } = this.#chunk(rest);
     const restAt = rest & CHUNK_MASK;
-    // `fill` is a call of the runtime, which costs more than all the rest here.
+    // `fill` calls into the runtime, which would cost more than this whole method.
     for (let unit = VERSION + 1; unit < REST_UNITS; unit += 1) floats[restAt + unit] = 0;
     floats[restAt] = main;
     floats[restAt + CREATE] = main;
@@ -267,13 +267,13 @@ export class KeySlots {
     return this.#chunks[slot >>> CHUNK_BITS] as Chunk;
   }
 
-  #giveRun(run: number, units: number): void {
+  #freeRun(run: number, units: number): void {
     const free = this.#free[units] ?? new NumberList();
     free.push(run);
     this.#free[units] = free;
   }
 
-  /** Without a revision yet. */
+  /** Allocates a slot that has no revision yet. */
   #takeSlot(length: number): number {
     const slot = this.#takeRun(unitsOf(length));
     const { words } = this.#chunk(slot);
@@ -312,7 +312,7 @@ export class KeySlots {
   }
 }
 
-/** Four bytes of `key` from `skip` on, the first the highest; 0 where there is none. */
+/** Four bytes of `key` at offset `skip` as a big-endian number, padded with zeros. */
 export function fourBytesOf(key: Key, skip: number): number {
   if (skip + 4 <= key.length) {
     return (
@@ -333,7 +333,7 @@ function unitsOf(length: number): number {
   return (HEAD_BYTES + (length === LONG ? 8 : length) + 7) >>> 3;
 }
 
-/** In the bytes of its chunk. */
+/** Byte offset of the slot's key in its chunk. */
 function keyStart(slot: number): number {
   return 8 * (slot & CHUNK_MASK) + HEAD_BYTES;
 }
@@ -343,7 +343,7 @@ function lengthIn(head: number): number {
 }
 
 function write(key: Key, bytes: Buffer, start: number): void {
-  // The runtime's own writer costs more than a short key.
+  // For short keys, a loop is faster than the native call.
   if (key.length > 64) bytes.latin1Write(key, start, key.length);
   else for (let at = 0; at < key.length; at += 1) bytes[start + at] = key.charCodeAt(at);
 }

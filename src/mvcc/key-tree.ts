@@ -1,10 +1,10 @@
 /**
- * An ordered map from key to slot number: a B+tree that also knows, for each subtree, how many keys
- * are live and how new its newest revision is. Counting a range then costs two descents, and a
- * count at an old revision walks only what changed since.
+ * An ordered map from key to slot number: a B+tree that also tracks, for each subtree, the number
+ * of live keys and the newest revision. Counting a range costs two descents, and a count at an old
+ * revision walks only the subtrees that changed since.
  *
- * Slots hold the keys' bytes; a separator is a string of its own. A leaf that is appended to at the
- * far end is left full instead of split in halves. Read next: key-nodes.ts, key-slots.ts.
+ * Slots hold the keys' bytes; separators are strings. Appending to the last leaf leaves it full
+ * instead of splitting it in half. Read next: key-nodes.ts, key-slots.ts.
  *
  * Invariant: `live` = live keys below the node; `newest` >= the main revision of each key below it.
  * Invariant: `liveBefore` = keys below the node that are live at revision `newest` - 1, if known.
@@ -35,10 +35,10 @@ import {
 } from "./key-nodes.ts";
 import type { KeySlots } from "./key-slots.ts";
 
-/** Smaller neighbours are joined when they fit together in MERGED_MAX. */
+/** A node smaller than this is merged with a neighbor if together they fit in MERGED_MAX. */
 const SPARSE = 16;
 const MERGED_MAX = 48;
-/** How full a loaded node is: some room, so that the first inserts do not split every node. */
+/** Entries per bulk-loaded node. Leaves space so that the first inserts do not split every node. */
 const LOADED = 56;
 
 export interface KeyTreeLoader {
@@ -56,7 +56,7 @@ export class KeyTree {
   /** Where the last `seek` ended. */
   leaf: Leaf;
   position = 0;
-  /** The branches above that leaf and where each was left: the first `#depth` of each list. */
+  /** Branches above that leaf, and the child taken in each. The first `#depth` are valid. */
   readonly #path: Branch[] = [];
   readonly #pathPositions: number[] = [];
   #depth = 0;
@@ -77,8 +77,8 @@ export class KeyTree {
   }
 
   /**
-   * Finds the first entry with a key >= `key`: `leaf` and `position` say where. True when it is
-   * `key` itself. The position may be one behind the leaf's last entry: `settle` then moves on.
+   * Sets `leaf` and `position` to the first entry with a key >= `key`, and returns true on an exact
+   * match. `position` may be one past the leaf's last entry.
    */
   seek(key: Key): boolean {
     const path = this.#path;
@@ -104,7 +104,7 @@ export class KeyTree {
     return this.seek(key) ? this.leaf.slotAt(this.position) : -1;
   }
 
-  /** After `seek`: the entry there changed at `main`, and the live keys by `liveChange`. */
+  /** After `seek`: records a change at revision `main`, and adds `liveChange` to the counts. */
   touch(main: number, liveChange: number): void {
     const path = this.#path;
     for (let depth = 0; depth < this.#depth; depth += 1) {
@@ -128,7 +128,7 @@ export class KeyTree {
     const right = new Leaf(this.#pages.take());
     const isAllLive = leaf.live === leaf.count;
     moveEntries(leaf, middle, right);
-    // Each look at an entry is a cache miss.
+    // Avoid counting if possible: each entry read is a cache miss.
     right.live = isAllLive ? right.count : this.#countLeaf(right, right.count);
     leaf.live -= right.live;
     leaf.liveBefore = UNCOUNTED;
@@ -144,7 +144,7 @@ export class KeyTree {
     setFences(leaf, slots, this.#lowFence(this.#depth), low);
     setFences(right, slots, low, this.#highFence(this.#depth));
     this.#insertChild(low, leaf, right);
-    // The path may lead elsewhere now.
+    // The split may have invalidated the path.
     this.seek(slots.key(slot));
   }
 
@@ -155,7 +155,7 @@ export class KeyTree {
     const leaf = this.leaf;
     removeEntry(leaf, this.position);
     this.size -= 1;
-    if (leaf.count < SPARSE && this.#depth > 0) this.#mend(this.#depth - 1);
+    if (leaf.count < SPARSE && this.#depth > 0) this.#rebalance(this.#depth - 1);
   }
 
   /** Live keys with lo <= key < hi (undefined = no end). */
@@ -182,7 +182,7 @@ export class KeyTree {
     return node;
   }
 
-  /** Fills an empty tree with ascending entries, a few at a time; `finish` makes it whole. */
+  /** Bulk-loads an empty tree with ascending entries. `finish` builds the branches. */
   loader(): KeyTreeLoader {
     assert(this.size === 0, "only an empty tree is loaded");
     const leaves: Leaf[] = [];
@@ -212,7 +212,7 @@ export class KeyTree {
         if (leaf === undefined) return;
         setFences(leaf, this.#slots, low, undefined);
         this.size = size;
-        this.#root = this.#stacked(leaves);
+        this.#root = this.#buildBranches(leaves);
         this.leaf = this.firstLeaf();
       },
     };
@@ -309,7 +309,7 @@ export class KeyTree {
     return undefined;
   }
 
-  /** The one behind it. */
+  /** The separator after that node. */
   #highFence(depth: number): Key | undefined {
     for (let above = depth - 1; above >= 0; above -= 1) {
       const { separators } = this.#path[above] as Branch;
@@ -327,7 +327,7 @@ export class KeyTree {
     setFences(children[position] as Node, this.#slots, low, high);
   }
 
-  /** Puts `right` behind `left`, walking up the path of the last seek. */
+  /** Inserts `right` after `left`, splitting branches up the path of the last seek. */
   #insertChild(separator: Key, left: Node, right: Node): void {
     let low = separator;
     let before = left;
@@ -366,7 +366,7 @@ export class KeyTree {
   }
 
   /** Joins the sparse child on the path at `depth` with a neighbour, or removes it when empty. */
-  #mend(depth: number): void {
+  #rebalance(depth: number): void {
     const branch = this.#path[depth] as Branch;
     const position = this.#pathPositions[depth] as number;
     const left = position > 0 ? position - 1 : position;
@@ -400,10 +400,10 @@ export class KeyTree {
       }
       return;
     }
-    if (branch.children.length < SPARSE) this.#mend(depth - 1);
+    if (branch.children.length < SPARSE) this.#rebalance(depth - 1);
   }
 
-  /** An empty leaf beside a neighbour too full to join. Branches are never left empty. */
+  /** Removes an empty node whose neighbor is too full to merge with. An only child stays. */
   #dropEmpty(depth: number, position: number): void {
     const branch = this.#path[depth] as Branch;
     if (branch.children.length === 1) return;
@@ -420,8 +420,8 @@ export class KeyTree {
     this.#refenceChild(depth, beside);
   }
 
-  /** Branches over `leaves`, up to one root. */
-  #stacked(leaves: readonly Leaf[]): Node {
+  /** Builds the branch levels over `leaves`, and returns the root. */
+  #buildBranches(leaves: readonly Leaf[]): Node {
     let level: readonly Node[] = leaves;
     let lows = leaves.map((leaf) => this.#slots.key(leaf.slotAt(0)));
     while (level.length > 1) {

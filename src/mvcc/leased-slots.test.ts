@@ -9,7 +9,7 @@ import { sortedSlotsOf } from "./leased-slots.ts";
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
-test("leased keys: attached, moved and deleted in any order → each lease has its own, sorted", () => {
+test("sortedSlotsOf: returns each lease's keys in order after random attaches, moves and deletes", () => {
   const prng = new Prng(3);
   const index = new KeyIndex();
   const model = new Map<string, bigint>();
@@ -34,8 +34,8 @@ test("leased keys: attached, moved and deleted in any order → each lease has i
   }
 });
 
-// Each took some 400 bytes of the V8 heap: under a limit of 512 MiB a member crashed at a million.
-test("leased keys: 200 000 of them → next to nothing on the V8 heap", () => {
+// Regression: at 400 heap bytes per key, a million keys crashed a member with a 512 MiB heap.
+test("KeyIndex: 200 000 leased keys use almost no V8 heap", () => {
   const count = 200_000;
   collectGarbage();
   const before = process.memoryUsage().heapUsed;

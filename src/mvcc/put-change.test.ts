@@ -15,8 +15,8 @@ function changeOfLargeRequest(): { change: PutChange; request: WeakRef<ArrayBuff
   return { change, request: new WeakRef(request.buffer) };
 }
 
-/** One watch that did not read made a history of 32 MB of records hold gigabytes of requests. */
-test("put change: its record is made → the request that it came with is let go of", async () => {
+/** Regression: with one stalled watch, 32 MB of history retained gigabytes of requests. */
+test("PutChange: releases the request buffer once its record is encoded", async () => {
   const { change, request } = changeOfLargeRequest();
   assert.ok(change.record.length < 100);
   await turn();

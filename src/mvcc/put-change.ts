@@ -2,12 +2,12 @@ import type { Key } from "../base/index.ts";
 import { type EncodedKeyValue, type KeyValue, marshalKeyValue } from "../wire/index.ts";
 import type { Change } from "./types.ts";
 
-/** A put as watchers see it. Its record is made for the first of them: mostly there is none. */
+/** A put as watchers see it. The record is encoded lazily, since most puts have no watcher. */
 export class PutChange implements Change {
   readonly type = "put";
   readonly key: Key;
   readonly sub: number;
-  /** Until the record is made: the value is a part of its request, and holds all of that. */
+  /** Dropped once the record is encoded, because the value retains the whole request buffer. */
   #pair: KeyValue | undefined;
   #record: EncodedKeyValue | undefined = undefined;
 

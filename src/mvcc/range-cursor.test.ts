@@ -17,7 +17,7 @@ function putAll(store: Store, value: string): void {
   }
 }
 
-/** A cursor that has read one of three keys when all is written anew and compacted up to now. */
+/** Opens a cursor, reads one of three keys, then overwrites all keys and compacts. */
 async function compacted() {
   const store = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });
   putAll(store, "old");
@@ -34,9 +34,9 @@ function rest(cursor: RangeCursor): string[] | string {
   return kvs === "compacted" ? kvs : kvs.map((kv) => keyValueValue(kv).toString());
 }
 
-// A range of the present that took more than one turn failed, or was cut off in the middle of its
-// answer, whenever somebody compacted up to now meanwhile.
-test("range cursor: its revision is compacted → it goes on, and the records go after it", async () => {
+// Regression: a sliced range at the current revision failed, or was cut off mid-response, when a
+// compaction ran meanwhile.
+test("StoreCursor: keeps reading a compacted revision, whose records are removed after close", async () => {
   const { store, cursor } = await compacted();
   for (let step = 0; step < READERS_STEPS_MAX; step += 1) store.compactStep(100);
   assert.equal(store.openRange({ ...ALL, revision: 3 }), "compacted", "for new readers it is gone");
@@ -49,7 +49,7 @@ test("range cursor: its revision is compacted → it goes on, and the records go
   assert.equal(store.backend.scan("key", Buffer.alloc(0), undefined, 100, 10_000).length, 3);
 });
 
-test("range cursor: left open → a compaction waits for so long, then it is told", async () => {
+test("StoreCursor: reports compacted once compaction has waited READERS_STEPS_MAX steps", async () => {
   const { store, cursor } = await compacted();
   let steps = 0;
   while (store.compactStep(100)) steps += 1;

@@ -20,8 +20,8 @@ interface Position {
 }
 
 /**
- * Holds nothing but keys and a revision between slices. A compaction waits until it is closed, but
- * not for ever.
+ * Holds only keys and a revision between slices. Compaction waits until it is closed, for at most
+ * READERS_STEPS_MAX steps.
  */
 export class StoreCursor implements RangeCursor {
   readonly revision: number;
@@ -55,7 +55,7 @@ export class StoreCursor implements RangeCursor {
   }
 
   count(): number | "compacted" {
-    if (this.#isGone) return "compacted";
+    if (this.#isCompacted) return "compacted";
     const { key, rangeEnd } = this.#query;
     const span = spanOf(key, rangeEnd);
     if (isEmptySpan(span)) return 0;
@@ -63,12 +63,12 @@ export class StoreCursor implements RangeCursor {
     return this.#host.index.count(key, hi, this.revision);
   }
 
-  get #isGone(): boolean {
+  get #isCompacted(): boolean {
     return this.revision < this.#host.compaction.scrubbedRevision;
   }
 
   next(maxRecords: number, maxBytes: number): EncodedKeyValue[] | "compacted" {
-    if (this.#isGone) return "compacted";
+    if (this.#isCompacted) return "compacted";
     const kvs: EncodedKeyValue[] = [];
     let bytes = 0;
     this.#walk(maxRecords, (key, slot) => {
@@ -81,7 +81,7 @@ export class StoreCursor implements RangeCursor {
   }
 
   encode(writer: ByteWriter, maxRecords: number, maxBytes: number): number | "compacted" {
-    if (this.#isGone) return "compacted";
+    if (this.#isCompacted) return "compacted";
     const end = writer.length + maxBytes;
     return this.#walk(maxRecords, (key, slot) => {
       encodePair(writer, this.#host.record(this.#query, key, slot, true));
@@ -90,7 +90,7 @@ export class StoreCursor implements RangeCursor {
   }
 
   sizes(maxRecords: number): number[] | "compacted" {
-    if (this.#isGone) return "compacted";
+    if (this.#isCompacted) return "compacted";
     const sizes: number[] = [];
     this.#walk(maxRecords, (key, slot) => {
       sizes.push(this.#host.recordBytes(this.#query, key, slot));

@@ -1,4 +1,4 @@
-/** Records of table `key`: where the index meets the bytes. */
+/** Reads and builds the records of table `key`. */
 import type { Backend } from "../backend/index.ts";
 import type { Key } from "../base/index.ts";
 import {
@@ -13,7 +13,7 @@ import type { Change, RecordRef } from "./types.ts";
 
 const EMPTY = Buffer.alloc(0);
 
-/** The index names a record that the store does not hold: damage that no checksum can see. */
+/** The index names a record that is missing from the store. Checksums cannot detect this. */
 export class LostRecord extends Error {
   readonly main: number;
   readonly sub: number;
@@ -38,7 +38,7 @@ export function readRecord(
   return record;
 }
 
-/** Bytes of that record, unread. */
+/** Size of a record in bytes, without reading it. */
 export function recordSize(backend: Backend, main: number, sub: number): number {
   const bytes = backend.sizeOf("key", revisionKey(main, sub, false));
   if (bytes === undefined) throw new LostRecord(main, sub);
@@ -87,7 +87,7 @@ export class LoadedRecord implements RecordRef {
   }
 }
 
-/** The record without its value, from the index where it knows enough (KV-06). */
+/** The record without its value. The newest revision is built from the index alone (KV-06). */
 export function keyOnlyRecord(
   backend: Backend,
   index: KeyIndex,

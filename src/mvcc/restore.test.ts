@@ -40,14 +40,14 @@ function drop(medium: MemoryMedium, main: number, sub = 0): void {
   medium.write([{ table: "key", key, value: undefined }], medium.applied);
 }
 
-test("restore: an empty store → revision 1, never compacted (DB-01)", async () => {
+test("openStore: an empty store is at revision 1 and was never compacted (DB-01)", async () => {
   const store = await open(new MemoryMedium());
   assert.equal(store.currentRevision, 1);
   assert.equal(store.compactRevision, -1);
   assert.equal(store.isCompacting, false);
 });
 
-test("restore: sub-revisions of one transaction → all keys at one revision (DB-03, AP-05)", async () => {
+test("openStore: restores the keys of one transaction as sub-revisions of one revision (DB-03, AP-05)", async () => {
   const store = await open(await mediumWith((fresh) => put(fresh, "a", "b", "c")));
   assert.equal(store.currentRevision, 2);
   const found = store.changesFrom(1, 10);
@@ -58,7 +58,7 @@ test("restore: sub-revisions of one transaction → all keys at one revision (DB
   );
 });
 
-test("restore: the newest record is a tombstone that was scrubbed → the revision does not go back (DB-01)", async () => {
+test("openStore: the revision does not go back after compaction at a final delete (DB-01)", async () => {
   const medium = await mediumWith((store) => {
     put(store, "a");
     remove(store, "a");
@@ -72,7 +72,7 @@ test("restore: the newest record is a tombstone that was scrubbed → the revisi
   assert.equal(store.compactRevision, 5);
 });
 
-test("restore: a compaction was scheduled and not finished → it goes on (DB-04, CP-04)", async () => {
+test("openStore: resumes an unfinished compaction (DB-04, CP-04)", async () => {
   const medium = await mediumWith((store) => {
     for (let round = 0; round < 5; round += 1) put(store, "a", "b");
     assert.equal(store.compact(5), "ok");
@@ -89,7 +89,7 @@ test("restore: a compaction was scheduled and not finished → it goes on (DB-04
   assert.equal((await open(medium)).isCompacting, false);
 });
 
-test("restore: leased keys → each is attached to its lease again (DB-01)", async () => {
+test("openStore: reattaches keys to their leases (DB-01)", async () => {
   const count = 12_345;
   const names = Array.from({ length: count }, (_, at) => String(at).padStart(6, "0"));
   const medium = await mediumWith((store) => {
@@ -104,7 +104,7 @@ test("restore: leased keys → each is attached to its lease again (DB-01)", asy
   }
 });
 
-test("restore: fewer records than the store counts → it is refused, with both numbers", async () => {
+test("openStore: rejects a store with missing records, and reports both counts", async () => {
   const medium = await mediumWith((store) => put(store, "a", "b"));
   class Miscounting extends MemoryBackend {
     override storedRows(): number {
@@ -119,7 +119,7 @@ test("restore: fewer records than the store counts → it is refused, with both 
   });
 });
 
-test("restore: a record is gone that the checkpoint knows → the checkpoint is not believed", async () => {
+test("openStore: discards a checkpoint that lists a missing record", async () => {
   const disk = new SimulatedDisk();
   await disk.makeDirectory("/data");
   const checkpoint = { disk, directory: "/data" };
@@ -141,7 +141,7 @@ test("restore: a record is gone that the checkpoint knows → the checkpoint is 
   assert.match(String(lines[0]?.["no-checkpoint-because"]), /implies 2 records/);
 });
 
-test("get: the index names a record that the store has not → LostRecord names the revision", async () => {
+test("MvccStore.get: throws LostRecord with the revision if an indexed record is missing", async () => {
   const medium = await mediumWith((store) => put(store, "a"));
   const backend = new MemoryBackend({ medium });
   const store = await openStore(backend, { yieldToLoop });
@@ -154,9 +154,9 @@ function query(key: string, revision: number) {
   return { key, rangeEnd: "", revision, limit: 0, countOnly: false, keysOnly: false };
 }
 
-test("restore: many records in few revisions → a checkpoint is due by records (DB-01)", async () => {
-  // A million keys loaded by transactions of 100 puts are ten thousand revisions: counted by
-  // revisions no checkpoint was ever due, and each start read every record.
+test("isCheckpointDue: counts records, not revisions (DB-01)", async () => {
+  // Regression: a million keys loaded in transactions of 100 puts are only ten thousand revisions,
+  // so no checkpoint was ever due and each start read every record.
   const disk = new SimulatedDisk();
   await disk.makeDirectory("/store");
   const checkpoint = { disk, directory: "/store" };
@@ -170,7 +170,7 @@ test("restore: many records in few revisions → a checkpoint is due by records 
   assert.equal(store.isCheckpointDue(false), false);
 });
 
-/** A store with as many keys as make a checkpoint due, on a disk of its own. */
+/** A store on its own disk, with enough keys to make a checkpoint due. */
 async function checkpointing() {
   const disk = new SimulatedDisk();
   await disk.makeDirectory("/store");
@@ -181,9 +181,9 @@ async function checkpointing() {
   return { disk, store, keys };
 }
 
-test("checkpoint: only new keys are put → the next is due long before they have doubled (DB-01)", async () => {
-  // It took as many new records as there are keys, the new ones included. That was never, and a
-  // start after a crash read all but the first hundred thousand.
+test("isCheckpointDue: a workload of only new keys keeps triggering checkpoints (DB-01)", async () => {
+  // Regression: the threshold was the key count, which grew as fast as the new records. A start
+  // after a crash then read all but the first hundred thousand.
   const { store, keys } = await checkpointing();
   const dueAfter = (prefix: string): boolean => {
     put(store, ...keys.map((key) => prefix + key));
@@ -196,14 +196,14 @@ test("checkpoint: only new keys are put → the next is due long before they hav
   assert.equal(dueAfter("b"), true);
 });
 
-test("checkpoint: a large index → due at a tenth of its revisions, or at half of its keys", () => {
+test("recordsUntilCheckpoint: a tenth of the revisions or half of the keys, whichever is less", () => {
   const due = (oldRevisions: number, isLast: boolean): number =>
     recordsUntilCheckpoint({ keys: 10e6, oldRevisions }, isLast);
   assert.deepEqual([due(0, false), due(10e6, false), due(90e6, false)], [1e6, 2e6, 5e6]);
   assert.equal(due(90e6, true), 1e6);
 });
 
-test("checkpoint: writes arrive whenever it rests → it is complete before they reach a tenth of the keys", async () => {
+test("MvccStore.checkpoint: finishes before concurrent writes reach a tenth of the keys", async () => {
   const { store, keys } = await checkpointing();
   let written = 0;
   await store.checkpoint(() => {
@@ -214,9 +214,9 @@ test("checkpoint: writes arrive whenever it rests → it is complete before they
   assert.ok(written > 0 && written < keys.length / 10, `${written} records`);
 });
 
-test("checkpoint: the disk has no room for it → nothing is left there, and it rests until more was written", async () => {
-  // Each attempt left what it had written, and the next one came after five seconds: together they
-  // took the room that is kept for deletes and compactions.
+test("MvccStore.checkpoint: on a full disk it leaves no file, and is not due until more writes", async () => {
+  // Regression: attempts left partial files every five seconds, which used up the disk space
+  // reserved for deletes and compactions.
   const { disk, store, keys } = await checkpointing();
   disk.capacityBytes = disk.usedBytes() + 1_000_000;
   await assert.rejects(store.checkpoint(), /not enough free disk space/);
@@ -232,8 +232,8 @@ test("checkpoint: the disk has no room for it → nothing is left there, and it 
   assert.deepEqual(await disk.list("/store"), ["index-1.ckpt"]);
 });
 
-test("checkpoint: a compaction ends its validity → a new one is due (DB-01)", async () => {
-  // Counted by the few records since the one that was gone, none was: the next start read them all.
+test("isCheckpointDue: true after a compaction invalidates the checkpoint (DB-01)", async () => {
+  // Regression: only records since the invalid checkpoint counted, so the next start read them all.
   const { store } = await checkpointing();
   assert.equal(await store.checkpoint(), true);
   put(store, "gone");

@@ -19,7 +19,7 @@ export interface OpenStoreOptions {
   readonly logger?: Logger;
 }
 
-/** The medium holds more or fewer records than it counts: damage that no checksum can see. */
+/** The number of records differs from the stored row count. Checksums cannot detect this. */
 export class RecordsMissing extends Error {
   readonly found: number;
   readonly wanted: number;
@@ -68,7 +68,7 @@ export async function openStore(backend: Backend, options: OpenStoreOptions): Pr
   });
 }
 
-/** From the checkpoint if it is there and right; `reason` says why it was not used. */
+/** Uses the checkpoint if it exists and matches the store. Otherwise `reason` says why not. */
 async function restore(
   backend: Backend,
   file: CheckpointFile | undefined,
@@ -79,7 +79,7 @@ async function restore(
     const loaded = await file.load();
     if (typeof loaded === "string") reason = loaded;
     else {
-      const restored = await readOn(backend, loaded, yieldToLoop);
+      const restored = await replayTail(backend, loaded, yieldToLoop);
       if (restored.compaction.isRunning || countOf(restored) === backend.storedRows("key")) {
         return { restored, reason: undefined };
       }
@@ -88,7 +88,7 @@ async function restore(
     }
   }
   const empty = { index: new KeyIndex(), revision: 0 };
-  const restored = await readOn(backend, empty, yieldToLoop);
+  const restored = await replayTail(backend, empty, yieldToLoop);
   const wanted = backend.storedRows("key");
   if (restored.recordsRead !== wanted) throw new RecordsMissing(restored.recordsRead, wanted);
   return { restored, reason };
@@ -98,8 +98,8 @@ function countOf(restored: Restored): number {
   return restored.index.keys + restored.index.oldRevisions;
 }
 
-/** Brings an index up to what the store holds. */
-async function readOn(
+/** Replays the records that are newer than the loaded index. */
+async function replayTail(
   backend: Backend,
   loaded: LoadedIndex,
   yieldToLoop: () => Promise<void>,
@@ -108,7 +108,7 @@ async function readOn(
   const compaction = new Compaction(backend, index);
   compaction.restore();
   const { last, records } = await scanInto(index, backend, revision, yieldToLoop);
-  // A checkpoint may know what compactions have deleted since.
+  // The checkpoint may contain revisions that were compacted after it was written.
   if (revision > 0 && !compaction.isRunning) await compaction.catchUp(yieldToLoop);
   return { index, compaction, lastRevision: last, recordsRead: records };
 }
@@ -134,7 +134,7 @@ async function scanInto(
   }
 }
 
-/** Takes a record into the index, in ascending order; its main revision. */
+/** Adds a record to the index and returns its main revision. Call in ascending order. */
 export function indexRecord(index: KeyIndex, key: Buffer, value: Buffer): number {
   const pair = decodeKeyValue(value);
   const main = mainOf(key);
@@ -143,7 +143,7 @@ export function indexRecord(index: KeyIndex, key: Buffer, value: Buffer): number
     main,
     sub: subOf(key),
     create: isTombstone ? 0 : pair.createRevision,
-    // A restore that raises the revision leaves a record without a pair (UT-04): no deletion.
+    // A restore that bumps the revision leaves an empty record (UT-04), which is not a tombstone.
     version: isTombstone ? 0 : Math.max(1, pair.version),
     lease: isTombstone ? 0n : pair.lease,
   });

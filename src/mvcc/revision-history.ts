@@ -21,7 +21,7 @@ const DEPTH = 5;
 const TOMBSTONE_BIT = 0x8000_0000;
 const SUB_MASK = 0x7fff_ffff;
 
-/** What `cut` takes off a list. */
+/** Result of `cut`. */
 export interface Cut {
   /** First node of the list that remains; 0 = none. */
   head: number;
@@ -136,12 +136,12 @@ export class RevisionHistory {
     this.#setWord(last, JUMP, 0);
   }
 
-  /** Puts a node that was dropped in front of another list of such nodes. */
+  /** Makes `next` the successor of a dropped node. */
   relink(node: number, next: number): void {
     this.#setWord(node, OLDER, next);
   }
 
-  /** Gives one node of a dropped list back; returns the next of that list. */
+  /** Frees one node of a dropped list, and returns the next node. */
   release(node: number): number {
     const next = this.#word(node, OLDER);
     this.#setWord(node, OLDER, this.#free);

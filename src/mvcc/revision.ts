@@ -1,6 +1,6 @@
 /**
- * Keys of table `key`: 8 bytes big-endian main | `_` | 8 bytes big-endian sub, and `t` behind them
- * when the revision is a tombstone (DB-03).
+ * Keys of table `key`: 8 bytes big-endian main | `_` | 8 bytes big-endian sub, followed by `t` for
+ * a tombstone (DB-03).
  */
 import { fromHalves } from "../base/index.ts";
 
@@ -13,7 +13,7 @@ const TOMBSTONE_MARK = 0x74;
 const putScratch = scratch(REVISION_BYTES);
 const tombstoneScratch = scratch(TOMBSTONE_BYTES);
 
-/** Borrowed until the next call. */
+/** Returns a shared buffer that is valid until the next call. */
 export function revisionKey(main: number, sub: number, isTombstone: boolean): Buffer {
   const key = isTombstone ? tombstoneScratch : putScratch;
   writeMain(key, main);

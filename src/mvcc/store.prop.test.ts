@@ -1,4 +1,4 @@
-/** The store against a naive model: a list of changes, walked from its start for every question. */
+/** Compares the store with a naive model: a list of changes, replayed for every query. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "../backend/index.ts";
@@ -28,7 +28,7 @@ interface Pair {
   lease: bigint;
 }
 
-/** Thirty lines that are right because they are slow. */
+/** Deliberately slow and simple, so that it is obviously correct. */
 class Model {
   readonly facts: Fact[] = [];
   revision = 1;
@@ -272,7 +272,7 @@ function recordNames(store: MvccStore): string[] {
 const noYield = (): Promise<void> => Promise.resolve();
 
 for (let seed = 1; seed <= RUNS; seed += 1) {
-  test(`store: seed ${seed}, random history → reads, counts, history and records equal the model (KV-01 KV-03 KV-06 KV-07 KV-09 DL-01 DL-02 CP-01 CP-03 DB-01 DB-03 AP-05)`, async () => {
+  test(`MvccStore: reads, counts, history and records match a model, seed ${seed} (KV-01 KV-03 KV-06 KV-07 KV-09 DL-01 DL-02 CP-01 CP-03 DB-01 DB-03 AP-05)`, async () => {
     const prng = new Prng(seed);
     const model = new Model();
     let store = await openStore(new MemoryBackend(), { yieldToLoop: noYield });

@@ -38,7 +38,7 @@ export interface StoreParts {
   readonly compaction: Compaction;
   readonly checkpoint: CheckpointFile | undefined;
   readonly currentRevision: number;
-  /** Records read at the start beside the checkpoint. */
+  /** Records replayed at startup because the checkpoint did not cover them. */
   readonly tailRecords: number;
   yieldToLoop(): Promise<void>;
 }
@@ -53,9 +53,9 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
   readonly #checkpoint: CheckpointFile | undefined;
   readonly #yieldToLoop: () => Promise<void>;
   #isCheckpointing = false;
-  /** Records that a start would have to read beside the checkpoint: many may share a revision. */
+  /** Records that a restart would have to replay. Many may share one revision. */
   #tailRecords: number;
-  /** So many of them are waited for since the disk refused a checkpoint. */
+  /** After a failed checkpoint, the next is not due until `#tailRecords` reaches this. */
   #retryRecords = 0;
   #isWriting = false;
 
@@ -126,7 +126,7 @@ export class MvccStore implements CheckpointingStore, TransactionHost {
     return refs;
   }
 
-  /** Of the record that the index has just located. */
+  /** A reference to the record that the index has just located. */
   #ref(query: RangeQuery, key: Key, slot: number): RecordRef {
     if (query.keysOnly) return new LoadedRecord(key, this.record(query, key, slot));
     return new StoredRecord(this.backend, key, this.index.main, this.index.sub);

@@ -47,7 +47,7 @@ export interface RecordRef {
 
 /** Makes compaction wait, for about ten seconds at most, before it removes a revision. */
 export interface RevisionPin {
-  /** The wait is over and the revision can no longer be read. */
+  /** Compaction stopped waiting, and the revision can no longer be read. */
   readonly isCompacted: boolean;
   release(): void;
 }
@@ -106,14 +106,14 @@ export interface RangeCursor {
   readonly revision: number;
   /**
    * The next records, at most `maxRecords` and about `maxBytes`; an empty array at the end.
-   * "compacted" when the pinned revision is gone meanwhile, because this took too long.
+   * Returns "compacted" if compaction stopped waiting for this cursor.
    */
   next(maxRecords: number, maxBytes: number): EncodedKeyValue[] | "compacted";
   /** As `next`, but appends the records to a range response and returns their number. */
   encode(writer: ByteWriter, maxRecords: number, maxBytes: number): number | "compacted";
   /**
-   * Steps over the next records as `next` would and tells their sizes, without reading them where
-   * the store can tell. An empty array at the end.
+   * Skips records as `next` would and returns their sizes, without reading them if possible.
+   * Returns an empty array at the end.
    */
   sizes(maxRecords: number): number[] | "compacted";
   /** Keys in the whole range at the pinned revision, whatever the limit. */
@@ -122,15 +122,15 @@ export interface RangeCursor {
   mark(): void;
   /** Goes back to the mark, or without one to the first record. */
   restart(): void;
-  /** Always to be called: compactions wait for it. */
+  /** Must always be called, because compaction waits for it. */
   close(): void;
 }
 
 /** For metrics. Counts begin when the store is opened. */
 export interface StoreStats {
-  /** Of keys and values. */
+  /** Bytes of all keys and values put. */
   readonly putBytes: number;
-  /** Reads in slices that hold a revision now. */
+  /** Open cursors and pins. */
   readonly pinnedReads: number;
   /** Compaction steps that worked on the index. */
   readonly indexSteps: number;
@@ -166,12 +166,9 @@ export interface Store {
   /** The live record of one key at a revision (0 = current); undefined when there is none. */
   get(key: Key, revision: number): EncodedKeyValue | undefined;
   begin(): WriteTransaction;
-  /** Marks `revision` compacted at once; the records are scrubbed by `compactStep`. */
+  /** Marks `revision` compacted at once; `compactStep` removes the records later. */
   compact(revision: number): CompactOutcome;
-  /**
-   * Scrubs at most `maxRecords`; false when nothing is left. Called off the hot path, paced by
-   * member/.
-   */
+  /** Removes at most `maxRecords`; false when done. member/ paces it, off the hot path. */
   compactStep(maxRecords: number): boolean;
   readonly isCompacting: boolean;
   readonly stats: StoreStats;
@@ -181,12 +178,12 @@ export interface Store {
    * before a revision of more than LISTED_CHANGES_MAX changes; "large" when that comes first.
    */
   changesFrom(lo: number, maxChanges: number): RevisionChanges[] | "compacted" | "large";
-  /** The same from change `sub` of revision `main` on, ending anywhere, inside a revision too. */
+  /** Changes starting at (`main`, `sub`). Unlike `changesFrom`, it may end inside a revision. */
   changesWithin(main: number, sub: number, maxChanges: number): RevisionChanges[] | "compacted";
   /**
-   * No change from `lo` on and before this revision is of a key in [key, end). It is the next one
-   * there will be when there is none at all, and `lo` itself for a range of many keys. `lo` is not
-   * below the compact revision.
+   * A lower bound for the first revision >= `lo` that changes a key in [key, end). Returns
+   * currentRevision + 1 if there is none, and `lo` if the range has too many keys to check. `lo`
+   * must not be below the compact revision.
    */
   nextChange(key: Key, end: Key, lo: number): number;
   /** The hash that a recent compaction at `revision` took of the history before it. */
@@ -201,15 +198,15 @@ export interface Store {
 /** A store that keeps its key index on the disk as well. */
 export interface CheckpointingStore extends Store {
   /**
-   * Whether a restart now would have to read many records: `checkpoint` is worth it. `isLast`:
-   * the store is about to be closed, or given to another member.
+   * Whether a restart would replay enough records to justify a checkpoint. `isLast`: the store is
+   * about to be closed, or sent to another member.
    */
   isCheckpointDue(isLast: boolean): boolean;
   /**
-   * Writes the key index to its file, in slices, while the store goes on, so that the next start is
-   * quick; `rest` comes after each slice, unless writes are outrunning it. False when it cannot be
-   * done now (a compaction runs) or at all. Rejects when the disk refuses; the checkpoint before
-   * stays valid then.
+   * Writes the key index to its file to speed up the next start. Works in slices while the store
+   * stays in use, and awaits `rest` after each unless writes are outrunning it. Returns false if a
+   * compaction or checkpoint is running, or there is no checkpoint directory. Rejects on a disk
+   * error; the previous checkpoint then stays valid.
    */
   checkpoint(rest?: () => Promise<void>): Promise<boolean>;
 }

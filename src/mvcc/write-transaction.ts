@@ -18,7 +18,7 @@ import type {
   WriteTransaction,
 } from "./types.ts";
 
-/** Of a transaction that has made none yet; never changed. */
+/** Shared empty list; never modified. */
 const NO_CHANGES: Change[] = [];
 
 /** What a transaction needs of its store. */
@@ -30,13 +30,13 @@ export interface TransactionHost {
   locateAt(query: RangeQuery, currentRevision: number): RecordRef[];
   countAt(query: RangeQuery, currentRevision: number): number;
   openChanges(revision: number): ChangeCursor;
-  /** Of all keys and values that were put. */
+  /** Bytes of all keys and values put. */
   putBytes: number;
   /** `changeCount` 0: the transaction made no revision. */
   endTransaction(changeCount: number): void;
 }
 
-/** Writes go to index and backend at once: what could refuse a request was checked before. */
+/** Writes go straight to the index and backend, without rollback: callers validate first. */
 export class StoreTransaction implements WriteTransaction {
   readonly #host: TransactionHost;
   /** The revision that this transaction makes, if it changes anything. */
@@ -146,7 +146,7 @@ export class StoreTransaction implements WriteTransaction {
     return false;
   }
 
-  /** A list that grows takes room for 17 at once, and most transactions change one key. */
+  /** `push` on an empty array reserves 17 elements, and most transactions change one key. */
   #list(change: Change): void {
     if (this.#changes === NO_CHANGES) this.#changes = [change];
     else this.#changes.push(change);
