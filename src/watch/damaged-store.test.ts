@@ -1,7 +1,7 @@
 /**
- * A watch with prev_kv met a damaged record while a batch was made ready. The watches beside it had
- * been marked as having their share of that batch, and were never given anything again, not even
- * after the store had been replaced: clients missed events and were told of progress beyond them.
+ * Regression: a prev_kv watch hit a corrupt record while a batch was being built. Other watches
+ * were already marked as part of that batch and never got events again, even after the store was
+ * replaced. Clients missed events and got progress notifications beyond them.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -77,7 +77,7 @@ function revisionsOf(sink: WatchRecorder): number[] {
     .map(({ modRevision }) => modRevision);
 }
 
-test("watch: a damaged record while a batch is made → all is sent once the store is replaced", () => {
+test("WatchHub: after a read error on a live batch, all events are sent from the replacement store", () => {
   const { fragile, hub, watch, put, settle } = setUp();
   put("k");
   const sinks = [watch(0, true), watch(0, false)];
@@ -94,7 +94,7 @@ test("watch: a damaged record while a batch is made → all is sent once the sto
   for (const sink of sinks) assert.deepEqual(revisionsOf(sink), [3, 4, 5]);
 });
 
-test("watch: damaged history under a watch that is behind → sent once the store is replaced", () => {
+test("WatchHub: after a read error during catch-up, all events are sent from the replacement store", () => {
   const { fragile, hub, watch, put, settle } = setUp();
   for (const key of ["k", "l"]) put(key);
   settle();
@@ -107,7 +107,7 @@ test("watch: damaged history under a watch that is behind → sent once the stor
   assert.deepEqual(revisionsOf(sink), [2, 3]);
 });
 
-test("watch: a damaged record between two fragments → the rest once the store is replaced (WA-14)", () => {
+test("WatchHub: after a read error between fragments, the rest is sent from the replacement store (WA-14)", () => {
   const { fragile, hub, watch, put, settle } = setUp();
   const keys = ["k", "l", "m"];
   for (const key of keys) put(key);
@@ -130,7 +130,7 @@ test("watch: a damaged record between two fragments → the rest once the store 
   assert.deepEqual(revisionsOf(sink), [5, 5]);
 });
 
-test("watch: the store is replaced while history is sent → the rest is of the new one", () => {
+test("WatchHub: a slice read before the store was replaced is not sent afterwards", () => {
   const { fragile, hub, watch, put, settle } = setUp();
   put("wrong");
   const sinks = [watch(2, false), watch(2, false)];

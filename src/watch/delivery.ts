@@ -1,8 +1,8 @@
 /**
- * Putting events into a sink: the one place that moves a watch's cursor.
+ * Writes events to a sink, and advances the watch's cursor past them.
  *
- * The common case is one response of shared bytes; the rest is for large batches, and for watches
- * whose cursor lies inside the batch.
+ * The common case is one response of shared bytes. The other paths handle large batches, and
+ * watches whose cursor lies inside the batch.
  */
 import {
   type ChangeRef,
@@ -29,9 +29,9 @@ export class Delivery {
   }
 
   /**
-   * Sends the events of `list` that `watch` has not got; then everything up to `revision` is sent.
-   * False when the sink filled up before that: the cursor says where to go on. The stream is open
-   * and not blocked when this is called. Throws when the store does: then the cursor says it too.
+   * Sends the events of `list` that `watch` has not received, completing it up to `revision`. The
+   * stream must be open and not blocked. Returns false if the sink filled up first, and propagates
+   * store errors; in both cases the cursor marks where to resume.
    */
   send(watch: Watch, list: EventList, revision: number): boolean {
     let rest = list;
@@ -49,7 +49,7 @@ export class Delivery {
     for (let at = 0; at <= last; at += 1) {
       const part = parts[at] as EventPart;
       const partRevision = at === last ? revision : part.lastRevision;
-      // Before the cursor moves: the store may throw.
+      // Encode before moving the cursor, because the store may throw.
       const whole = this.#whole(watch, part, rest);
       this.#respond(watch, part.refs[0] as ChangeRef, part.refs.length, whole, partRevision);
       if (watch.isClosed) return true;
@@ -63,7 +63,7 @@ export class Delivery {
     this.#respond(watch, first, count, whole, first.revision);
   }
 
-  /** One response of `count` events, after which all up to `revision` is sent. */
+  /** Sends one response of `count` events, which completes the watch up to `revision`. */
   #respond(
     watch: Watch,
     first: ChangeRef,

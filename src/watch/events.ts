@@ -1,6 +1,6 @@
 /**
- * Changes on their way to watchers: encoded at most once in each of two shapes (with and without
- * the previous pair), and put together once for all watchers that see the same ones.
+ * Encodes changes for watchers. Each is encoded at most once with prev_kv and once without, and the
+ * concatenated bytes are shared by all watchers that see the same changes.
  */
 import type { Change, RevisionChanges } from "../mvcc/index.ts";
 import {
@@ -26,7 +26,7 @@ export class ChangeRef {
     this.revision = revision;
   }
 
-  /** The event as a field of tag 11. The pair before is read when it is first asked for (WA-11). */
+  /** The event as protobuf field 11. prev_kv is read from the store on first use (WA-11). */
   encoded(store: WatchedStore, hasPrevKv: boolean): Buffer {
     if (!hasPrevKv) return (this.#plain ??= this.#encode(undefined));
     if (this.#withPrev === undefined) {
@@ -53,13 +53,13 @@ export class ChangeRef {
 export interface EventPart {
   readonly refs: readonly ChangeRef[];
   readonly lastRevision: number;
-  /** Of its events; once they are RESPONSE_BYTES_TARGET the rest is not counted any more. */
+  /** Size of its events. Counting stops at RESPONSE_BYTES_TARGET. */
   readonly bytes: number;
-  /** All of them, put together for the first watch that is sent them whole. */
+  /** The concatenated events, cached by the first unfragmented send. */
   encoded: Buffer | undefined;
 }
 
-/** All that some watchers get out of a batch: one part as a rule, more if it is large. */
+/** The events that a set of watchers gets from a batch: one part, or several if large. */
 export interface EventList {
   readonly refs: readonly ChangeRef[];
   readonly hasPrevKv: boolean;
@@ -125,8 +125,8 @@ export function refsOf(revisions: readonly RevisionChanges[]): ChangeRef[] {
 }
 
 /**
- * Keeps the lists made last, for the watches of a group and for groups that turn out to see the
- * same changes. Only these few: each list has its own copy of the bytes.
+ * Caches recent lists for the watches of a group, and for groups that see the same changes. The
+ * cache is small because each list has its own copy of the bytes.
  */
 export class EventLists {
   static readonly #KEPT = 4;

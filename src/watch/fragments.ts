@@ -1,17 +1,17 @@
 /**
- * Responses too large for one message, to watches that take them in fragments (WA-14).
+ * Splits large responses for watches that accept fragments (WA-14).
  *
- * Each fragment is read from the history when the reader has room for it, so what waits for a slow
- * one is a position and not the response. Until the last fragment is out the stream gets nothing
- * else: clients put together what follows a fragment, whatever it is.
+ * Each fragment is read from history when the sink can take it, so a slow client costs a position,
+ * not a buffered response. Nothing else is sent on the stream until the last fragment, because
+ * clients merge whatever follows a fragment into it.
  */
 import { type ChangeRef, join, refsOf } from "./events.ts";
 import type { WatchedStore } from "./types.ts";
 import type { FragmentedResponse } from "./watch.ts";
 
-/** What a response holds beside its events, at most: header, ids and flags. */
+/** Maximum size of a response without its events: header, IDs and flags. */
 export const OVERHEAD_BYTES = 64;
-/** Changes read at once; a fragment ends with them at the latest. */
+/** Changes read at once. A fragment never spans two such slices. */
 const SLICE_CHANGES = 1_024;
 
 export class Fragments {
@@ -24,8 +24,8 @@ export class Fragments {
   }
 
   /**
-   * Sends what a slice of history has of `response` while there is room; returns how many changes
-   * that were. Throws when the store does: then it can be called again.
+   * Sends fragments from one slice of history until the sink is full. Returns the number of changes
+   * read. Propagates store errors, after which it can be called again.
    */
   send(response: FragmentedResponse): number {
     const { watch, revision } = response;
@@ -34,7 +34,7 @@ export class Fragments {
     const refs = slice === "compacted" ? [] : refsOf(slice);
     const first = refs[0];
     if (first === undefined || first.revision > revision) {
-      // Compacted, or the store is another one now and has less than was to come.
+      // Compacted, or replaced by a store that lacks the remaining changes.
       stream.cancelCompacted(watch);
       return 1;
     }

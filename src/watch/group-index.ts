@@ -7,7 +7,7 @@ import type { ChangeRef } from "./events.ts";
 import { WatchGroup, type WatchShape } from "./watch.ts";
 
 export class GroupIndex {
-  /** At most eight groups a place: one for each combination of filters and prev_kv. */
+  /** At most eight groups per key or range: one for each combination of filters and prev_kv. */
   readonly #points = new Map<Key, WatchGroup[]>();
   readonly #ranges = new IntervalTree<WatchGroup[]>();
   #stabbed: WatchGroup[][] = [];
@@ -27,7 +27,7 @@ export class GroupIndex {
     return made;
   }
 
-  /** To be called for a group without watches. */
+  /** Call once a group has no watches left. */
   drop(group: WatchGroup): void {
     const { shape } = group;
     const groups = this.#at(shape);

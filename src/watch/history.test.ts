@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { ModelStore, WatchRecorder } from "../testing/index.ts";
 import { createWatchHub } from "./hub.ts";
 
-/** Each fragment looked through all keys: a million deleted at once kept a member busy for 20 s. */
-test("history: one change of 9 000 keys in fragments → each key is looked at a few times", () => {
+/** Regression: each fragment scanned all changes, so deleting a million keys took 20 s. */
+test("History: sending a revision of 9 000 keys in fragments takes linear work", () => {
   const store = new ModelStore();
   const hub = createWatchHub(store, { progressIntervalMs: 1_000, fragmentBytesMax: 10_000 });
   const sink = new WatchRecorder();

@@ -1,27 +1,27 @@
 /**
- * What watches that are behind are served from: the store, and in front of it the newest changes,
- * kept in memory while somebody is behind. So a watch that has just fallen behind does not end when
- * everything up to now is compacted, which is no more than housekeeping to its client.
+ * The source of events for watches that are behind: the store, plus a cache of the newest changes
+ * that is kept while any watch is behind. The cache keeps a routine compaction at the current
+ * revision from canceling a watch that has only just fallen behind.
  */
 import type { Key } from "../base/index.ts";
 import type { ChangeCursor, RevisionChanges } from "../mvcc/index.ts";
 import type { EncodedKeyValue } from "../wire/index.ts";
 import type { WatchedStore } from "./types.ts";
 
-/** Kept at most. Beyond: the oldest go, and whoever needs them depends on the store. */
+/** Cache limits. Above them the oldest revisions are evicted, and must be read from the store. */
 const KEPT_REVISIONS_MAX = 20_000;
 export const KEPT_BYTES_MAX = 32 * 1024 * 1024;
-/** Bytes of records that one slice holds beyond a whole revision. */
+/** A slice ends at the first revision boundary after this many record bytes. */
 const SLICE_BYTES = 4 * 1024 * 1024;
 
 export class History implements WatchedStore {
   readonly #store: WatchedStore;
   /** By revision, the oldest first. */
   readonly #kept = new Map<number, RevisionChanges>();
-  /** Of the kept revisions whose changes are only in the store: they delay its compaction. */
+  /** Cursors on cached revisions whose changes are only in the store. They delay compaction. */
   readonly #cursors = new Map<number, ChangeCursor>();
   #bytes = 0;
-  /** Watches that are behind, and responses of which fragments are still to come. */
+  /** Number of watches that are behind, plus unfinished fragmented responses. */
   #readers = 0;
 
   constructor(store: WatchedStore) {
@@ -40,7 +40,7 @@ export class History implements WatchedStore {
     return this.#store.get(key, revision);
   }
 
-  /** `undelivered`: what those who come to need it now may not have got yet. */
+  /** For the first reader, seeds the cache with the changes that are still `undelivered`. */
   readersChanged(by: number, undelivered: () => RevisionChanges[]): void {
     if (this.#readers === 0 && by > 0) for (const changes of undelivered()) this.#keep(changes);
     this.#readers += by;
@@ -58,7 +58,7 @@ export class History implements WatchedStore {
     this.#bytes = 0;
   }
 
-  /** Whether all changes from `revision` on can still be had. */
+  /** Whether all changes from `revision` on are still available. */
   reaches(revision: number): boolean {
     return revision >= this.#store.compactRevision || this.#kept.has(revision);
   }
@@ -80,11 +80,11 @@ export class History implements WatchedStore {
   }
 
   /**
-   * Where a watch of [key, end) that has all below `lo` goes on. A client that comes back may open
-   * thousands, one after the other: each costs what concerns it, and no pass over the history.
+   * The revision >= `lo` at which a watch on [key, end) should resume. Skipping unrelated revisions
+   * saves a pass over the history for each of the thousands of watches a client may reopen.
    */
   nextChange(key: Key, end: Key, lo: number): number {
-    // Below the compact revision the store has forgotten what may still be kept here.
+    // The cache may hold changes below the compact revision, which the index has dropped.
     if (lo > this.currentRevision || lo < this.compactRevision) return lo;
     return this.#store.nextChange(key, end === "" ? `${key}\0` : end, lo);
   }

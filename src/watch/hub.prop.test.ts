@@ -25,11 +25,11 @@ interface Past extends RecordedEvent {
 interface Watching {
   readonly request: WatchCreateRequest;
   readonly start: number;
-  /** Position in `Model.past` from which on nothing was looked at yet. */
+  /** Index of the first change in `Model.past` that has not been checked yet. */
   position: number;
   /** All events up to here were seen; the client would resume after it. */
   bookmark: number;
-  /** Events of a response that is not complete. */
+  /** A fragmented response is incomplete. */
   isInFragments: boolean;
 }
 
@@ -153,7 +153,7 @@ class Client {
     this.#sentRevision = Math.max(this.#sentRevision, response.revision);
   }
 
-  /** Ordered, unique, reliable, resumable: it is the very next one that the watch wants. */
+  /** Ordered, unique, reliable, resumable: the event is exactly the next one expected. */
   #checkEvent(watching: Watching, event: RecordedEvent): void {
     const expected = this.#next(watching);
     assert.ok(expected, "an event that never was");
@@ -253,7 +253,7 @@ class Run {
   #actAs(client: Client, choice: number): void {
     const { prng } = this;
     if (client.isClosed) return;
-    // As the edge does: an answer would come in between.
+    // Like the API layer, hold back requests whose reply would fall between fragments.
     if (choice < 60 && client.inFragments !== undefined) return;
     if (choice < 35) client.create(this.#request());
     else if (choice < 45) client.stream.cancel(prng.below(12));
@@ -294,7 +294,7 @@ class Run {
     const count = prng.chance(0.8) ? 1 : 1 + prng.below(5);
     for (let at = 0; at < count; at += 1) {
       const key = prng.pick(KEYS);
-      // As a client's transaction may: no key twice.
+      // A client's transaction may not write a key twice.
       if (!free.delete(key)) continue;
       if (prng.chance(0.25)) tx.deleteRange(key, "");
       else tx.put(key, Buffer.from("v".repeat(prng.below(200)) + prng.below(1_000)), 0n);
@@ -322,7 +322,7 @@ class Run {
   }
 }
 
-test("watch: ordered, unique, reliable, atomic, resumable, bookmarkable on a model store (WA-01, WA-05, WA-09, WA-10, WA-13)", () => {
+test("WatchHub: events are ordered, unique, reliable, atomic, resumable and bookmarkable on a model store (WA-01, WA-05, WA-09, WA-10, WA-13)", () => {
   for (let run = 0; run < RUNS; run += 1) {
     const seed = 4_000 + run;
     try {
@@ -333,7 +333,7 @@ test("watch: ordered, unique, reliable, atomic, resumable, bookmarkable on a mod
   }
 });
 
-test("watch: the same on the real store, whose compactions scrub (WA-06, WA-10, WA-11)", async () => {
+test("WatchHub: the watch guarantees hold on the real store while compaction removes records (WA-06, WA-10, WA-11)", async () => {
   for (let run = 0; run < RUNS; run += 1) {
     const seed = 9_000 + run;
     const store = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });

@@ -92,7 +92,7 @@ function texts(responses: readonly Recorded[]): string[] {
   return responses.map(textOf);
 }
 
-test("watch: created says the current revision and comes before the events (WA-01)", () => {
+test("WatchHub: the created response has the current revision and precedes all events (WA-01)", () => {
   const { stream, put, settle } = bench();
   put("a", "old");
   settle();
@@ -107,7 +107,7 @@ test("watch: created says the current revision and comes before the events (WA-0
   ]);
 });
 
-test("watch: a change made before creation but not yet handed out is not sent (WA-05)", () => {
+test("WatchHub: a new watch does not get an earlier change that is still queued (WA-05)", () => {
   const { stream, put, settle } = bench();
   stream.create(watchOf({ key: "other" }));
   put("a", "before");
@@ -116,7 +116,7 @@ test("watch: a change made before creation but not yet handed out is not sent (W
   assert.deepEqual(texts(settle()), ["created 0:1", "created 1:2", "1:3 put a=after@3"]);
 });
 
-test("watch: empty key and ends mean what etcd lets them mean (WA-02)", () => {
+test("WatchHub: an empty key and an open range end behave as in etcd (WA-02)", () => {
   const { stream, put, settle } = bench();
   stream.create(watchOf({ key: "", rangeEnd: "\0" }));
   stream.create(watchOf({ key: "b", rangeEnd: "\0" }));
@@ -141,7 +141,7 @@ test("watch: empty key and ends mean what etcd lets them mean (WA-02)", () => {
   assert.deepEqual(byWatch.get(3), ["3"]);
 });
 
-test("watch: a range that ends before it begins is refused with id -1 (WA-03)", () => {
+test("WatchHub: an empty or inverted range is refused (WA-03)", () => {
   const { stream, settle } = bench();
   stream.create(watchOf({ key: "b", rangeEnd: "a" }));
   stream.create(watchOf({ key: "b", rangeEnd: "b" }));
@@ -152,7 +152,7 @@ test("watch: a range that ends before it begins is refused with id -1 (WA-03)", 
   assert.equal(stream.watchCount, 0);
 });
 
-test("watch: ids count up from 0, skip those in use, and may be chosen once (WA-04)", () => {
+test("WatchHub: watch IDs count up from 0 and skip those in use, and a duplicate is refused (WA-04)", () => {
   const { stream, settle } = bench();
   stream.create(watchOf({}));
   stream.create(watchOf({ watchId: 1 }));
@@ -172,7 +172,7 @@ test("watch: ids count up from 0, skip those in use, and may be chosen once (WA-
   ]);
 });
 
-test("watch: a start in the future waits for it, in silence (WA-05)", () => {
+test("WatchHub: a watch at a future revision gets no events before that revision (WA-05)", () => {
   const { stream, put, settle } = bench();
   stream.create(watchOf({ startRevision: 4 }));
   put("a", "2");
@@ -182,7 +182,7 @@ test("watch: a start in the future waits for it, in silence (WA-05)", () => {
   assert.deepEqual(texts(settle()), ["0:4 put a=4@4"]);
 });
 
-test("watch: a negative start is refused as compacted (WA-05)", () => {
+test("WatchHub: a negative start revision is refused as compacted (WA-05)", () => {
   const { stream, settle } = bench();
   stream.create(watchOf({ startRevision: -1 }));
   assert.deepEqual(texts(settle()), [
@@ -190,7 +190,7 @@ test("watch: a negative start is refused as compacted (WA-05)", () => {
   ]);
 });
 
-test("watch: a start before the compacted revision is created, then canceled (WA-06, DV-08)", () => {
+test("WatchHub: a watch below the compact revision is created, then canceled (WA-06, DV-08)", () => {
   const { store, stream, put, settle } = bench();
   for (const value of ["2", "3", "4", "5"]) put("a", value);
   store.compact(4);
@@ -205,7 +205,7 @@ test("watch: a start before the compacted revision is created, then canceled (WA
   assert.equal(stream.watchCount, 1);
 });
 
-/** A watch whose reader has taken revision 2 and not what came with 3 and 4. */
+/** A watch whose client has read revision 2, but is too slow for 3 and 4. */
 function slowReader() {
   const made = bench();
   const { sink, stream, put, settle } = made;
@@ -220,9 +220,9 @@ function slowReader() {
   return made;
 }
 
-// What a burst left over for a reader stood in the store's history alone: whoever compacted up to
-// now ended watches that had been up to date a moment before.
-test("watch: a reader is behind a moment, all is compacted → nothing is lost (WA-06)", () => {
+// Regression: undelivered events were only in the store, so a compaction at the current revision
+// canceled watches that had been synced a moment before.
+test("WatchHub: a watch that just fell behind loses nothing to a compaction (WA-06)", () => {
   const { store, sink, stream, put, settle } = slowReader();
   store.compact(4);
   put("a", "5");
@@ -234,7 +234,7 @@ test("watch: a reader is behind a moment, all is compacted → nothing is lost (
   assert.deepEqual(texts(settle()), ["0:6 put a=6@6"]);
 });
 
-test("watch: more waits to be handed out than may, all is compacted → nothing is lost (WA-06)", () => {
+test("WatchHub: a compaction right after the live queue overflows loses no events (WA-06)", () => {
   const { store, stream, put, settle } = bench();
   stream.create(watchOf({}));
   settle();
@@ -244,7 +244,7 @@ test("watch: more waits to be handed out than may, all is compacted → nothing 
   assert.equal(sent.length, PENDING_CHANGES_MAX + 1);
 });
 
-test("watch: a reader is behind by more than is kept, and by a compaction → canceled (WA-06)", () => {
+test("WatchHub: a watch is canceled once its next revision is both evicted and compacted (WA-06)", () => {
   const { store, sink, stream, put, settle } = slowReader();
   for (let bytes = 0; bytes <= KEPT_BYTES_MAX; bytes += LARGE.length) put("b", LARGE);
   const revision = store.currentRevision;
@@ -254,7 +254,7 @@ test("watch: a reader is behind by more than is kept, and by a compaction → ca
   assert.deepEqual(texts(settle()), [`canceled 0:${revision} compact ${revision}`]);
 });
 
-test("watch: cancel is answered once, unknown ids are ignored (WA-08)", () => {
+test("WatchHub: a cancel is answered once, and unknown IDs are ignored (WA-08)", () => {
   const { stream, put, settle } = bench();
   stream.create(watchOf({}));
   stream.cancel(0);
@@ -264,7 +264,7 @@ test("watch: cancel is answered once, unknown ids are ignored (WA-08)", () => {
   assert.deepEqual(texts(settle()), ["created 0:1", "canceled 0:1 compact 0"]);
 });
 
-test("watch: filters drop types, and a response left empty is not sent (WA-09)", () => {
+test("WatchHub: filters drop event types, and an empty response is not sent (WA-09)", () => {
   const { stream, put, remove, settle } = bench();
   stream.create(watchOf({ filters: [0] }));
   stream.create(watchOf({ filters: [1] }));
@@ -276,7 +276,7 @@ test("watch: filters drop types, and a response left empty is not sent (WA-09)",
   assert.deepEqual(texts(settle()), ["0:3 delete a=@3"]);
 });
 
-test("watch: revisions applied together come as one response, in order (WA-10)", () => {
+test("WatchHub: revisions applied together arrive as one response, in order (WA-10)", () => {
   const { store, hub, stream, put, settle } = bench();
   stream.create(watchOf({ key: "a", rangeEnd: "c" }));
   settle();
@@ -292,7 +292,7 @@ test("watch: revisions applied together come as one response, in order (WA-10)",
   assert.deepEqual(texts(settle()), ["0:4 put b=1@2 put a=2@2 put a=4@3"]);
 });
 
-test("watch: history comes in order and joins what is new without a gap (WA-05, WA-10)", () => {
+test("WatchHub: catch-up is ordered and joins the live events without a gap (WA-05, WA-10)", () => {
   const { hub, sink, stream, put } = bench();
   for (let at = 0; at < 3_000; at += 1) put("a", String(at));
   stream.create(watchOf({ startRevision: 2 }));
@@ -309,7 +309,7 @@ test("watch: history comes in order and joins what is new without a gap (WA-05, 
   assert.equal(next, 3_000 + 50 + 2);
 });
 
-test("watch: a delete holds key and revision, prev_kv the pair before it (WA-11)", () => {
+test("WatchHub: a delete event has key and revision, and prev_kv has the previous value (WA-11)", () => {
   const { stream, put, remove, settle } = bench();
   stream.create(watchOf({ prevKv: true }));
   settle();
@@ -320,7 +320,7 @@ test("watch: a delete holds key and revision, prev_kv the pair before it (WA-11)
   assert.deepEqual(texts(settle()), ["0:5 put a=1@2 put a=2@3<1 delete a=@4<2 put a=3@5"]);
 });
 
-test("watch: prev_kv is left out when it is compacted at the time of sending (WA-11)", () => {
+test("WatchHub: prev_kv is omitted if it is compacted when the event is sent (WA-11)", () => {
   const { store, stream, put, settle } = bench();
   put("a", "1");
   put("a", "2");
@@ -330,7 +330,7 @@ test("watch: prev_kv is left out when it is compacted at the time of sending (WA
   assert.deepEqual(texts(settle()), ["created 0:4", "0:4 put a=2@3 put a=3@4<2"]);
 });
 
-test("watch: progress is notified after an interval without events only (WA-12)", () => {
+test("WatchHub: a progress notification is sent only after an interval without events (WA-12)", () => {
   const { hub, stream, put, settle } = bench();
   stream.create(watchOf({ progressNotify: true }));
   stream.create(watchOf({ key: "b", progressNotify: true }));
@@ -348,7 +348,7 @@ test("watch: progress is notified after an interval without events only (WA-12)"
   assert.deepEqual(texts(settle()), ["progress 0:2", "progress 1:2"]);
 });
 
-test("watch: a stream's jitter moves its progress notifications (WA-12)", () => {
+test("WatchHub: a stream's jitter delays its progress notifications (WA-12)", () => {
   const { hub } = bench();
   const sink = new WatchRecorder();
   const stream = hub.openStream(sink, 100);
@@ -361,7 +361,7 @@ test("watch: a stream's jitter moves its progress notifications (WA-12)", () => 
   assert.deepEqual(texts(sink.take()), ["progress 0:1"]);
 });
 
-test("watch: a progress notification that must wait is made up for (WA-12)", () => {
+test("WatchHub: a postponed progress notification is sent on a later tick (WA-12)", () => {
   const { hub, sink, stream, put, settle } = bench();
   stream.create(watchOf({ progressNotify: true, startRevision: 3 }));
   settle();
@@ -375,7 +375,7 @@ test("watch: a progress notification that must wait is made up for (WA-12)", () 
   assert.deepEqual(texts(sink.take()), ["progress 0:3"]);
 });
 
-test("watch: progress on request carries id -1 and the current revision (WA-13)", () => {
+test("WatchHub: a requested progress response has ID -1 and the current revision (WA-13)", () => {
   const { stream, put, settle } = bench();
   stream.create(watchOf({}));
   settle();
@@ -386,7 +386,7 @@ test("watch: progress on request carries id -1 and the current revision (WA-13)"
   assert.deepEqual(texts(settle()), ["progress -1:2"]);
 });
 
-test("watch: progress never overtakes events up to its revision (WA-13, DV-07)", () => {
+test("WatchHub: a progress response never overtakes the events up to its revision (WA-13, DV-07)", () => {
   const { hub, sink, stream, put } = bench();
   for (let at = 0; at < 500; at += 1) put("a", String(at));
   stream.create(watchOf({ startRevision: 2 }));
@@ -402,7 +402,7 @@ test("watch: progress never overtakes events up to its revision (WA-13, DV-07)",
   assert.equal(sent.length, 501);
 });
 
-test("watch: progress asked of a reader that is full comes when it is ready (WA-13, DV-07)", () => {
+test("WatchHub: a progress request on a full sink is answered once the sink is ready (WA-13, DV-07)", () => {
   const { sink, stream, put, settle } = bench();
   stream.create(watchOf({}));
   sink.room = 1;
@@ -416,7 +416,7 @@ test("watch: progress asked of a reader that is full comes when it is ready (WA-
   assert.deepEqual(texts(settle()), ["0:3 put a=2@3", "progress -1:3"]);
 });
 
-test("watch: a large response is split at events if the client asks for it (WA-14)", () => {
+test("WatchHub: a large response is fragmented between events if the client asks for it (WA-14)", () => {
   const { store, hub, stream, settle } = bench({ ...OPTIONS, fragmentBytesMax: 1_000 });
   stream.create(watchOf({ key: "a", rangeEnd: "b", fragment: true }));
   stream.create(watchOf({ key: "a", rangeEnd: "b" }));
@@ -453,9 +453,9 @@ test("watch: a large response is split at events if the client asks for it (WA-1
   );
 });
 
-test("watch: a reader that is full between fragments → the rest when it has room, nothing before (WA-14)", () => {
-  // All fragments were handed over at once, room or not. Those of a delete of 270 MB were more than
-  // a connection may have waiting: it was closed, and so was the next one that tried.
+test("WatchHub: fragments obey flow control, and nothing else is sent between them (WA-14)", () => {
+  // Regression: all fragments were written at once. For a delete of 270 MB they exceeded the
+  // connection's buffer limit, which closed it, and again on every retry.
   const { store, hub, sink, stream, put, settle } = bench({ ...OPTIONS, fragmentBytesMax: 1_000 });
   const names = ["a1", "a2", "a3", "a4", "a5"];
   for (const name of names) put(name, "v".repeat(600));
@@ -481,7 +481,7 @@ test("watch: a reader that is full between fragments → the rest when it has ro
   assert.deepEqual(texts(settle()), ["1:8 put z=1@8", "progress -1:8"]);
 });
 
-test("watch: history compacted between two fragments → the watch is canceled with it (WA-06, WA-14)", () => {
+test("WatchHub: a compaction between two fragments cancels the watch (WA-06, WA-14)", () => {
   const { store, sink, stream, put, remove, settle } = bench({ ...OPTIONS, fragmentBytesMax: 500 });
   for (const name of ["a1", "a2"]) put(name, "v".repeat(600));
   stream.create(watchOf({ key: "a", rangeEnd: "b", fragment: true, prevKv: true }));
@@ -497,9 +497,9 @@ test("watch: history compacted between two fragments → the watch is canceled w
   assert.deepEqual(texts(settle()), [`canceled 0:${revision} compact ${revision}`]);
 });
 
-test("watch: many responses in sight → those that nobody has room for are not put together", () => {
-  // Each group's share of a batch was built before the first was sent: 7 000 ranges over one
-  // transaction of 1.4 MB took 3.6 GB.
+test("WatchHub: the responses of a batch are not all built in advance", () => {
+  // Regression: every group's response was built before the first was sent, so 7 000 ranges over
+  // one transaction of 1.4 MB took 3.6 GB.
   const { store, hub, sink, stream } = bench();
   const names = Array.from({ length: 40 }, (_, at) => `k${10 + at}`);
   for (const [at, key] of names.entries()) {
@@ -526,7 +526,7 @@ test("watch: many responses in sight → those that nobody has room for are not 
   assert.ok(most < 64 * 1024 * 1024, `${most} bytes`);
 });
 
-test("watch: many responses out of one slice of history → those that were sent are let go of", () => {
+test("WatchHub: responses built from one slice of history are freed once sent", () => {
   const { hub, sink, stream, put } = bench();
   const names = Array.from({ length: 40 }, (_, at) => `k${10 + at}`);
   for (const name of names) put(name, "v".repeat(25_000));
@@ -546,7 +546,7 @@ test("watch: many responses out of one slice of history → those that were sent
   assert.equal(hub.stats.slowWatchers, 0);
 });
 
-test("watch: many revisions come in responses of about a megabyte, resumed where a reader was full (WA-10)", () => {
+test("WatchHub: many revisions are split into responses of about 1 MiB, which resume after backpressure (WA-10)", () => {
   const { sink, stream, put, settle } = bench();
   stream.create(watchOf({}));
   settle();
@@ -567,7 +567,7 @@ test("watch: many revisions come in responses of about a megabyte, resumed where
   ]);
 });
 
-test("watch: a closed stream gets nothing more and leaves nothing behind (WA-15)", () => {
+test("WatchHub: a closed stream gets no more responses and leaves no watchers (WA-15)", () => {
   const { hub, stream, put, settle } = bench();
   stream.create(watchOf({}));
   stream.create(watchOf({ key: "a", rangeEnd: "b", startRevision: 1 }));
@@ -584,7 +584,7 @@ test("watch: a closed stream gets nothing more and leaves nothing behind (WA-15)
   assert.equal(hub.stats.streams, 0);
 });
 
-test("watch: watchers of the same thing share the same bytes", () => {
+test("WatchHub: watchers that see the same events share one buffer", () => {
   const { sink, stream, put, settle } = bench();
   stream.create(watchOf({}));
   stream.create(watchOf({}));
@@ -602,7 +602,7 @@ test("watch: watchers of the same thing share the same bytes", () => {
   assert.equal(sink.log.length, 0);
 });
 
-test("watch: a reader that is full holds up nobody else, and misses nothing", () => {
+test("WatchHub: a full sink delays no other stream and misses no events", () => {
   const { hub, sink, stream, put, settle } = bench();
   const other = new WatchRecorder();
   hub.openStream(other, 0).create(watchOf({}));
@@ -622,7 +622,7 @@ test("watch: a reader that is full holds up nobody else, and misses nothing", ()
   assert.equal(hub.stats.slowWatchers, 0);
 });
 
-test("watch: one that is far behind keeps neither new changes nor other history waiting", () => {
+test("WatchHub: a watch that is far behind delays neither live events nor other catch-ups", () => {
   const { hub, sink, stream, put } = bench();
   for (let at = 0; at < 5_000; at += 1) put("a", String(at));
   const first = new WatchRecorder();
@@ -647,9 +647,8 @@ test("watch: one that is far behind keeps neither new changes nor other history 
   assert.equal(done.length + rest.length, 5_000);
 });
 
-test("watch: a client comes back with a thousand watches, one by one → each reads what concerns it", () => {
-  // Each was a pass over all that had happened meanwhile: 10 000 watches took minutes, and the
-  // member answered others in between.
+test("WatchHub: a thousand watches reopened one by one skip unrelated history", () => {
+  // Regression: each watch scanned all history since its revision, so 10 000 took minutes.
   const { store, stream, put, settle } = bench();
   for (let at = 0; at < 1_000; at += 1) put(`k${at}`, "old");
   for (let at = 0; at < 1_000; at += 1) put(`k${at}`, "new");
@@ -672,7 +671,7 @@ test("watch: a client comes back with a thousand watches, one by one → each re
   assert.ok(read <= 100_000, `${read} changes read for 1 000 watches`);
 });
 
-test("watch: a flood of new changes leaves a share of each step to history", () => {
+test("WatchHub: a flood of new changes does not starve catch-up", () => {
   const { hub, sink, stream, put } = bench();
   for (let at = 0; at < 300; at += 1) put("a", String(at));
   const many = new WatchRecorder();
@@ -689,7 +688,7 @@ test("watch: a flood of new changes leaves a share of each step to history", () 
   assert.ok(hub.stats.pendingChanges > 0 || steps < 5);
 });
 
-test("watch: more changes than may wait are taken from the store instead", () => {
+test("WatchHub: changes that overflow the live queue are delivered from history", () => {
   const { hub, stream, put, settle } = bench();
   stream.create(watchOf({}));
   stream.create(watchOf({ key: "b", startRevision: 15_000 }));
@@ -708,7 +707,7 @@ test("watch: more changes than may wait are taken from the store instead", () =>
   assert.equal(next, count + 2);
 });
 
-test("watch: a sink may cancel, create and close from inside its methods", () => {
+test("WatchHub: a sink may cancel, create and close from inside its methods", () => {
   const { hub, sink, stream, put, settle } = bench();
   for (let at = 0; at < 20; at += 1) stream.create(watchOf({ watchId: at + 1 }));
   settle();
@@ -727,7 +726,7 @@ test("watch: a sink may cancel, create and close from inside its methods", () =>
   assert.equal(hub.stats.watchers, 0);
 });
 
-test("watch: onWork is called once until a step finds everything done", () => {
+test("WatchHub: onWork is called only once until a step finishes all work", () => {
   const { hub, sink, stream, put } = bench();
   let calls = 0;
   hub.onWork = () => {
@@ -752,7 +751,7 @@ test("watch: onWork is called once until a step finds everything done", () => {
   assert.equal(calls, 1);
 });
 
-test("watch: a step does about as much as it was asked for", () => {
+test("WatchHub: a step stays close to its work budget", () => {
   const { hub, sink, stream, put } = bench();
   for (let at = 0; at < 1_000; at += 1) stream.create(watchOf({}));
   sink.take();

@@ -1,9 +1,9 @@
 /**
  * The watch hub: all streams, and the order in which they are served.
  *
- * Every watch has a cursor into the ordered history, and is either synced (what comes next reaches
- * it from `LiveQueue`) or behind (it is served from the store by `Laggards`). A watch changes from
- * one to the other by its cursor alone; see docs/design/watch-and-lease.md.
+ * Every watch has a cursor into the history, and is either synced (fed new changes by `LiveQueue`)
+ * or behind (fed from history by `Laggards`). The cursor alone decides when it switches; see
+ * docs/design/watch-and-lease.md.
  */
 import type { RevisionChanges } from "../mvcc/index.ts";
 import type { WatchId } from "../wire/index.ts";
@@ -24,7 +24,7 @@ import type {
 } from "./types.ts";
 import type { Watch, WatchGroup, WatchShape } from "./watch.ts";
 
-/** Of each step, watches that are behind get at least this share. */
+/** Minimum share of each step's budget for watches that are behind. */
 const LAGGARD_SHARE = 0.25;
 
 export function createWatchHub(store: WatchedStore, options: WatchHubOptions): WatchHub {
@@ -41,7 +41,7 @@ class Hub implements WatchHub, StreamHost {
   readonly #laggards: Laggards;
   readonly #streams = new Set<HubStream>();
   /** Streams whose progress request is not answered yet. */
-  readonly #asking = new Set<HubStream>();
+  readonly #progressRequests = new Set<HubStream>();
   #watchers = 0;
   #isStepping = false;
   #isWorkAnnounced = false;
@@ -77,12 +77,12 @@ class Hub implements WatchHub, StreamHost {
   step(workMax: number): boolean {
     this.#isStepping = true;
     try {
-      const lived = this.#live.step(workMax);
-      this.#laggards.step(Math.max(workMax - lived, workMax * LAGGARD_SHARE));
+      const liveWork = this.#live.step(workMax);
+      this.#laggards.step(Math.max(workMax - liveWork, workMax * LAGGARD_SHARE));
       this.#answerProgress();
     } finally {
       this.#isStepping = false;
-      // A store that throws is not asked again by itself: it is about to be replaced.
+      // If the store threw, do not schedule another step: it is about to be replaced.
       this.#isWorkAnnounced = false;
     }
     const isMore = !this.#live.isEmpty || !this.#laggards.isEmpty;
@@ -118,7 +118,7 @@ class Hub implements WatchHub, StreamHost {
     };
   }
 
-  /* What streams ask of the hub. */
+  /* StreamHost */
 
   get currentRevision(): number {
     return this.#store.currentRevision;
@@ -146,14 +146,14 @@ class Hub implements WatchHub, StreamHost {
   }
 
   progressWanted(stream: HubStream): void {
-    this.#asking.add(stream);
+    this.#progressRequests.add(stream);
     if (this.#isStepping) return;
     if (!this.#tryProgress(stream)) this.#announce();
   }
 
   streamClosed(stream: HubStream): void {
     this.#streams.delete(stream);
-    this.#asking.delete(stream);
+    this.#progressRequests.delete(stream);
   }
 
   watchCountChanged(by: number): void {
@@ -168,9 +168,9 @@ class Hub implements WatchHub, StreamHost {
     this.#laggards.enqueue(stream);
   }
 
-  /** More waits than memory is set aside for: the history takes over. */
+  /** The live queue is over its limits: switches all watches to history. */
   #overflow(): void {
-    // Until all are sent behind, so that it has what is dropped here.
+    // A temporary reader makes the history cache what the live queue is about to drop.
     this.historyReadersChanged(1);
     this.#sendBehind(this.#live.reset());
     this.historyReadersChanged(-1);
@@ -185,7 +185,7 @@ class Hub implements WatchHub, StreamHost {
     this.#announce();
   }
 
-  /** What each synced watch has not been sent begins at `lo` at the earliest. */
+  /** Marks synced watches as behind. They have been sent everything below `lo`. */
   #sendBehind(lo: number): void {
     for (const stream of this.#streams) {
       for (const watch of stream.watches()) {
@@ -203,7 +203,7 @@ class Hub implements WatchHub, StreamHost {
   }
 
   #answerProgress(): void {
-    for (const stream of this.#asking) this.#tryProgress(stream);
+    for (const stream of this.#progressRequests) this.#tryProgress(stream);
   }
 
   /** DV-07: answered as soon as every watch of the stream has caught up, and never before. */
@@ -211,7 +211,7 @@ class Hub implements WatchHub, StreamHost {
     const revision = this.#live.deliveredRevision;
     if (stream.behind.length > 0 || stream.isBlocked) return false;
     if (revision < stream.progressTarget || revision < stream.sentRevision) return false;
-    this.#asking.delete(stream);
+    this.#progressRequests.delete(stream);
     stream.progressTarget = 0;
     this.#progress(stream, -1, revision);
     return true;
@@ -236,11 +236,11 @@ class Hub implements WatchHub, StreamHost {
     }
   }
 
-  /** WA-12. What cannot be said now is said at a later tick. */
+  /** Sends a due progress notification, or leaves it for a later tick (WA-12). */
   #tickWatch(stream: HubStream, watch: Watch): void {
     const revision = this.#live.deliveredRevision;
     if (stream.isBlocked || watch.syncedPosition < 0 || revision < stream.sentRevision) return;
-    // A watch of the future has nothing to report yet.
+    // A watch that starts at a future revision has no progress to report yet.
     if (watch.nextRevision > revision + 1) return;
     watch.isProgressDue = false;
     this.#progress(stream, watch.id, revision);

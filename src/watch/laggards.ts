@@ -1,10 +1,10 @@
 /**
- * Watches that are behind: new ones that start in the past, and those whose reader was slow.
+ * Catches up watches that are behind: new ones that start in the past, and those of slow clients.
  *
- * In rounds: the stream whose turn it is names the revision to start from, a slice of history is
- * read from there once, and every watch whose cursor lies in it, of whatever stream, is served from
- * that slice. So a thousand clients that come back after an outage cost one pass over the history
- * and not a thousand, and none of them waits for another that is further behind.
+ * It works in rounds. The next stream in the queue picks the starting revision, one slice of
+ * history is read from there, and it serves every watch, on any stream, whose cursor lies in it. So
+ * a thousand clients that reconnect after an outage cost one pass over the history, and none waits
+ * for another that is further behind.
  */
 import type { Key } from "../base/index.ts";
 import type { RevisionChanges } from "../mvcc/index.ts";
@@ -17,7 +17,7 @@ import { LargeRevision } from "./large-revision.ts";
 import type { HubStream } from "./stream.ts";
 import type { FragmentedResponse, Watch, WatchGroup } from "./watch.ts";
 
-/** Changes in a slice, adapted to what they weigh. */
+/** Changes per slice, adapted to keep its size between the two byte limits. */
 const SLICE_CHANGES_MIN = 1;
 const SLICE_CHANGES_FIRST = 64;
 const SLICE_CHANGES_MAX = 1_024;
@@ -43,7 +43,7 @@ export interface LaggardsOptions {
   readonly index: GroupIndex;
   readonly delivery: Delivery;
   readonly fragments: Fragments;
-  /** A watch whose cursor is beyond this sees all that is still to come through the live queue. */
+  /** `LiveQueue.handedRevision`. A watch whose cursor is past it can become synced. */
   readonly handedRevision: () => number;
 }
 
@@ -53,7 +53,7 @@ export class Laggards {
   readonly #delivery: Delivery;
   readonly #fragments: Fragments;
   readonly #handedRevision: () => number;
-  /** Streams with room in their sink and watches behind, or a response begun, by turns. */
+  /** Round-robin queue of writable streams with watches behind or fragments to send. */
   #queue: HubStream[] = [];
   #round: Round | undefined;
   #sliceChanges = SLICE_CHANGES_FIRST;
@@ -70,7 +70,7 @@ export class Laggards {
     return this.#queue.length === 0;
   }
 
-  /** Puts a stream into the queue if it has something to do there. */
+  /** Queues a stream if it is writable and has catching up to do. */
   enqueue(stream: HubStream): void {
     if (stream.isQueued || !stream.hasRoom || stream.isClosed) return;
     if (stream.behind.length === 0 && stream.fragmented === undefined) return;
@@ -78,12 +78,12 @@ export class Laggards {
     this.#queue.push(stream);
   }
 
-  /** The store is another one: what was read of the old one is not sent any more. */
+  /** Drops the current round after the store was replaced, so that no stale data is sent. */
   reset(): void {
     this.#round = undefined;
   }
 
-  /** Works for about `workMax` units; returns how many it took. Throws when the store does. */
+  /** Does about `workMax` units of work and returns the amount. Propagates store errors. */
   step(workMax: number): number {
     let work = 0;
     while (work < workMax) {
@@ -107,16 +107,16 @@ export class Laggards {
     return work;
   }
 
-  /** Starts a round, or cleans the front of the queue; 0 when there is nothing to do. */
+  /** Takes the next stream and starts a round if needed. Returns the work done; 0 = idle. */
   #open(): number {
     const stream = this.#queue.shift();
     if (stream === undefined) {
-      // Whoever comes next may want no more than one change.
+      // Start small again: the next watch may need only one change.
       this.#sliceChanges = Math.min(this.#sliceChanges, SLICE_CHANGES_FIRST);
       return 0;
     }
     stream.isQueued = false;
-    if (stream.fragmented !== undefined) return this.#goOn(stream, stream.fragmented);
+    if (stream.fragmented !== undefined) return this.#continueFragments(stream, stream.fragmented);
     const work = this.#cancelCompacted(stream) + 1;
     const lo = lowestCursor(stream);
     if (stream.isClosed || stream.isBlocked || lo === undefined) return work;
@@ -124,7 +124,7 @@ export class Laggards {
       this.#settle(stream);
       return work + stream.behind.length;
     }
-    // Before the store is read, which may throw: the stream keeps its place.
+    // Requeue before reading the store, so that the stream is not lost if the read throws.
     this.enqueue(stream);
     const slice = this.#history.changesFrom(lo, this.#sliceChanges);
     if (slice === "compacted") {
@@ -178,9 +178,9 @@ export class Laggards {
     return work;
   }
 
-  #goOn(stream: HubStream, response: FragmentedResponse): number {
+  #continueFragments(stream: HubStream, response: FragmentedResponse): number {
     if (!stream.hasRoom) return 1;
-    // As above.
+    // Requeue first, because the read may throw.
     this.enqueue(stream);
     return 1 + this.#fragments.send(response);
   }
@@ -207,11 +207,11 @@ export class Laggards {
       if (watch === undefined) continue;
       if (watch.nextRevision < round.lo || watch.nextRevision > round.hi) continue;
       if (round.large?.covers(watch) === false) continue;
-      // What is served is out of the round's reach, so a stream left here is taken up again.
+      // Safe to resume later: the cursors of served watches are already past this round.
       if (work >= workMax) return work;
       work += this.#serveWatch(watch, round);
     }
-    // Served for this round; in the queue it stays until its turn shows that nothing is left.
+    // The stream stays queued until its next turn finds nothing left to do.
     round.streams.pop();
     return work;
   }
@@ -253,7 +253,7 @@ export class Laggards {
     this.enqueue(stream);
   }
 
-  /** Makes a watch synced if all that it has not seen is still to be handed out. */
+  /** Makes a watch synced if the live queue will deliver everything from its cursor on. */
   #settleWatch(watch: Watch): void {
     if (watch.nextRevision <= this.#handedRevision()) return;
     watch.stream.removeBehind(watch);
@@ -267,7 +267,7 @@ export class Laggards {
       if (watch === undefined) continue;
       work += 1 / 8;
       if (this.#history.reaches(watch.nextRevision)) continue;
-      // Only as long as there is room: a canceled watch is an answer like any other.
+      // A cancellation is a response too, so it obeys flow control.
       if (stream.isBlocked) return work;
       stream.cancelCompacted(watch);
       work += 1;

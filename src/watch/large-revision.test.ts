@@ -62,7 +62,7 @@ function eventsOf(log: readonly Recorded[]) {
   return log.flatMap((response) => (response.kind === "events" ? response.events : []));
 }
 
-test("large revision: a delete of many keys → read once, in slices, and sent whole", async () => {
+test("LargeRevision: a large delete is read once, in slices, and sent as one response", async () => {
   const { rows, step, watch, deleteAll, putLater, hub } = await setUp();
   const whole = watch({ prevKv: true });
   const point = watch({ key: "k10005", rangeEnd: "", fragment: true });
@@ -86,7 +86,7 @@ test("large revision: a delete of many keys → read once, in slices, and sent w
   assert.equal(hub.stats.slowWatchers, 0);
 });
 
-test("large revision: a watch from the past that takes fragments → all events, in order", async () => {
+test("LargeRevision: a fragmenting watch from the past gets all events in order", async () => {
   const { rows, step, watch, deleteAll } = await setUp();
   deleteAll();
   const sink = watch({ startRevision: 1, fragment: true });
@@ -100,7 +100,7 @@ test("large revision: a watch from the past that takes fragments → all events,
   assert.ok(rows.most < KEYS.length * 0.6, `${rows.most} rows in one step`);
 });
 
-test("large revision: compacted right after it → watches that were synced lose nothing", async () => {
+test("LargeRevision: synced watches lose nothing to an immediate compaction", async () => {
   const { store, step, watch, deleteAll, putLater } = await setUp();
   const sink = watch({});
   deleteAll();
@@ -113,7 +113,7 @@ test("large revision: compacted right after it → watches that were synced lose
   assert.ok(steps < 100, "the compaction waits no longer");
 });
 
-test("large revision: the compaction has waited long enough → the watch is canceled", async () => {
+test("LargeRevision: the watch is canceled once compaction stops waiting for it", async () => {
   const { store, step, watch, deleteAll, putLater } = await setUp();
   const sink = watch({});
   deleteAll();
@@ -125,7 +125,7 @@ test("large revision: the compaction has waited long enough → the watch is can
   assert.deepEqual(sink.log, [{ kind: "canceled", watchId: 0, revision: 4, compactRevision: 4 }]);
 });
 
-test("large revision: more events than may be held at once → further passes serve all", async () => {
+test("LargeRevision: groups beyond the memory limit are served by another pass", async () => {
   const valueBytes = Math.ceil(COLLECTED_BYTES_MAX / KEYS.length / 2.5);
   const { rows, step, watch, deleteAll } = await setUp("v".repeat(valueBytes));
   const sinks = ["l", "m", "n"].map((rangeEnd) => watch({ rangeEnd, prevKv: true }));
@@ -135,7 +135,7 @@ test("large revision: more events than may be held at once → further passes se
   assert.equal(Math.round(rows.all / KEYS.length), 2);
 });
 
-test("open transaction: its changes are in the backend → no watch sees them yet", async () => {
+test("WatchHub: no watch sees the changes of an open transaction", async () => {
   const { store, hub, step, watch } = await setUp();
   const tx = store.begin();
   tx.deleteRange("k", "l", 3);

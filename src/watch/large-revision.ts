@@ -11,7 +11,7 @@ import type { Watch, WatchGroup } from "./watch.ts";
 
 /** Changes read at once. */
 const SLICE_CHANGES = 512;
-/** Encoded events held for all groups together. Beyond: the largest waits for another pass. */
+/** Limit on encoded events for all groups together. Above it the largest group is postponed. */
 export const COLLECTED_BYTES_MAX = 64 * 1024 * 1024;
 
 interface Collector {
@@ -19,7 +19,7 @@ interface Collector {
   needsWhole: boolean;
   first: ChangeRef | undefined;
   count: number;
-  /** Of `chunks` and `pieces`. */
+  /** Total size of `chunks` and `pieces`. */
   bytes: number;
   /** Events of earlier slices; undefined once it is clear that they go out in fragments. */
   chunks: Buffer[] | undefined;
@@ -31,7 +31,7 @@ export interface LargeRevisionOptions {
   readonly store: WatchedStore;
   readonly index: GroupIndex;
   readonly revision: number;
-  /** The watches that wait for the revision. The first is served whatever that takes. */
+  /** The watches that wait for the revision. The first one's group is never postponed. */
   readonly watches: readonly Watch[];
   /** From this size on, a watch that accepts fragments gets them. */
   readonly fragmentedBytes: number;

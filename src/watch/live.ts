@@ -1,9 +1,9 @@
 /**
- * New changes on their way to the watches that are up to date.
+ * Delivers new changes to synced watches.
  *
- * What apply notifies waits here until the end of its batch, so that several revisions make one
- * response. A batch in hand may be left and taken up again: while it goes out, the next one grows,
- * so that a burst costs each watcher few large responses instead of many small ones.
+ * Changes wait here until the end of the apply batch, so that several revisions share one response.
+ * Delivery of a batch can pause and resume while the next one accumulates, so a burst costs each
+ * watcher a few large responses instead of many small ones.
  */
 import type { RevisionChanges } from "../mvcc/index.ts";
 import type { Delivery } from "./delivery.ts";
@@ -12,7 +12,7 @@ import type { GroupIndex } from "./group-index.ts";
 import type { Watch, WatchGroup } from "./watch.ts";
 import type { WatchedStore } from "./types.ts";
 
-/** Changes and bytes that may wait. Beyond: every watch is sent back to the store's history. */
+/** Limits of the queue. Above them, all watches switch to reading from history. */
 export const PENDING_CHANGES_MAX = 10_000;
 export const PENDING_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -21,10 +21,10 @@ interface Batch {
   readonly hi: number;
   readonly changes: readonly RevisionChanges[];
   readonly groups: readonly WatchGroup[];
-  /** What each group sees; its turn comes before the bytes of that are put together. */
+  /** The changes that each group sees. They are encoded only when the group is served. */
   readonly refs: readonly (readonly ChangeRef[])[];
   readonly shared: EventLists;
-  /** Where the walk stands: groups forwards, the watches of each backwards. */
+  /** Delivery position. Groups are visited forwards, and the watches of each backwards. */
   groupAt: number;
   watchAt: number;
 }
@@ -40,7 +40,7 @@ export class LiveQueue {
   #batch: Batch | undefined;
   /** Every synced watch has been sent its events up to here. */
   deliveredRevision: number;
-  /** The end of the batch taken last: a watch beyond it may be synced (see `Laggards`). */
+  /** Last revision of the newest batch taken. A watch past it may be synced (see `Laggards`). */
   handedRevision: number;
 
   constructor(
@@ -61,7 +61,7 @@ export class LiveQueue {
     return this.#batch === undefined && this.#pending.length === 0;
   }
 
-  /** Whether there is room; without it the caller must `reset`. */
+  /** Returns false if the queue overflowed; the caller must then `reset`. */
   push(changes: RevisionChanges): boolean {
     this.#pending.push(changes);
     if (changes.unlisted !== undefined) return false;
@@ -75,13 +75,15 @@ export class LiveQueue {
     return [...(this.#batch?.changes ?? []), ...this.#pending];
   }
 
-  /** Nobody watches: nothing to keep. */
+  /** Advances to `revision` without delivering anything. */
   pass(revision: number): void {
     this.deliveredRevision = revision;
     this.handedRevision = revision;
   }
 
-  /** Drops what waits. The caller sends every synced watch behind, from the returned revision. */
+  /**
+   * Empties the queue. The caller must mark synced watches as behind from the returned revision.
+   */
   reset(): number {
     const lo = this.#batch?.lo ?? this.#pending[0]?.revision ?? this.deliveredRevision + 1;
     const last = this.#pending[this.#pending.length - 1]?.revision ?? this.#batch?.hi;
@@ -91,13 +93,13 @@ export class LiveQueue {
     return lo;
   }
 
-  /** Hands out for about `workMax` units; returns how many it took. */
+  /** Delivers for about `workMax` units, and returns the work done. */
   step(workMax: number): number {
     let work = 0;
     while (work < workMax) {
       this.#batch ??= this.#take();
       if (this.#batch === undefined) return work;
-      work += this.#handOut(this.#batch, workMax - work);
+      work += this.#deliverBatch(this.#batch, workMax - work);
       if (this.#batch !== undefined && this.#batch.groupAt >= this.#batch.groups.length) {
         this.deliveredRevision = this.#batch.hi;
         this.#batch = undefined;
@@ -133,21 +135,21 @@ export class LiveQueue {
     return { lo: first.revision, hi, changes: pending, groups, refs, shared, groupAt: 0, watchAt };
   }
 
-  /** Throws when the store does: the batch goes on waiting where it is then. */
-  #handOut(batch: Batch, workMax: number): number {
+  /** Propagates store errors; the batch then keeps its position. */
+  #deliverBatch(batch: Batch, workMax: number): number {
     let work = 1;
     while (batch.groupAt < batch.groups.length) {
       const { synced, shape } = batch.groups[batch.groupAt] as WatchGroup;
       const refs = batch.refs[batch.groupAt] as readonly ChangeRef[];
       const list = batch.shared.of(refs, shape.hasPrevKv);
-      // Backwards, since a watch that leaves is replaced by the last one. One that is met twice, or
-      // joined meanwhile, is protected by its cursor.
+      // Iterate backwards, because a removed watch is replaced by the last one. The cursor prevents
+      // duplicates for a watch that is visited twice or was added meanwhile.
       for (; batch.watchAt >= 0; batch.watchAt -= 1) {
         if (work >= workMax) return work;
         const watch = synced[batch.watchAt];
         if (watch === undefined) continue;
         work += 1;
-        this.#give(watch, list, batch.hi);
+        this.#deliverTo(watch, list, batch.hi);
       }
       batch.groupAt += 1;
       batch.watchAt = (batch.groups[batch.groupAt]?.synced.length ?? 0) - 1;
@@ -155,7 +157,7 @@ export class LiveQueue {
     return work;
   }
 
-  #give(watch: Watch, list: EventList, revision: number): void {
+  #deliverTo(watch: Watch, list: EventList, revision: number): void {
     if (watch.nextRevision > revision) return;
     if (watch.stream.isBlocked) {
       if (watch.nextRevision < list.firstRevision) watch.nextRevision = list.firstRevision;

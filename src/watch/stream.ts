@@ -27,14 +27,14 @@ export interface StreamHost {
   nextChange(shape: WatchShape, lo: number): number;
   groupOf(shape: WatchShape): WatchGroup;
   dropGroup(group: WatchGroup): void;
-  /** The stream may have work for `step`: watches behind and room, or an answer that waits. */
+  /** The stream may have work for `step`: watches to catch up, or a pending progress request. */
   wake(stream: HubStream): void;
   /** A watch of the stream fell behind during a step. */
   enqueue(stream: HubStream): void;
   progressWanted(stream: HubStream): void;
   streamClosed(stream: HubStream): void;
   watchCountChanged(by: number): void;
-  /** Watches that are behind, and responses in fragments. */
+  /** Adjusts the count of watches that are behind plus unfinished fragmented responses. */
   historyReadersChanged(by: number): void;
 }
 
@@ -49,7 +49,7 @@ export class HubStream implements WatchStream, WatchOwner {
   isClosed = false;
   /** In the hub's queue of streams with watches behind. */
   isQueued = false;
-  /** The greatest revision in a header sent so far; progress never says less. */
+  /** The highest header revision sent so far. Progress notifications never go below it. */
   sentRevision = 0;
   /** A progress request waits until all is sent up to this revision; 0 = none waits. */
   progressTarget = 0;
@@ -164,8 +164,8 @@ export class HubStream implements WatchStream, WatchOwner {
 
   #sendCanceled(watchId: WatchId, compactRevision: number): void {
     this.#answered(this.sink.canceled(watchId, this.#host.currentRevision, compactRevision));
-    // It may have been the one that an answer waited for, which comes only now that it is gone for
-    // the client too.
+    // A pending progress request may have been waiting for this watch. Answer it only after the
+    // client has been told of the cancellation.
     if (this.progressTarget > 0 && !this.isClosed) this.#host.progressWanted(this);
   }
 
@@ -181,7 +181,7 @@ export class HubStream implements WatchStream, WatchOwner {
     this.#host.wake(this);
   }
 
-  /** Starts a response of `count` events; its fragments leave with the next steps of the hub. */
+  /** Starts a response of `count` events. Later steps of the hub send its fragments. */
   beginFragments(watch: Watch, first: ChangeRef, count: number, revision: number): void {
     const { revision: main, change } = first;
     this.fragmented = { watch, revision, eventsLeft: count, main, sub: change.sub };
@@ -213,7 +213,7 @@ export class HubStream implements WatchStream, WatchOwner {
     this.#host.historyReadersChanged(1);
   }
 
-  /** The last one takes the free place, so walks over `behind` go from its end to its start. */
+  /** Swaps the last watch into the gap, so iterate over `behind` backwards. */
   removeBehind(watch: Watch): void {
     const position = watch.behindPosition;
     if (position < 0) return;
@@ -247,7 +247,7 @@ export class HubStream implements WatchStream, WatchOwner {
   }
 }
 
-/** WA-02: what empty keys and ends mean. */
+/** Normalizes an empty key and an open range end (WA-02). */
 function shapeOf(request: WatchCreateRequest): WatchShape {
   const key: Key = request.key === "" ? "\0" : request.key;
   return {

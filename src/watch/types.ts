@@ -1,28 +1,29 @@
 /**
- * The watch hub as the member and the edges see it. No clock and no socket: time comes in as
- * `nowMs`, room in a connection's buffer as the answer of a sink method and as `ready()`.
+ * Interfaces between the watch hub, the member and the API layer. The hub does no I/O: time comes
+ * in as `nowMs`, and backpressure through the sink's return values and `ready()`.
  *
- * Lifecycle of an event: apply calls `notify`, the member calls `step` after each batch of entries
- * (and again while it answers true), the hub calls `WatchSink.events`, the edge writes a response.
+ * Path of an event: apply calls `notify`, the member calls `step` after each batch of entries (and
+ * again while it returns true), the hub calls `WatchSink.events`, and the sink writes a response.
  */
 import type { RevisionChanges, Store } from "../mvcc/index.ts";
 import type { WatchCreateRequest, WatchId } from "../wire/index.ts";
 
 /**
- * One Watch stream of a client, as far as the hub may write to it.
+ * The hub's output for one client Watch stream.
  *
- * Each method writes exactly one WatchResponse and takes it in any case. The answer says whether
- * the sink has room for more: after `false` no further events come until `WatchStream.ready()`.
- * Answers to a client's own requests (created, refused, canceled) still come then, one for each
- * request, so an edge bounds them by not reading requests from a client that does not read answers.
+ * Each method but `hasRoom` writes exactly one WatchResponse, which it must always accept. It
+ * returns whether the sink can take more: after `false`, no events come until
+ * `WatchStream.ready()`. Replies to the client's requests (created, refused, canceled) still come,
+ * one per request, so the API layer bounds them by not reading from a client that does not read its
+ * responses.
  * A sink may call `cancel`, `ready` and `close` of its stream from inside these methods.
  */
 export interface WatchSink {
-  /** Asked before events: whether they may be large. False: `WatchStream.ready()` follows. */
+  /** Checked before sending events. After false, the sink must call `WatchStream.ready()`. */
   hasRoom(): boolean;
   /** created=true, header.revision=`revision` (the store's current one). */
   created(watchId: WatchId, revision: number): boolean;
-  /** created=true, canceled=true, watch_id=-1, cancel_reason=`reason`: no watch came to be. */
+  /** created=true, canceled=true, watch_id=-1, cancel_reason=`reason`: no watch was created. */
   refused(reason: string, revision: number): boolean;
   /**
    * canceled=true. `compactRevision` > 0 when history that the watch needs is gone, else 0;
@@ -30,16 +31,15 @@ export interface WatchSink {
    */
   canceled(watchId: WatchId, revision: number, compactRevision: number): boolean;
   /**
-   * Events of one watch in order (main, sub). `encodedEvents` holds them as they stand in a
-   * WatchResponse (fields of tag 11, one after the other) and is shared with other watches: it may
-   * be kept, never changed. With header.revision=`revision` every event of this watch up to that
-   * revision has been sent once this response (its last fragment) has.
+   * Events of one watch in (main, sub) order. `encodedEvents` holds them as consecutive field 11 of
+   * a WatchResponse. It is shared with other watches: it may be kept, but not modified. After this
+   * response (or its last fragment), the watch is complete up to header.revision=`revision`.
    *
-   * With `isFragment` more of the same response follows, perhaps only after `ready()`. Nothing may
-   * come in between, so until then the edge holds back what the client asks.
+   * With `isFragment`, more of the same response follows, possibly only after `ready()`. Nothing
+   * may be sent in between, so the API layer holds back the client's requests until then.
    */
   events(watchId: WatchId, revision: number, encodedEvents: Buffer, isFragment: boolean): boolean;
-  /** No events: all of the watch (of every watch if the id is -1) up to `revision` were sent. */
+  /** A progress notification: the watch (all watches for ID -1) is complete up to `revision`. */
   progress(watchId: WatchId, revision: number): boolean;
 }
 
@@ -58,7 +58,7 @@ export interface WatchStream {
   readonly watchCount: number;
 }
 
-/** What the hub reads. It may become another store, with a call of `storeReplaced`. */
+/** The part of the store that the hub reads. Call `storeReplaced` after swapping it. */
 export type WatchedStore = Pick<
   Store,
   "currentRevision" | "compactRevision" | "get" | "changesFrom" | "changesWithin" | "nextChange"
@@ -74,7 +74,7 @@ export interface WatchHubOptions {
 export interface WatchStats {
   readonly streams: number;
   readonly watchers: number;
-  /** Watchers that wait for history or for a reader. */
+  /** Watchers that are behind: catching up from history, or blocked by a slow client. */
   readonly slowWatchers: number;
   /** Events handed to sinks since the start, one for each watcher that got it. */
   readonly eventsSent: number;
@@ -91,18 +91,18 @@ export interface WatchHub {
    */
   step(workMax: number): boolean;
   /**
-   * Called when there is work for `step` that was not there when it last answered false. Set by the
-   * driver, which calls `step` in this or a later turn; never calls it from inside.
+   * Called when new work arrives after `step` returned false. The driver sets it, and must schedule
+   * `step` instead of calling it from the callback.
    */
   onWork: () => void;
   /**
-   * The store is another one now, with the same history and more: every watch that it has news for
-   * goes on from there.
+   * Call after the store was replaced by one with the same history, and possibly more. Watches
+   * catch up from the new store.
    */
   storeReplaced(): void;
   /** Sends due progress notifications. Any period of 100 ms or so will do. */
   tick(nowMs: number): void;
-  /** `progressJitterMs`: up to a tenth of the interval, added to this stream's (WA-12). */
+  /** `progressJitterMs`, up to a tenth of the progress interval, is added to it (WA-12). */
   openStream(sink: WatchSink, progressJitterMs: number): WatchStream;
   readonly stats: WatchStats;
   readonly hasWatchers: boolean;

@@ -20,11 +20,11 @@ export interface WatchShape {
 
 export interface FragmentedResponse {
   readonly watch: Watch;
-  /** What each of its fragments names. */
+  /** The header revision of every fragment. */
   readonly revision: number;
   /** Events still to be sent, at least one. */
   eventsLeft: number;
-  /** The change to go on from. */
+  /** Position of the next change to read. */
   main: number;
   sub: number;
 }
@@ -49,7 +49,7 @@ export class WatchGroup {
   readonly synced: Watch[] = [];
   /** All watches, those that are behind too. */
   watchCount = 0;
-  /** Changes of the batch in hand that this group sees; emptied when they are listed. */
+  /** Changes that this group sees in the batch being built. Empty between batches. */
   collected: ChangeRef[] = [];
 
   constructor(shape: WatchShape) {
@@ -70,7 +70,7 @@ export class WatchGroup {
     this.synced.push(watch);
   }
 
-  /** The last watch takes the free place, so walks over `synced` go from its end to its start. */
+  /** Swaps the last watch into the gap, so iterate over `synced` backwards. */
   removeSynced(watch: Watch): void {
     const position = watch.syncedPosition;
     if (position < 0) return;
