@@ -1,9 +1,9 @@
 /**
  * Configurations and the changes between them, as pure functions of sets of ids.
  *
- * A change of one voter goes at once, since old and new majorities overlap (thesis 4.1). Anything
- * more passes through a joint configuration that needs both majorities (thesis 4.3). Learners get
- * the log and do not count. Source: thesis chapter 4; the rules of what is idempotent are etcd's.
+ * A change of one voter applies directly, since the old and new majorities overlap (thesis 4.1).
+ * Larger changes go through a joint configuration that needs both majorities (thesis 4.3). Learners
+ * get the log but do not count toward quorum. The idempotency rules are etcd's.
  */
 import {
   type ConfChange,
@@ -13,18 +13,18 @@ import {
 } from "../wire/index.ts";
 import { NONE } from "./types.ts";
 
-/** raftpb.ConfChangeTransition: how a change of several members goes. */
+/** raftpb.ConfChangeTransition: whether a change uses a joint configuration. */
 export const ConfChangeTransition = {
-  /** Joint only when needed, and left by itself. */
+  /** Joint only when needed, and left automatically. */
   AUTO: 0,
-  /** Always joint, and left by itself. */
+  /** Always joint, and left automatically. */
   JOINT_IMPLICIT: 1,
   /** Always joint, left by a further, empty change. */
   JOINT_EXPLICIT: 2,
 } as const;
 
 /**
- * Who takes part.
+ * The voters and learners of the cluster.
  *
  * Invariant: (1) a learner is in neither half of the voters; (2) `learnersNext` are voters of the
  * outgoing half; (3) outside a joint configuration `outgoing` and `learnersNext` are empty and
@@ -36,7 +36,7 @@ export interface Config {
   readonly learners: ReadonlySet<bigint>;
   /** Become learners when the joint configuration is left: until then they vote in `outgoing`. */
   readonly learnersNext: ReadonlySet<bigint>;
-  /** The leader proposes the way out by itself. */
+  /** The leader proposes leaving the joint configuration automatically. */
   readonly autoLeave: boolean;
 }
 
@@ -48,7 +48,7 @@ export const EMPTY_CONFIG: Config = {
   autoLeave: false,
 };
 
-/** `joined` came anew (or left and came back): nothing known of them before still holds. */
+/** `joined`: members that were added, or removed and added again. Their progress is reset. */
 export type ConfChangeOutcome =
   | { readonly kind: "changed"; readonly config: Config; readonly joined: ReadonlySet<bigint> }
   | { readonly kind: "refused"; readonly reason: string };
@@ -77,7 +77,7 @@ export function sortedIds(ids: Iterable<bigint>): bigint[] {
   return [...ids].sort((a, b) => (a < b ? -1 : a > b ? 1 : 0));
 }
 
-/** A change of the first kind says the same in the words of the second. */
+/** Converts a V1 change to the equivalent V2 change. */
 export function asConfChangeV2(change: ConfChange): ConfChangeV2 {
   return {
     transition: ConfChangeTransition.AUTO,
@@ -114,7 +114,7 @@ export function changeSimply(config: Config, changes: readonly SingleChange[]): 
   return draft.finish(false);
 }
 
-/** The voters of now become the outgoing half; `changes` go to the incoming one. */
+/** The current voters become the outgoing half; `changes` apply to the incoming half. */
 export function enterJoint(
   config: Config,
   changes: readonly SingleChange[],
@@ -129,7 +129,7 @@ export function enterJoint(
   return draft.finish(options.autoLeave);
 }
 
-/** Drops the outgoing half; voters on their way to be learners arrive. */
+/** Drops the outgoing half, and turns `learnersNext` into learners. */
 export function leaveJoint(config: Config): ConfChangeOutcome {
   if (!isJoint(config)) return refused("can't leave a non-joint config");
   const draft = new Draft(config);
@@ -160,7 +160,7 @@ class Draft {
 
   apply(change: SingleChange): void {
     const id = change.nodeId;
-    // A change that was refused when it was to be applied has its id set to none.
+    // The application cancels a change at apply time by setting its ID to NONE.
     if (id === NONE) return;
     switch (change.type) {
       case ConfChangeType.ADD_NODE:
@@ -178,7 +178,7 @@ class Draft {
         this.learnersNext.delete(id);
         return;
       default:
-        // UPDATE_NODE is about addresses, and what is unknown changes nothing, on every member.
+        // UPDATE_NODE only changes addresses. Every member ignores unknown types.
         return;
     }
   }
@@ -204,7 +204,7 @@ class Draft {
   }
 }
 
-/** The state as it stands in snapshots: each list in ascending order. */
+/** The ConfState stored in snapshots, with each list in ascending order. */
 export function confStateOf(config: Config): ConfState {
   return {
     voters: sortedIds(config.incoming),
@@ -215,7 +215,7 @@ export function confStateOf(config: Config): ConfState {
   };
 }
 
-/** The configuration that a snapshot tells of; undefined if no configuration can look like that. */
+/** The configuration for a ConfState; undefined if it violates the invariants. */
 export function configOf(state: ConfState): Config | undefined {
   const config: Config = {
     incoming: new Set(state.voters),

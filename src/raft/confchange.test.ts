@@ -31,7 +31,7 @@ function outcomeOf(tracker: Tracker, directive: Directive): ConfChangeOutcome {
 }
 
 for (const file of scenarioFiles("confchange")) {
-  test(`conf change scenario ${file.name}: every configuration and refusal is as written`, () => {
+  test(`conf change scenario ${file.name}: every configuration and error matches the file`, () => {
     const tracker = new Tracker({ inflightMessagesMax: 10, inflightBytesMax: 0 });
     let lastIndex = 0;
     for (const directive of readScenario(file)) {
@@ -51,7 +51,7 @@ for (const file of scenarioFiles("confchange")) {
   });
 }
 
-test("conf change: a joint configuration cannot be entered from no voters at all", () => {
+test("enterJoint: refuses a configuration without voters", () => {
   const outcome = enterJoint(EMPTY_CONFIG, parseChanges(["v1"]), { autoLeave: true });
   assert.deepEqual(outcome, {
     kind: "refused",
@@ -59,12 +59,12 @@ test("conf change: a joint configuration cannot be entered from no voters at all
   });
 });
 
-test("conf change: leaving a joint configuration that is not there is refused", () => {
+test("leaveJoint: refuses a configuration that is not joint", () => {
   const outcome = leaveJoint(EMPTY_CONFIG);
   assert.deepEqual(outcome, { kind: "refused", reason: "can't leave a non-joint config" });
 });
 
-test("conf change: a member that leaves and comes back in one change starts anew", () => {
+test("changeSimply: a member removed and re-added in one change counts as newly joined", () => {
   const three = changeSimply(EMPTY_CONFIG, parseChanges(["v1"]));
   assert.equal(three.kind, "changed");
   const back = changeSimply(three.config, parseChanges(["v2", "r2 v2"]));
@@ -72,7 +72,7 @@ test("conf change: a member that leaves and comes back in one change starts anew
   assert.deepEqual(back.joined, new Set([2n]));
 });
 
-test("conf change: states that no configuration has are not taken (RA-10)", () => {
+test("configOf: rejects an invalid ConfState (RA-10)", () => {
   const state = { voters: [1n], learners: [], votersOutgoing: [], learnersNext: [] };
   assert.equal(configOf({ ...state, autoLeave: true }), undefined);
   assert.equal(configOf({ ...state, learners: [1n], autoLeave: false }), undefined);

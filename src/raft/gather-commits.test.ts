@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { MessageType } from "../wire/index.ts";
 import { SmallCluster } from "./small-cluster.test.ts";
 
-/** Appends that a leader sent for two proposals, the second made before the first was shared. */
+/** Counts the appends for two proposals, the second made before the first commit is announced. */
 function appendsFor(gatherCommits: boolean): { empty: number; full: number } {
   const cluster = new SmallCluster([1n, 2n, 3n], { gatherCommits });
   const leader = cluster.node(1n);
@@ -11,7 +11,7 @@ function appendsFor(gatherCommits: boolean): { empty: number; full: number } {
   cluster.settle();
   const before = cluster.sent.length;
   leader.propose(Buffer.from("a"));
-  // The acknowledgements of "a" are taken in one turn with the proposal of "b".
+  // The leader steps the acknowledgements of "a" and the proposal of "b" in one Ready.
   cluster.holds = ({ to }) => to === 1n;
   cluster.settle();
   const acknowledgements = cluster.held;
@@ -39,7 +39,7 @@ function appendsFor(gatherCommits: boolean): { empty: number; full: number } {
   return { full, empty: appends.length - full };
 }
 
-test("raft: commits gathered → they go with the next entries, and alone only at the end", () => {
+test("Raft: gatherCommits sends the commit index with the next entries, saving empty appends", () => {
   const one = appendsFor(false);
   const gathered = appendsFor(true);
   assert.equal(gathered.full, one.full);

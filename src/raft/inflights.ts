@@ -1,4 +1,4 @@
-/** Append messages on their way to one follower: what bounds a pipeline. */
+/** Tracks and limits the unacknowledged append messages to one follower. */
 import { assert } from "../base/index.ts";
 
 /**
@@ -32,7 +32,7 @@ export class Inflights {
     return this.#bytes;
   }
 
-  /** A single message may pass the byte limit: otherwise a large one could never go. */
+  /** One message may exceed the byte limit; otherwise a large one could never be sent. */
   get isFull(): boolean {
     if (this.#count === this.#messagesMax) return true;
     return this.#bytesMax > 0 && this.#bytes >= this.#bytesMax;

@@ -39,7 +39,7 @@ import { isStorageMessage, type StepResult, type StorageMessage } from "./types.
 const LOG_LINE = /^ *(DEBUG|INFO|WARN|ERROR|FATAL) /;
 const ELECTION_TICKS = 3;
 const HEARTBEAT_TICKS = 1;
-/** Turns after which `stabilize` must have come to rest. */
+/** Maximum iterations of `stabilize`. */
 const TURNS_MAX = 1000;
 
 const REFUSALS = new Map<StepResult, string>([
@@ -47,7 +47,7 @@ const REFUSALS = new Map<StepResult, string>([
   ["peerNotFound", "raft: cannot step as peer not found"],
 ]);
 
-/** A log in memory whose snapshots are those that the state machine makes, not those it took. */
+/** Serves the state machine's latest snapshot instead of the last one applied to storage. */
 class ScenarioStorage extends MemoryStorage {
   readonly history: Snapshot[] = [];
 
@@ -83,7 +83,7 @@ class Scenario {
     for (const line of lines) this.#lines.push(this.#indent + line);
   }
 
-  /** What is printed under `header`, two blanks further in. */
+  /** Prints `header`, then indents the output of `body` by two spaces. */
   #under(header: string, body: () => void): void {
     this.#print(header);
     const before = this.#indent;
@@ -429,12 +429,12 @@ test("scenario files: all of etcd's are replayed (RA-08)", { skip: SKIP_ETCD_SCE
 test("scenario files: message types have etcd's names (RA-08)", () => {
   assert.equal(MESSAGE_TYPES.get(4), "MsgAppResp");
   assert.equal(MESSAGE_TYPES.get(19), "MsgStorageAppend");
-  // From 2 000 on they are what members of our own kind tell each other beside the consensus.
+  // Types from 2 000 on are Holdfast's own peer messages, outside Raft.
   assert.equal([...MESSAGE_TYPES.keys()].filter((type) => type < 2_000).length, 24);
 });
 
 for (const file of scenarioFiles("interaction")) {
-  test(`interaction scenario ${file.name}: every Ready, message and state is as written`, () => {
+  test(`interaction scenario ${file.name}: every Ready, message and state matches the file`, () => {
     const scenario = new Scenario();
     for (const directive of readScenario(file)) {
       const lines = scenario.run(directive);

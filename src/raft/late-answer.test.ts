@@ -1,20 +1,20 @@
 /**
- * An append of term 1 was held up on its stream. It arrived when its receiver had voted for the
- * same leader in term 2: the answer ("the term is 2", index 0) reached a leader that knew nothing
- * of the receiver yet, and was taken for "my log is empty".
+ * Regression: a delayed message from term 1 arrived after its receiver had voted for the same
+ * leader in term 2. The response (term 2, index 0) reached the leader while it was still probing
+ * that follower, and was misread as "my log is empty".
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageType } from "../wire/index.ts";
 import { newLeader } from "./small-cluster.test.ts";
 
-test("leader: a late append of its earlier term is answered with the newer term → no store is sent to a follower that lacks nothing", () => {
+test("Raft: the response to a delayed message from an earlier term does not trigger a snapshot", () => {
   const cluster = newLeader({ checkQuorum: true, preVote: true });
   for (const data of ["a", "b", "c", "d"]) cluster.propose(1n, data);
   cluster.tick(1n, 1);
   cluster.settle();
   const leader = cluster.node(1n);
-  // Everybody has everything; the leader lets its log go, as after each snapshot record.
+  // All members are up to date, and the leader compacts its log.
   const { committed } = leader.raft.log;
   const storage = cluster.storages.get(1n);
   assert.ok(storage !== undefined);

@@ -23,7 +23,7 @@ function indexes(entries: readonly Entry[] | string): readonly number[] | string
   return typeof entries === "string" ? entries : entries.map(({ index }) => index);
 }
 
-test("raft log: terms of what is kept and of the entry before it, and of nothing else", () => {
+test("RaftLog: term() covers the retained entries and the one before them", () => {
   const log = newLog([1, 2], [3]);
   assert.deepEqual(
     [1, 2, 3, 4, 5, 6].map((index) => log.term(index)),
@@ -32,7 +32,7 @@ test("raft log: terms of what is kept and of the entry before it, and of nothing
   assert.deepEqual([log.firstIndex(), log.lastIndex(), log.lastTerm()], [3, 5, 3]);
 });
 
-test("raft log: a slice over the durable and the other part → in order, within the bytes", () => {
+test("RaftLog: slice() spans stable and unstable entries and obeys the byte limit", () => {
   const log = newLog([1, 1, 1], [1, 1, 1]);
   const one = sizeEntry(entry(1, 3));
   assert.deepEqual(indexes(log.slice(3, 9, ALL)), [3, 4, 5, 6, 7, 8]);
@@ -43,27 +43,27 @@ test("raft log: a slice over the durable and the other part → in order, within
   assert.deepEqual(indexes(log.slice(2, 4, ALL)), "compacted");
 });
 
-test("raft log: an append that stops short of a stale tail → commits only what it brought", () => {
+test("RaftLog: an append does not commit a stale tail beyond its own entries", () => {
   const log = newLog([1, 1, 1]);
   assert.equal(log.tryAppend(2, 1, [entry(1, 3)], 5), 3);
   assert.equal(log.committed, 3, "the leader's 4 and 5 may be others");
 });
 
-test("raft log: a durable entry that is replaced → handed out again, to overwrite it", () => {
+test("RaftLog: the replacement of a durable entry is handed out for writing", () => {
   const log = newLog([1, 1, 1]);
   assert.equal(log.tryAppend(3, 1, [entry(2, 4)], 2), 4);
   assert.deepEqual(log.unstable.nextEntries(), [entry(2, 4)]);
   assert.equal(log.lastIndex(), 4);
 });
 
-test("raft log: where logs can meet → the last index whose term is not above", () => {
+test("RaftLog: findConflict() returns the last index whose term is not higher", () => {
   const log = newLog([1, 2, 2, 5, 5]);
   assert.deepEqual(log.findConflict(7, 4), { index: 5, term: 2 });
   assert.deepEqual(log.findConflict(7, 5), { index: 7, term: 5 });
   assert.deepEqual(log.findConflict(1, 5), { index: 1, term: 0 }, "not known any more");
 });
 
-test("raft log: applying → within what may be under way, and not past what is durable", () => {
+test("RaftLog: nextCommitted() obeys the byte limit and stops at unstable entries", () => {
   const storage = new MemoryStorage();
   storage.append([entry(1, 1, "x".repeat(50)), entry(1, 2, "x".repeat(50))]);
   const log = new RaftLog(storage, 60);
@@ -80,7 +80,7 @@ test("raft log: applying → within what may be under way, and not past what is 
   assert.equal(log.hasNextCommitted(true), true);
 });
 
-test("unstable log: a write of entries that were replaced meanwhile → they stay", () => {
+test("Unstable: a completed write of replaced entries does not mark their replacements stable", () => {
   const unstable = new Unstable(5);
   unstable.append([entry(1, 5), entry(1, 6)], 0);
   unstable.acceptInProgress();
@@ -91,7 +91,7 @@ test("unstable log: a write of entries that were replaced meanwhile → they sta
   assert.deepEqual(unstable.entries, [entry(2, 6)]);
 });
 
-test("unstable log: a tail under way that is cut → what replaces it is handed out", () => {
+test("Unstable: entries that replace an in-progress tail are handed out for writing", () => {
   const unstable = new Unstable(5);
   unstable.append([entry(1, 5), entry(1, 6), entry(1, 7)], 0);
   unstable.acceptInProgress();
@@ -100,7 +100,7 @@ test("unstable log: a tail under way that is cut → what replaces it is handed 
   assert.deepEqual(unstable.entries, [entry(1, 5), entry(2, 6), entry(2, 7)]);
 });
 
-test("memory storage: append over, compaction, and an older snapshot → the log stays whole", () => {
+test("MemoryStorage: the log stays consistent across overwrite, compaction and a stale snapshot", () => {
   const storage = new MemoryStorage();
   storage.append([entry(1, 1), entry(1, 2), entry(1, 3)]);
   storage.append([entry(2, 2)]);

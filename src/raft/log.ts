@@ -1,4 +1,4 @@
-/** A node's log as one thing: what is durable (storage) and what is on its way there (unstable). */
+/** A node's log: the durable entries (storage), followed by those not yet durable (unstable). */
 import { assert } from "../base/index.ts";
 import { type Entry, sizeEntry, type Snapshot } from "../wire/index.ts";
 import type { Storage } from "./storage.ts";
@@ -16,7 +16,9 @@ export function encodedBytes(entries: readonly Entry[]): number {
   return bytes;
 }
 
-/** Data bytes: what limits the uncommitted tail, so that empty entries always fit. */
+/**
+ * Payload size, which limits the uncommitted tail. Empty entries count as 0, so they always fit.
+ */
 export function payloadBytes(entries: readonly Entry[]): number {
   let bytes = 0;
   for (let at = 0; at < entries.length; at += 1) bytes += (entries[at] as Entry).data.length;
@@ -84,11 +86,10 @@ export class RaftLog {
   }
 
   /**
-   * Takes on `entries` that follow (prevIndex, prevTerm), and of what the leader says is committed
-   * as much as is now known to be the leader's.
+   * Appends `entries` after (prevIndex, prevTerm), and commits up to `leaderCommit` but not past
+   * them. Existing entries are kept, so a delayed message cannot truncate later ones.
    *
-   * Entries that are here already are left alone: a late message must not cut what came after it.
-   * Returns the index of the last of `entries`; undefined when what they follow is not here.
+   * Returns the index of the last of `entries`, or undefined if the log lacks the previous entry.
    */
   tryAppend(
     prevIndex: number,
@@ -129,8 +130,8 @@ export class RaftLog {
   }
 
   /**
-   * The highest index <= `index` whose term is <= `term`, with that term: where a log that has
-   * `term` at `index` can match at best. A term of 0 = not known, the log is compacted there.
+   * The highest index <= `index` whose term is <= `term`, with its term: the last possible match
+   * with a log that has `term` at `index`. Returns term 0 if the term there is unknown (compacted).
    */
   findConflict(index: number, term: number): { readonly index: number; readonly term: number } {
     for (let at = index; at > 0; at -= 1) {
@@ -148,8 +149,8 @@ export class RaftLog {
   }
 
   /**
-   * Commits `index` if its entry is of `term`: a leader counts copies only of its own term's
-   * entries, and what is before them comes along (thesis 3.6.2). Returns whether it moved.
+   * Commits `index` if its entry has `term`. A leader counts replicas only for entries of its own
+   * term; earlier ones commit with them (thesis 3.6.2). Returns whether the commit index advanced.
    */
   tryCommit(index: number, term: number): boolean {
     if (index <= this.committed || !this.matchesTerm(index, term)) return false;
@@ -157,7 +158,7 @@ export class RaftLog {
     return true;
   }
 
-  /** Becomes what `snapshot` stands for. */
+  /** Replaces the log with `snapshot`. */
   restore(snapshot: Snapshot): void {
     this.committed = snapshot.metadata.index;
     this.unstable.restore(snapshot);
@@ -188,7 +189,7 @@ export class RaftLog {
     return rest.length === 0 ? durable : durable.concat(rest);
   }
 
-  /** `taken`: bytes of the entries before; when 0, the first entry always comes along. */
+  /** `taken`: bytes already in the result. If 0, the first entry is included whatever its size. */
   #unstableSlice(lo: number, hi: number, bytesMax: number, taken: number): Entry[] {
     const { entries, offset } = this.unstable;
     const from = lo - offset;
@@ -208,7 +209,7 @@ export class RaftLog {
     return snapshot === undefined || snapshot.metadata.index === 0 ? undefined : snapshot;
   }
 
-  /** The last index that may be applied: entries that may still be lost wait, if so asked. */
+  /** The last index that may be applied. Without `allowUnstable` it must also be durable. */
   #maxAppliable(allowUnstable: boolean): number {
     return allowUnstable ? this.committed : Math.min(this.committed, this.unstable.offset - 1);
   }
@@ -219,7 +220,7 @@ export class RaftLog {
     return this.applying < this.#maxAppliable(allowUnstable);
   }
 
-  /** Committed entries to apply now, within what may be under way at once. */
+  /** The next committed entries to apply, within the limit on bytes being applied. */
   nextCommitted(allowUnstable: boolean): Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return [];
     const bytesMax = this.#applyingBytesMax - this.#applyingBytes;
@@ -234,7 +235,7 @@ export class RaftLog {
     assert(index <= this.committed, "raft log: only committed entries are applied");
     this.applying = index;
     this.#applyingBytes += bytes;
-    // Not everything fitted: wait for what is under way, or batches would be cut ever smaller.
+    // If the batch was cut short, pause until some is applied; otherwise batches keep shrinking.
     this.#isApplyingPaused =
       this.#applyingBytes >= this.#applyingBytesMax || index < this.#maxAppliable(allowUnstable);
   }

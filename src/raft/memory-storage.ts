@@ -1,4 +1,4 @@
-/** A Storage that keeps everything in memory: for tests, and as the cache before a log on disk. */
+/** An in-memory Storage for tests. */
 import { assert } from "../base/index.ts";
 import {
   type ConfState,
@@ -64,7 +64,7 @@ export class MemoryStorage implements Storage {
     this.#hardState = hardState;
   }
 
-  /** Replaces the log by what a snapshot stands for. An older one than ours is left alone. */
+  /** Replaces the log with a snapshot, unless the current snapshot is at least as new. */
   applySnapshot(snapshot: Snapshot): void {
     if (snapshot.metadata.index <= this.#snapshot.metadata.index) return;
     this.#snapshot = snapshot;
@@ -81,7 +81,7 @@ export class MemoryStorage implements Storage {
     return this.#snapshot;
   }
 
-  /** Drops the entries up to and with `index`. */
+  /** Drops the entries up to and including `index`. */
   compact(index: number): void {
     if (index <= this.#offset) return;
     const term = this.term(index);

@@ -12,13 +12,13 @@ function replicating(match: number): Progress {
   return progress;
 }
 
-test("progress: a late acknowledgement → match does not move back", () => {
+test("Progress: a stale acknowledgement does not lower match", () => {
   const progress = replicating(7);
   assert.equal(progress.acknowledge(6), false);
   assert.deepEqual([progress.match, progress.next], [7, 8]);
 });
 
-test("progress: probing → one message with entries, then a pause until an answer", () => {
+test("Progress: probing pauses after one message with entries, until a response arrives", () => {
   const progress = new Progress(OPTIONS);
   progress.sent(0, 0);
   assert.equal(progress.isPaused, false, "an empty one asks for nothing");
@@ -29,14 +29,14 @@ test("progress: probing → one message with entries, then a pause until an answ
   assert.equal(progress.isPaused, false);
 });
 
-test("progress: replicating → next runs ahead until the window is full", () => {
+test("Progress: replicating advances next until the inflight window is full", () => {
   const progress = replicating(7);
   progress.sent(3, 10);
   progress.sent(1, 10);
   assert.deepEqual([progress.match, progress.next, progress.isPaused], [7, 12, true]);
 });
 
-test("progress: a late refusal → nothing changes, in any state", () => {
+test("Progress: a stale rejection is ignored while probing or replicating", () => {
   const replicate = replicating(7);
   replicate.sent(3, 10);
   assert.equal(replicate.stepBack(7, 2), false);
@@ -46,7 +46,7 @@ test("progress: a late refusal → nothing changes, in any state", () => {
   assert.equal(probe.next, 10);
 });
 
-test("progress: a refusal → back to the hint, never to what was acknowledged", () => {
+test("Progress: a rejection lowers next to the hint, but keeps it above match", () => {
   const probe = new Progress({ ...OPTIONS, next: 10 });
   assert.equal(probe.stepBack(9, 4), true);
   assert.equal(probe.next, 5);
@@ -59,7 +59,7 @@ test("progress: a refusal → back to the hint, never to what was acknowledged",
   assert.equal(replicate.next, 8);
 });
 
-test("progress: after a snapshot → probing goes on behind it", () => {
+test("Progress: after a snapshot, probing resumes at the following index", () => {
   const progress = new Progress(OPTIONS);
   progress.becomeSnapshot(20);
   assert.equal(progress.isPaused, true);
@@ -67,9 +67,9 @@ test("progress: after a snapshot → probing goes on behind it", () => {
   assert.deepEqual([progress.state, progress.next, progress.pendingSnapshot], ["probe", 21, 0]);
 });
 
-// A member that started again just after an election was sent a whole store, whatever its log had:
-// the new leader knew nothing of it yet, and went back to the beginning of the log.
-test("progress: what it acknowledged is forgotten → probing goes on where the logs may meet", () => {
+// Regression: a member that restarted just after an election got a needless snapshot, because the
+// new leader had no match for it yet and probed from the start of the log.
+test("Progress: forget() resets match but keeps probing near the last position", () => {
   const replicate = replicating(7);
   replicate.sent(3, 10);
   replicate.forget();
@@ -85,7 +85,7 @@ test("progress: what it acknowledged is forgotten → probing goes on where the 
   assert.deepEqual([snapshot.state, snapshot.match, snapshot.next], ["probe", 0, 21]);
 });
 
-test("progress: a commit index that was sent → not sent again, unless the log stepped back", () => {
+test("Progress: a commit index is not resent unless next steps back", () => {
   const progress = replicating(7);
   progress.sent(3, 10);
   assert.equal(progress.canRaiseCommit(9), true);
@@ -95,7 +95,7 @@ test("progress: a commit index that was sent → not sent again, unless the log 
   assert.equal(progress.sentCommit, 7);
 });
 
-test("inflights: up to a number of messages or of bytes, freed from the oldest (RA-02)", () => {
+test("Inflights: fills up at the byte limit, and frees the oldest messages first (RA-02)", () => {
   const inflights = new Inflights(100, 50);
   for (let index = 1; index <= 5; index += 1) inflights.add(index, 10);
   assert.equal(inflights.isFull, true);

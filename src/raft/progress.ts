@@ -4,9 +4,9 @@ import { Inflights } from "./inflights.ts";
 
 /**
  * How the leader sends to a member:
- * `probe`: one message at a time until the place where the logs meet is found;
- * `replicate`: a pipeline, as far as the inflight limits let it;
- * `snapshot`: nothing but the snapshot that is on its way.
+ * - `probe`: one message at a time, until the last matching index is found.
+ * - `replicate`: pipelined, up to the inflight limits.
+ * - `snapshot`: paused while a snapshot is in flight.
  */
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
@@ -29,14 +29,14 @@ export class Progress {
   isLearner: boolean;
   /** Heard from since the quorum was last checked. */
   isRecentlyActive = false;
-  /** Index of the snapshot on its way; 0 when none is. */
+  /** Index of the snapshot in flight; 0 if none. */
   pendingSnapshot = 0;
   /** Highest commit index that was sent in an append or heartbeat. Invariant: below `next`. */
   sentCommit = 0;
   readonly inflights: Inflights;
   /** Set while sending waits for an answer; any answer or heartbeat response clears it. */
   isFlowPaused = false;
-  /** The driver has its appends wait (`defer`). */
+  /** The driver has postponed appends to this member (`Raft.defer`). */
   isDeferred = false;
   #match = 0;
   #next: number;
@@ -61,7 +61,7 @@ export class Progress {
     return this.state === "snapshot" || this.isFlowPaused;
   }
 
-  /** Starts anew when a term begins. */
+  /** Resets the progress for a new term or role. */
   restart(match: number, next: number): void {
     assert(match < next, "progress: match must stay below next");
     this.#enter("probe");
@@ -81,15 +81,16 @@ export class Progress {
 
   becomeProbe(): void {
     // After a snapshot the member is expected to hold it; if not, the first probe will tell.
-    const floor = this.state === "snapshot" ? Math.max(this.#match, this.pendingSnapshot) : 0;
+    const snapshotIndex =
+      this.state === "snapshot" ? Math.max(this.#match, this.pendingSnapshot) : 0;
     this.#enter("probe");
-    this.#next = Math.max(this.#match, floor) + 1;
+    this.#next = Math.max(this.#match, snapshotIndex) + 1;
     this.#capSentCommit();
   }
 
   /**
-   * What the member acknowledged counts no more; where its log may meet ours is kept. Behind 0,
-   * which is all that a new leader knows it to hold, it would need a whole store.
+   * Discards the member's acknowledgements, but keeps probing near its last known position. Probing
+   * from index 0, which is a new leader's `match`, would trigger a needless snapshot.
    */
   forget(): void {
     const next = this.state === "replicate" ? this.#match + 1 : this.#next;
@@ -126,7 +127,7 @@ export class Progress {
       this.#next += count;
       this.inflights.add(this.#next - 1, bytes);
     }
-    // The message that fills the window is also the probe that a silent follower gets.
+    // Pause once the window is full. A heartbeat response unpauses it for an empty probe.
     this.isFlowPaused = this.inflights.isFull;
   }
 
@@ -135,7 +136,7 @@ export class Progress {
     return index > this.sentCommit && this.sentCommit < this.#next - 1;
   }
 
-  /** Records an acknowledgement; late and repeated ones are normal. Whether `match` moved. */
+  /** Records an acknowledgement, which may be stale or repeated. Returns whether `match` moved. */
   acknowledge(index: number): boolean {
     if (index <= this.#match) return false;
     this.#match = index;
@@ -145,8 +146,8 @@ export class Progress {
   }
 
   /**
-   * Steps back after the member refused an append at `rejected`; `hint` is where its log may match.
-   * Returns whether the refusal was news: a late one says nothing about what was sent since.
+   * Lowers `next` after the member rejected an append at `rejected`; `hint` is where its log may
+   * match. Returns false if the rejection is stale.
    */
   stepBack(rejected: number, hint: number): boolean {
     if (this.state === "replicate") {

@@ -1,4 +1,4 @@
-/** Replays the quorum scenarios, and tries each case in the ways that must not matter. */
+/** Replays the quorum scenarios, and checks that equivalent configurations give the same result. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -90,7 +90,7 @@ function voteLines(directive: Directive): string[] {
 }
 
 for (const file of scenarioFiles("quorum")) {
-  test(`quorum scenario ${file.name}: every table and result is as written`, () => {
+  test(`quorum scenario ${file.name}: every table and result matches the file`, () => {
     for (const directive of readScenario(file)) {
       const lines = directive.command === "vote" ? voteLines(directive) : committedLines(directive);
       assert.deepEqual(lines, directive.expected, directive.at);

@@ -1,10 +1,9 @@
 /**
- * Majorities, and the joint majorities that a configuration change passes through: what needs a
- * quorum needs one of each half (thesis 4.3).
+ * Quorum calculations. In a joint configuration, a quorum is a majority of each half (thesis 4.3).
  */
 import { quorumSize } from "../base/index.ts";
 
-/** Who knows what each voter has acknowledged: the tracker, or a round of reads. */
+/** Source of each voter's acknowledged index: the Tracker, or ReadOnly for read rounds. */
 export interface Acknowledged {
   /** Undefined = nothing is known of the voter. */
   acknowledged(id: bigint): number | undefined;
@@ -46,7 +45,7 @@ export function jointCommitted(voters: JointVoters, by: Acknowledged): number {
   return Math.min(incoming, majorityCommitted(voters.outgoing, by));
 }
 
-/** No voters have won: so an empty outgoing half never stands in the way. */
+/** An empty voter set always wins, so an empty outgoing half never blocks a vote. */
 export function majorityVote(
   voters: ReadonlySet<bigint>,
   votes: ReadonlyMap<bigint, boolean>,

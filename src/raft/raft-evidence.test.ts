@@ -1,4 +1,4 @@
-/** What no correct member does: it is refused or reported, and nothing throws. */
+/** Input that no correct member sends is rejected or reported, and never throws. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
@@ -16,7 +16,7 @@ import {
 } from "./small-cluster.test.ts";
 import { APPEND_THREAD, ETCD_RAFT_OPTIONS } from "./types.ts";
 
-test("raft: a commit index beyond the log → evidence, no throw, no commit (§3.8)", () => {
+test("Raft: a commit index beyond the log is reported as evidence and not adopted (§3.8)", () => {
   const cluster = newLeader();
   const node = cluster.node(2n);
   assert.equal(node.step(message(MessageType.HEARTBEAT, { from: 1n, term: 1, commit: 9 })), "ok");
@@ -27,7 +27,7 @@ test("raft: a commit index beyond the log → evidence, no throw, no commit (§3
   assert.equal(node.raft.log.committed, 1);
 });
 
-test("raft: a hard state beyond the log → evidence at the start, no throw (§3.8)", () => {
+test("Raft: a stored commit index beyond the log is reported as evidence at startup (§3.8)", () => {
   const storage = new MemoryStorage();
   const metadata = { confState: confState(TRIO), index: 3, term: 1 };
   storage.applySnapshot({ data: EMPTY, metadata });
@@ -38,7 +38,7 @@ test("raft: a hard state beyond the log → evidence at the start, no throw (§3
   ]);
 });
 
-test("raft: entries that contradict what is committed → evidence, nothing is cut (§3.6.3)", () => {
+test("Raft: entries that conflict with committed ones are reported and not appended (§3.6.3)", () => {
   const cluster = newLeader();
   cluster.propose(1n, "a");
   const entries = [entry(2, 2, "other")];
@@ -51,7 +51,7 @@ test("raft: entries that contradict what is committed → evidence, nothing is c
   assert.deepEqual(cluster.log(2n), ["1:", "1:a"]);
 });
 
-test("raft: an acknowledgement of what was never written → evidence, no commit (§3.5)", () => {
+test("Raft: an acknowledgement beyond the log is reported and commits nothing (§3.5)", () => {
   const cluster = newLeader();
   cluster.node(1n).step(message(MessageType.APP_RESP, { from: 2n, term: 1, index: 50 }));
   cluster.settle();
@@ -59,14 +59,14 @@ test("raft: an acknowledgement of what was never written → evidence, no commit
   assert.equal(cluster.node(1n).raft.log.committed, 1);
 });
 
-test("raft: two leaders of one term → evidence (§3.4, election safety)", () => {
+test("Raft: a second leader in the same term is reported as evidence (§3.4, election safety)", () => {
   const cluster = newLeader();
   cluster.node(1n).step(message(MessageType.HEARTBEAT, { from: 3n, term: 1 }));
   cluster.settle();
   assert.deepEqual(cluster.evidence, [{ kind: "secondLeader", from: 3n, term: 1 }]);
 });
 
-test("raft: in a peer's name what only this node may say → refused (RA-08)", () => {
+test("RawNode.step: rejects local messages, a missing term and responses from unknown peers (RA-08)", () => {
   const { node } = newNode();
   assert.equal(node.step(message(MessageType.HUP, { from: 2n })), "localMessage");
   assert.equal(node.step(message(MessageType.APP, { from: 1n, term: 1 })), "localMessage");
@@ -77,7 +77,7 @@ test("raft: in a peer's name what only this node may say → refused (RA-08)", (
   assert.equal(node.step(stranger), "peerNotFound");
 });
 
-test("raft: entries out of order or of a term to come → malformed (RA-10)", () => {
+test("Raft: an append with out-of-order entries or a future term is malformed (RA-10)", () => {
   const { node } = newNode();
   const append = (entries: Message["entries"]): string => {
     return node.step(message(MessageType.APP, { from: 2n, term: 3, entries }));
@@ -88,7 +88,7 @@ test("raft: entries out of order or of a term to come → malformed (RA-10)", ()
   assert.equal(append([entry(2, 1), entry(3, 2)]), "ok");
 });
 
-test("raft: options that cannot work → refused at the start", () => {
+test("RawNode: the constructor rejects invalid options", () => {
   const storage = new MemoryStorage();
   const options = { ...ETCD_RAFT_OPTIONS, id: 1n, storage, prng: new Prng(1), readEpoch: 1n };
   assert.throws(() => new RawNode({ ...options, id: 0n }), /a member has an id/);

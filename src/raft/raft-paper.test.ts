@@ -1,4 +1,4 @@
-/** One test for each claim of the thesis that the node lives by, with its section. */
+/** One test for each rule of the Raft thesis that the node relies on, with its section. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
@@ -33,7 +33,7 @@ function ofType(messages: readonly Message[], type: number): Message[] {
 
 /* Terms and elections */
 
-test("raft: a message of a higher term → its term is taken and the leader steps down (§3.3)", () => {
+test("Raft: a leader that sees a higher term adopts it and steps down (§3.3)", () => {
   const cluster = newLeader();
   cluster.node(1n).step(message(MessageType.APP, { from: 2n, term: 5 }));
   assert.equal(cluster.node(1n).raft.role, "follower");
@@ -41,7 +41,7 @@ test("raft: a message of a higher term → its term is taken and the leader step
   assert.equal(cluster.node(1n).raft.lead, 2n);
 });
 
-test("raft: a message of an older term → ignored (§3.3)", () => {
+test("Raft: a message from an older term is ignored (§3.3)", () => {
   const { node } = newNode();
   node.step(message(MessageType.HEARTBEAT, { from: 2n, term: 3 }));
   node.step(message(MessageType.APP, { from: 3n, term: 2, entries: [entry(2, 1)] }));
@@ -49,14 +49,14 @@ test("raft: a message of an older term → ignored (§3.3)", () => {
   assert.equal(node.raft.log.lastIndex(), 0);
 });
 
-test("raft: a new node → a follower, without leader or vote (§3.4)", () => {
+test("Raft: a new node is a follower without leader or vote (§3.4)", () => {
   const { node } = newNode();
   assert.deepEqual(node.raft.softState, { lead: 0n, role: "follower" });
   assert.deepEqual(node.raft.hardState, { term: 0, vote: 0n, commit: 0 });
   assert.equal(node.hasReady(), false);
 });
 
-test("raft: election timeouts are drawn from [E, 2E), anew for each term (§3.4, RA-01)", () => {
+test("Raft: the election timeout is redrawn from [E, 2E) for each term (§3.4, RA-01)", () => {
   const { node } = newNode({ prng: new Prng(5) });
   const drawn = new Set<number>();
   for (let term = 1; term < 400; term += 1) {
@@ -68,7 +68,7 @@ test("raft: election timeouts are drawn from [E, 2E), anew for each term (§3.4,
   assert.equal(drawn.size, ELECTION_TICKS, "every timeout of the range is drawn");
 });
 
-test("raft: no word from a leader for a timeout → the term grows, a vote for itself (§3.4)", () => {
+test("Raft: on election timeout a follower increments its term and votes for itself (§3.4)", () => {
   const cluster = new SmallCluster(TRIO);
   cluster.holds = () => true;
   cluster.tick(1n, cluster.node(1n).raft.randomizedElectionTimeoutTicks - 1);
@@ -83,7 +83,7 @@ test("raft: no word from a leader for a timeout → the term grows, a vote for i
   );
 });
 
-test("raft: a leader sends heartbeats each interval → followers do not campaign (§3.4, RA-01)", () => {
+test("Raft: regular heartbeats keep followers from campaigning (§3.4, RA-01)", () => {
   const cluster = newLeader({ heartbeatTimeoutTicks: 2 });
   cluster.sent.length = 0;
   for (let tick = 0; tick < 4 * ELECTION_TICKS; tick += 1) {
@@ -95,7 +95,7 @@ test("raft: a leader sends heartbeats each interval → followers do not campaig
   assert.equal(cluster.node(1n).raft.term, 1);
 });
 
-test("raft: votes of a majority → leader; a minority → still a candidate (§3.4)", () => {
+test("Raft: a candidate becomes leader only with a majority of votes (§3.4)", () => {
   const five = [1n, 2n, 3n, 4n, 5n];
   const cluster = new SmallCluster(five);
   cluster.holds = ({ to }) => to > 2n;
@@ -106,7 +106,7 @@ test("raft: votes of a majority → leader; a minority → still a candidate (§
   assert.equal(cluster.node(1n).raft.role, "leader");
 });
 
-test("raft: a voter has one vote a term, for the first who asks (§3.4)", () => {
+test("Raft: a voter grants one vote per term, to the first candidate that asks (§3.4)", () => {
   const { node, storage } = newNode();
   const answers: (readonly [bigint, boolean])[] = [];
   for (const from of [2n, 3n, 2n]) {
@@ -123,7 +123,7 @@ test("raft: a voter has one vote a term, for the first who asks (§3.4)", () => 
   ]);
 });
 
-test("raft: a vote is durable before it is told (§3.8, RA-04)", () => {
+test("Raft: a vote is durable before the response is sent (§3.8, RA-04)", () => {
   const { node } = newNode({ asyncStorageWrites: true });
   node.step(message(MessageType.VOTE, { from: 2n, term: 1 }));
   const ready = node.ready();
@@ -138,14 +138,14 @@ test("raft: a vote is durable before it is told (§3.8, RA-04)", () => {
   );
 });
 
-test("raft: a candidate hears the leader of its term → follows it (§3.4)", () => {
+test("Raft: a candidate that hears from the leader of its term becomes a follower (§3.4)", () => {
   const { node } = newNode();
   node.campaign();
   node.step(message(MessageType.APP, { from: 2n, term: 1 }));
   assert.deepEqual(node.raft.softState, { lead: 2n, role: "follower" });
 });
 
-test("raft: a candidate whose log is behind the voter's → refused (§3.6.1)", () => {
+test("Raft: a voter rejects a candidate whose log is behind its own (§3.6.1)", () => {
   const cases = [
     { logTerm: 2, index: 1, reject: true },
     { logTerm: 1, index: 9, reject: true },
@@ -164,7 +164,7 @@ test("raft: a candidate whose log is behind the voter's → refused (§3.6.1)", 
 
 /* Replication */
 
-test("raft: a new leader adds an empty entry of its term (§6.4, RA-07)", () => {
+test("Raft: a new leader appends an empty entry in its term (§6.4, RA-07)", () => {
   const cluster = newLeader();
   assert.deepEqual(cluster.log(1n), ["1:"]);
   assert.deepEqual(
@@ -173,7 +173,7 @@ test("raft: a new leader adds an empty entry of its term (§6.4, RA-07)", () => 
   );
 });
 
-test("raft: an entry that a majority holds → committed, and told to followers (§3.5)", () => {
+test("Raft: an entry on a majority is committed, and followers are told (§3.5)", () => {
   const cluster = newLeader();
   cluster.holds = ({ from, to }) => from === 3n || to === 3n;
   cluster.propose(1n, "a");
@@ -182,14 +182,14 @@ test("raft: an entry that a majority holds → committed, and told to followers 
   assert.equal(cluster.node(3n).raft.log.committed, 1);
 });
 
-test("raft: an entry that no majority holds → not committed (§3.5)", () => {
+test("Raft: an entry without a majority is not committed (§3.5)", () => {
   const cluster = newLeader();
   cluster.holds = () => true;
   cluster.propose(1n, "a");
   assert.equal(cluster.node(1n).raft.log.committed, 1);
 });
 
-test("raft: the leader's append goes out before its own write is done (§10.2.1, RA-03)", () => {
+test("Raft: the leader sends appends before its own write completes (§10.2.1, RA-03)", () => {
   const { node } = newNode({ asyncStorageWrites: true });
   node.campaign();
   for (const sent of node.ready().messages) {
@@ -205,7 +205,7 @@ test("raft: the leader's append goes out before its own write is done (§10.2.1,
   assert.equal(node.raft.log.committed, 1, "a majority without the leader is one as well");
 });
 
-test("raft: a follower acknowledges an append once it is durable (§3.5, RA-03)", () => {
+test("Raft: a follower acknowledges an append once it is durable (§3.5, RA-03)", () => {
   const { node } = newNode({ asyncStorageWrites: true });
   node.step(message(MessageType.APP, { from: 2n, term: 1, entries: [entry(1, 1)] }));
   const [write] = node.ready().messages;
@@ -214,7 +214,7 @@ test("raft: a follower acknowledges an append once it is durable (§3.5, RA-03)"
   assert.equal(ofType(write.responses, MessageType.APP_RESP)[0]?.index, 1);
 });
 
-test("raft: acknowledgements in one batch → only the last to a member is kept (RA-03)", () => {
+test("withoutCoveredAcks: keeps only the last acknowledgement to each member (RA-03)", () => {
   const ack = (to: bigint, index: number, reject = false): Message => {
     return message(MessageType.APP_RESP, { to, index, term: 1, reject });
   };
@@ -224,7 +224,7 @@ test("raft: acknowledgements in one batch → only the last to a member is kept 
   assert.deepEqual(kept, [other, ack(1n, 2, true), ack(2n, 1), ack(1n, 6)]);
 });
 
-test("raft: only a commit index changed → no sync; a vote, a term, an entry → sync (RA-04)", () => {
+test("Ready: mustSync is set for new entries, but not for a new commit index alone (RA-04)", () => {
   const cluster = newLeader();
   cluster.readies.length = 0;
   cluster.propose(1n, "a");
@@ -236,7 +236,7 @@ test("raft: only a commit index changed → no sync; a vote, a term, an entry �
   );
 });
 
-test("raft: an append after an entry that is not there → refused, with where to look (§3.5)", () => {
+test("Raft: an append after a missing entry is rejected with a hint (§3.5)", () => {
   const { node } = newNode();
   node.step(message(MessageType.APP, { from: 2n, term: 2, entries: [entry(1, 1), entry(1, 2)] }));
   node.raft.messagesAfterAppend = [];
@@ -246,7 +246,7 @@ test("raft: an append after an entry that is not there → refused, with where t
   assert.deepEqual([answer?.rejectHint, answer?.logTerm], [2, 1]);
 });
 
-test("raft: followers whose logs went other ways → made like the leader's (§3.5, figure 3.7)", () => {
+test("Raft: divergent follower logs are overwritten with the leader's (§3.5, figure 3.7)", () => {
   const leader = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
   const followers = [
     [1, 1, 1, 4, 4, 5, 5, 6, 6],
@@ -281,7 +281,7 @@ test("raft: followers whose logs went other ways → made like the leader's (§3
   }
 });
 
-test("raft: a late append of entries that are there → what came after stays (§3.5)", () => {
+test("Raft: a delayed duplicate append does not truncate later entries (§3.5)", () => {
   const { node } = newNode();
   const entries = [entry(1, 1), entry(1, 2), entry(1, 3)];
   node.step(message(MessageType.APP, { from: 2n, term: 1, entries }));
@@ -289,7 +289,7 @@ test("raft: a late append of entries that are there → what came after stays (�
   assert.equal(node.raft.log.lastIndex(), 3);
 });
 
-test("raft: an older term's entry on a majority → committed only with one of this term (§3.6.2)", () => {
+test("Raft: an entry from an older term commits only with one from the current term (§3.6.2)", () => {
   const storage = new MemoryStorage();
   const metadata = { confState: confState(TRIO), index: 1, term: 1 };
   storage.applySnapshot({ data: EMPTY, metadata });
@@ -311,14 +311,14 @@ test("raft: an older term's entry on a majority → committed only with one of t
   assert.equal(node.raft.log.committed, 3);
 });
 
-test("raft: a follower commits no more than it got from this leader (§3.5)", () => {
+test("Raft: a follower commits no further than the entries it got from this leader (§3.5)", () => {
   const { node } = newNode();
   const entries = [entry(1, 1), entry(1, 2)];
   node.step(message(MessageType.APP, { from: 2n, term: 1, entries, commit: 9 }));
   assert.equal(node.raft.log.committed, 2);
 });
 
-test("raft: a proposal at a follower → goes to the leader, with its data (§6.2, RA-11)", () => {
+test("Raft: a follower forwards a proposal to the leader (§6.2, RA-11)", () => {
   const cluster = newLeader();
   cluster.propose(2n, "from 2");
   assert.deepEqual(cluster.log(3n), ["1:", "1:from 2"]);
@@ -326,14 +326,14 @@ test("raft: a proposal at a follower → goes to the leader, with its data (§6.
   assert.deepEqual([forwarded?.from, forwarded?.to, forwarded?.term], [2n, 1n, 0]);
 });
 
-test("raft: a proposal while nobody leads → dropped (§6.2, RA-11)", () => {
+test("Raft: a proposal is dropped while there is no leader (§6.2, RA-11)", () => {
   const { node } = newNode();
   assert.equal(node.propose(Buffer.from("a")), "proposalDropped");
   node.campaign();
   assert.equal(node.propose(Buffer.from("a")), "proposalDropped");
 });
 
-test("raft: the uncommitted tail is full → proposals dropped until it commits (RA-02)", () => {
+test("Raft: proposals are dropped while the uncommitted tail is full (RA-02)", () => {
   const cluster = newLeader({ uncommittedBytesMax: 10 });
   const node = cluster.node(1n);
   assert.equal(node.propose(Buffer.alloc(30)), "ok", "one that is too large goes alone");
@@ -344,7 +344,7 @@ test("raft: the uncommitted tail is full → proposals dropped until it commits 
   assert.equal(node.propose(Buffer.alloc(1)), "ok");
 });
 
-test("raft: etcd's settings → 1 MiB a message, 512 in flight, quorum checked (RA-02)", () => {
+test("ETCD_RAFT_OPTIONS: match etcd's settings (RA-02)", () => {
   assert.deepEqual(ETCD_RAFT_OPTIONS, {
     electionTimeoutTicks: 10,
     heartbeatTimeoutTicks: 1,
@@ -356,7 +356,7 @@ test("raft: etcd's settings → 1 MiB a message, 512 in flight, quorum checked (
   });
 });
 
-test("raft: appends are cut at the message size, and stop at the window (§10.2.1, RA-02)", () => {
+test("Raft: appends obey the message size and the inflight window (§10.2.1, RA-02)", () => {
   const cluster = newLeader({ appendBytesMax: 100, inflightMessagesMax: 2 });
   cluster.holds = () => true;
   cluster.sent.length = 0;
@@ -370,7 +370,7 @@ test("raft: appends are cut at the message size, and stop at the window (§10.2.
 
 /* Snapshots */
 
-test("raft: a follower behind the compacted log → gets the snapshot, then the rest (§5.1, RA-05)", () => {
+test("Raft: a follower behind the compacted log gets a snapshot, then the remaining entries (§5.1, RA-05)", () => {
   const cluster = newLeader();
   cluster.holds = ({ from, to }) => from === 3n || to === 3n;
   for (const data of ["a", "b", "c"]) cluster.propose(1n, data);
@@ -386,7 +386,7 @@ test("raft: a follower behind the compacted log → gets the snapshot, then the 
   assert.deepEqual(cluster.log(3n), ["1:c"]);
 });
 
-test("raft: entries that storage has to fetch → sent when they are there (RA-05)", () => {
+test("Raft: entries that were pending in storage are sent on resumeSending (RA-05)", () => {
   let isPending = false;
   class Slow extends MemoryStorage {
     override entries(lo: number, hi: number, max: number): ReturnType<MemoryStorage["entries"]> {
@@ -418,7 +418,7 @@ test("raft: entries that storage has to fetch → sent when they are there (RA-0
   );
 });
 
-test("raft: a snapshot written while the term changed → counts all the same (§5.1, RA-05)", () => {
+test("Raft: a snapshot write that completes after a term change still takes effect (§5.1, RA-05)", () => {
   const { node } = newNode({ asyncStorageWrites: true });
   const metadata = { confState: confState(TRIO), index: 4, term: 1 };
   const snapshot = { data: EMPTY, metadata };
@@ -432,7 +432,7 @@ test("raft: a snapshot written while the term changed → counts all the same (�
   assert.equal(node.raft.log.applied, 4);
 });
 
-test("raft: an entry written before the term changed → not taken as durable yet (§10.2.1)", () => {
+test("Raft: an entry write that completes after a term change does not mark it stable (§10.2.1)", () => {
   const { node } = newNode({ asyncStorageWrites: true });
   node.step(message(MessageType.APP, { from: 2n, term: 1, entries: [entry(1, 1)] }));
   const [write] = node.ready().messages;
@@ -440,7 +440,7 @@ test("raft: an entry written before the term changed → not taken as durable ye
   node.step(message(MessageType.HEARTBEAT, { from: 3n, term: 2 }));
   for (const response of write.responses) if (response.to === 1n) node.deliver(response);
   assert.equal(node.raft.log.unstable.entries.length, 1);
-  // The next write says again what is durable by then.
+  // The next write reports the entry again.
   const next = node.ready().messages.find(isStorageMessage);
   assert.deepEqual(
     next?.responses.map(({ index, term }) => [index, term]),
@@ -450,7 +450,7 @@ test("raft: an entry written before the term changed → not taken as durable ye
 
 /* Membership */
 
-test("raft: founders → the same first entries, all committed (§4.4, RA-06)", () => {
+test("RawNode.bootstrap: all initial members get the same committed entries (§4.4, RA-06)", () => {
   const peers = TRIO.map((id) => ({ id, context: Buffer.from(`{"id":${id}}`) }));
   const logs = TRIO.map((id) => {
     const { node, storage } = newNode({ id, voters: [] });
@@ -474,7 +474,7 @@ test("raft: founders → the same first entries, all committed (§4.4, RA-06)", 
   );
 });
 
-test("raft: a change while one is not applied → takes no place but an empty entry's (§4.1, RA-10)", () => {
+test("Raft: a conf change proposed while another is unapplied becomes an empty entry (§4.1, RA-10)", () => {
   const cluster = newLeader();
   const node = cluster.node(1n);
   node.proposeConfChange({ ...CHANGE, type: ConfChangeType.ADD_NODE, nodeId: 4n });
@@ -487,7 +487,7 @@ test("raft: a change while one is not applied → takes no place but an empty en
   );
 });
 
-test("raft: a member with a committed change that it has not applied → does not campaign (§4.1)", () => {
+test("Raft: a member with a committed but unapplied conf change does not campaign (§4.1)", () => {
   const { node, storage } = newNode();
   const change = { ...CHANGE, type: ConfChangeType.ADD_NODE, nodeId: 4n };
   const data = marshal(encodeConfChange, change);
@@ -503,7 +503,7 @@ test("raft: a member with a committed change that it has not applied → does no
   assert.equal(node.raft.role, "candidate");
 });
 
-test("raft: a new leader with a tail not yet applied → no change of members before it is (§4.1)", () => {
+test("Raft: a new leader accepts no conf change until its log tail is applied (§4.1)", () => {
   const { node, storage } = newNode();
   const entries = [entry(1, 1), entry(1, 2)];
   node.step(message(MessageType.APP, { from: 2n, term: 1, entries }));
@@ -523,14 +523,14 @@ test("raft: a new leader with a tail not yet applied → no change of members be
   );
 });
 
-test("raft: a change that cannot be applied → refused the same everywhere, never thrown (§4.1)", () => {
+test("Raft: applying an invalid conf change returns a refusal instead of throwing (§4.1)", () => {
   const { node } = newNode({ voters: [1n] });
   const outcome = node.applyConfChange({ ...CHANGE, type: ConfChangeType.REMOVE_NODE, nodeId: 1n });
   assert.equal(outcome.refusal, "removed all voters");
   assert.deepEqual(outcome.confState.voters, [1n]);
 });
 
-test("raft: a learner → gets the log, does not count, does not campaign (§4.2.1)", () => {
+test("Raft: a learner gets the log, but neither counts toward quorum nor campaigns (§4.2.1)", () => {
   const cluster = new SmallCluster(TRIO, {}, [3n]);
   cluster.elect(1n);
   cluster.holds = ({ from }) => from === 2n;
@@ -541,7 +541,7 @@ test("raft: a learner → gets the log, does not count, does not campaign (§4.2
   assert.equal(cluster.node(3n).raft.role, "follower");
 });
 
-test("raft: a member that was cut off asks for votes → who hears a leader ignores it (§4.2.3)", () => {
+test("Raft: members with an active leader ignore vote requests (§4.2.3)", () => {
   const cluster = newLeader({ checkQuorum: true });
   cluster.node(3n).campaign();
   cluster.settle();
@@ -551,7 +551,7 @@ test("raft: a member that was cut off asks for votes → who hears a leader igno
 
 /* Transfer, pre-vote, quorum check */
 
-test("raft: a transfer → the other one leads at once, past lease and pre-vote (§3.10)", () => {
+test("Raft: a leadership transfer bypasses the lease and pre-vote (§3.10)", () => {
   const cluster = newLeader({ checkQuorum: true, preVote: true });
   cluster.node(1n).transferLeader(2n);
   cluster.settle();
@@ -559,7 +559,7 @@ test("raft: a transfer → the other one leads at once, past lease and pre-vote 
   assert.equal(cluster.node(1n).raft.lead, 2n);
 });
 
-test("raft: during a transfer → no proposals; after a timeout → the leader goes on (§3.10)", () => {
+test("Raft: proposals are dropped during a transfer, and accepted after it times out (§3.10)", () => {
   const cluster = newLeader();
   cluster.holds = ({ to }) => to === 2n;
   cluster.node(1n).transferLeader(2n);
@@ -570,14 +570,14 @@ test("raft: during a transfer → no proposals; after a timeout → the leader g
   assert.equal(cluster.node(1n).propose(Buffer.from("a")), "ok");
 });
 
-test("raft: a follower may ask for the transfer as well (§3.10)", () => {
+test("Raft: a follower can request a leadership transfer (§3.10)", () => {
   const cluster = newLeader();
   cluster.node(2n).transferLeader(3n);
   cluster.settle();
   assert.equal(cluster.node(3n).raft.role, "leader");
 });
 
-test("raft: pre-vote, a member that cannot win → no term is disturbed (§9.6)", () => {
+test("Raft: with pre-vote, a member that cannot win does not raise any term (§9.6)", () => {
   const cluster = newLeader({ preVote: true });
   cluster.holds = ({ from, to }) => from === 3n || to === 3n;
   cluster.propose(1n, "a");
@@ -592,7 +592,7 @@ test("raft: pre-vote, a member that cannot win → no term is disturbed (§9.6)"
   assert.equal(cluster.node(1n).raft.term, 1);
 });
 
-test("raft: a leader that no quorum answers → steps down within two timeouts (§6.2, RA-02)", () => {
+test("Raft: a leader without an active quorum steps down within two timeouts (§6.2, RA-02)", () => {
   const cluster = newLeader({ checkQuorum: true });
   cluster.holds = () => true;
   cluster.tick(1n, 2 * ELECTION_TICKS);

@@ -13,7 +13,7 @@ import {
   TRIO,
 } from "./small-cluster.test.ts";
 
-test("raft: a read → answered after a round with a quorum (§6.4, RA-02)", () => {
+test("readIndex: a read is answered only after a quorum confirms the leader (§6.4, RA-02)", () => {
   const cluster = newLeader();
   cluster.propose(1n, "a");
   cluster.holds = ({ type }) => type === MessageType.HEARTBEAT_RESP;
@@ -28,14 +28,14 @@ test("raft: a read → answered after a round with a quorum (§6.4, RA-02)", () 
   assert.deepEqual(cluster.reads, [{ id: 1n, read: { index: 2, context: Buffer.from("r") } }]);
 });
 
-test("raft: a read at a follower → the leader's index comes back to it (§6.4, RA-08)", () => {
+test("readIndex: a follower gets the leader's commit index (§6.4, RA-08)", () => {
   const cluster = newLeader();
   cluster.node(2n).readIndex(Buffer.from("r"));
   cluster.settle();
   assert.deepEqual(cluster.reads, [{ id: 2n, read: { index: 1, context: Buffer.from("r") } }]);
 });
 
-test("raft: an answer to an earlier read, term or run → confirms no read of now (§6.4)", () => {
+test("readIndex: a response from an earlier term or process confirms no current read (§6.4)", () => {
   const cluster = newLeader();
   cluster.holds = ({ type }) => type === MessageType.HEARTBEAT_RESP;
   const node = cluster.node(1n);
@@ -67,7 +67,7 @@ test("raft: an answer to an earlier read, term or run → confirms no read of no
   assert.equal(cluster.reads.length, 1);
 });
 
-test("raft: a Ready that was handed out → later reads and evidence do not show in it", () => {
+test("RawNode.ready: later reads and evidence do not appear in a Ready already returned", () => {
   const cluster = newLeader();
   const node = cluster.node(1n);
   node.propose(Buffer.from("a"));
@@ -77,7 +77,7 @@ test("raft: a Ready that was handed out → later reads and evidence do not show
   assert.deepEqual([ready.readStates.length, ready.evidence.length], [0, 0]);
 });
 
-test("raft: contexts of reads → never the same twice, in no two runs (§6.4)", () => {
+test("readRequestContext: contexts differ by sequence and by epoch (§6.4)", () => {
   const context = readRequestContext(0xfeed_0000_0000_0001n, 7);
   assert.equal(readRequestSequence(0xfeed_0000_0000_0001n, context), 7);
   assert.equal(readRequestSequence(0xfeed_0000_0000_0002n, context), undefined);
@@ -85,7 +85,7 @@ test("raft: contexts of reads → never the same twice, in no two runs (§6.4)",
   assert.notDeepEqual(context, readRequestContext(0xfeed_0000_0000_0001n, 8));
 });
 
-test("raft: a read before an entry of the term is committed → waits for it (§6.4, RA-07)", () => {
+test("readIndex: a read waits until the leader commits an entry in its term (§6.4, RA-07)", () => {
   const cluster = new SmallCluster(TRIO);
   cluster.holds = ({ type }) => type === MessageType.APP;
   cluster.node(1n).campaign();
@@ -106,7 +106,7 @@ test("raft: a read before an entry of the term is committed → waits for it (§
  * The commit index is not synced, so a single voter comes back with an older one than it had served
  * reads at. It must not answer at that index before it has committed an entry of its new term.
  */
-test("raft: a single voter just elected → reads wait for its own entry as well (§6.4, RA-04)", () => {
+test("readIndex: a newly elected single voter also waits for an entry in its term (§6.4, RA-04)", () => {
   const { node, storage } = newNode({ voters: [1n] });
   storage.append([entry(1, 1), entry(1, 2), entry(1, 3)]);
   storage.setHardState({ term: 1, vote: 1n, commit: 1 });
@@ -124,7 +124,7 @@ test("raft: a single voter just elected → reads wait for its own entry as well
   assert.deepEqual(indexes, [4]);
 });
 
-test("raft: reads by lease → answered without a round (§6.4.1)", () => {
+test("readIndex: a lease-based read needs no heartbeat round (§6.4.1)", () => {
   const cluster = newLeader({ checkQuorum: true, readOnly: "leaseBased" });
   cluster.holds = () => true;
   cluster.node(1n).readIndex(Buffer.from("r"));
@@ -132,7 +132,7 @@ test("raft: reads by lease → answered without a round (§6.4.1)", () => {
   assert.equal(cluster.reads.length, 1);
 });
 
-test("raft: reads beyond the limit → dropped, and those that wait go on (§6.4)", () => {
+test("readIndex: reads over the limit are dropped, and the pending ones complete (§6.4)", () => {
   const cluster = newLeader({ pendingReadsMax: 2 });
   const results = ["a", "b", "c"].map((id) => cluster.node(1n).readIndex(Buffer.from(id)));
   assert.deepEqual(results, ["ok", "ok", "proposalDropped"]);

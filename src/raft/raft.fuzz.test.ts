@@ -130,12 +130,12 @@ function drive(node: RawNode, storage: MemoryStorage, prng: Prng): void {
     const answer = { ...emptyRaftMessage(), from: message.to, to: ID, term: message.term };
     answer.index = message.index + message.entries.length;
     answer.context = message.context;
-    // Each request's answer has the next number.
+    // A response's type is its request's type plus one.
     node.step({ ...answer, type: message.type + 1 });
   }
 }
 
-test("raft: any message in any state → no throw, and no invariant broken (RA-08)", () => {
+test("RawNode.step: no message in any state throws or breaks an invariant (RA-08)", () => {
   const roles = new Set<string>();
   for (let run = 1; run <= RUNS; run += 1) {
     const prng = new Prng(run);
@@ -160,7 +160,7 @@ test("raft: any message in any state → no throw, and no invariant broken (RA-0
   assert.ok(roles.has("follower"), "some runs follow");
 });
 
-test("raft: a message as it came over the wire → taken as the one that was sent (RA-09)", () => {
+test("RawNode.step: random messages survive encoding and decoding, and can be stepped (RA-09)", () => {
   const prng = new Prng(3);
   const { node } = newNode(prng);
   for (let run = 0; run < Math.min(RUNS, 5000); run += 1) {

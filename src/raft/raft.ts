@@ -1,12 +1,12 @@
 /**
- * The consensus algorithm of one member: terms, elections, replication, commitment.
+ * The Raft state machine of one member: terms, elections, replication and commitment.
  *
- * Messages and ticks go in through `step` and `tick`; what is to be written, sent and applied piles
- * up in public fields that raw-node.ts collects. No clock, no promise, no I/O: the same inputs give
- * the same run. Behaviour is that of etcd's raft 3.7, replayed from its scenario files.
+ * Input comes through `step` and `tick`. Output accumulates in public fields that raw-node.ts
+ * collects. It is deterministic: no clock, promise or I/O. Behavior matches etcd's raft 3.7,
+ * checked against its scenario files.
  *
- * What a peer can cause is checked and refused, or noted as evidence; asserts guard only what a bug
- * of ours could break. Source: Ongaro's thesis, sections at the places.
+ * Bad input from a peer is rejected or reported as Evidence; asserts only guard against our own
+ * bugs. "thesis" refers to sections of Ongaro's dissertation.
  */
 import { assert, type Prng } from "../base/index.ts";
 import {
@@ -48,11 +48,11 @@ import {
   type StepResult,
 } from "./types.ts";
 
-/** Tells a vote request that a leader asked for: it need not wait for that leader's lease. */
+/** Marks a vote request of a leadership transfer, which bypasses the leader lease. */
 const TRANSFER_CONTEXT = Buffer.from("CampaignTransfer");
 const EMPTY = Buffer.alloc(0);
 const NOBODY: ReadonlySet<bigint> = new Set();
-/** Entries of one page when the unapplied log is searched for configuration changes. */
+/** Page size when scanning the unapplied log for configuration changes. */
 const SCAN_PAGE_BYTES = 1024 * 1024;
 
 type Campaign = "preElection" | "election" | "transfer";
@@ -68,15 +68,15 @@ export class Raft {
   vote: bigint = NONE;
   role: Role = "follower";
   lead: bigint = NONE;
-  /** Whom the leader hands over to; while set it takes no proposals (thesis 3.10). */
+  /** Target of a leadership transfer. While it is set, proposals are dropped (thesis 3.10). */
   leadTransferee: bigint = NONE;
 
-  /** Messages that may go at once. */
+  /** Messages that may be sent immediately. */
   messages: Message[] = [];
-  /** Messages that promise something: they go once all that precedes them is durable. */
+  /** Vote and append responses, which may be sent only once all earlier state is durable. */
   messagesAfterAppend: Message[] = [];
   readStates: ReadState[] = [];
-  /** The commit index moved, and waits for an append to go along with (`gatherCommits`). */
+  /** The commit index advanced and waits to be sent with the next append (`gatherCommits`). */
   hasUnsharedCommit = false;
   evidence: Evidence[] = [];
 
@@ -126,7 +126,7 @@ export class Raft {
     assert(config !== undefined, "raft: the stored configuration is valid", {
       id: String(this.id),
     });
-    this.tracker.switchTo(config, NOBODY, this.#nextForNewcomers());
+    this.tracker.switchTo(config, NOBODY, this.#nextForNewMembers());
     this.term = hardState.term;
     this.vote = hardState.vote;
     const lastIndex = this.log.lastIndex();
@@ -157,12 +157,12 @@ export class Raft {
     return this.#randomizedTimeout;
   }
 
-  /** For tests and simulations: what the next draw would have decided. */
+  /** Overrides the random timeout, for tests and simulations. */
   set randomizedElectionTimeoutTicks(ticks: number) {
     this.#randomizedTimeout = ticks;
   }
 
-  /** At a leader: the newest change of the configuration is here, or before; 0 = there is none. */
+  /** On a leader: upper bound for the index of the newest configuration change; 0 = none. */
   get pendingConfIndex(): number {
     return this.#pendingConfIndex;
   }
@@ -175,7 +175,7 @@ export class Raft {
     return this.#uncommittedBytes;
   }
 
-  /** Whether this member may stand for election: a voter that holds what its config stands on. */
+  /** Whether this member may campaign: it is a voter and has no snapshot pending. */
   get isPromotable(): boolean {
     const progress = this.tracker.progress(this.id);
     return (
@@ -185,7 +185,7 @@ export class Raft {
 
   /* Time */
 
-  /** One that may not stand for election follows nobody when it would have stood. */
+  /** With `mayStand` false, an election timeout forgets the leader instead of campaigning. */
   tick(mayStand = true): void {
     if (this.role === "leader") this.#tickLeader();
     else this.#tickElection(mayStand);
@@ -204,7 +204,7 @@ export class Raft {
     if (this.#electionElapsed >= this.#options.electionTimeoutTicks) {
       this.#electionElapsed = 0;
       if (this.#checkQuorum) this.step(this.#local(MessageType.CHECK_QUORUM));
-      // A transferee that did not win by now will not; go on leading (thesis 3.10).
+      // Abort a transfer that did not finish within an election timeout (thesis 3.10).
       if (this.#isLeader()) this.leadTransferee = NONE;
     }
     if (!this.#isLeader() || this.#heartbeatElapsed < this.#options.heartbeatTimeoutTicks) return;
@@ -212,7 +212,7 @@ export class Raft {
     this.step(this.#local(MessageType.BEAT));
   }
 
-  /** Read afresh: a step may have changed it. */
+  /** A method, so that TypeScript does not narrow `role` across a `step` that may change it. */
   #isLeader(): boolean {
     return this.role === "leader";
   }
@@ -233,7 +233,7 @@ export class Raft {
   }
 
   #becomePreCandidate(): void {
-    // Neither term nor vote change: nothing is asked of anyone yet (thesis 9.6).
+    // A pre-vote changes neither term nor vote (thesis 9.6).
     this.tracker.resetVotes();
     this.lead = NONE;
     this.role = "preCandidate";
@@ -288,8 +288,7 @@ export class Raft {
   }
 
   /**
-   * What a member promised may be lost to it: its vote and its acknowledgements are not counted
-   * until it gives them again.
+   * Discards a member's vote and acknowledgements, which it may have lost, until it resends them.
    */
   forgetPromises(id: bigint): void {
     if (id === this.id) return;
@@ -301,9 +300,9 @@ export class Raft {
 
   /** Takes a message, of a peer or of this node itself. Never throws on what a peer can send. */
   step(message: Message): StepResult {
-    if (message.commit > this.log.committed && isOfElection(message.type))
+    if (message.commit > this.log.committed && isVoteMessage(message.type))
       this.#learnCommit(message);
-    if (message.term > this.term && !this.#meetHigherTerm(message)) return "ok";
+    if (message.term > this.term && !this.#handleHigherTerm(message)) return "ok";
     if (message.term !== 0 && message.term < this.term) {
       this.#answerLowerTerm(message);
       return "ok";
@@ -328,20 +327,23 @@ export class Raft {
     }
   }
 
-  /** If both logs hold the entry that the message names, they are equal up to it. */
+  /**
+   * Adopts the commit index of a vote message. If this log holds the entry that the message names,
+   * the two logs are equal up to that entry.
+   */
   #learnCommit({ commit, index, logTerm }: Message): void {
     if (this.#options.commitInVotes !== true || this.role === "leader") return;
     if (!this.log.matchesTerm(index, logTerm)) return;
     this.log.commitTo(Math.min(commit, index));
-    // A campaign counts votes by one configuration.
+    // Abort the campaign: its votes would be counted against an outdated configuration.
     if (this.role !== "follower" && this.#hasUnappliedConfChange()) {
       this.becomeFollower(this.term, NONE);
     }
   }
 
-  /** Adds the commit index to a message of an election, if this log holds the given entry. */
+  /** Adds the commit index to a vote request or response, if this log holds the given entry. */
   #addCommit(message: Message, index: number, logTerm: number): void {
-    // A leader has appends for that, and chooses when to announce it.
+    // A leader announces commits through appends, at a time of its own choosing.
     if (this.#options.commitInVotes !== true || this.role === "leader") return;
     if (!this.log.matchesTerm(index, logTerm)) return;
     message.index = index;
@@ -361,18 +363,18 @@ export class Raft {
     }
   }
 
-  /** Whether the message is to be looked at further. */
-  #meetHigherTerm(message: Message): boolean {
+  /** Handles a message with a higher term. Returns false if the message must be ignored. */
+  #handleHigherTerm(message: Message): boolean {
     const { type } = message;
     if (type === MessageType.VOTE || type === MessageType.PRE_VOTE) {
-      // Who hears a leader keeps it: a member that was cut off must not depose it (thesis 4.2.3).
+      // Ignore it while the leader is alive, so a rejoining member cannot depose it (thesis 4.2.3).
       const isLeaseValid =
         this.#checkQuorum &&
         this.lead !== NONE &&
         this.#electionElapsed < this.#options.electionTimeoutTicks;
       if (isLeaseValid && !message.context.equals(TRANSFER_CONTEXT)) return false;
     }
-    // The term of a pre-vote is one that nobody has yet, and so is that of a granted answer.
+    // A pre-vote and a granted pre-vote response carry a future term, which is not adopted.
     if (type === MessageType.PRE_VOTE) return true;
     if (type === MessageType.PRE_VOTE_RESP && !message.reject) return true;
     this.becomeFollower(message.term, isFromLeader(type) ? message.from : NONE);
@@ -383,36 +385,36 @@ export class Raft {
     const { type } = message;
     const fromLeader = type === MessageType.HEARTBEAT || type === MessageType.APP;
     if (fromLeader && (this.#checkQuorum || this.#options.preVote === true)) {
-      // A member whose term ran ahead while it was cut off could neither follow nor win, as its
-      // vote requests are ignored. Its answer makes the leader step down and catch up with terms.
+      // A member whose term ran ahead during a partition can neither follow nor win, because its
+      // vote requests are ignored. This response makes the leader step down and adopt the term.
       this.#send(this.#message(MessageType.APP_RESP, message.from));
     } else if (type === MessageType.PRE_VOTE) {
-      // Tells a pre-candidate of a lower term, which none would otherwise do, what the term is.
+      // Reject it with our term, which the pre-candidate would otherwise never learn.
       const response = this.#message(MessageType.PRE_VOTE_RESP, message.from);
       response.term = this.term;
       response.reject = true;
       this.#send(response);
     } else if (type === MessageType.STORAGE_APPEND_RESP && message.snapshot !== undefined) {
-      // Entries written in an earlier term may have been replaced, even by ones of equal term at
-      // other places: they will be reported again. A snapshot is committed state, always good.
+      // Entries written in an earlier term may have been replaced since, so ignore them: a later
+      // write reports them again. A snapshot is committed state and stays valid.
       this.#snapshotApplied(message.snapshot);
     }
   }
 
   #answerVoteRequest(message: Message): void {
     const isPreVote = message.type === MessageType.PRE_VOTE;
-    // May vote: again for the same one; for anyone when neither vote nor leader is known; in a
-    // pre-vote, for a term to come.
+    // A vote is possible if it repeats our vote, if we have neither a vote nor a leader in this
+    // term, or if this is a pre-vote for a future term.
     const canVote =
       this.vote === message.from ||
       (this.vote === NONE && this.lead === NONE) ||
       (isPreVote && message.term > this.term);
     const grants = canVote && this.log.isUpToDate(message.index, message.logTerm);
-    // Learners vote as well: whether this member was promoted may be known only to the candidate.
+    // Learners vote too, because they may have been promoted without knowing it yet.
     const type = isPreVote ? MessageType.PRE_VOTE_RESP : MessageType.VOTE_RESP;
     const response = this.#message(type, message.from);
     response.reject = !grants;
-    // A granted pre-vote speaks of the term to come, or the candidate would ignore it.
+    // A granted pre-vote carries the future term; otherwise the candidate would ignore it.
     response.term = grants ? message.term : this.term;
     this.#addCommit(response, message.index, message.logTerm);
     this.#send(response);
@@ -455,7 +457,7 @@ export class Raft {
         this.#onSnapshotStatus(progress, message.reject);
         return "ok";
       case MessageType.UNREACHABLE:
-        // In a pipeline much may be lost by now: find out what arrived.
+        // Pipelined appends were probably lost, so probe for what arrived.
         if (progress.state === "replicate") progress.becomeProbe();
         return "ok";
       case MessageType.TRANSFER_LEADER:
@@ -504,11 +506,11 @@ export class Raft {
         this.lead = message.from;
         return this.#fromLeader(message);
       case MessageType.FORGET_LEADER:
-        // With leases the leader answers reads alone, and counts on being kept for that long.
+        // Lease-based reads rely on followers not forgetting the leader during its lease.
         if (!this.#isLeaseBased) this.lead = NONE;
         return "ok";
       case MessageType.TIMEOUT_NOW:
-        // The leader asks for it, so neither pre-vote nor its lease stand in the way (3.10).
+        // A leadership transfer skips pre-vote and bypasses the lease (thesis 3.10).
         this.#hup("transfer");
         return "ok";
       case MessageType.READ_INDEX_RESP:
@@ -522,7 +524,7 @@ export class Raft {
 
   #hup(campaign: Campaign): void {
     if (this.role === "leader" || !this.isPromotable) return;
-    // Who has not applied a change that may be committed does not know who must vote.
+    // With a committed but unapplied configuration change, the voter set is out of date.
     if (this.#hasUnappliedConfChange()) return;
     this.#campaign(campaign);
   }
@@ -532,7 +534,7 @@ export class Raft {
     const hi = this.log.committed + 1;
     while (lo < hi) {
       const page = this.log.slice(lo, hi, SCAN_PAGE_BYTES);
-      // Applied by now and gone from memory, though nobody has said so here yet.
+      // Applied and evicted from memory, but not yet reported as applied. Assume a change.
       if (typeof page === "string") return true;
       for (const entry of page) if (isConfChange(entry)) return true;
       lo += page.length;
@@ -550,7 +552,7 @@ export class Raft {
     for (const id of this.tracker.ids) {
       if (!this.tracker.isVoter(id)) continue;
       if (id === this.id) {
-        // One's own vote counts once it is durable, like any other.
+        // Our own vote, like any other, counts only once it is durable.
         const own = isPreElection ? MessageType.PRE_VOTE_RESP : MessageType.VOTE_RESP;
         const response = this.#message(own, id);
         response.term = term;
@@ -571,7 +573,7 @@ export class Raft {
     this.tracker.recordVote(message.from, !message.reject);
     const result: VoteResult = this.tracker.voteResult();
     if (result === "lost") {
-      // A refused pre-vote may carry a higher term; that was met before.
+      // If a rejected pre-vote carried a higher term, `step` has already adopted it.
       this.becomeFollower(this.term, NONE);
     } else if (result === "won") {
       if (this.role === "preCandidate") {
@@ -583,7 +585,7 @@ export class Raft {
     }
   }
 
-  /** A leader that no quorum hears must not go on as if it led (thesis 6.2). */
+  /** Steps down if no quorum was active during the last election timeout (thesis 6.2). */
   #checkQuorumActive(): void {
     if (!this.tracker.isQuorumActive()) {
       this.becomeFollower(this.term, NONE);
@@ -615,7 +617,7 @@ export class Raft {
 
   #propose(message: Message): StepResult {
     const { entries } = message;
-    // A leader that is no member any more, or hands over, must not extend the log.
+    // A leader that was removed, or is transferring leadership, must not extend the log.
     if (entries.length === 0 || this.tracker.progress(this.id) === undefined) {
       return "proposalDropped";
     }
@@ -632,7 +634,7 @@ export class Raft {
       if (verdict === "fits") {
         changeIndex = lastIndex + at + 1;
       } else {
-        // Keeps its place as an empty entry, so that the asker sees it was not done.
+        // Replace the refused change with an empty entry, as etcd does.
         own ??= entries.slice();
         own[at] = { type: EntryType.NORMAL, term: 0, index: 0, data: EMPTY };
       }
@@ -645,7 +647,7 @@ export class Raft {
     return "ok";
   }
 
-  /** One change at a time, a joint configuration is left before the next (thesis 4.1, 4.3). */
+  /** One change at a time, and a joint configuration must be left first (thesis 4.1, 4.3). */
   #checkConfChange(entry: Entry, isOneUnderWay: boolean): "fits" | "refused" | "malformed" {
     const change = decodeChange(entry);
     if (change === undefined) return "malformed";
@@ -683,13 +685,13 @@ export class Raft {
     }
   }
 
-  /** New entries and commit indexes wait for `resumeSending`; answers are given as ever. */
+  /** Holds back new entries and commit indexes until `resumeSending`. Responses still go out. */
   defer(id: bigint): void {
     const progress = this.tracker.progress(id);
     if (progress?.state === "replicate") progress.isDeferred = true;
   }
 
-  /** Tells the commit index to those whom no append told that `index` is committed. */
+  /** Sends the commit index to members that have not been told that `index` is committed. */
   shareCommit(index: number): void {
     if (index >= this.log.committed) this.hasUnsharedCommit = false;
     if (this.role !== "leader") return;
@@ -700,7 +702,7 @@ export class Raft {
     }
   }
 
-  /** What was sent said less than it should have: the members do not know of `index` after all. */
+  /** Resends the commit index after the driver lowered it below `index` in outgoing messages. */
   tellCommitAgain(index: number): void {
     for (const id of this.tracker.ids) {
       const progress = this.tracker.progress(id) as Progress;
@@ -714,7 +716,7 @@ export class Raft {
     this.#trySendAppend(to, progress, true);
   }
 
-  /** Returns whether a message went. */
+  /** Returns whether a message was sent. */
   #trySendAppend(to: bigint, progress: Progress, sendIfEmpty: boolean): boolean {
     if (progress.isPaused) return false;
     const previous = progress.next - 1;
@@ -755,7 +757,7 @@ export class Raft {
       if (id === this.id) continue;
       const progress = this.tracker.progress(id) as Progress;
       const message = this.#message(MessageType.HEARTBEAT, id);
-      // Never beyond what the member is known to hold: it may lack, or hold others of, the rest.
+      // Cap it at `match`: beyond that, the member's log may be missing entries or have stale ones.
       message.commit = Math.min(progress.match, this.log.committed);
       message.context = context;
       this.#send(message);
@@ -775,12 +777,12 @@ export class Raft {
       this.#report({ kind: "ackBeyondLog", from, index, lastIndex });
       return "ok";
     }
-    const isNews = progress.acknowledge(index);
-    // A probe that was acknowledged at a known place still ends the probing; an answer to something
-    // that came late from an earlier term ("my term is newer", index 0) is none.
+    const hasAdvanced = progress.acknowledge(index);
+    // Acknowledging the probed index ends probing even if `match` did not move. The response to a
+    // message from an earlier term (index 0, sent only to report the new term) must not.
     const endsProbe =
       progress.state === "probe" && progress.match === index && progress.next === index + 1;
-    if (!isNews && !endsProbe) return "ok";
+    if (!hasAdvanced && !endsProbe) return "ok";
     this.#acknowledged(progress, index);
     if (this.#tryCommit()) {
       this.#releaseEarlyReads();
@@ -791,7 +793,7 @@ export class Raft {
       else this.#sendAppend(from, progress);
     }
     if (from === this.id) return "ok";
-    // Room in the window: fill it.
+    // Fill the inflight window.
     while (!progress.isDeferred && this.#trySendAppend(from, progress, false)) {
       // Each message advances `next` or pauses the flow.
     }
@@ -807,7 +809,7 @@ export class Raft {
         progress.becomeReplicate();
         return;
       case "snapshot":
-        // Whatever snapshot it was: once the log reaches on from there, it can follow.
+        // Whichever snapshot it applied, replication can resume if our log continues from there.
         if (progress.match + 1 >= this.log.firstIndex()) {
           progress.becomeProbe();
           progress.becomeReplicate();
@@ -821,7 +823,7 @@ export class Raft {
   #onRefusedAppend(message: Message, progress: Progress): void {
     let hint = message.rejectHint;
     if (message.logTerm > 0) {
-      // Skips whole terms that the follower cannot match, a round trip each instead of one an
+      // Skip whole terms that the follower cannot match: one round trip per term instead of one per
       // entry (thesis 3.5, last paragraphs).
       hint = this.log.findConflict(Math.min(hint, this.log.lastIndex()), message.logTerm).index;
     }
@@ -841,13 +843,13 @@ export class Raft {
     this.#answerConfirmedReads();
   }
 
-  /** It was deferred, or the entries that it needs were `pending` in storage and can be had now. */
+  /** Resumes appends after `defer`, or once entries that were `pending` in storage are loaded. */
   resumeSending(to: bigint): void {
     const progress = this.tracker.progress(to);
     if (this.role !== "leader" || to === this.id || progress === undefined) return;
     progress.isDeferred = false;
     while (this.#trySendAppend(to, progress, false)) {
-      // As far as the window goes.
+      // Send until the inflight window is full.
     }
     if (progress.canRaiseCommit(this.log.committed)) this.#sendAppend(to, progress);
   }
@@ -879,7 +881,7 @@ export class Raft {
   }
 
   #startRead(message: Message): StepResult {
-    // A leader that was removed leads on for a moment: then the only voter is another one.
+    // A removed leader keeps leading briefly, and then the single voter is another member.
     const isAlone = this.tracker.isSingleton && this.tracker.isVoter(this.id);
     if (this.#isLeaseBased || isAlone) {
       this.#answerRead(message, this.log.committed);
@@ -925,7 +927,7 @@ export class Raft {
 
   /* The follower's side */
 
-  /** Passes on what only the leader can do (RA-11). */
+  /** Forwards a request to the leader (RA-11). */
   #forward(message: Message): StepResult {
     if (this.lead === NONE) return "proposalDropped";
     const forwarded = { ...message, to: this.lead };
@@ -970,7 +972,7 @@ export class Raft {
     return "ok";
   }
 
-  /** A leader has all that is committed; one that sends something else there is none. */
+  /** Reports entries that conflict with committed ones, which a valid leader never sends. */
   #checkCommitted(message: Message): void {
     const { from, entries } = message;
     const { committed } = this.log;
@@ -987,7 +989,7 @@ export class Raft {
   #onHeartbeat(message: Message): void {
     const { from, commit } = message;
     const lastIndex = this.log.lastIndex();
-    // A leader names only what this member has acknowledged. If that is not here, it was lost.
+    // A heartbeat only commits what this member acknowledged, so a shorter log means data loss.
     if (commit > lastIndex) this.#report({ kind: "commitBeyondLog", from, commit, lastIndex });
     else this.log.commitTo(commit);
     const response = this.#message(MessageType.HEARTBEAT_RESP, from);
@@ -1006,7 +1008,7 @@ export class Raft {
     return "ok";
   }
 
-  /** Takes a snapshot for the whole state (thesis 5.1). Returns whether it was news. */
+  /** Restores from a snapshot (thesis 5.1). Returns false if it was not needed or not usable. */
   #restore(snapshot: Snapshot, config: Config): boolean {
     const { index, term } = snapshot.metadata;
     if (index <= this.log.committed) return false;
@@ -1042,7 +1044,7 @@ export class Raft {
       payload += entry.data.length;
     }
     this.#appliedTo(Math.max(last.index, this.log.applied), bytes);
-    // Counted from the leader's own start, so what older terms left may take it below zero.
+    // Entries from earlier terms were never counted, so clamp at zero.
     this.#uncommittedBytes = Math.max(0, this.#uncommittedBytes - payload);
   }
 
@@ -1050,8 +1052,8 @@ export class Raft {
     this.log.appliedTo(index, bytes);
     const isDue = this.tracker.config.autoLeave && index >= this.#pendingConfIndex;
     if (!isDue || this.role !== "leader") return;
-    // Has no payload, so no limit refuses it. A transfer under way may: then it is tried again
-    // with the next applied entry, or the new leader does it.
+    // Propose leaving the joint configuration. The entry is empty, so no size limit drops it. If a
+    // transfer drops it, the next applied entry retries, or the new leader does.
     const proposal = this.#local(MessageType.PROP);
     proposal.entries = [{ type: EntryType.CONF_CHANGE_V2, term: 0, index: 0, data: EMPTY }];
     this.step(proposal);
@@ -1060,8 +1062,8 @@ export class Raft {
   /* Configuration (thesis chapter 4) */
 
   /**
-   * Puts a committed change into force and returns the configuration that then holds. A change that
-   * does not fit leaves all as it is, on every member alike, and says why.
+   * Applies a committed change and returns the resulting configuration. An invalid change has no
+   * effect on any member, and `refusal` says why.
    */
   applyConfChange(change: ConfChangeV2): { confState: ConfState; refusal: string | undefined } {
     const outcome = applyConfChange(this.tracker.config, change);
@@ -1072,25 +1074,25 @@ export class Raft {
     return { confState: this.tracker.confState(), refusal: undefined };
   }
 
-  #nextForNewcomers(): number {
-    // At first only the last entry is tried; the answer tells where the newcomer really is.
+  #nextForNewMembers(): number {
+    // Probe at the end of the log first; the response reveals the new member's real position.
     return Math.max(this.log.lastIndex(), 1);
   }
 
   #switchTo(config: Config, joined: ReadonlySet<bigint>): void {
-    this.tracker.switchTo(config, joined, this.#nextForNewcomers());
+    this.tracker.switchTo(config, joined, this.#nextForNewMembers());
     if (this.role !== "leader") return;
     const own = this.tracker.progress(this.id);
     if (own === undefined || own.isLearner) {
-      // Otherwise it leads on until the change is committed, without counting itself (4.2.2).
+      // Without `stepDownOnRemoval` it keeps leading, but does not count itself (thesis 4.2.2).
       if (this.#options.stepDownOnRemoval === true) this.becomeFollower(this.term, NONE);
       return;
     }
     if (config.incoming.size === 0) return;
-    // Those whose answer was still missing may not be needed any more.
+    // Pending reads may have a quorum in the new configuration.
     this.#answerConfirmedReads();
     if (this.#tryCommit()) {
-      // A smaller quorum may hold more than the one before.
+      // A smaller quorum may commit more entries.
       this.#releaseEarlyReads();
       this.#broadcastAppend();
     } else {
@@ -1103,7 +1105,7 @@ export class Raft {
     }
   }
 
-  /** Starts a new cluster's log: entries that are committed by decree (RA-06). */
+  /** Starts a new cluster's log with entries that are committed without an election (RA-06). */
   bootstrap(entries: readonly Entry[], changes: readonly ConfChangeV2[]): void {
     assert(this.log.lastIndex() === 0, "raft: only an empty log can be bootstrapped");
     this.becomeFollower(1, NONE);
@@ -1129,7 +1131,7 @@ export class Raft {
     switch (message.type) {
       case MessageType.VOTE:
       case MessageType.PRE_VOTE:
-        // Their term is that of the election, set by who made them.
+        // The caller has set the term of the election.
         this.messages.push(message);
         return;
       case MessageType.VOTE_RESP:
@@ -1142,7 +1144,7 @@ export class Raft {
         return;
       case MessageType.PROP:
       case MessageType.READ_INDEX:
-        // Good in any term: they are passed on, and carry none.
+        // Forwarded requests carry no term, because they are valid in any.
         this.messages.push(message);
         return;
       default:
@@ -1152,7 +1154,7 @@ export class Raft {
   }
 }
 
-function isOfElection(type: number): boolean {
+function isVoteMessage(type: number): boolean {
   const { VOTE, VOTE_RESP, PRE_VOTE, PRE_VOTE_RESP } = MessageType;
   return type === VOTE || type === VOTE_RESP || type === PRE_VOTE || type === PRE_VOTE_RESP;
 }
@@ -1161,7 +1163,7 @@ function isFromLeader(type: number): boolean {
   return type === MessageType.APP || type === MessageType.HEARTBEAT || type === MessageType.SNAP;
 }
 
-/** Numbered without gaps after `index`, in terms that do not fall and do not pass the leader's. */
+/** Indexes are consecutive after `index`, and terms neither decrease nor exceed the leader's. */
 function isWellFormedAppend(message: Message): boolean {
   let term = message.logTerm;
   let index = message.index;
@@ -1179,7 +1181,7 @@ function isConfChange(entry: Entry): boolean {
   return entry.type === EntryType.CONF_CHANGE || entry.type === EntryType.CONF_CHANGE_V2;
 }
 
-/** What a CONF_CHANGE or CONF_CHANGE_V2 entry asks for; undefined when it is none, or garbled. */
+/** Decodes a CONF_CHANGE or CONF_CHANGE_V2 entry; undefined for other or malformed entries. */
 export function decodeChange(entry: Entry): ConfChangeV2 | undefined {
   if (!isConfChange(entry)) return undefined;
   try {

@@ -1,7 +1,7 @@
 /**
- * A cluster in one thread from one seed: messages lost, doubled and reordered, members that crash
- * and come back with what was durable, partitions, snapshots, changes of membership. After each
- * action what Raft promises is checked (thesis, figure 3.2).
+ * A seeded, single-threaded cluster simulation with lost, duplicated and reordered messages,
+ * crashes, partitions, snapshots and membership changes. Raft's safety properties are checked after
+ * each action (thesis, figure 3.2).
  */
 import assert from "node:assert/strict";
 import { Prng } from "../base/index.ts";
@@ -65,7 +65,7 @@ export interface ClusterOptions {
   readonly seed: number;
   /** Members that may exist. */
   readonly size: number;
-  /** `joint` includes changes of several members at once, and of who leads. */
+  /** `joint` also changes several members at once. */
   readonly changes: "none" | "simple" | "joint";
 }
 
@@ -84,10 +84,10 @@ export class RandomCluster {
   #proposals = 0;
   /** Term -> who led it. */
   readonly #leaders = new Map<number, bigint>();
-  /** Index -> the entry that was applied there first, and the lowest term that knew. */
+  /** Index -> the first entry applied there, and the lowest term in which a member applied it. */
   readonly applied = new Map<number, { term: number; data: string; knownInTerm: number }>();
   readonly #digests = new Map<number, number>();
-  /** Reads asked: context -> commit index that was known to some member then. */
+  /** Read context -> the highest commit index of any member when the read was requested. */
   readonly #reads = new Map<string, number>();
   readsAnswered = 0;
 
@@ -145,7 +145,7 @@ export class RandomCluster {
   /** One random thing happens. */
   act(): void {
     const member = this.prng.pick(this.members);
-    // Faults pass, so that most of the time the cluster is at work.
+    // Faults heal, so that the cluster makes progress most of the time.
     if (member.isDown && this.prng.chance(0.05)) this.#start(member);
     if (this.#cut.size > 0 && this.prng.chance(0.005)) this.#cut.clear();
     const dice = this.prng.below(1000);
@@ -198,7 +198,7 @@ export class RandomCluster {
     if (member.isDown) return;
     const isJoint = this.#options.changes === "joint";
     const { incoming } = member.raw.raft.tracker.config;
-    // With two voters, a leader that removes itself can leave the other one behind for good.
+    // With two voters, a leader that removes itself can leave the other one stuck forever.
     const types = isJoint || incoming.size > 3 ? [0, 0, 1, 3] : [0];
     const changes = Array.from({ length: isJoint ? this.prng.below(3) : 1 }, () => {
       return { type: this.prng.pick(types), nodeId: this.prng.pick(this.members).id };
@@ -389,7 +389,7 @@ export class RandomCluster {
     }
   }
 
-  /** No more faults: all work is done and time goes on until `isDone`. Returns whether it was. */
+  /** Heals all faults and runs until `isDone`, for at most `turns` ticks. Returns whether done. */
   calm(turns: number, isDone: () => boolean): boolean {
     this.#isQuiet = true;
     this.#cut.clear();

@@ -1,9 +1,9 @@
 /**
- * A node as its driver holds it: requests and messages in, batches of work (Ready) out.
+ * The driver's interface to Raft: requests and messages in, batches of work (Ready) out.
  *
- * The driver turns in a loop: step what came, `ready()`, do the work, report it done. Two ways:
- * `advance()` after each Ready, or (with asyncStorageWrites) messages to two threads whose answers
- * come back through `deliver`, so that several writes can be under way.
+ * The driver loops: step incoming messages, call `ready()`, do the work, and report it done. It
+ * reports either with `advance()` after each Ready or, with asyncStorageWrites, by passing the
+ * storage threads' responses to `deliver`, which lets several writes be in flight.
  */
 import { assert } from "../base/index.ts";
 import {
@@ -36,11 +36,11 @@ import {
   type StorageMessage,
 } from "./types.ts";
 
-/** What most Readys hold; never the node's own lists, which it goes on filling. */
+/** Shared empty lists. A Ready must never alias the node's own lists, which keep growing. */
 const NO_READS: readonly ReadState[] = Object.freeze([]);
 const NO_EVIDENCE: readonly Evidence[] = Object.freeze([]);
 
-/** A founding member; `context` is stored with it (etcd: its JSON). */
+/** An initial member of a new cluster. `context` is stored with it (in etcd, the member's JSON). */
 export interface BootstrapPeer {
   readonly id: bigint;
   readonly context: Buffer;
@@ -62,7 +62,7 @@ export class RawNode {
   readonly #isAsync: boolean;
   #lastSoftState: SoftState;
   #lastHardState: HardState;
-  /** What this node answers itself when the Ready of now is done. */
+  /** Messages to this node itself, stepped by `advance()`. */
   #stepsOnAdvance: Message[] = [];
   #isReadyOut = false;
 
@@ -74,8 +74,8 @@ export class RawNode {
   }
 
   /**
-   * Writes the first entries of a new cluster: one change a founding member, in the order given,
-   * all committed (RA-06). Every founder must be given the same list, sorted by id.
+   * Writes the first entries of a new cluster: one committed change per initial member, in the
+   * order given (RA-06). Every initial member must pass the same list, sorted by ID.
    */
   bootstrap(peers: readonly BootstrapPeer[]): void {
     assert(peers.length > 0, "raw node: a cluster has members");
@@ -97,12 +97,12 @@ export class RawNode {
     this.raft.tick(mayStand);
   }
 
-  /** Stands for election now. */
+  /** Starts an election now. */
   campaign(): void {
     this.#local(MessageType.HUP);
   }
 
-  /** Proposes one entry. `data` is the node's from here. */
+  /** Proposes one entry, and takes ownership of `data`. */
   propose(data: Buffer): StepResult {
     return this.proposeBatch([data]);
   }
@@ -127,7 +127,7 @@ export class RawNode {
     return this.proposeEntries([{ type: EntryType.CONF_CHANGE_V2, term: 0, index: 0, data }]);
   }
 
-  /** As this node's own, whoever made them: passed on, they may come to lead who did. */
+  /** Proposes as this node. If forwarded, the entries may reach their author, now the leader. */
   proposeEntries(entries: Entry[]): StepResult {
     const message = emptyRaftMessage();
     message.type = MessageType.PROP;
@@ -136,7 +136,7 @@ export class RawNode {
     return this.raft.step(message);
   }
 
-  /** To be called for each committed change, in order, with what the driver made of it. */
+  /** Call for each committed change, in order. The driver may have modified or canceled it. */
   applyConfChange(change: ConfChange | ConfChangeV2): {
     confState: ConfState;
     refusal: string | undefined;
@@ -160,32 +160,32 @@ export class RawNode {
     return this.raft.step(message);
   }
 
-  /** What a member said in an earlier life of its process counts no more. */
+  /** Discards the vote and acknowledgements that a member sent before it restarted. */
   forgetPromises(id: bigint): void {
     this.raft.forgetPromises(id);
   }
 
-  /** Follows nobody until it hears a leader again; a vote can then be had at once. */
+  /** Forgets the current leader, so that this node can grant votes immediately. */
   forgetLeader(): void {
     this.#local(MessageType.FORGET_LEADER);
   }
 
-  /** The last message to a member did not go. */
+  /** Reports that the last message to a member could not be sent. */
   reportUnreachable(id: bigint): void {
     this.#local(MessageType.UNREACHABLE, id);
   }
 
-  /** The commit index moved, and no append has told it yet to all members (`gatherCommits`). */
+  /** The commit index advanced and has not been sent to all members yet (`gatherCommits`). */
   get hasUnsharedCommit(): boolean {
     return this.raft.hasUnsharedCommit;
   }
 
-  /** Tells it to those that do not know yet that `index` is committed; by default, all of it. */
+  /** Sends the commit index to members that have not been told that `index` is committed. */
   shareCommit(index = this.raft.log.committed): void {
     this.raft.shareCommit(index);
   }
 
-  /** Messages that said that `index` is committed were made to say less: now they may. */
+  /** Resends the commit index after the driver lowered it below `index` in outgoing messages. */
   tellCommitAgain(index: number): void {
     this.raft.tellCommitAgain(index);
   }
@@ -195,7 +195,7 @@ export class RawNode {
     this.raft.defer(id);
   }
 
-  /** It was deferred, or what storage called `pending` for it is in memory now. */
+  /** Resumes appends after `defer`, or once entries that were `pending` in storage are loaded. */
   resumeSending(id: bigint): void {
     this.raft.resumeSending(id);
   }
@@ -229,7 +229,7 @@ export class RawNode {
     return this.raft.step(message);
   }
 
-  /** Takes an answer that a StorageMessage asked to be given to this very node. */
+  /** Steps one of a StorageMessage's `responses` that is addressed to this node. */
   deliver(response: Message): StepResult {
     assert(response.to === this.raft.id, "raw node: deliver takes this node's own messages");
     const isFromThread = response.from === APPEND_THREAD || response.from === APPLY_THREAD;
@@ -240,7 +240,7 @@ export class RawNode {
     return this.raft.step(response);
   }
 
-  /** Whether `ready()` has anything to say. */
+  /** Whether `ready()` would return any work. */
   hasReady(): boolean {
     const { raft } = this;
     const { log } = raft;
@@ -264,8 +264,8 @@ export class RawNode {
   }
 
   /**
-   * Takes all work that has gathered. Must be done, and with the synchronous way `advance()` must
-   * be called, before the next Ready is taken.
+   * Returns all pending work, which the caller must carry out. In synchronous mode, `advance()`
+   * must be called before the next `ready()`.
    */
   ready(): Ready {
     assert(!this.#isReadyOut, "raw node: ready before advance");
@@ -307,7 +307,7 @@ export class RawNode {
     log.acceptApplying(last.index, encodedBytes(ready.committedEntries), !this.#isAsync);
   }
 
-  /** What peers get goes into the Ready, what is for this node waits until it is done. */
+  /** Adds messages for peers to the Ready, and keeps those for this node until `advance()`. */
   #planAdvance(ready: Ready, afterAppend: readonly Message[]): void {
     for (const message of afterAppend) {
       if (message.to === this.raft.id) this.#stepsOnAdvance.push(message);
@@ -332,7 +332,7 @@ export class RawNode {
     const { hardState, entries, snapshot } = ready;
     const hasWrite = hardState !== undefined || entries.length > 0 || snapshot !== undefined;
     if (hasWrite || afterAppend.length > 0) {
-      // Messages that wait for earlier writes wait here too: writes are done in order.
+      // Writes complete in order, so these responses also wait for all earlier writes.
       const done = this.#appendDone(ready);
       if (done !== undefined) afterAppend.push(done);
       const message = this.#storageMessage(MessageType.STORAGE_APPEND, APPEND_THREAD, afterAppend);
@@ -363,9 +363,9 @@ export class RawNode {
   }
 
   /**
-   * Says that all that is unstable now is durable. It is in the present term: one that arrives
-   * after a change of term is not trusted, since what it speaks of may have been replaced. So each
-   * write says it anew while anything is unstable, even if it adds no entry.
+   * The response that marks all currently unstable entries as durable. It carries the current term
+   * and is ignored after a term change, since the entries may have been replaced. So every write
+   * repeats it while any entry is unstable, even a write that adds none.
    */
   #appendDone(ready: Ready): Message | undefined {
     const { raft } = this;
@@ -450,7 +450,7 @@ function hasPlausibleNumbers(message: Message): boolean {
   return metadata === undefined || metadata.index <= PLAUSIBLE_MAX;
 }
 
-/** What followers pass on to the leader is good in any term. */
+/** Requests that followers forward to the leader are valid in any term. */
 function mayLackTerm(type: number): boolean {
   return (
     type === MessageType.PROP ||

@@ -3,7 +3,7 @@ import { readUint64Be, writeUint64Be } from "../base/index.ts";
 import type { Message } from "../wire/index.ts";
 import { type Acknowledged, jointCommitted, type JointVoters } from "./quorum.ts";
 
-/** A read to answer: `request` is the message that asked, `index` what its state must reach. */
+/** `request` is the ReadIndex message, and `index` must be applied before it is served. */
 export interface ConfirmedRead {
   readonly request: Message;
   readonly index: number;
@@ -13,8 +13,8 @@ const CONTEXT_BYTES = 24;
 const REQUEST_BYTES = 16;
 
 /**
- * A context for `RawNode.readIndex` that never repeats: the epoch of this run and a sequence that
- * counts up. An etcd leader before 3.7 takes two reads of one context for the same read.
+ * A unique context for `RawNode.readIndex`: this process's epoch and an increasing sequence. An
+ * etcd leader before 3.7 treats two reads with the same context as one.
  */
 export function readRequestContext(epoch: bigint, sequence: number): Buffer {
   const context = Buffer.allocUnsafe(REQUEST_BYTES);
@@ -31,13 +31,12 @@ export function readRequestSequence(epoch: bigint, context: Buffer): number | un
 }
 
 /**
- * Rounds of reads. Each request opens a round; its number goes out with the heartbeats and comes
- * back with the answers. An answer to a round confirms all rounds before it as well.
+ * Each read request opens a round, whose number goes out with heartbeats and returns in their
+ * responses. A response confirms its round and all earlier ones.
  *
- * A context is (epoch, term, round): the epoch is random for each start of the program, the term
- * belongs to one leader, and rounds count up. So an answer that was delayed, or was meant for an
- * earlier leadership or an earlier run of this member, never confirms a read of now, whatever ids
- * the callers choose for their requests.
+ * A context is (epoch, term, round): the epoch is random per process start, the term identifies the
+ * leader, and rounds increase. So a delayed response, or one from an earlier term or process, never
+ * confirms a current read, whatever IDs the callers choose for their requests.
  *
  * Invariant: `#pending` is in ascending order of rounds; its length is at most `#pendingMax`.
  */
@@ -70,7 +69,7 @@ export class ReadOnly implements Acknowledged {
     return this.#pending.length >= this.#pendingMax;
   }
 
-  /** Forgets all reads: their askers hear of the change of leader and ask again. */
+  /** Drops all pending reads. Their callers see the leader change and retry. */
   reset(term: number): void {
     this.#term = term;
     this.#pending = [];
@@ -78,7 +77,7 @@ export class ReadOnly implements Acknowledged {
     this.#context = Buffer.alloc(0);
   }
 
-  /** Opens a round for `request`, at the commit index of now. Refuses when full. */
+  /** Opens a round for `request` at commit index `index`. Returns false when full. */
   add(index: number, request: Message): boolean {
     if (this.isFull) return false;
     this.#round += 1;
@@ -96,7 +95,7 @@ export class ReadOnly implements Acknowledged {
     return this.#context;
   }
 
-  /** Notes an answer. Contexts that are not of this epoch and term are left aside. */
+  /** Records a heartbeat response. Ignores contexts from another epoch or term. */
   noteAnswer(from: bigint, context: Buffer): void {
     if (context.length !== CONTEXT_BYTES || this.#pending.length === 0) return;
     // Epoch and term together are the first bytes of the newest context.

@@ -14,16 +14,16 @@ export interface SoftState {
 }
 
 /**
- * One batch of work. In the synchronous way the driver
+ * One batch of work. In synchronous mode the driver
  * 1. makes `hardState`, `entries` and `snapshot` durable, with a sync if `mustSync` (RA-04);
  * 2. sends `messages` (a leader's MsgApp may go before 1 ends: thesis 10.2.1);
  * 3. restores `snapshot`, applies `committedEntries`, calls `applyConfChange` for each change;
  * 4. calls `advance()`.
  *
- * With asynchronous storage writes the messages to APPEND_THREAD and APPLY_THREAD hold steps 1 and
- * 3, all other messages may go at once, and the answers of those two say when they are done.
+ * With asynchronous storage writes, the messages to APPEND_THREAD and APPLY_THREAD carry steps 1
+ * and 3, and their responses report completion. All other messages may be sent immediately.
  *
- * Owns: the driver, all of it; entries and buffers are shared and must not be changed.
+ * Ownership: the driver owns the Ready. Entries and buffers are shared and must not be modified.
  */
 export interface Ready {
   /** Undefined = as before. Need not be durable. */
@@ -52,8 +52,8 @@ export function needsSync(before: HardState, after: HardState, entryCount: numbe
 }
 
 /**
- * Leaves out acknowledgements of appends that a later one to the same member, of the same term,
- * covers (RA-03). Refusals stay: each tells the leader where to look.
+ * Drops append acknowledgements that a later one to the same member in the same term covers
+ * (RA-03). Rejections are kept, because each carries a hint for the leader.
  */
 export function withoutCoveredAcks(messages: readonly Message[]): readonly Message[] {
   if (messages.findIndex(isAck) === messages.findLastIndex(isAck)) return messages;

@@ -1,4 +1,4 @@
-/** Random clusters keep Raft's promises whatever happens, and come to life when it stops. */
+/** Random clusters stay safe under any faults, and make progress once the faults stop. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClusterOptions, RandomCluster } from "./random-cluster.test.ts";
@@ -17,7 +17,7 @@ function run(options: ClusterOptions): RandomCluster {
   return cluster;
 }
 
-function comesToLife(cluster: RandomCluster): boolean {
+function makesProgress(cluster: RandomCluster): boolean {
   const target = Math.max(...cluster.members.map(({ raw }) => raw.raft.log.lastIndex())) + 1;
   return cluster.calm(200, () => {
     const leader = cluster.leader();
@@ -38,7 +38,7 @@ const CASES = new Map<ClusterOptions["changes"], string>([
 ]);
 
 for (const [changes, name] of CASES) {
-  test(`raft: ${name}, loss, crashes, partitions → one leader a term, one history (RA-01)`, () => {
+  test(`Raft: ${name}: one leader per term and one history under message loss, crashes and partitions (RA-01)`, () => {
     let applied = 0;
     let reads = 0;
     for (let seed = FIRST_SEED; seed < FIRST_SEED + CLUSTERS; seed += 1) {
@@ -47,7 +47,7 @@ for (const [changes, name] of CASES) {
         assert.deepEqual(cluster.evidence, [], "nobody lost anything, so nobody is accused");
         // A leader that removes itself by a joint change can leave voters behind that wait for its
         // vote, because a configuration takes effect when it is applied.
-        if (changes !== "joint") assert.ok(comesToLife(cluster), "without faults it goes on");
+        if (changes !== "joint") assert.ok(makesProgress(cluster), "without faults it goes on");
         cluster.checkLogMatching();
         applied += cluster.applied.size;
         reads += cluster.readsAnswered;

@@ -2,11 +2,11 @@
 import type { ConfState, Entry, HardState, Snapshot } from "../wire/index.ts";
 
 /**
- * The durable log as the node reads it: synchronous, because a step has to end before the next.
+ * Read access to the durable log. It is synchronous, because steps must not interleave.
  *
- * The log is the entries in [firstIndex, lastIndex]; what was before is known by the snapshot, of
- * which the last entry's term is kept. Keeping the tail in memory and the rest on disk is left to
- * the implementation: that is what `pending` is for.
+ * The log is the entries in [firstIndex, lastIndex]. A snapshot covers earlier ones, and the term
+ * of its last entry stays available. An implementation may keep only the tail in memory, and return
+ * `pending` for entries that it must load from disk.
  *
  * Invariant: what was appended stays readable by `entries` without `pending` until it is applied.
  * Errors: none thrown; a storage that cannot read must stop the member, not the step.
@@ -27,8 +27,8 @@ export interface Storage {
   firstIndex(): number;
   lastIndex(): number;
   /**
-   * A snapshot to send, or undefined while none can be had: the node asks again later. It should be
-   * of the state applied last: a member takes none whose configuration it is not in yet.
+   * A snapshot to send, or undefined if none is available yet; the node retries later. It should be
+   * of the latest applied state, because a member ignores one whose configuration excludes it.
    */
   snapshot(): Snapshot | undefined;
 }

@@ -1,4 +1,4 @@
-/** The members of the present configuration: their progress, their votes, who was heard. */
+/** Tracks the progress, votes and activity of the members in the current configuration. */
 import { quorumSize } from "../base/index.ts";
 import { type Config, confStateOf, EMPTY_CONFIG, isVoter, memberIds } from "./conf-change.ts";
 import { Progress } from "./progress.ts";
@@ -19,7 +19,7 @@ export class Tracker implements Acknowledged {
   /** Ascending, so that messages go out in the same order in every run. */
   ids: readonly bigint[] = [];
   readonly #options: TrackerOptions;
-  /** Of each of `ids`. Members are few: looking through them is quicker than hashing a bigint. */
+  /** Parallel to `ids`. With so few members, a linear search beats hashing a bigint. */
   #progress: readonly Progress[] = [];
   readonly #votes = new Map<bigint, boolean>();
 
@@ -39,9 +39,9 @@ export class Tracker implements Acknowledged {
   }
 
   /**
-   * Takes on a configuration. Members that stay keep their progress; those in `joined` and those
-   * who are new start with `next`. They count as heard from: a quorum check must not depose the
-   * leader before they had the time to answer.
+   * Switches to `config`. Remaining members keep their progress; new ones and those in `joined`
+   * start at `next`. They count as active, so that a quorum check does not depose the leader before
+   * they have had time to respond.
    */
   switchTo(config: Config, joined: ReadonlySet<bigint>, next: number): void {
     const ids = memberIds(config);
@@ -64,7 +64,7 @@ export class Tracker implements Acknowledged {
     return isVoter(this.config, id);
   }
 
-  /** So many voters are a quorum, whichever they are. */
+  /** Any set of this many voters is a quorum. */
   get quorumSize(): number {
     const { incoming, outgoing } = this.config;
     return outgoing.size > 0 ? incoming.size + outgoing.size : quorumSize(incoming.size);

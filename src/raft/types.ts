@@ -1,5 +1,5 @@
 /**
- * The words of the room: roles, options, what a step answers, and evidence.
+ * Shared types of the raft module: roles, options, step results and evidence.
  *
  * Messages, entries, hard state and configuration are the types of wire/. Read ready.ts next for
  * what a node hands out, and raw-node.ts for how it is driven.
@@ -17,8 +17,8 @@ export const APPEND_THREAD = 0xffff_ffff_ffff_ffffn;
 export const APPLY_THREAD = 0xffff_ffff_ffff_fffen;
 
 /**
- * What a node is at present. A pre-candidate asks whether it could win before it disturbs anybody
- * with a new term (thesis 9.6).
+ * A pre-candidate checks that it could win before it disrupts the cluster with a new term (thesis
+ * 9.6).
  */
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
@@ -40,8 +40,8 @@ export type ReadOnlyOption = "safe" | "leaseBased";
 export type StepResult = "ok" | "proposalDropped" | "peerNotFound" | "localMessage" | "malformed";
 
 /**
- * Something that a correct member with an intact disk never shows. The node carries on as if the
- * message had not come; what to do about it is the driver's matter.
+ * A violation of Raft's invariants, which implies a faulty member or lost data on disk. The node
+ * ignores the offending value; the driver decides what to do.
  */
 export type Evidence =
   /**
@@ -94,7 +94,7 @@ export interface RaftOptions {
   /** Chooses election timeouts. */
   readonly prng: Prng;
   /**
-   * Ticks without word from a leader before an election; the timeout is drawn anew from
+   * Ticks without hearing from a leader before an election. The timeout is redrawn from
    * [electionTimeoutTicks, 2 * electionTimeoutTicks) for each term (RA-01).
    */
   readonly electionTimeoutTicks: number;
@@ -102,29 +102,29 @@ export interface RaftOptions {
   readonly heartbeatTimeoutTicks: number;
   /** Index up to which the state machine is known to have applied; 0 = as far as the snapshot. */
   readonly appliedIndex?: number;
-  /** Entry bytes in one append message; at least one entry always goes. */
+  /** Maximum entry bytes in one append message, which always includes at least one entry. */
   readonly appendBytesMax: number;
   /** Entry bytes handed out for applying, not yet reported applied. 0 = `appendBytesMax`. */
   readonly applyingBytesMax?: number;
-  /** Payload bytes of the uncommitted tail. Beyond: proposals are dropped. 0 = no limit. */
+  /** Limit on the uncommitted tail's payload, above which proposals are dropped. 0 = none. */
   readonly uncommittedBytesMax?: number;
-  /** Append messages on their way to one follower. Beyond: sending to it pauses. */
+  /** Maximum append messages in flight to one follower. */
   readonly inflightMessagesMax: number;
-  /** Payload bytes on their way to one follower. 0 = no limit. */
+  /** Maximum payload bytes in flight to one follower. 0 = no limit. */
   readonly inflightBytesMax?: number;
-  /** Reads waiting for their round. Beyond: further ones are dropped, and the caller retries. */
+  /** Maximum reads awaiting confirmation. Further reads are dropped, and the caller retries. */
   readonly pendingReadsMax?: number;
-  /** Step down when no quorum was heard for an election timeout; refuse votes while a leader is. */
+  /** Step down without an active quorum, and ignore vote requests while a leader is active. */
   readonly checkQuorum?: boolean;
   readonly preVote?: boolean;
   readonly readOnly?: ReadOnlyOption;
-  /** Tells this run's reads from those of any other run: random, given once per start. */
+  /** Random per process start. Distinguishes this run's reads from those of other runs. */
   readonly readEpoch: bigint;
   /** Durable writes and applying are reported by messages instead of `advance()`. */
   readonly asyncStorageWrites?: boolean;
   /**
-   * A moved commit index goes out with the next entries, and by itself only when the driver says
-   * so (`shareCommit`): half the messages under load. With heartbeats it goes in any case.
+   * Send a new commit index with the next entries or heartbeat, and on its own only on
+   * `shareCommit`. This halves the messages under load.
    */
   readonly gatherCommits?: boolean;
   /**
@@ -152,5 +152,5 @@ export const ETCD_RAFT_OPTIONS = {
 } as const;
 
 export const PENDING_READS_MAX = 4096;
-/** Evidence kept between two Readys; more of it says nothing new. */
+/** Maximum evidence kept between two Readys. The rest is dropped. */
 export const EVIDENCE_MAX = 16;

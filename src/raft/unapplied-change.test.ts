@@ -4,19 +4,19 @@ import type { Entry } from "../wire/index.ts";
 import { MemoryStorage } from "./memory-storage.ts";
 import { confState, EMPTY, entry, newNode } from "./small-cluster.test.ts";
 
-/** Whose entries have left memory until somebody reads them again. */
+/** A storage whose entries are evicted from memory until `isInMemory` is set. */
 class PagedStorage extends MemoryStorage {
   isInMemory = false;
 
   override entries(lo: number, hi: number, bytesMax: number): Entry[] | "compacted" {
-    // What is on disk alone is "pending"; the consensus asks no more than whether it is there.
+    // Entries only on disk are "pending". The cast is safe: Raft only checks for a string.
     return this.isInMemory ? super.entries(lo, hi, bytesMax) : ("pending" as "compacted");
   }
 }
 
-// A lone member that started with much to apply stood for election while it applied, and ended:
-// what it had applied had left memory, and the consensus was to be told at the end of the batch.
-test("raft: applied entries left memory before the consensus knows → it does not stand yet", () => {
+// Regression: a single member with a long log to apply crashed when it campaigned mid-batch. The
+// applied entries had been evicted, and Raft is only told of them at the end of the batch.
+test("Raft: does not campaign while entries not yet reported as applied are evicted from memory", () => {
   const storage = new PagedStorage();
   storage.applySnapshot({
     data: EMPTY,

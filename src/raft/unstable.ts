@@ -3,14 +3,14 @@ import { assert } from "../base/index.ts";
 import type { Entry, Snapshot } from "../wire/index.ts";
 
 /**
- * Entries, and at most one snapshot, on their way to the disk.
+ * Entries, and at most one snapshot, that are waiting to become durable.
  *
- * The driver takes what is new (`takeNext`), writes, and says how far it got (`stableTo`). Until
- * then it all stays here and is read from here.
+ * The driver takes new entries (`nextEntries`, `acceptInProgress`), writes them, and reports back
+ * (`stableTo`). Until then they are read from here.
  *
- * Shape:     `entries[i].index === offset + i`; [offset, inProgressTo) was handed to the driver.
- * Invariant: (1) `offset <= inProgressTo <= offset + entries.length`; (2) the log in storage below
- *            `offset` is what this node takes for its log; above it may hold what was replaced.
+ * Layout: `entries[i].index === offset + i`; [offset, inProgressTo) was handed to the driver.
+ * Invariant: (1) `offset <= inProgressTo <= offset + entries.length`; (2) storage is authoritative
+ *   below `offset`; from there on it may still hold replaced entries.
  */
 export class Unstable {
   snapshot: Snapshot | undefined;
@@ -49,15 +49,15 @@ export class Unstable {
     return this.isSnapshotInProgress ? undefined : this.snapshot;
   }
 
-  /** The driver has everything now. */
+  /** Marks all entries and the snapshot as handed to the driver. */
   acceptInProgress(): void {
     this.inProgressTo = this.offset + this.entries.length;
     if (this.snapshot !== undefined) this.isSnapshotInProgress = true;
   }
 
   /**
-   * The entries up to (index, term) are durable. When the entry here has another term, it replaced
-   * the one that was written meanwhile, and its own write will be reported later.
+   * Marks the entries up to (index, term) as durable. Ignored if the term differs: the written
+   * entry has been replaced, and the write of its replacement will be reported later.
    */
   stableTo(index: number, term: number): void {
     if (index < this.offset || this.term(index) !== term) return;
