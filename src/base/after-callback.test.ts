@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { afterCallback } from "./after-callback.ts";
 
-test("after callback: runs when the present one has, before the event loop goes on", async () => {
+test("afterCallback: runs after the current callback and before the event loop continues", async () => {
   const order: string[] = [];
   const nextTurn = new Promise((resolve) => void setImmediate(() => resolve(order.push("loop"))));
   afterCallback(() => order.push("after"));

@@ -1,8 +1,8 @@
 const RESOLVED = Promise.resolve();
 
 /**
- * Calls `run` once the present callback has run, before the event loop goes on. As queueMicrotask,
- * for which Node makes an AsyncResource each time; what `run` throws is an unhandled rejection.
+ * Calls `run` after the current callback, before the event loop continues. Cheaper than
+ * queueMicrotask, which allocates an AsyncResource. If `run` throws, it is an unhandled rejection.
  */
 export function afterCallback(run: () => void): void {
   void RESOLVED.then(run);

@@ -1,15 +1,15 @@
-/** That a disk takes them is shown in datadir/cold-store.test.ts. */
+/** datadir/cold-store.test.ts tests these buffers with a real disk. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { alignedBuffer } from "./aligned-buffer.ts";
 
-test("aligned buffer: any size → that long, at the start of whole pages", () => {
+test("alignedBuffer: has the requested length and starts at a page boundary", () => {
   const { length, byteOffset, buffer } = alignedBuffer(65_537);
   assert.deepEqual([length, byteOffset, buffer.byteLength], [65_537, 0, 131_072]);
 });
 
-test("aligned buffer: WebAssembly gets no such memory → a buffer all the same", () => {
+test("alignedBuffer: falls back to an ordinary buffer if WebAssembly memory is unavailable", () => {
   const script = `
     import { alignedBuffer } from ${JSON.stringify(import.meta.resolve("./aligned-buffer.ts"))};
     process.stdout.write(String(alignedBuffer(9_000_001).buffer.byteLength));`;

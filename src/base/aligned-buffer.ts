@@ -1,4 +1,4 @@
-/** Memory that a disk can read and write by itself (O_DIRECT in open(2)). */
+/** Page-aligned buffers for direct I/O (O_DIRECT in open(2)). */
 
 declare const WebAssembly: {
   Memory: new (pages: { initial: number; maximum: number }) => { buffer: ArrayBuffer };
@@ -7,9 +7,9 @@ declare const WebAssembly: {
 const WASM_PAGE_BYTES = 64 * 1024;
 
 /**
- * Zeros that begin at a page, which Node's buffers do not and WebAssembly's memory does. Where a
- * limit on the address space refuses that it is a usual one, whose bytes go through the system's
- * cache.
+ * A zeroed, page-aligned buffer. It uses WebAssembly memory, because Node's buffers are not
+ * aligned. If an address space limit prevents that, it returns an ordinary buffer, whose I/O must
+ * go through the page cache.
  */
 export function alignedBuffer(sizeBytes: number): Buffer {
   const pages = Math.ceil(sizeBytes / WASM_PAGE_BYTES);

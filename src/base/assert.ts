@@ -1,9 +1,9 @@
 /**
  * Assertions for what only a bug in Holdfast can break. They stay on in production.
  *
- * Never for data that a client, a peer, a disk or an operator can influence: that is checked input
- * and ends in a refusal. The message is static text, because a template string is built even when
- * the condition holds (about ten times the cost of the check).
+ * Never assert on data that a client, peer, disk or operator can influence: validate it and return
+ * an error. Keep the message static, because a template string is built even when the condition
+ * holds (about ten times the cost of the check).
  */
 export class AssertionError extends Error {
   readonly context: unknown;

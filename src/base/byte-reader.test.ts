@@ -9,7 +9,7 @@ const refuses = (hex: string, read: (from: ByteReader) => void, message: string)
   assert.throws(() => read(reader(hex)), { name: "MalformedError", message });
 };
 
-test("reader: overlong varints of up to ten bytes → their value", () => {
+test("ByteReader: decodes overlong varints of up to ten bytes", () => {
   assert.equal(reader("8000").uint(), 0);
   assert.equal(reader("81808080808080808000").uint(), 1);
   assert.equal(reader("ffffffffffffffffff01").int(), -1);
@@ -19,7 +19,7 @@ test("reader: overlong varints of up to ten bytes → their value", () => {
   assert.equal(reader("8000").bool(), false);
 });
 
-test("reader: varints that are cut off, too long or too large → refused", () => {
+test("ByteReader: rejects truncated, too long and too large varints", () => {
   for (let bytes = 0; bytes < 10; bytes += 1) {
     refuses("80".repeat(bytes), (from) => from.varint(), "varint is cut off");
   }
@@ -27,14 +27,14 @@ test("reader: varints that are cut off, too long or too large → refused", () =
   refuses("80".repeat(11), (from) => from.varint(), "varint beyond 64 bits");
 });
 
-test("reader: tags of field 0, of wire types 6 and 7, and beyond 32 bits → refused", () => {
+test("ByteReader: rejects tags with field 0, wire type 6 or 7, or more than 32 bits", () => {
   for (const hex of ["00", "07", "0e", "0f"]) refuses(hex, (from) => from.tag(), "illegal tag");
   refuses("8080808010", (from) => from.tag(), "field number out of range");
   refuses("80", (from) => from.tag(), "varint is cut off");
   assert.equal(reader("f8ffffff0f").tag(), 0xfffffff8);
 });
 
-test("reader: a length beyond the piece → refused before anything is made from it", () => {
+test("ByteReader: rejects a length beyond the input", () => {
   refuses("05616263", (from) => from.bytes(), "length beyond the input");
   refuses("ffffffff0f", (from) => from.latin1(), "length beyond the input");
   refuses("ffffffffffffffffff01", (from) => from.utf8(), "length beyond the input");
@@ -44,7 +44,7 @@ test("reader: a length beyond the piece → refused before anything is made from
   assert.throws(() => new ByteReader(Buffer.alloc(2), 2, 1), MalformedError);
 });
 
-test("reader: an inner message → bounded by its own length, then the outer goes on", () => {
+test("ByteReader: a nested message is bounded by its length, and the outer one resumes after it", () => {
   const from = reader("0a02080a0801");
   assert.equal(from.tag(), 10);
   const outer = from.enter();
@@ -57,7 +57,7 @@ test("reader: an inner message → bounded by its own length, then the outer goe
   assert.equal(from.pos, from.end);
 });
 
-test("reader: values of every wire type → skipped whole", () => {
+test("ByteReader: skips values of every wire type", () => {
   // varint, fixed64, bytes, group of (varint, group), fixed32, then field 15 = 7
   const from = reader(
     "08ff01" + "110102030405060708" + "1a03616263" + "2308052b2c24" + "3501020304" + "7807",
@@ -71,7 +71,7 @@ test("reader: values of every wire type → skipped whole", () => {
   assert.equal(last, 7);
 });
 
-test("reader: groups that end wrongly, never, without beginning or too deep → refused", () => {
+test("ByteReader: rejects mismatched, unterminated, unopened and too deeply nested groups", () => {
   const skip = (from: ByteReader): void => from.skip(from.tag());
   refuses("2334", skip, "mismatched end of group");
   refuses("23", skip, "varint is cut off");
@@ -79,7 +79,7 @@ test("reader: groups that end wrongly, never, without beginning or too deep → 
   refuses("23".repeat(100_000), skip, "groups nest too deep");
 });
 
-test("reader: values cut off by the end → refused", () => {
+test("ByteReader: reads fixed-width values and rejects truncated ones", () => {
   refuses("090102", (from) => from.skip(from.tag()), "value is cut off");
   refuses("0d0102", (from) => from.skip(from.tag()), "value is cut off");
   refuses("010203", (from) => from.fixed32(), "value is cut off");
@@ -89,7 +89,7 @@ test("reader: values cut off by the end → refused", () => {
   assert.equal(reader("ffffffffffffffff").fixed64Be(), 2n ** 64n - 1n);
 });
 
-test("reader: bytes are views into the input, text that is not UTF-8 is replaced", () => {
+test("ByteReader: bytes are views into the input, and invalid UTF-8 is replaced", () => {
   const input = Buffer.from("036162630180", "hex");
   const from = new ByteReader(input);
   const view = from.bytes();
@@ -98,7 +98,7 @@ test("reader: bytes are views into the input, text that is not UTF-8 is replaced
   assert.equal(from.utf8(), "\ufffd");
 });
 
-test("reader: random bytes → values or MalformedError, never beyond the end (seeded)", () => {
+test("ByteReader: random input decodes or throws MalformedError, and is never read past its end", () => {
   const runs = Number(process.env["FUZZ_RUNS"] ?? 2_000);
   const prng = new Prng(Number(process.env["SEED"] ?? 11));
   for (let run = 0; run < runs; run += 1) {

@@ -1,10 +1,10 @@
 /**
- * Reads protobuf's wire format (and fixed-width integers) from a piece of a buffer.
+ * Reads protobuf's wire format (and fixed-width integers) from a range of a buffer.
  *
- * Every read is checked against `end`, so no input makes it read beyond its piece, and a length is
- * checked before anything is made from it, so no input makes it allocate more than it holds.
+ * Every read is checked against `end`, and every length before it is used. So no input can cause a
+ * read out of bounds, or an allocation larger than the input.
  *
- * Owns:   nothing; `bytes` gives views into the input, valid as long as the input is left alone.
+ * Ownership: `bytes` returns views into the input, valid while the input is unmodified.
  * Errors: MalformedError, and nothing else, from every method.
  * Source: protobuf.dev/programming-guides/encoding; stricter where Go's decoder is (an 11-byte
  *         varint, one beyond 64 bits, a field number of 0 or beyond 2^29 - 1).
@@ -140,7 +140,7 @@ export class ByteReader {
     this.hi = hi;
   }
 
-  /** The length of what follows, checked to lie within the piece. */
+  /** Reads a length prefix, and checks that so many bytes remain. */
   length(): number {
     const start = this.pos;
     const length = this.uint();
@@ -175,8 +175,8 @@ export class ByteReader {
   }
 
   /**
-   * Narrows the piece to the length-delimited message that follows; hand what it returns to
-   * `leave` once that was read to its end.
+   * Limits reading to the length-delimited message that follows. Pass the result to `leave` after
+   * reading that message.
    */
   enter(): number {
     const length = this.length();
@@ -210,7 +210,7 @@ export class ByteReader {
     return readUint64Be(this.buffer, pos);
   }
 
-  /** Passes over the value of the field whose tag was just read. */
+  /** Skips the value of the field whose tag was just read. */
   skip(tag: number): void {
     if ((tag & 7) === 3) this.#skipGroup(tag);
     else this.#skipValue(tag);

@@ -10,7 +10,7 @@ const hex = (write: (writer: ByteWriter) => void): string => {
   return writer.view().toString("hex");
 };
 
-test("writer: varints of the encoding guide → their bytes", () => {
+test("ByteWriter: encodes the varints of the protobuf encoding guide", () => {
   assert.equal(
     hex((writer) => writer.uint(0)),
     "00",
@@ -41,7 +41,7 @@ test("writer: varints of the encoding guide → their bytes", () => {
   );
 });
 
-test("writer: numbers beyond the field → the nearest that fits, never another sign", () => {
+test("ByteWriter: clamps out-of-range numbers without changing their sign", () => {
   assert.equal(
     hex((writer) => writer.int(2 ** 63)),
     "ffffffffffffffff7f",
@@ -60,7 +60,7 @@ test("writer: numbers beyond the field → the nearest that fits, never another 
   );
 });
 
-test("writer: each number that fits → read back, in the size foretold", () => {
+test("ByteWriter: numbers of every bit length round-trip in the predicted size", () => {
   const prng = new Prng(1);
   const writer = new ByteWriter();
   for (let bits = 0; bits <= 64; bits += 1) {
@@ -94,7 +94,7 @@ test("writer: each number that fits → read back, in the size foretold", () => 
   }
 });
 
-test("writer: bytes, one-byte strings and text → length and content, growing from one byte", () => {
+test("ByteWriter: writes bytes, latin1 and UTF-8 strings while growing from one byte", () => {
   assert.equal(
     hex((writer) => writer.bytes(Buffer.from([1, 2]))),
     "020102",
@@ -124,7 +124,7 @@ test("writer: bytes, one-byte strings and text → length and content, growing f
   assert.equal(sizeOfBytes(5000), long.length / 2);
 });
 
-test("writer: fixed-width integers → both byte orders", () => {
+test("ByteWriter: writes fixed-width integers in both byte orders", () => {
   assert.equal(
     hex((writer) => writer.fixed32(0xdeadbeef)),
     "efbeadde",
@@ -143,7 +143,7 @@ test("writer: fixed-width integers → both byte orders", () => {
   );
 });
 
-test("writer: messages of unknown length → framed right at every size of the length", () => {
+test("ByteWriter: endMessage writes a correct length prefix of any size", () => {
   for (const size of [0, 1, 127, 128, 16_383, 16_384, 3_000_000]) {
     const writer = new ByteWriter(16);
     writer.byte(10);
@@ -162,7 +162,7 @@ test("writer: messages of unknown length → framed right at every size of the l
   }
 });
 
-test("writer: take → a copy of its own; reset → a writer that grew gives its memory back", () => {
+test("ByteWriter: take returns a copy, and reset shrinks a buffer that grew large", () => {
   const writer = new ByteWriter(64);
   writer.raw(Buffer.from("first"));
   const taken = writer.take();
@@ -174,7 +174,7 @@ test("writer: take → a copy of its own; reset → a writer that grew gives its
   assert.equal(writer.buffer.length, 64);
 });
 
-test("sizeOfUint: on both sides of each power of two → as many bytes as are written", () => {
+test("sizeOfUint: matches the bytes written on both sides of each power of two", () => {
   for (let bits = 0; bits < 64; bits += 1) {
     for (const value of [2 ** bits - 1, 2 ** bits]) {
       assert.equal(sizeOfUint(value), hex((writer) => writer.uint(value)).length / 2, `${value}`);

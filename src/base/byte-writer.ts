@@ -1,11 +1,10 @@
 /**
  * A growable buffer that writes protobuf's wire format and fixed-width integers, front to back.
  *
- * It is made to be kept and used again: `reset`, write, then `view` (borrowed, no copy) or `take`
- * (a copy of its own). One that grew far beyond its first size falls back at the next `reset`, so
- * one large message does not hold memory for ever.
+ * Designed for reuse: `reset`, write, then `view` (borrowed) or `take` (a copy). A writer that grew
+ * large shrinks at the next `reset`, so one large message does not retain memory forever.
  *
- * Owns:   its buffer; a view is valid until the next write or reset. It keeps nothing it was given.
+ * Ownership: a view is valid until the next write or reset. Arguments are copied, never retained.
  * Errors: RangeError when a message would pass 2 GiB (callers bound messages long before).
  */
 import { writeUint64Be, writeUint64Le } from "./uint64.ts";
@@ -200,7 +199,7 @@ export class ByteWriter {
 
   /**
    * Starts a message whose length is not known yet; `endMessage` with the returned mark writes it.
-   * One byte is kept free; a body of 128 bytes or more is moved, so hot encoders size theirs first.
+   * One byte is reserved, so a body of 128 bytes or more is moved. Hot encoders precompute sizes.
    */
   beginMessage(): number {
     this.byte(0);
@@ -234,7 +233,7 @@ export class ByteWriter {
 
 /** Bytes that `ByteWriter.uint` writes. */
 export function sizeOfUint(value: number): number {
-  // No branch for each size: V8 would drop all code of the write path when an index first takes it.
+  // Branch-free: V8 would deoptimize the write path when a growing index first took a new branch.
   if (value < TWO_32) return ((38 - Math.clz32(value | 1)) / 7) | 0;
   if (value < 0x8_0000_0000) return 5;
   if (value < 0x400_0000_0000) return 6;

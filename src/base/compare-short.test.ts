@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compareShort } from "./compare-short.ts";
 
-test("compareShort: all pieces of some bytes → the order of Buffer's compare", () => {
+test("compareShort: agrees with Buffer.compare on all pairs of subranges", () => {
   const bytes = Buffer.of(0, 255, 0, 255, 127, 0);
   const ends = [...bytes.keys(), bytes.length];
   const pieces = ends.flatMap((lo) => ends.slice(lo).map((hi) => [lo, hi] as const));

@@ -1,6 +1,6 @@
 /**
- * < 0, 0 or > 0: how `a[aLo, aHi)` sorts to `b[bLo, bHi)`. For keys: the call of Buffer's `compare`
- * costs more than some dozen bytes do.
+ * Compares `a[aLo, aHi)` with `b[bLo, bHi)`, returning < 0, 0 or > 0. For short keys this is faster
+ * than a call to Buffer's `compare`.
  */
 export function compareShort(
   a: Uint8Array,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { copyShort } from "./copy-short.ts";
 
-test("copyShort: as many bytes as asked for, all without a count, and none beside them", () => {
+test("copyShort: copies count bytes, or all by default, and leaves the rest of the target alone", () => {
   const source = Buffer.from("abcd");
   const target = Buffer.from("........");
   copyShort(source, target, 1, 2);

@@ -1,4 +1,4 @@
-/** Copies a few bytes to `target[at...]`: a call of `set` or `copy` costs more than they do. */
+/** Copies a few bytes to `target[at...]`. For so few, a loop is faster than `set` or `copy`. */
 export function copyShort(
   source: Uint8Array,
   target: Uint8Array,

@@ -1,4 +1,4 @@
-/** Strings as Go's `%q` writes them: what is no printable text is escaped. */
+/** Quotes strings like Go's `%q`, escaping everything that is not printable. */
 
 const SHORT: Readonly<Record<number, string>> = {
   7: "\\a",
@@ -16,7 +16,7 @@ const PLAIN = /^[ !#-[\]-~]*$/;
 /** What Go calls printable: letters, marks, numbers, punctuation, symbols, and the plain space. */
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
 
-/** `%q` of text or of bytes; bytes that are no UTF-8 come out as `\xNN`. */
+/** `%q` of text or bytes. Invalid UTF-8 bytes are written as `\xNN`. */
 export function quote(value: string | Uint8Array): string {
   const bytes = typeof value === "string" ? Buffer.from(value, "utf8") : Buffer.from(value);
   // Most keys and values are plain, and there may be many of them.

@@ -28,14 +28,14 @@ function drain(heap: Heap<Item>): number[] {
   return out;
 }
 
-test("heap: items come out in order", () => {
+test("Heap: items are popped in order", () => {
   const { heap } = heapOf(5, 1, 4, 1, 3, 9, 2);
   assert.equal(heap.peek()?.due, 1);
   assert.deepEqual(drain(heap), [1, 1, 2, 3, 4, 5, 9]);
   assert.equal(heap.pop(), undefined);
 });
 
-test("heap: an item in the middle moves and leaves", () => {
+test("Heap: an item in the middle can be updated or removed", () => {
   const { heap, items } = heapOf(5, 1, 4, 7, 3);
   const [five, , four, seven] = items as [Item, Item, Item, Item, Item];
   five.due = 0;
@@ -48,19 +48,19 @@ test("heap: an item in the middle moves and leaves", () => {
   assert.deepEqual(drain(heap), [0, 1, 3, 8]);
 });
 
-test("heap: clear lets every item go", () => {
+test("Heap: clear resets the position of every item", () => {
   const { heap, items } = heapOf(3, 1, 2);
   heap.clear();
   assert.equal(heap.size, 0);
   assert.ok(items.every((item) => item.position === -1));
 });
 
-test("heap: an item that is in it cannot be pushed again", () => {
+test("Heap: an item cannot be pushed twice", () => {
   const { heap, items } = heapOf(3);
   assert.throws(() => heap.push(items[0] as Item), AssertionError);
 });
 
-test("heap: random pushes, moves and removals keep the order of a sorted array", () => {
+test("Heap: random pushes, updates and removals agree with a sorted array", () => {
   const prng = new Prng(11);
   const { heap, items: model } = heapOf();
   for (let step = 0; step < 20_000; step += 1) {

@@ -1,8 +1,8 @@
 /**
- * A binary heap whose items know where they stand, so that one in the middle can be moved or taken
- * out in O(log n): a queue of deadlines without a timer for each.
+ * A binary heap whose items store their own position, so that any item can be moved or removed in
+ * O(log n). Used as a deadline queue, instead of one timer per deadline.
  *
- * Owns:      nothing about the items but the position that `place` stores in them.
+ * Ownership: the heap only modifies the position that `place` stores in an item.
  * Invariant: no item comes before its parent; `positionOf(items[i]) === i`.
  */
 import { assert } from "./assert.ts";
@@ -45,7 +45,7 @@ export class Heap<T> {
     return first;
   }
 
-  /** To be called when what `before` looks at changed in `item`. */
+  /** Call after changing the sort key of `item`. */
   update(item: T): void {
     const at = this.#order.positionOf(item);
     assert(this.#items[at] === item, "heap: the item is not in this heap");
@@ -68,7 +68,7 @@ export class Heap<T> {
     this.#items.length = 0;
   }
 
-  /** Moves `item` from `at` towards the root; returns where it came to stand. */
+  /** Moves `item` from `at` towards the root, and returns its new position. */
   #up(at: number, item: T): number {
     const items = this.#items;
     const order = this.#order;

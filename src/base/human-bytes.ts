@@ -10,7 +10,7 @@ export function humanBytes(count: number): string {
   return `${value < 10 ? value.toFixed(1) : roundToEven(value)} ${UNITS[exponent]}`;
 }
 
-/** As Go prints a float without decimals: of two whole numbers as near, the even one. */
+/** Rounds half to even, as Go does when it prints a float without decimals. */
 function roundToEven(value: number): number {
   const lower = Math.floor(value);
   if (value - lower !== 0.5) return Math.round(value);

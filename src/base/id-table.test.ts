@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { IdTable, Prng } from "./index.ts";
 
-test("id table: any sequence of calls → what a Map answers, values by ascending id", () => {
+test("IdTable: agrees with a Map on random operations, and lists values by ascending ID", () => {
   for (let seed = 1; seed <= 20; seed += 1) {
     const prng = new Prng(seed);
     const table = new IdTable<string>();
@@ -33,7 +33,7 @@ test("id table: any sequence of calls → what a Map answers, values by ascendin
   }
 });
 
-test("id table: selected values → only those wanted, whatever becomes of the table meanwhile", () => {
+test("IdTable: select returns the matching values, unaffected by later changes", () => {
   const table = new IdTable<{ id: number }>();
   for (let id = 1; id <= 100; id += 1) table.set(id, { id });
   const seen: number[] = [];

@@ -1,26 +1,24 @@
 /**
- * Values by number, for what comes and goes all the time: the streams of a connection, the requests
- * under way.
+ * A map from numeric ID to value for high-churn entries, such as streams and pending requests.
  *
- * A Map is not good at that. V8 gives it a new table whenever as many entries were deleted as it
- * had room for, and each old table points to the next. Once one of them is old garbage, all that
- * follow it are kept, with every value they ever held, until the next full collection: two thirds
- * of what a member under load promoted to the old heap (docs/design/runtime.md). Here deleted
- * values leave no trace.
+ * A Map retains garbage here. V8 reallocates its table after as many deletions as its capacity, and
+ * each old table points to the next. Once one is in the old generation, all later tables and their
+ * values survive until the next major GC. Under load that was two thirds of all promoted memory
+ * (docs/design/runtime.md). This table keeps no reference to a deleted value.
  *
- * Open addressing with linear probing; a deletion moves those behind it up (Knuth, 6.4, R).
+ * Open addressing with linear probing and backward-shift deletion (Knuth, 6.4, algorithm R).
  */
 
-/** Powers of two, of which half are used at most. */
-const ROOM_MIN = 16;
-/** 2^32 divided by the golden ratio: ids that count up end far from each other. */
+/** The capacity is a power of two, and at most half of it is used. */
+const CAPACITY_MIN = 16;
+/** 2^32 divided by the golden ratio, which spreads consecutive IDs (Fibonacci hashing). */
 const SPREAD = 0x9e3779b1;
 
 export class IdTable<V> {
   /** 0 = free. */
-  #ids = new Float64Array(ROOM_MIN);
-  #values: (V | undefined)[] = roomFor<V>(ROOM_MIN);
-  #shift = Math.clz32(ROOM_MIN) + 1;
+  #ids = new Float64Array(CAPACITY_MIN);
+  #values: (V | undefined)[] = emptySlots<V>(CAPACITY_MIN);
+  #shift = Math.clz32(CAPACITY_MIN) + 1;
   #size = 0;
 
   get size(): number {
@@ -53,7 +51,7 @@ export class IdTable<V> {
     if (ids[hole] === 0) return false;
     for (let slot = (hole + 1) & mask; ids[slot] !== 0; slot = (slot + 1) & mask) {
       const fromHome = (slot - this.#home(ids[slot] as number)) & mask;
-      // Stays, unless the hole is on its way from home.
+      // An entry moves only if the hole lies between its home slot and its current slot.
       if (fromHome < ((slot - hole) & mask)) continue;
       ids[hole] = ids[slot] as number;
       values[hole] = values[slot];
@@ -71,7 +69,7 @@ export class IdTable<V> {
     this.#size = 0;
   }
 
-  /** Those that `isWanted`, by ascending id. The table may change while they are looked at. */
+  /** Matching values by ascending ID. The result is a copy, so the table may change afterwards. */
   select(isWanted: (value: V) => boolean = () => true): V[] {
     const found: number[] = [];
     for (let slot = 0; slot < this.#ids.length; slot += 1) {
@@ -85,7 +83,7 @@ export class IdTable<V> {
     return Math.imul(id, SPREAD) >>> this.#shift;
   }
 
-  /** Where `id` stands, or would. */
+  /** The slot that holds `id`, or the free slot where it belongs. */
   #find(id: number): number {
     const ids = this.#ids;
     const mask = ids.length - 1;
@@ -98,7 +96,7 @@ export class IdTable<V> {
     const ids = this.#ids;
     const values = this.#values;
     this.#ids = new Float64Array(ids.length * 2);
-    this.#values = roomFor<V>(ids.length * 2);
+    this.#values = emptySlots<V>(ids.length * 2);
     this.#shift -= 1;
     for (let slot = 0; slot < ids.length; slot += 1) {
       if (ids[slot] === 0) continue;
@@ -109,6 +107,6 @@ export class IdTable<V> {
   }
 }
 
-function roomFor<V>(count: number): (V | undefined)[] {
+function emptySlots<V>(count: number): (V | undefined)[] {
   return Array.from<V | undefined>({ length: count }).fill(undefined);
 }

@@ -2,7 +2,7 @@
  * Half-open intervals of keys, and which of them hold a given key: an AVL tree ordered by
  * (lo, hi), each node knowing the greatest `hi` below it.
  *
- * Insert, remove and find take O(log n), a stab O(log n + hits). Each interval stands in the tree
+ * Insert, remove and find take O(log n), a stabbing query O(log n + hits). Each interval is stored
  * once and carries one value.
  */
 import type { Key } from "./latin1.ts";
@@ -16,7 +16,7 @@ interface Node<T> {
   value: T;
   /** Greatest `hi` in this subtree. */
   maxHi: Key;
-  /** Of this subtree; a leaf has 1. Invariant: children differ by at most 1. */
+  /** Height of this subtree; 1 for a leaf. Invariant: the children's differ by at most 1. */
   height: number;
   left: Node<T> | undefined;
   right: Node<T> | undefined;

@@ -1,6 +1,6 @@
 /**
- * The limits of the whole program, in one place, each with what happens when it is reached.
- * A room's own limits that nobody else needs stay in the room.
+ * Limits shared across modules, each with the error for exceeding it. A limit that only one module
+ * needs stays in that module.
  */
 
 /** Largest request, before it is proposed (surface FR-03). Beyond: `request is too large`. */
@@ -9,7 +9,7 @@ export const REQUEST_BYTES_MAX = 1_572_864;
 export const GRPC_OVERHEAD_BYTES = 512 * 1024;
 /** Operations in one level of a transaction (FR-09). Beyond: `too many operations`. */
 export const TXN_OPS_MAX = 128;
-/** Largest response. Beyond: ResourceExhausted; a write is done all the same. */
+/** Largest response. Beyond: ResourceExhausted, although a write is still applied. */
 export const RESPONSE_BYTES_MAX = 0x7fff_ffff;
 /** Seconds a lease may live (LE-01). Beyond: `too large lease TTL`. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;

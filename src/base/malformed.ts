@@ -1,8 +1,8 @@
 /**
- * Bytes from outside that are not what they claim to be. The text is static and the position is a
- * field, so making one costs the same whatever the input; it carries no stack.
+ * Thrown for undecodable input. The message is static, the position is a field and there is no
+ * stack trace, so creating one is cheap for any input.
  *
- * Errors: the reader's caller turns it into its protocol's own refusal; it never ends a process.
+ * Callers convert it to their protocol's error. It must never crash the process.
  */
 export class MalformedError extends Error {
   /** Byte position in the input at which reading stopped. */

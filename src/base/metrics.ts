@@ -1,6 +1,6 @@
 /**
- * Measurements as plain fields: a room makes its own, counts with them, and the wiring gives them
- * their names at scrape time. Nothing here is global, so several members fit in one process.
+ * Metrics as plain objects. Each module creates and updates its own, and they get their names at
+ * scrape time. There is no global registry, so several members can run in one process.
  */
 export class Counter {
   value = 0;

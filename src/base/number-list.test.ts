@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { NumberList } from "./number-list.ts";
 import { Prng } from "./prng.ts";
 
-test("number list: pushes and pops across chunks → as an array", () => {
+test("NumberList: pushes and pops across chunks agree with an array", () => {
   const prng = new Prng(1);
   const list = new NumberList();
   const model: number[] = [];

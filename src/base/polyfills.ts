@@ -1,4 +1,4 @@
-/** What the library needs of the language and Node.js 20 lacks. Newer versions are left alone. */
+/** Language features that the library needs and Node.js 20 lacks. No effect on newer versions. */
 if (!Object.hasOwn(Promise, "withResolvers")) {
   Object.defineProperty(Promise, "withResolvers", {
     configurable: true,

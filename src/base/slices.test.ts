@@ -11,11 +11,11 @@ function* count(to: number, budget: WorkBudget, log: string[]): Sliced<{ to: num
   }
 }
 
-test("sliced task: work within one slice → the result, and no task", () => {
+test("SlicedTask: start returns the result if the work fits in one slice", () => {
   assert.deepEqual(SlicedTask.start(count(9, new WorkBudget(10), [])), { to: 9 });
 });
 
-test("sliced task: more work → one slice per step", () => {
+test("SlicedTask: each step runs one slice", () => {
   const budget = new WorkBudget(10);
   const task = SlicedTask.start(count(25, budget, []));
   assert.ok(task instanceof SlicedTask);
@@ -25,7 +25,7 @@ test("sliced task: more work → one slice per step", () => {
   assert.equal(budget.left, 5);
 });
 
-test("sliced task: canceled → its cleanup runs once, and no more work", () => {
+test("SlicedTask: cancel stops the work and runs its cleanup once", () => {
   const log: string[] = [];
   const budget = new WorkBudget(10);
   const task = SlicedTask.start(count(25, budget, log));

@@ -49,7 +49,7 @@ export class SlicedTask<T extends object> {
     return first.done === true ? first.value : new SlicedTask(work);
   }
 
-  /** Runs all remaining slices at once, for callers that serve nobody meanwhile. */
+  /** Runs all remaining slices at once, for callers that may block the event loop. */
   static finish<T extends object>(started: T | SlicedTask<T>): T {
     if (!(started instanceof SlicedTask)) return started;
     for (;;) {

@@ -12,14 +12,14 @@ function checksumOf(...pieces: Buffer[]): string {
   return checksum.end().toString("hex");
 }
 
-test("transfer checksum: known bytes → what other versions will expect", () => {
+test("TransferChecksum: matches fixed test vectors, which other versions rely on", () => {
   // Test case 1 of McGrew and Viega, The Galois/Counter Mode of Operation, appendix B.
   assert.equal(checksumOf(), "58e2fccefa7e3061367f1d57a4e7455a");
   // Chained by hand with `openssl mac GMAC`.
   assert.equal(checksumOf(Buffer.alloc(MiB + 3, "a")), "4a75cb5821e59b21f8466596ef8f44cd");
 });
 
-test("transfer checksum: a bit flips, zeros are lost, parts change places → each has another", () => {
+test("TransferChecksum: detects flipped bits, dropped zeros and reordered blocks", () => {
   const prng = new Prng(3);
   const [one, two, zeros] = [prng.bytes(MiB), prng.bytes(MiB), Buffer.alloc(MiB)];
   const whole = Buffer.concat([zeros, one, two, zeros.subarray(0, 9)]);
@@ -36,7 +36,7 @@ test("transfer checksum: a bit flips, zeros are lost, parts change places → ea
   assert.equal(new Set(found).size, found.length);
 });
 
-test("transfer checksum: taken back again and again, other bytes after each → that of what counts", () => {
+test("TransferChecksum: after repeated rewinds it equals the checksum of the bytes kept", () => {
   const prng = new Prng(5);
   let checksum = new TransferChecksum(systemDigests);
   let kept = Buffer.alloc(0);
@@ -53,7 +53,7 @@ test("transfer checksum: taken back again and again, other bytes after each → 
   }
 });
 
-test("transfer checksum: taken back further than it remembers → it begins anew", () => {
+test("TransferChecksum: rewinding past the oldest kept link restarts at offset 0", () => {
   const checksum = new TransferChecksum(systemDigests);
   const piece = Buffer.alloc(MiB);
   for (let count = 0; count < 257; count += 1) checksum.update(piece);

@@ -1,14 +1,14 @@
 /**
- * The checksum of a file on its way, which can go back a little: when a connection breaks, neither
- * side reads again what has arrived. That would take longer than the other side waits, and a
- * store's own file has other bytes in its free pages by then.
+ * A rewindable checksum for file transfers. When a connection breaks, both sides resume without
+ * rereading what was sent. Rereading would outlast the peer's timeout, and the free pages of a live
+ * store's file have changed by then.
  *
- * Shape: a chain. Each link is the digest of the link before and the next MiB; the checksum is that
- *   of the last link and the rest, which may be nothing.
+ * It is a hash chain: each link is the digest of the previous link and the next MiB. The checksum
+ * is the digest of the last link and the remaining bytes, if any.
  */
 
 const LINK_BYTES = 1024 * 1024;
-/** The newest: more MiB than a connection has under way. Beyond: it goes back to the start. */
+/** Links kept: more MiB than a connection has in flight. Rewinding further restarts at offset 0. */
 const LINKS_MAX = 256;
 
 /** What it needs of io/Digests. */
@@ -17,13 +17,13 @@ interface Digests {
 }
 
 interface Link {
-  /** Bytes of the file that it stands for. */
+  /** Bytes of the file that this link covers. */
   readonly offset: number;
   readonly digest: Buffer;
 }
 
 export class TransferChecksum {
-  /** Bytes taken in. */
+  /** Bytes hashed so far. */
   offset: number;
   readonly #digests: Digests;
   /** Oldest first. */
@@ -51,13 +51,13 @@ export class TransferChecksum {
     return this;
   }
 
-  /** One that stands at `offsetMax`, or as near before as it can. This one is left as it is. */
+  /** Returns a new checksum at the last kept link at or before `offsetMax`. */
   rewound(offsetMax: number): TransferChecksum {
     const links = this.#links.filter(({ offset }) => offset <= offsetMax);
     return new TransferChecksum(this.#digests, links);
   }
 
-  /** 16 bytes, of the first `offset`. Afterwards it can only be rewound. */
+  /** The 16-byte checksum of the first `offset` bytes. Afterwards only `rewound` may be called. */
   end(): Buffer {
     return this.#next.digest();
   }

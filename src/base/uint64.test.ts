@@ -4,7 +4,7 @@ import { readUint64Be, readUint64Le, writeUint64Be, writeUint64Le } from "./uint
 
 const VALUES = [0n, 1n, 0xffn, 0x1_0000_0000n, 0x0102_0304_0506_0708n, 2n ** 64n - 1n];
 
-test("uint64: any value, anywhere in a buffer → the bytes that Buffer's own methods write", () => {
+test("uint64: reads and writes agree with Buffer's own methods", () => {
   for (const value of VALUES) {
     const expected = Buffer.alloc(20);
     const written = Buffer.alloc(20);
@@ -18,7 +18,7 @@ test("uint64: any value, anywhere in a buffer → the bytes that Buffer's own me
   }
 });
 
-test("uint64: a negative value → its two's complement", () => {
+test("uint64: a negative value is written in two's complement", () => {
   const bytes = Buffer.alloc(8);
   writeUint64Be(bytes, -2n, 0);
   assert.equal(bytes.readBigInt64BE(0), -2n);

@@ -17,14 +17,14 @@ export function readUint64Be(bytes: Uint8Array, at: number): bigint {
   return scratch64[0] as bigint;
 }
 
-/** The low 64 bits of `value`, little-endian; returns the position behind them. */
+/** Writes the low 64 bits of `value`, little-endian, and returns the position after them. */
 export function writeUint64Le(bytes: Uint8Array, value: bigint, at: number): number {
   scratch64[0] = value;
   for (let byte = 0; byte < 8; byte += 1) bytes[at + byte] = scratch8[byte] as number;
   return at + 8;
 }
 
-/** The low 64 bits of `value`, big-endian; returns the position behind them. */
+/** Writes the low 64 bits of `value`, big-endian, and returns the position after them. */
 export function writeUint64Be(bytes: Uint8Array, value: bigint, at: number): number {
   scratch64[0] = value;
   for (let byte = 0; byte < 8; byte += 1) bytes[at + 7 - byte] = scratch8[byte] as number;
@@ -32,9 +32,9 @@ export function writeUint64Be(bytes: Uint8Array, value: bigint, at: number): num
 }
 
 /**
- * `hi` * 2^32 + `lo`, where `lo` is unsigned; beyond 2^53 the nearest double. What is multiplied
- * by 2^32 is a double to V8 however small it comes out, and each field that ever held one is boxed
- * in all objects of its shape.
+ * `hi` * 2^32 + `lo`, where `lo` is unsigned; beyond 2^53 the nearest double. Avoids multiplying
+ * when `hi` is 0: V8 treats the product as a double, however small, and then boxes any field that
+ * stores it in all objects of that shape.
  */
 export function fromHalves(hi: number, lo: number): number {
   return hi === 0 ? lo : hi * 0x1_0000_0000 + lo;

@@ -13,7 +13,7 @@ function* savedAs(text: string): Generator<Buffer> {
   }
 }
 
-test("user text: any encoding, mark, line end and chunk size → the same text and lines", async () => {
+test("userText, userLines: the result is the same for any encoding, BOM, line end and chunk size", async () => {
   const lines = ["name: zoë 🌳\n", "\n", "last"];
   for (const bytes of savedAs(lines.join(""))) {
     assert.equal(userText(bytes, "f"), lines.join(""));
@@ -26,7 +26,7 @@ test("user text: any encoding, mark, line end and chunk size → the same text a
   }
 });
 
-test("user text: a short first line → handed out before more input is read", async () => {
+test("userLines: yields a short first line without reading ahead", async () => {
   function* typed(): Generator<Buffer> {
     yield Buffer.from("\n");
     assert.fail("read ahead");
@@ -34,14 +34,14 @@ test("user text: a short first line → handed out before more input is read", a
   assert.equal((await userLines(typed(), "stdin").next()).value, "\n");
 });
 
-test("user text: what cannot be decoded → an error with source and cause", async () => {
+test("userText: undecodable input throws an error that names the source and the cause", async () => {
   assert.throws(() => userText(Buffer.from("zoë", "latin1"), "f"), /f is not valid UTF-8/);
   assert.throws(() => userText(Buffer.from("fffe000061000000", "hex"), "f"), /f is in UTF-32/);
   assert.throws(() => userText(Buffer.from("fffe61000a", "hex"), "f"), /f begins as UTF-16/);
   await assert.rejects(Array.fromAsync(userLines([Buffer.from("12345\n")], "f", 4)), /too long/);
 });
 
-test("user PEM: as editors save it, also joined → plain; DER → unchanged", () => {
+test("userPem: normalizes PEM in any encoding, also concatenated, and leaves DER unchanged", () => {
   const block = "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n";
   for (const bytes of savedAs(block)) {
     assert.equal(userPem(Buffer.concat([bytes, bytes]), "f").toString(), block + block);

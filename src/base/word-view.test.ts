@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Prng } from "./prng.ts";
 import { WordViews } from "./word-view.ts";
 
-test("word views: buffers in any order, some of one memory → each gets a view of its own memory", () => {
+test("WordViews: returns a view of each buffer's own memory, in any order of calls", () => {
   const shared = new Uint8Array(16);
   const buffers = [shared, shared.subarray(4), new Uint8Array(8), new Uint8Array(8)];
   const views = new WordViews();
@@ -14,7 +14,7 @@ test("word views: buffers in any order, some of one memory → each gets a view 
   }
 });
 
-test("word views: two buffers that take turns → no view is made again", () => {
+test("WordViews: reuses the views of two alternating buffers", () => {
   const buffers = [new Uint8Array(8), new Uint8Array(8)];
   const views = new WordViews();
   const first = buffers.map((bytes) => views.of(bytes));

@@ -1,10 +1,8 @@
 /**
- * Reading memory four bytes at a time: a checksum that gets its bytes one by one takes twice as
- * long.
+ * Caches DataViews so that checksums can read four bytes at a time, which is twice as fast.
  *
- * Views are dear to make, as is the question whose memory a buffer is. Calls of one checksum that
- * follow each other nearly always read the same buffer, or at least the same memory; the log has
- * two that take turns.
+ * Creating a view is expensive, and so is reading `bytes.buffer`. Consecutive calls nearly always
+ * use the same buffer or ArrayBuffer. Two are cached because the WAL alternates between two.
  */
 interface Viewed {
   bytes: Uint8Array;
@@ -16,7 +14,7 @@ export class WordViews {
   #last: Viewed = nothing();
   #other: Viewed = nothing();
 
-  /** All of the memory behind `bytes`, which begin at `bytes.byteOffset` in it. Not to be kept. */
+  /** A view of the whole ArrayBuffer, in which `bytes` starts at `byteOffset`. Do not retain it. */
   of(bytes: Uint8Array): DataView {
     const last = this.#last;
     if (bytes === last.bytes) return last.view;

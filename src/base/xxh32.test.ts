@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Prng } from "./prng.ts";
 import { xxh32 } from "./xxh32.ts";
 
-test("xxh32: the check values of its authors, without and with a seed", () => {
+test("xxh32: matches the reference test vectors, with and without a seed", () => {
   const PRIME = 2_654_435_761;
   // As xxHash's sanity check makes them.
   const bytes = Buffer.alloc(101);
@@ -21,7 +21,7 @@ test("xxh32: the check values of its authors, without and with a seed", () => {
   assert.equal(of(14, PRIME), 0x6af1d1fe);
 });
 
-test("xxh32: bytes of a part, wherever they stand in memory → as a buffer of their own", () => {
+test("xxh32: a subrange at any offset hashes like a copy of it", () => {
   const all = new Prng(1).bytes(80);
   for (let lo = 0; lo < 8; lo += 1) {
     for (let hi = lo; hi <= all.length; hi += 1) {
@@ -32,7 +32,7 @@ test("xxh32: bytes of a part, wherever they stand in memory → as a buffer of t
   }
 });
 
-test("xxh32: any change within four bytes that stand together → another value", () => {
+test("xxh32: any change within one aligned four-byte word changes the hash", () => {
   const prng = new Prng(2);
   const bytes = prng.bytes(70);
   const whole = xxh32(0, bytes);

@@ -1,6 +1,6 @@
 /**
- * XXH32, for what is Holdfast's own: a third of what CRC-32C costs. Every change within four bytes
- * that stand together (counted from the start) is seen, and any other but one in four billion.
+ * XXH32, used for Holdfast's own formats at a third of the cost of CRC-32C. It detects every change
+ * within one aligned four-byte word, and misses other changes with a probability of 2^-32.
  *
  * Source: xxHash fast digest algorithm, version 0.1.1, section "XXH32 algorithm description".
  */
@@ -14,7 +14,7 @@ const PRIME_5 = 0x165667b1;
 const STRIPE_BYTES = 16;
 const views = new WordViews();
 
-/** Of `bytes[lo, hi)`, with a 32-bit seed; an unsigned 32-bit number. */
+/** Hash of `bytes[lo, hi)` with a 32-bit seed, as an unsigned 32-bit number. */
 export function xxh32(seed: number, bytes: Uint8Array, lo = 0, hi = bytes.length): number {
   const view = views.of(bytes);
   let at = bytes.byteOffset + lo;
