@@ -1,9 +1,9 @@
 import type { Code } from "./code.ts";
 
 /**
- * A refusal that a client sees: a gRPC code and etcd's exact text. The rows of the table are shared
- * constants, so making and comparing one costs nothing and carries no stack; only rooms above the
- * hot path throw them.
+ * An error returned to clients: a gRPC code and etcd's exact text. It has no stack trace, and the
+ * table's errors are shared constants, so using one is free. Only code off the hot path throws
+ * them.
  */
 export class EtcdError extends Error {
   readonly id: string;

@@ -38,7 +38,7 @@ test("errors: the page also names each error that is defined outside the table",
   );
 });
 
-test("errors: ids are the names they are used by, texts are unique", () => {
+test("errors: each ID equals its key in the table, and messages are unique", () => {
   const texts = new Set<string>();
   for (const [name, row] of Object.entries(errors)) {
     assert.ok(row instanceof EtcdError);
@@ -48,12 +48,12 @@ test("errors: ids are the names they are used by, texts are unique", () => {
   assert.equal(texts.size, Object.keys(errors).length);
 });
 
-test("errors: refusals that etcd lets out as Unknown carry their declared code (FR-31, DV-03)", () => {
+test("errors: those that etcd returns as Unknown by mistake carry their declared code (FR-31, DV-03)", () => {
   assert.equal(errors.TooManyRequests.code, Code.RESOURCE_EXHAUSTED);
   assert.equal(errors.MemberNotEnoughStarted.code, Code.FAILED_PRECONDITION);
 });
 
-test("errors: what etcd has no code for is Unknown with its raw text (FR-32)", () => {
+test("errors: those without a code in etcd are Unknown with their raw text (FR-32)", () => {
   assert.equal(errors.NotPrimaryLessor.code, Code.UNKNOWN);
   assert.equal(errors.NotPrimaryLessor.message, "not a primary lessor");
   assert.equal(errors.TimeoutLeaderTransfer.code, Code.UNKNOWN);
@@ -69,7 +69,7 @@ test("errors: a status is printed as grpc-go prints it (WA-07)", () => {
   assert.equal(codeName(Code.UNAUTHENTICATED), "Unauthenticated");
 });
 
-test("errors: a row carries no stack and stays what it is", () => {
+test("errors: a table entry has etcd's message and no stack trace", () => {
   assert.equal(errors.Compacted.stack?.includes("\n    at "), false);
   assert.equal(errors.Compacted.message, "etcdserver: mvcc: required revision has been compacted");
 });

@@ -1,13 +1,11 @@
 /**
- * Every refusal that a client can see, one row each: etcd's code and etcd's exact text.
+ * The errors that clients can receive, each with etcd's code and exact text.
  *
- * The names are those of etcd's client library (without `Err`), so that a reader of either finds
- * the other; what has no name there is named in its words. Clients match on the texts: they are
- * never changed, not even where they are wrong. Rows of services that do not exist here yet are
- * here.
+ * Names are those of etcd's client library without `Err`; errors that it lacks are named in the
+ * same style. Clients match on the texts, so never change one, even if it is wrong.
  *
- * Where etcd lets a refusal slip out as Unknown although its own table says otherwise (FR-31), the
- * declared code is sent. docs/reference/errors.md lists the rows for users; a test compares them.
+ * Where etcd returns Unknown although its own table declares a code (FR-31), the declared code is
+ * sent. docs/reference/errors.md lists the rows for users; a test compares them.
  *
  * Covers FR-31, FR-32, WA-03 and WA-04.
  */
@@ -30,7 +28,7 @@ const rows = {
   RangeStreamSort: [Code.UNIMPLEMENTED, "RangeStream does not support custom sort orders"],
   RangeStreamFilter: [Code.UNIMPLEMENTED, "RangeStream does not support revision filters"],
 
-  // Requests as such
+  // Any request
   RequestTooLarge: [Code.INVALID_ARGUMENT, "etcdserver: request is too large"],
   TooManyRequests: [Code.RESOURCE_EXHAUSTED, "etcdserver: too many requests"],
   Canceled: [Code.CANCELLED, "etcdserver: request canceled"],
@@ -42,7 +40,7 @@ const rows = {
   LeaseTTLTooLarge: [Code.OUT_OF_RANGE, "etcdserver: too large lease TTL"],
   NotPrimaryLessor: [Code.UNKNOWN, "not a primary lessor"],
 
-  // Watches; the two of mvcc stand in cancel_reason, never in a status
+  // Watches; the two mvcc errors appear only in cancel_reason, never in a status
   WatchCanceled: [Code.CANCELLED, "etcdserver: watch canceled"],
   EmptyWatcherRange: [Code.UNKNOWN, "mvcc: watcher range is empty"],
   WatcherDuplicateID: [Code.UNKNOWN, "mvcc: duplicate watch ID provided on the WatchStream"],
@@ -161,7 +159,7 @@ const rows = {
       "will be ignored and not used as expected",
   ],
 
-  // Where etcd crashes or answers with what its libraries say
+  // Cases where etcd crashes or returns a library's error
   UnknownMethod: [Code.UNKNOWN, "etcdserver: unknown method"],
   InvalidAlarm: [Code.INVALID_ARGUMENT, "etcdserver: invalid alarm"],
   MalformedRequest: [
