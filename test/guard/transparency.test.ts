@@ -1,6 +1,9 @@
 /** Runs one probe with and without the guard, through bin/holdfast, and compares what happens. */
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { join } from "node:path";
+import type { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
 import { after, before, describe, type TestContext, test } from "node:test";
 import { connect } from "../../src/client/index.ts";
 import { Background, ROOT, run, type Server, start } from "../harness/process.ts";
@@ -64,6 +67,26 @@ describe("a guarded command behaves as if it had been started directly", { concu
       deadlineMs: PATIENCE_MS,
     });
     assert.equal(result.code, 0, result.stderr);
+  });
+
+  test("children that the guard inherits from its caller outlive it", async () => {
+    const script = 'exec > >(cat; echo "end of log"); exec "$@"';
+    const result = await run("bash", ["-c", script, "bash", ...guard, "--", "echo", "line"], {
+      deadlineMs: PATIENCE_MS,
+    });
+    assert.equal(result.stdout, "line\nend of log\n", result.stderr);
+  });
+
+  test("messages from a Node.js parent, such as pm2, reach the command", async (t) => {
+    const [program = "", ...args] = guard;
+    const command = ["sh", "-c", 'read -r message <&3; echo "$NODE_CHANNEL_FD $message"'];
+    const child = spawn(program, [...args, "--", ...command], {
+      stdio: ["ignore", "pipe", "ignore", "ipc"],
+      timeout: PATIENCE_MS,
+    });
+    t.after(() => child.kill("SIGKILL"));
+    child.send("hello");
+    assert.equal(await text(child.stdout as Readable), '3 "hello"\n');
   });
 
   /** An interactive shell on a new terminal. `type` waits for the expected output to follow. */

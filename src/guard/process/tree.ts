@@ -6,11 +6,13 @@ export interface Tree {
   readonly cgroup: string | undefined;
   /** A descendant that is not part of the command. */
   readonly exceptPid?: number | undefined;
+  /** Children that are not part of the command, and neither are their descendants. */
+  readonly unrelated?: ReadonlySet<number>;
 }
 
-export function signalTree({ cgroup, exceptPid }: Tree, signal: NodeJS.Signals): void {
+export function signalTree({ cgroup, exceptPid, unrelated }: Tree, signal: NodeJS.Signals): void {
   if (signal === "SIGKILL" && cgroup !== undefined) killCgroup(cgroup);
-  for (const pid of descendantsOf(process.pid)) {
+  for (const pid of descendantsOf(process.pid, unrelated)) {
     if (pid === exceptPid) continue;
     send(pid, signal);
     // A stopped process handles no signal until it is continued.
@@ -28,11 +30,17 @@ export function send(pid: number, signal: NodeJS.Signals | number): void {
 }
 
 /** Parents come before their children, so none sees a child die and starts another. */
-function descendantsOf(root: number): number[] {
-  const children = Map.groupBy(allPids(), (pid) => statOf(pid)?.parent);
+function descendantsOf(root: number, unrelated?: ReadonlySet<number>): number[] {
+  const pids = allPids().filter((pid) => !unrelated?.has(pid));
+  const children = Map.groupBy(pids, (pid) => statOf(pid)?.parent);
   const found = new Set([root]);
   for (const pid of found) for (const child of children.get(pid) ?? []) found.add(child);
   return [...found].slice(1);
+}
+
+/** With those that have exited and are not reaped yet. */
+export function ownChildren(): number[] {
+  return allPids().filter((pid) => statOf(pid)?.parent === process.pid);
 }
 
 export function membersOfGroup(group: number): number[] {

@@ -11,7 +11,7 @@ import { ladderMs, StopTimer } from "../ladder.ts";
 import { removeCgroup } from "./cgroup.ts";
 import type { FromWatchdog, ToWatchdog } from "./messages.ts";
 import { programPath } from "./program-path.ts";
-import { send, signalTree } from "./tree.ts";
+import { ownChildren, send, signalTree } from "./tree.ts";
 
 /** The watchdog gets this long beyond the ladder before the guard steps in. */
 const BACKSTOP_MS = 100;
@@ -28,6 +28,8 @@ export class WatchdogClient {
   readonly #child: ChildProcess;
   readonly #cgroup: string | undefined;
   readonly #gone = Promise.withResolvers<void>();
+  /** Children from before the caller's exec, such as the logger of `> >(logger)` in bash. */
+  readonly #unrelated = new Set(ownChildren());
   #backstop: StopTimer | undefined = undefined;
   #isClosing = false;
 
@@ -71,20 +73,32 @@ export class WatchdogClient {
 
   #killCommand(): void {
     const { pid } = this.#child;
-    signalTree({ cgroup: this.#cgroup, exceptPid: pid }, "SIGKILL");
+    signalTree({ cgroup: this.#cgroup, exceptPid: pid, unrelated: this.#unrelated }, "SIGKILL");
     if (pid !== undefined) send(pid, "SIGCONT");
   }
 
   /** The watchdog's children are this process's now. */
   #sweep(events: WatchdogEvents, cause: string): void {
     this.#backstop?.cancel();
-    if (reapChildren()) {
-      signalTree({ cgroup: this.#cgroup }, "SIGKILL");
+    if (this.#reap()) {
+      signalTree({ cgroup: this.#cgroup, unrelated: this.#unrelated }, "SIGKILL");
       holdingTimers.after(SWEEP_MS, () => this.#sweep(events, cause));
       return;
     }
     if (this.#cgroup !== undefined) removeCgroup(this.#cgroup);
     this.#gone.resolve();
     if (!this.#isClosing) events.lost(cause);
+  }
+
+  /** Returns whether a process of the command is left. */
+  #reap(): boolean {
+    const unrelated = this.#unrelated;
+    const hasChildren = reapChildren(({ kind, pid }) => {
+      // Its pid can be reused from now on.
+      if (kind === "exited") unrelated.delete(pid);
+    });
+    // The kernel's answer is preferred, because /proc may hide the processes of other users.
+    if (unrelated.size === 0) return hasChildren;
+    return ownChildren().some((pid) => !unrelated.has(pid));
   }
 }
