@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { generateKeyPairSync, type KeyObject } from "node:crypto";
+import { createHmac, generateKeyPairSync, type KeyObject } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -42,6 +42,33 @@ test("jwt: each of etcd's methods → its own tokens are accepted until they exp
       cause: "it has expired",
     });
   }
+});
+
+test("jwt: unusual claims → etcd's verdict", async () => {
+  const signer = await open("HS256", file("secret", "a shared secret"));
+  const verify = (payload: string) => {
+    const parts = ['{"alg":"HS256"}', payload].map((part) =>
+      Buffer.from(part).toString("base64url"),
+    );
+    const mac = createHmac("sha256", "a shared secret").update(parts.join(".")).digest("base64url");
+    return signer.verify([...parts, mac].join("."));
+  };
+  const forever = { ...claims, expiresAtMs: Number.POSITIVE_INFINITY };
+  for (const [more, expected] of [
+    [{ revision: 7.9 }, forever],
+    [{ revision: 1e18 }, { ...forever, revision: Number.MAX_SAFE_INTEGER }],
+    [{ exp: 0, nbf: 0, iat: "yesterday" }, forever],
+    [{ exp: 4_000_000_000.9 }, claims],
+    [{ exp: 0.5 }, { cause: "it has expired" }],
+    [{ nbf: 4_000_000_000 }, { cause: 'it is not valid yet ("nbf")' }],
+    [{ exp: null }, { cause: 'its "exp" or "nbf" claim is not a number' }],
+    [{ revision: "7" }, { cause: 'its "revision" claim is missing, negative or not a number' }],
+  ]) {
+    const payload = JSON.stringify({ username: "ann", revision: 7, ...more });
+    assert.deepEqual(await verify(payload), expected, payload);
+  }
+  assert.deepEqual(await verify("{"), { cause: "its claims are not JSON" });
+  assert.deepEqual(await verify("null"), { cause: 'it has no "username" claim' });
 });
 
 test("jwt: a key file in UTF-16 → the same key", async () => {

@@ -39,13 +39,8 @@ export async function openJwtSigner(options: JwtOptions): Promise<TokenSigner> {
   };
   const verify = async (token: string): Promise<TokenClaims | TokenRejection> => {
     try {
-      const { payload } = await jose.jwtVerify(token, verifying, { algorithms: [method] });
-      const { username, revision, exp = Number.POSITIVE_INFINITY } = payload;
-      if (typeof username !== "string") return { cause: 'it has no "username" claim' };
-      if (typeof revision !== "number" || !Number.isSafeInteger(revision) || revision < 0) {
-        return { cause: 'its "revision" claim is missing or not a whole number' };
-      }
-      return { username, revision, expiresAtMs: exp * 1_000 };
+      const { payload } = await jose.compactVerify(token, verifying, { algorithms: [method] });
+      return claimsOf(payload, Date.now());
     } catch (error) {
       if (error instanceof jose.errors.JOSEError) return { cause: causeOf(error.code, method) };
       throw error;
@@ -59,6 +54,33 @@ export async function openJwtSigner(options: JwtOptions): Promise<TokenSigner> {
   return { ttlMs, canSign: signing !== undefined, sign, verify };
 }
 
+/**
+ * Reads the claims as etcd and golang-jwt do, where jose differs: fractions are cut off, a time of
+ * 0 counts as absent, and "iat" is not looked at.
+ */
+function claimsOf(payload: Uint8Array, nowMs: number): TokenClaims | TokenRejection {
+  let claims: Record<string, unknown>;
+  try {
+    claims = Object(JSON.parse(Buffer.from(payload).toString())) as Record<string, unknown>;
+  } catch {
+    return { cause: "its claims are not JSON" };
+  }
+  const { username, revision, exp = 0, nbf = 0 } = claims;
+  if (typeof exp !== "number" || typeof nbf !== "number") {
+    return { cause: 'its "exp" or "nbf" claim is not a number' };
+  }
+  const expiresAtMs = exp === 0 ? Number.POSITIVE_INFINITY : Math.floor(exp) * 1_000;
+  if (nowMs >= expiresAtMs) return { cause: "it has expired" };
+  if (nowMs < Math.floor(nbf) * 1_000) return { cause: 'it is not valid yet ("nbf")' };
+  if (typeof username !== "string") return { cause: 'it has no "username" claim' };
+  // What Go makes of a negative one depends on the processor.
+  if (typeof revision !== "number" || revision < 0) {
+    return { cause: 'its "revision" claim is missing, negative or not a number' };
+  }
+  const whole = Math.min(Math.floor(revision), Number.MAX_SAFE_INTEGER);
+  return { username, revision: whole, expiresAtMs };
+}
+
 /** From jose's error code. Its messages may quote the token. */
 function causeOf(code: string, method: string): string {
   switch (code) {
@@ -66,10 +88,6 @@ function causeOf(code: string, method: string): string {
       return "its signature does not match the key in --auth-token; give all members the same key";
     case "ERR_JOSE_ALG_NOT_ALLOWED":
       return `it is not signed with ${method}, the sign-method in --auth-token`;
-    case "ERR_JWT_EXPIRED":
-      return "it has expired";
-    case "ERR_JWT_CLAIM_VALIDATION_FAILED":
-      return 'it is not valid yet ("nbf"), or a time claim is not a number';
     default:
       return "it is not a well-formed JWT; if it is a simple token, check the members' --auth-token";
   }
