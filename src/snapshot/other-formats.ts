@@ -27,6 +27,8 @@ const archive = (name: string): OtherFormat => ({
 const SIGNATURES: readonly (readonly [number, string, OtherFormat])[] = [
   [0, "1f8b08", compressed("gzip", "gunzip")],
   [0, "28b52ffd", compressed("zstd", "zstd -d")],
+  // A skippable frame, which pzstd writes first.
+  [0, "502a4d18", compressed("zstd", "zstd -d")],
   [0, "fd377a585a00", compressed("xz", "xz -d")],
   [0, "425a68", compressed("bzip2", "bunzip2")],
   [0, "04224d18", compressed("lz4", "lz4 -d")],

@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { gzipSync, zstdCompressSync } from "node:zlib";
+import { constants, gzipSync, zstdCompressSync } from "node:zlib";
 import { imageOfView, MemoryBackend, openLmdbBackend } from "../backend/index.ts";
 import { formatId, settleCompat } from "../datadir/index.ts";
 import { hostDisk } from "../host/index.ts";
@@ -262,6 +262,15 @@ test("utl: restore of a gzip or zstd file → the same member as from the plain 
     plain,
     gzip: gzipSync(plain),
     zstd: zstdCompressSync(plain),
+    frames: Buffer.concat(
+      [plain.subarray(0, 100), plain.subarray(100, 5_000), plain.subarray(5_000)].flatMap(
+        (part, index) => [
+          // As pzstd writes them: a skippable frame before each.
+          Buffer.from("502a4d180400000000000000", "hex"),
+          zstdCompressSync(part, { params: { [constants.ZSTD_c_checksumFlag]: index % 2 } }),
+        ],
+      ),
+    ),
   })) {
     const [path, out] = [join(directory, name), join(directory, `${name}.etcd`)];
     writeFileSync(path, bytes);
@@ -299,6 +308,7 @@ test("utl: restore of something that is no snapshot → the error names it, and 
       [at("cut.gz", gzipSync(plain).subarray(0, 99))],
       /cannot decompress .*cut\.gz: unexpected end/,
     ],
+    [[at("cut.zst", zstdCompressSync(plain).subarray(0, 99))], /cannot decompress .*cut\.zst/],
     [[at("0.wal", "\x04 and a record")], /it is a WAL segment/],
     [[join(directory, "own/member/store/data-000001.mdb")], /it is the LMDB store/],
     [[join(directory, "own")], /it is a Holdfast data directory/],

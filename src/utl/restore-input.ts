@@ -1,6 +1,6 @@
 /** What `snapshot restore` accepts besides a plain snapshot: compressed files and directories. */
-import { createReadStream, createWriteStream, statSync } from "node:fs";
-import type { Transform } from "node:stream";
+import { createReadStream, createWriteStream, statSync, type WriteStream } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createZstdDecompress } from "node:zlib";
 import { hasBackups } from "../backup/index.ts";
@@ -8,10 +8,13 @@ import { CliError } from "../cli/index.ts";
 import { RESTORE_SCRATCH } from "../datadir/index.ts";
 import { hostDisk } from "../host/index.ts";
 import { otherFormatOf, SnapshotCorrupt } from "../snapshot/index.ts";
+import { zstdFrames } from "./zstd-frames.ts";
 
-const DECOMPRESSORS: Readonly<Record<string, () => Transform>> = {
-  gzip: createGunzip,
-  zstd: createZstdDecompress,
+type Decompress = (from: string, to: string) => Promise<void>;
+
+const DECOMPRESSORS: Readonly<Record<string, Decompress>> = {
+  gzip: (from, to) => pipeline(createReadStream(from), createGunzip(), writerTo(to, "w")),
+  zstd: decompressZstd,
 };
 
 export function isDirectory(path: string): boolean {
@@ -57,7 +60,7 @@ export async function withPlainSnapshot<T>(
   const plainPath = `${scratch}/snapshot.db`;
   try {
     await hostDisk.makeDirectory(scratch, 0o700);
-    await decompress(path, decompressor(), plainPath);
+    await decompress(path, decompressor, plainPath);
     return await restore(plainPath);
   } catch (error) {
     if (!(error instanceof SnapshotCorrupt)) throw error;
@@ -67,7 +70,7 @@ export async function withPlainSnapshot<T>(
   }
 }
 
-async function decompressorOf(path: string): Promise<(() => Transform) | undefined> {
+async function decompressorOf(path: string): Promise<Decompress | undefined> {
   const file = await hostDisk.open(path, "read");
   try {
     return DECOMPRESSORS[(await otherFormatOf(file))?.compression ?? ""];
@@ -76,12 +79,28 @@ async function decompressorOf(path: string): Promise<(() => Transform) | undefin
   }
 }
 
-async function decompress(from: string, decompressor: Transform, to: string): Promise<void> {
+async function decompress(from: string, decompressor: Decompress, to: string): Promise<void> {
   try {
-    await pipeline(createReadStream(from), decompressor, createWriteStream(to, { mode: 0o600 }));
+    await decompressor(from, to);
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
     if (syscall !== undefined) throw error;
     throw new CliError(`cannot decompress ${from}: ${message}; use another copy of the file`);
   }
+}
+
+async function decompressZstd(from: string, to: string): Promise<void> {
+  const file = await hostDisk.open(from, "read");
+  try {
+    await writeFile(to, "", { mode: 0o600 });
+    for await (const span of zstdFrames(file, statSync(from).size)) {
+      await pipeline(createReadStream(from, span), createZstdDecompress(), writerTo(to, "a"));
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+function writerTo(path: string, flags: "w" | "a"): WriteStream {
+  return createWriteStream(path, { flags, mode: 0o600 });
 }
