@@ -7,6 +7,7 @@ import { gauge, type Metric } from "../monitoring/exposition.ts";
 import type { Agent } from "./agent.ts";
 import { duplicatesAmong } from "./duplicate-ids.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
+import { type PublicId, publicStatus, withRealId } from "./public-status.ts";
 import { parseAs } from "./shape.ts";
 import { type FleetStatus, stopObjection } from "./status.ts";
 
@@ -19,20 +20,22 @@ export function plain(status: number, line: string): HttpResponse {
 }
 
 /** Answers the paths below /fleet/, and passes the others on. */
-export function clientRoutes(agent: Agent, next: HttpHandler): HttpHandler {
+export function clientRoutes(agent: Agent, publicId: PublicId, next: HttpHandler): HttpHandler {
   return async (request) => {
     const { path, method } = request;
     if (path !== "/fleet/status" && path !== "/fleet/safe-to-stop") return next(request);
     if (method !== "GET" && method !== "HEAD") return plain(405, "Method Not Allowed");
     const status = await agent.status();
-    if (path === "/fleet/status") return respond(200, "application/json", JSON.stringify(status));
+    if (path === "/fleet/status") {
+      return respond(200, "application/json", JSON.stringify(publicStatus(status, publicId)));
+    }
     const objection = stopObjection(status, agent.report().member?.id);
     return objection === undefined ? plain(200, "ok") : plain(409, objection);
   };
 }
 
 /** Request and response are JSON. With authentication on it needs root, as any unlisted method. */
-export function fleetMethods(agent: Agent): MethodTable {
+export function fleetMethods(agent: Agent, publicId: PublicId): MethodTable {
   return new Map([
     [
       "/holdfast.Fleet/Command",
@@ -42,7 +45,7 @@ export function fleetMethods(agent: Agent): MethodTable {
           const command = parseAs(FLEET_COMMAND, request.toString());
           if (command === undefined)
             return call.fail(Code.INVALID_ARGUMENT, "unknown fleet command");
-          agent.command(command, true).then(
+          agent.command(withRealId(command, agent.localStatus(), publicId), true).then(
             (decision) => call.respond(Buffer.from(JSON.stringify({ decision }))),
             (error: unknown) => {
               const isFinal = error instanceof FleetRefusal;

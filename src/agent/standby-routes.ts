@@ -3,6 +3,7 @@ import type { HttpHandler, HttpRequest, HttpResponse } from "../io/index.ts";
 import { exposition } from "../monitoring/exposition.ts";
 import type { Agent } from "./agent.ts";
 import { clientRoutes, fleetMetrics, plain, respond } from "./client-api.ts";
+import type { PublicId } from "./public-status.ts";
 import { isSameCluster } from "./record.ts";
 
 /** What the member would report on /version. */
@@ -16,7 +17,11 @@ const API_PATH = /^\/(v2|v3|v3beta|v3alpha)(\/|$)/;
 /** Every client tries its next endpoint if the connection fails. Only some do so after a 503. */
 const HANG_UP: HttpResponse = { status: 503, headers: {}, body: "", hangsUp: true };
 
-export function standbyRoutes(agent: Agent, versions: ServerVersions): HttpHandler {
+export function standbyRoutes(
+  agent: Agent,
+  publicId: PublicId,
+  versions: ServerVersions,
+): HttpHandler {
   const metrics = fleetMetrics(agent);
   const answer = ({ path, query }: HttpRequest): HttpResponse => {
     if (API_PATH.test(path)) return HANG_UP;
@@ -35,7 +40,7 @@ export function standbyRoutes(agent: Agent, versions: ServerVersions): HttpHandl
         return plain(503, path.startsWith("/readyz") ? `[-]member failed: ${reason}` : reason);
     }
   };
-  return clientRoutes(agent, (request) => Promise.resolve(answer(request)));
+  return clientRoutes(agent, publicId, (request) => Promise.resolve(answer(request)));
 }
 
 /** Clients choose their API by the cluster's version, so a standby must not guess it. */

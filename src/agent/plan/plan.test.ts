@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkDisaster } from "../disaster-check.ts";
 import { decideHost } from "../host/decide.ts";
+import { publicStatus, withRealId } from "../public-status.ts";
 import { type FleetRecord, readRecord, recordAfterDisaster } from "../record.ts";
 import type { HostReport, MemberReport } from "../report.ts";
 import { statusOf, stopObjection } from "../status.ts";
@@ -167,6 +168,27 @@ test("assertSafe: rejects steps that no rule may take", () => {
     ["a b", { kind: "update", id: "b", peerUrls: urlsOf("a") }, /one address/],
   ] as const) {
     assert.throws(() => assertSafe(action, view(hosts)), message);
+  }
+});
+
+test("public status: shows no confidential host id, and a drain takes the one shown", () => {
+  const publicId = (id: string): string => (id === "secret" ? "shown" : id);
+  const run = { host: "secret", name: "b", boot: "1" };
+  const fleet = view("a b::down c", {
+    placements: [{ memberId: "b", host: "secret", name: "b", zone: "" }],
+    restart: { state: "running", pending: [run], current: run },
+    events: [{ at: "", text: "stop draining secret" }],
+  });
+  const status = statusOf(fleet, plan(fleet, 0), fleet.hosts, () => 0);
+  const shown = publicStatus(status, publicId);
+  assert.equal(JSON.stringify(shown), JSON.stringify(status).replaceAll("secret", "shown"));
+  assert.deepEqual(
+    shown.hosts.map(({ id }) => id),
+    ["a", "shown", "c"],
+  );
+  for (const host of ["shown", "secret", "b"]) {
+    const command = withRealId({ kind: "drain", host, undo: false }, status, publicId);
+    assert.deepEqual(planCommand(command, fleet).changes, { drained: ["secret"] });
   }
 });
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { usedMachineId } from "../../agent/index.ts";
 import { hostDisk } from "../../host/index.ts";
-import { hostIdentityOf, type HostIdSources } from "./host-id.ts";
+import { hostIdentityOf, type HostIdSources, publicHostId } from "./host-id.ts";
 
 const MACHINE_ID = "0123456789abcdef0123456789abcdef";
 
@@ -15,7 +15,7 @@ function identity(more: Partial<HostIdSources>) {
 
 test("hostIdentityOf: the default is a fixed hash of the machine ID", () => {
   assert.deepEqual(identity({}), {
-    hostId: "2c48cf1328ae23012312676677c3bbfe",
+    hostId: "2c48cf1328ae230123126766",
     usesMachineId: false,
   });
   assert.notEqual(identity({ machineId: "f".repeat(32) }).hostId, identity({}).hostId);
@@ -30,6 +30,11 @@ test("hostIdentityOf: a host of an earlier release keeps its id, unless --host-i
     hostId: "a",
     usesMachineId: false,
   });
+});
+
+test("publicHostId: hides a machine ID, and changes no other id", () => {
+  const { hostId } = identity({});
+  assert.deepEqual([MACHINE_ID, hostId, "a", ""].map(publicHostId), [hostId, hostId, "a", ""]);
 });
 
 test("usedMachineId: holds for an agent.json of 0.2.0, and not for a new directory", async (t) => {

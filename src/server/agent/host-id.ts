@@ -6,6 +6,7 @@ import type { AgentSettings } from "../../agent/index.ts";
 
 /** Changing it would change every default host id. */
 const APPLICATION = "holdfast fleet host id";
+const MACHINE_ID = /^[\da-f]{32}$/i;
 
 export type HostIdentity = Pick<AgentSettings, "hostId" | "usesMachineId">;
 
@@ -21,10 +22,17 @@ export function hostIdentityOf({ flag, usedMachineId, machineId }: HostIdSources
   // The fleet record knows the host by this id, for example if it is drained.
   if (usedMachineId && machineId !== "") return { hostId: machineId, usesMachineId: true };
   // Images ship the file empty, or with the word "uninitialized".
-  if (!/^[\da-f]{32}$/i.test(machineId)) return { hostId: hostname(), usesMachineId: false };
-  // machine-id(5): the ID is confidential, and programs are to use a keyed hash of it.
-  const hash = createHmac("sha256", machineId).update(APPLICATION).digest("hex");
-  return { hostId: hash.slice(0, 32), usesMachineId: false };
+  const hostId = MACHINE_ID.test(machineId) ? publicHostId(machineId) : hostname();
+  return { hostId, usesMachineId: false };
+}
+
+/**
+ * machine-id(5): the ID is confidential, and programs are to use a keyed hash of it. The hash is
+ * shorter than a machine ID, so it is never hashed again. Any other id is returned as it is.
+ */
+export function publicHostId(id: string): string {
+  if (!MACHINE_ID.test(id)) return id;
+  return createHmac("sha256", id).update(APPLICATION).digest("hex").slice(0, 24);
 }
 
 /** Empty if the host has none. */

@@ -22,6 +22,7 @@ import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 import { MemberRemoved, MemberReplaced, startOnce } from "../startup/start-member.ts";
+import { publicHostId } from "./host-id.ts";
 
 export interface ProcessHostOptions {
   readonly config: ServerConfig;
@@ -79,8 +80,8 @@ export class ProcessHost implements MemberHost {
         },
       },
       beginning: async () => startModeOf(start, config),
-      routes: (next) => clientRoutes(agent, next),
-      methods: fleetMethods(agent),
+      routes: (next) => clientRoutes(agent, publicHostId, next),
+      methods: fleetMethods(agent, publicHostId),
       metrics: fleetMetrics(agent),
     });
     this.#serving = running.serving.then(onServing);
@@ -113,7 +114,7 @@ export class ProcessHost implements MemberHost {
     this.#standbyPorts = await bindClientPorts(config, logger, { prefersHttp1: true });
     const { door, metricsDoor } = this.#standbyPorts;
     const etcdserver = serverVersionOf(config.minorVersion);
-    const routes = standbyRoutes(agent(), { etcdserver, holdfast: HOLDFAST_VERSION });
+    const routes = standbyRoutes(agent(), publicHostId, { etcdserver, holdfast: HOLDFAST_VERSION });
     const { cors: corsOrigins, "host-whitelist": hostWhitelist } = config.flags;
     door.answer(withAccessControl({ corsOrigins, hostWhitelist }, routes));
     metricsDoor.answer(routes);

@@ -1,12 +1,6 @@
 /** Puts `holdfast agent` together. It holds the data directory and the peer ports until it ends. */
 import { accessSync, constants } from "node:fs";
-import {
-  Agent,
-  type AgentSettings,
-  checkDisaster,
-  httpTransport,
-  usedMachineId,
-} from "../../agent/index.ts";
+import { Agent, checkDisaster, httpTransport, usedMachineId } from "../../agent/index.ts";
 import { errorText } from "../../base/index.ts";
 import { pathsOf, resumeConversion } from "../../datadir/index.ts";
 import { finishRecovery, recoverStopped, serveAgentSocket } from "../../disaster/index.ts";
@@ -23,6 +17,7 @@ import type { Logger, Timer } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";
+import { publicHostId } from "./host-id.ts";
 import { hostOf, isLoopback, JoinAddresses, SYSTEM_DNS } from "./join-addresses.ts";
 import { nextAddress, SYSTEM_NETWORK } from "./own-address.ts";
 import { ProcessHost } from "./process-host.ts";
@@ -50,7 +45,12 @@ export async function startAgent(
   const settings = agentSettingsOf(config, await usedMachineId(hostDisk, config.dataDirectory));
   const join = joinAddressesOf(config, logger);
   const { dataDirectory: directory, walDirectory } = settings;
-  logIdentity(settings, logger);
+  const { hostId, zone, peerUrls } = settings;
+  logger.info("starting the agent", {
+    "host-id": publicHostId(hostId),
+    zone,
+    "peer-urls": peerUrls,
+  });
   await makeMemberDirectories(config);
   const lock = await lockMemberDirectories(config);
   // Until these are finished, the directory could be taken for an empty one.
@@ -115,18 +115,6 @@ function joinAddressesOf(config: ServerConfig, logger: Logger): JoinAddresses {
     dns: SYSTEM_DNS,
     logger,
   });
-}
-
-function logIdentity(
-  { hostId, zone, peerUrls, usesMachineId }: AgentSettings,
-  logger: Logger,
-): void {
-  logger.info("starting the agent", { "host-id": hostId, zone, "peer-urls": peerUrls });
-  if (!usesMachineId) return;
-  logger.warn(
-    "the host id is still the machine ID, as in the release that set this host up, and the " +
-      "fleet's status shows it; set --host-id to keep the machine ID private",
-  );
 }
 
 /** Calls `restart` when the agent should advertise another address than it does. */

@@ -1,0 +1,37 @@
+/**
+ * The fleet's status for the client and metrics URLs, which need no credentials. Hosts that 0.2.0
+ * set up have their machine ID as host id, and that is confidential. Pure.
+ */
+import type { FleetCommand } from "./plan/commands.ts";
+import type { HostRun } from "./record.ts";
+import type { FleetStatus } from "./status.ts";
+
+/** What may be shown in place of a host id. Most ids are shown as they are. */
+export type PublicId = (id: string) => string;
+
+export function publicStatus(status: FleetStatus, publicId: PublicId): FleetStatus {
+  const { hosts, restart, events } = status;
+  const run = (one: HostRun): HostRun => ({ ...one, host: publicId(one.host) });
+  return {
+    ...status,
+    hosts: hosts.map((host) => ({ ...host, id: publicId(host.id) })),
+    restart: restart && {
+      ...restart,
+      pending: restart.pending.map(run),
+      current: restart.current && run(restart.current),
+    },
+    // An event names a host by its id if its name is no longer known.
+    events: events.map(({ at, text }) => ({ at, text: text.replaceAll(/\S+/g, publicId) })),
+  };
+}
+
+/** Lets a command name a host by the id that `publicStatus` shows. */
+export function withRealId(
+  command: FleetCommand,
+  { hosts }: FleetStatus,
+  publicId: PublicId,
+): FleetCommand {
+  if (command.kind !== "drain") return command;
+  const host = hosts.find(({ id }) => publicId(id) === command.host);
+  return host === undefined ? command : { ...command, host: host.id };
+}
