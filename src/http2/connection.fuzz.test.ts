@@ -1,4 +1,4 @@
-/** Hostile bytes: whatever comes, the connection answers or closes, and its counts stay true. */
+/** Fuzzes the connection: on any input it responds or closes, and its counters stay consistent. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
@@ -133,7 +133,7 @@ function run(role: "server" | "client", seed: number): void {
 }
 
 for (const role of ["server", "client"] as const) {
-  test(`http2 fuzz: hostile frames at a ${role} → no throw, whole frames out, counts true`, () => {
+  test(`Http2Connection: a ${role} fed random frames never throws and stays consistent`, () => {
     for (let seed = 1; seed <= RUNS / 2; seed += 1) {
       try {
         run(role, seed);
@@ -144,7 +144,7 @@ for (const role of ["server", "client"] as const) {
   });
 }
 
-test("hpack fuzz: hostile blocks → decoded or COMPRESSION_ERROR, table within its limit", () => {
+test("HpackDecoder: random blocks decode or fail with COMPRESSION_ERROR; the table stays bounded", () => {
   const corpus = [
     "828684418cf1e3c2e5f23a6ba0ab90f4ff",
     "828785bf408825a849e95ba97d7f8925a849e95bb8e8b4bf",

@@ -87,7 +87,7 @@ function dataOf(frames: RawFrame[]): string[] {
     .map((frame) => frame.payload.toString("latin1"));
 }
 
-test("http2: a server starts → its settings and a larger connection window", () => {
+test("Http2Connection: a server starts with SETTINGS and enlarges the connection window", () => {
   const bench = new Bench("server", { concurrentStreamsMax: 7 });
   const [first, second] = readFrames(Buffer.concat(bench.http2.takeOutput()));
   assert.equal(first?.type, SETTINGS);
@@ -98,7 +98,7 @@ test("http2: a server starts → its settings and a larger connection window", (
   assert.deepEqual(second?.payload, uint32(HTTP2_LIMITS_DEFAULT.connectionWindowBytes - 65_535));
 });
 
-test("http2: a client starts → preface first, push turned off", () => {
+test("Http2Connection: a client starts with the preface and disables push", () => {
   const bench = new Bench("client");
   const bytes = Buffer.concat(bench.http2.takeOutput());
   assert.deepEqual(bytes.subarray(0, PREFACE.length), PREFACE);
@@ -106,7 +106,7 @@ test("http2: a client starts → preface first, push turned off", () => {
   assert.deepEqual(first?.payload.subarray(0, 6), settings(Setting.ENABLE_PUSH, 0));
 });
 
-test("http2: request and response with data and trailers → told in order, stream forgotten", () => {
+test("Http2Connection: a request and response with trailers complete in order and close the stream", () => {
   const bench = server();
   bench.send(request(1, 0), rawFrame(DATA, 0, 1, "he"), rawFrame(DATA, END_STREAM, 1, "llo"));
   assert.deepEqual(bench.recorder.take(), [
@@ -130,7 +130,7 @@ test("http2: request and response with data and trailers → told in order, stre
   assert.equal(stream.isClosed, true);
 });
 
-test("http2: many answers in one turn → one output signal, one take", () => {
+test("Http2Connection: many responses cause one onOutput and are taken together", () => {
   const bench = server();
   bench.send(...Array.from({ length: 50 }, (_, number) => request(number * 2 + 1)));
   bench.recorder.outputCount = 0;
@@ -139,7 +139,7 @@ test("http2: many answers in one turn → one output signal, one take", () => {
   assert.equal(bench.frames().length, 50);
 });
 
-test("http2: bytes in chunks of any size → the same events", () => {
+test("Http2Connection: emits the same events for every chunk size", () => {
   const conversation = Buffer.concat([
     PREFACE,
     rawFrame(SETTINGS, 0, 0),
@@ -168,7 +168,7 @@ test("http2: bytes in chunks of any size → the same events", () => {
   }
 });
 
-test("http2: a connection that does not begin as HTTP/2 → PROTOCOL_ERROR", () => {
+test("Http2Connection: an invalid preface is a PROTOCOL_ERROR", () => {
   const bench = new Bench("server");
   bench.send(Buffer.from("PRI * HTTP/1.1\r\n\r\n"));
   assert.equal(bench.recorder.closed?.code, ErrorCode.PROTOCOL_ERROR);
@@ -177,7 +177,7 @@ test("http2: a connection that does not begin as HTTP/2 → PROTOCOL_ERROR", () 
   assert.equal(second.recorder.closed?.code, ErrorCode.PROTOCOL_ERROR);
 });
 
-test("http2: breaches of the protocol → GOAWAY with the code of RFC 9113", () => {
+test("Http2Connection: connection errors send GOAWAY with the code from RFC 9113", () => {
   const { PROTOCOL_ERROR, FRAME_SIZE_ERROR, FLOW_CONTROL_ERROR, STREAM_CLOSED } = ErrorCode;
   const cases: [string, number, Buffer[]][] = [
     ["DATA on stream 0", PROTOCOL_ERROR, [rawFrame(DATA, 0, 0, "x")]],
@@ -260,7 +260,7 @@ test("http2: breaches of the protocol → GOAWAY with the code of RFC 9113", () 
   }
 });
 
-test("http2: breaches on one stream → RST_STREAM with the code, the connection goes on", () => {
+test("Http2Connection: stream errors send RST_STREAM and keep the connection open", () => {
   const { PROTOCOL_ERROR, STREAM_CLOSED, FLOW_CONTROL_ERROR, FRAME_SIZE_ERROR } = ErrorCode;
   const malformed = (...fields: string[]): Buffer =>
     rawFrame(HEADERS, END_HEADERS | END_STREAM, 1, literalBlock(...fields));
@@ -324,7 +324,7 @@ test("http2: breaches on one stream → RST_STREAM with the code, the connection
   }
 });
 
-test("http2: frames that are allowed on closed streams, and unknown ones → ignored", () => {
+test("Http2Connection: ignores unknown frames and those allowed on closed streams", () => {
   const bench = server();
   bench.send(request(1));
   bench.http2.sendHeaders(bench.stream(1), ANSWER, true);
@@ -343,7 +343,7 @@ test("http2: frames that are allowed on closed streams, and unknown ones → ign
   assert.equal(bench.recorder.closed, undefined);
 });
 
-test("http2: a response that ends before its request → RST_STREAM NO_ERROR, late data ignored", () => {
+test("Http2Connection: an early response sends RST_STREAM NO_ERROR, and late DATA is ignored", () => {
   const bench = server();
   bench.send(request(1, 0));
   bench.http2.sendHeaders(bench.stream(1), ANSWER, true);
@@ -353,7 +353,7 @@ test("http2: a response that ends before its request → RST_STREAM NO_ERROR, la
   assert.deepEqual(bench.recorder.take().length, 1);
 });
 
-test("http2: data beyond the stream's window → waits, goes out as window comes, then the trailers", () => {
+test("Http2Connection: data beyond the stream window is queued, and trailers follow it", () => {
   const bench = server({}, settings(Setting.INITIAL_WINDOW_SIZE, 10));
   bench.send(request(1));
   const stream = bench.stream(1);
@@ -379,7 +379,7 @@ test("http2: data beyond the stream's window → waits, goes out as window comes
   assert.equal(bench.http2.streamCount, 0);
 });
 
-test("http2: a window made negative by SETTINGS → nothing is sent until it is positive again", () => {
+test("Http2Connection: sends nothing while SETTINGS has made a window negative", () => {
   const bench = server({}, settings(Setting.INITIAL_WINDOW_SIZE, 10));
   bench.send(request(1));
   const stream = bench.stream(1);
@@ -393,7 +393,7 @@ test("http2: a window made negative by SETTINGS → nothing is sent until it is 
   assert.equal(bench.frames()[0]?.payload.toString(), "X");
 });
 
-test("http2: the connection's window is spent → streams share what comes, a frame each in turn", () => {
+test("Http2Connection: streams share a limited connection window round-robin", () => {
   const bench = server({}, settings(Setting.INITIAL_WINDOW_SIZE, 1_000_000));
   bench.send(request(1), request(3));
   const big = Buffer.alloc(60_000, 1);
@@ -420,7 +420,7 @@ test("http2: the connection's window is spent → streams share what comes, a fr
   assert.equal(bench.http2.streamCount, 0);
 });
 
-test("http2: more than a stream may queue → false, and one drain when most has gone", () => {
+test("Http2Connection: sendData returns false on a full queue, then onDrain fires once", () => {
   const bench = server();
   bench.send(request(1));
   const stream = bench.stream(1);
@@ -438,7 +438,7 @@ test("http2: more than a stream may queue → false, and one drain when most has
   assert.deepEqual(bench.recorder.take(), ["1: drain"]);
 });
 
-test("http2: a lent buffer is changed after sendData → what was sent is what was given", () => {
+test("Http2Connection: a borrowed buffer may be modified after sendData returns", () => {
   const bench = server({}, settings(Setting.INITIAL_WINDOW_SIZE, 2));
   bench.send(request(1));
   const bytes = Buffer.from("abcd");
@@ -449,19 +449,19 @@ test("http2: a lent buffer is changed after sendData → what was sent is what w
   assert.deepEqual(dataOf(bench.frames()), ["ab", "cd"]);
 });
 
-test("http2: more data than the stream's window → FLOW_CONTROL_ERROR on the stream", () => {
+test("Http2Connection: exceeding the stream window resets the stream with FLOW_CONTROL_ERROR", () => {
   const bench = server({ streamWindowBytes: 100 });
   bench.send(request(1, 0), rawFrame(DATA, 0, 1, Buffer.alloc(101)));
   assert.deepEqual(resets(bench.frames()), [[1, ErrorCode.FLOW_CONTROL_ERROR]]);
 });
 
-test("http2: more data than the connection's window → FLOW_CONTROL_ERROR on the connection", () => {
+test("Http2Connection: exceeding the connection window closes it with FLOW_CONTROL_ERROR", () => {
   const bench = server({ connectionWindowBytes: 10_000, streamWindowBytes: 1_000_000 });
   bench.send(request(1, 0), rawFrame(DATA, 0, 1, Buffer.alloc(10_001)));
   assert.equal(goawayCode(bench.frames()), ErrorCode.FLOW_CONTROL_ERROR);
 });
 
-test("http2: the connection's window is given back by half, even for a paused stream", () => {
+test("Http2Connection: refills a half-used connection window, even if the stream is paused", () => {
   const bench = server({ connectionWindowBytes: 70_000, streamWindowBytes: 1_000_000 });
   bench.send(request(1, 0));
   bench.http2.pauseStream(bench.stream(1));
@@ -473,7 +473,7 @@ test("http2: the connection's window is given back by half, even for a paused st
   );
 });
 
-test("http2: windows are given back in batches, and not to a paused stream", () => {
+test("Http2Connection: stream window updates are batched, and withheld while paused", () => {
   const bench = server({ streamWindowBytes: 10_000 });
   bench.send(request(1, 0));
   const stream = bench.stream(1);
@@ -488,7 +488,7 @@ test("http2: windows are given back in batches, and not to a paused stream", () 
   assert.equal(update?.payload.readUInt32BE(0), 6_000);
 });
 
-test("http2: a header block longer than a frame → HEADERS and CONTINUATION, read back whole", () => {
+test("Http2Connection: a long header block is split into HEADERS and CONTINUATION frames", () => {
   const bench = server();
   bench.send(request(1));
   const fields = [":status", "200"];
@@ -505,7 +505,7 @@ test("http2: a header block longer than a frame → HEADERS and CONTINUATION, re
   );
 });
 
-test("http2: a client's calls → numbered streams, answers told, 1xx skipped", () => {
+test("Http2Connection: a client numbers its streams, delivers responses and skips 1xx", () => {
   const bench = client({}, settings(Setting.MAX_CONCURRENT_STREAMS, 2));
   const fields = new PreparedHeaders([":method", "GET", ":scheme", "http", ":path", "/a"]);
   const one = bench.http2.openStream(fields, undefined, true);
@@ -527,7 +527,7 @@ test("http2: a client's calls → numbered streams, answers told, 1xx skipped", 
   assert.deepEqual(bench.recorder.take(), [`3: reset ${ErrorCode.PROTOCOL_ERROR}`]);
 });
 
-test("http2: a server's GOAWAY → later streams refused, earlier ones end, then it is closed", () => {
+test("Http2Connection: GOAWAY refuses later streams and closes after the earlier ones finish", () => {
   const bench = client();
   const fields = new PreparedHeaders([":method", "GET", ":scheme", "http", ":path", "/a"]);
   bench.http2.openStream(fields, undefined, true);
@@ -542,8 +542,8 @@ test("http2: a server's GOAWAY → later streams refused, earlier ones end, then
   assert.deepEqual(bench.recorder.take(), ["1: headers :status=200 END", "close 0"]);
 });
 
-// A client that had opened 2^30 streams waited for another id for ever, and nobody connected anew.
-test("http2: a client's stream ids run out → left as after a GOAWAY while some are there", () => {
+// Regression: after 2^30 streams, a client waited forever for an ID instead of reconnecting.
+test("Http2Connection: a client that is low on stream IDs acts as if it had received GOAWAY", () => {
   const bench = client({ openedStreamsMax: 2 });
   const fields = new PreparedHeaders([":method", "GET", ":scheme", "http", ":path", "/a"]);
   bench.http2.openStream(fields, undefined, true);
@@ -559,7 +559,7 @@ test("http2: a client's stream ids run out → left as after a GOAWAY while some
   assert.equal(bench.recorder.take().at(-1), "close 0");
 });
 
-test("http2: drain → GOAWAY for all, a PING, GOAWAY with the last id, closed after the last stream", () => {
+test("Http2Connection: drain sends GOAWAY, PING and a final GOAWAY, then closes when idle", () => {
   const bench = server();
   bench.send(request(1));
   bench.http2.drain();
@@ -576,7 +576,7 @@ test("http2: drain → GOAWAY for all, a PING, GOAWAY with the last id, closed a
   assert.equal(bench.recorder.closed?.code, ErrorCode.NO_ERROR);
 });
 
-test("http2: a peer that leaves a drain's PING unanswered → drained by time", () => {
+test("Http2Connection: drain completes after a timeout if its PING is not acknowledged", () => {
   const bench = server();
   bench.http2.drain();
   bench.http2.tick(500);
@@ -585,7 +585,7 @@ test("http2: a peer that leaves a drain's PING unanswered → drained by time", 
   assert.equal(bench.recorder.closed?.code, ErrorCode.NO_ERROR);
 });
 
-test("http2: the byte stream is lost → every stream is reset once, then closed", () => {
+test("Http2Connection: connectionLost resets every stream once, then closes", () => {
   const bench = server();
   bench.send(request(1), request(3, 0));
   bench.recorder.take();

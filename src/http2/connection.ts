@@ -1,14 +1,12 @@
 /**
  * One HTTP/2 connection, server or client side, without any I/O (RFC 9113).
  *
- * Bytes go in by `receive`, what they mean comes out as `Http2Events`; calls such as `sendHeaders`
- * append frames to `output`, which the driver takes once a turn. Time is a number handed in. There
- * are no promises, no timers and no per-frame objects: the path of a small request makes a `Stream`
- * and nothing else.
+ * `receive` parses input and reports it through `Http2Events`. Calls such as `sendHeaders` append
+ * frames to `output`, which the driver takes in batches. The caller supplies the time. There are no
+ * promises, timers or per-frame objects: a small request allocates only a `Stream`.
  *
- * Leaf logic stands in hpack-*.ts (header blocks), output.ts (bytes out), flood-guard.ts (abuse)
- * and frame.ts (layout). Limits: limits.ts. Server push, priorities and CONNECT tunnels are left
- * out.
+ * See also hpack-*.ts (header blocks), output.ts (output buffering), flood-guard.ts (abuse),
+ * frame.ts (layout) and limits.ts. Server push, priorities and CONNECT tunnels are not supported.
  *
  * Invariant: each stream in `#streams` has `isClosed` false; all others have it true.
  * Invariant: `#queuedBytes` is the sum of the streams' `queuedBytes`.
@@ -47,31 +45,29 @@ import {
 import { Output } from "./output.ts";
 import { Stream } from "./stream.ts";
 
-/** What the owner of a connection is told, from inside `receive`, `takeOutput` and `tick`. */
+/** Callbacks to the connection's owner, made from inside `receive`, `takeOutput` and `tick`. */
 export interface Http2Events<C> {
-  /**
-   * A request, a response or trailers; a 1xx response is not told. `block` is shared and immutable.
-   */
+  /** A request, a response other than 1xx, or trailers. `block` is shared and immutable. */
   onHeaders(stream: Stream<C>, block: HeaderBlock, endStream: boolean): void;
   /** `chunk[lo, hi)` may be kept and is never written to again; it may be empty at the end. */
   onData(stream: Stream<C>, chunk: Buffer, lo: number, hi: number, endStream: boolean): void;
-  /** The peer reset the stream, broke its rules, or the connection is over. Once; it is closed. */
+  /** The stream was closed by a peer reset, a stream error or the connection's end. Called once. */
   onReset(stream: Stream<C>, code: number): void;
   /** After a `sendData` that returned false: most of the stream's queue has gone out. */
   onDrain(stream: Stream<C>): void;
-  /** A PING of the peer, already answered. */
+  /** The peer sent a PING, which has already been acknowledged. */
   onPing(): void;
   onPingAck(value: number): void;
   /**
-   * No more streams can be opened here: the peer goes away, or a client's ids run out. Those above
-   * `lastStreamId` were reset with REFUSED_STREAM, the others go on.
+   * No more streams can be opened: the peer sent GOAWAY, or a client ran out of stream IDs. Streams
+   * above `lastStreamId` were reset with REFUSED_STREAM; the others continue.
    */
   onGoaway(code: number, lastStreamId: number, debugText: string): void;
   /** The peer's settings have changed (`peerStreamsMax`). */
   onSettings(): void;
-  /** Output is pending where there was none: take it by the end of this turn. */
+  /** Output has become pending. Call `takeOutput` by the end of this event-loop iteration. */
   onOutput(): void;
-  /** Over, after `onReset` of each stream. Send what is pending (a GOAWAY), then close. Once. */
+  /** Called once, after every stream's `onReset`. Send pending output (a GOAWAY), then close. */
   onClose(code: number, reason: string): void;
 }
 
@@ -81,14 +77,14 @@ export interface Http2Options<C> {
   readonly events: Http2Events<C>;
 }
 
-/** A block of header fields to send: prepared for many uses, or for this one. */
+/** Header fields to send: prepared for repeated use, or a one-off list. */
 export type HeaderSource = PreparedHeaders | HeaderList;
 
 const FRAME_HEADERS = FrameType.HEADERS << 8;
 const FRAME_DATA = FrameType.DATA << 8;
 const DRAIN_PING = 0x6472_6169;
 const STREAM_ID_MAX = 0x7fff_ffff;
-/** A drain goes on without the peer's answer to its PING after this. */
+/** How long a drain waits for the peer to acknowledge its PING. */
 const DRAIN_PING_MS = 1_000;
 
 export class Http2Connection<C> {
@@ -98,11 +94,11 @@ export class Http2Connection<C> {
   nowMs = 0;
   /** Streams that the peer lets us open at once. */
   peerStreamsMax = Number.POSITIVE_INFINITY;
-  /** No bytes in or out any more, but for what is pending in `output`. */
+  /** Once set, nothing is received or sent except what is already pending in `output`. */
   isClosed = false;
   /** When bytes last came from the peer. */
   receivedMs = 0;
-  /** HEADERS or DATA were sent since this was last set to false (gRPC's keepalive policy asks). */
+  /** HEADERS or DATA were sent since this was last cleared. Used by gRPC's keepalive policy. */
   sentSincePing = false;
 
   readonly #isServer: boolean;
@@ -119,17 +115,12 @@ export class Http2Connection<C> {
   /** An incomplete frame that is not DATA, or less than a frame header. */
   #held = Buffer.alloc(0);
   #heldLength = 0;
-  /**
-   * Header block under way: its stream (0: none), flags of its HEADERS, and what has come of it.
-   */
+  /** The incomplete header block: its stream (0 if none), HEADERS flags and fragments so far. */
   #blockStreamId = 0;
   #blockFlags = 0;
   #blockParts: Buffer[] = [];
   #blockBytes = 0;
-  /**
-   * A DATA frame under way: bytes left of its payload with padding, of which padding (-1: not yet
-   * known).
-   */
+  /** The incomplete DATA frame: bytes left including padding, and the padding (-1 if unknown). */
   #dataLeft = 0;
   #dataPadding = 0;
   #dataStream: Stream<C> | undefined = undefined;
@@ -147,9 +138,9 @@ export class Http2Connection<C> {
   /** Received since the last WINDOW_UPDATE of the connection. */
   #receivedBytes = 0;
   #queuedBytes = 0;
-  /** Told by `hasRoom` to wait, and not yet to go on. */
-  readonly #crowded = new Set<Stream<C>>();
-  /** Streams that have queued data and window, in turn; from `#waitingHead` on. */
+  /** Streams for which `hasRoom` returned false, and which are owed an `onDrain`. */
+  readonly #awaitingCapacity = new Set<Stream<C>>();
+  /** Round-robin queue of streams that have queued data and window. Starts at `#waitingHead`. */
   #waiting: Stream<C>[] = [];
   #waitingHead = 0;
   #isPumping = false;
@@ -159,8 +150,8 @@ export class Http2Connection<C> {
   #peerStreamIdMax = STREAM_ID_MAX;
   #drainStartedMs = -1;
   #isDrained = false;
-  /** Nothing more is opened here; a client's connection closes after its last stream. */
-  #isLeaving = false;
+  /** No new streams may be opened. A client connection closes after its last stream. */
+  #refusesNewStreams = false;
 
   constructor(options: Http2Options<C>) {
     this.#isServer = options.role === "server";
@@ -183,21 +174,19 @@ export class Http2Connection<C> {
     return this.#queuedBytes;
   }
 
-  /**
-   * Whether `openStream` may be called: not before the peer's settings say how many there may be.
-   */
+  /** Whether `openStream` may be called. False until the peer's SETTINGS have arrived. */
   get canOpenStream(): boolean {
     return (
       this.#settingsReceived &&
       !this.isClosed &&
-      !this.#isLeaving &&
+      !this.#refusesNewStreams &&
       this.#nextStreamId < STREAM_ID_MAX &&
       this.#streams.size < this.peerStreamsMax
     );
   }
 
   get isGoingAway(): boolean {
-    return this.#isLeaving || this.#drainStartedMs >= 0 || this.isClosed;
+    return this.#refusesNewStreams || this.#drainStartedMs >= 0 || this.isClosed;
   }
 
   /** Open now, oldest first. */
@@ -234,9 +223,7 @@ export class Http2Connection<C> {
 
   // ---- bytes in ----
 
-  /**
-   * `chunk` is given away. Errors of the peer end in `onReset` or `onClose`; never throws for them.
-   */
+  /** Takes ownership of `chunk`. Peer errors are reported by `onReset` or `onClose`, not thrown. */
   receive(chunk: Buffer, nowMs: number): void {
     if (this.isClosed) return;
     this.nowMs = nowMs;
@@ -308,7 +295,7 @@ export class Http2Connection<C> {
     this.#heldLength = end - at;
   }
 
-  /** Takes bytes for the frame that is held; handles it when it is whole. */
+  /** Appends bytes to the buffered partial frame, and handles the frame once it is complete. */
   #fillHeld(chunk: Buffer, start: number, end: number): number {
     let at = start;
     if (this.#heldLength < FRAME_HEADER_BYTES) {
@@ -414,7 +401,7 @@ export class Http2Connection<C> {
     if (this.#receivedBytes * 2 >= this.#limits.connectionWindowBytes) this.#returnWindow();
   }
 
-  /** Accounts for a DATA frame; undefined when its bytes go nowhere. */
+  /** Charges a DATA frame to the receive windows. Returns undefined if it is to be discarded. */
   #acceptData(length: number, id: number): Stream<C> | undefined {
     this.#receivedBytes += length;
     if (this.#receivedBytes > this.#limits.connectionWindowBytes) {
@@ -460,9 +447,7 @@ export class Http2Connection<C> {
     else if (!stream.isClosed && !stream.isPaused) this.#returnStreamWindow(stream);
   }
 
-  /**
-   * Before the owner is told, so that a client can use the stream's place from inside the event.
-   */
+  /** Runs before the event, so that a client can reuse the stream slot from its callback. */
   #endRemote(stream: Stream<C>): void {
     stream.remoteEnded = true;
     if (!stream.localEnded) return;
@@ -470,7 +455,7 @@ export class Http2Connection<C> {
     this.#forget(stream);
   }
 
-  /** A DATA frame of which only a part has come: its payload is handed up as it comes. */
+  /** Starts an incomplete DATA frame, whose payload is delivered as it arrives. */
   #beginData(bytes: Buffer, at: number, length: number): void {
     if (!this.#settingsReceived) throw protocolError("the first frame is not SETTINGS");
     if (this.#blockStreamId !== 0) throw protocolError("a frame inside a header block");
@@ -581,7 +566,7 @@ export class Http2Connection<C> {
       this.#response(stream, block, endStream);
       return;
     }
-    // A message may end with content missing only if it has a content-length to be measured by.
+    // Trailers must end the stream, and any declared content-length must have been received.
     if (block.trailersFault() !== undefined || !endStream || stream.contentLengthLeft > 0) {
       this.#streamError(stream, ErrorCode.PROTOCOL_ERROR);
       return;
@@ -726,13 +711,13 @@ export class Http2Connection<C> {
     const isMore = bytes > this.#peerInitialWindow;
     this.#peerInitialWindow = bytes;
     if (!isMore) return;
-    // All streams are visited, so that many of these in a row must cost the peer something.
+    // This visits every stream, so charge the flood guard in proportion to their number.
     this.#guard.overhead(this.#streams.size >>> 6);
     for (const stream of this.#streams.select()) {
       if (stream.sendWindowDelta + bytes > WINDOW_BYTES_MAX) {
         throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "a stream's window overflows");
       }
-      if (stream.queuedBytes > 0) this.#await(stream);
+      if (stream.queuedBytes > 0) this.#scheduleSend(stream);
     }
     this.#pump();
   }
@@ -759,11 +744,11 @@ export class Http2Connection<C> {
     const lastStreamId = readUint31(chunk, lo);
     const code = readUint32(chunk, lo + 4);
     const debugText = chunk.latin1Slice(lo + 8, Math.min(lo + length, lo + 8 + 256));
-    this.#leave(code, lastStreamId, debugText);
+    this.#goAway(code, lastStreamId, debugText);
   }
 
-  #leave(code: number, lastStreamId: number, debugText: string): void {
-    this.#isLeaving = true;
+  #goAway(code: number, lastStreamId: number, debugText: string): void {
+    this.#refusesNewStreams = true;
     const isRefused = ({ id }: Stream<C>): boolean => this.#isOwn(id) && id > lastStreamId;
     for (const stream of this.#streams.select(isRefused)) {
       if (stream.isClosed) continue;
@@ -796,7 +781,7 @@ export class Http2Connection<C> {
     } else if (stream.sendWindowDelta + this.#peerInitialWindow > WINDOW_BYTES_MAX) {
       this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR);
     } else if (stream.queuedBytes > 0) {
-      this.#await(stream);
+      this.#scheduleSend(stream);
       this.#pump();
     }
   }
@@ -882,9 +867,9 @@ export class Http2Connection<C> {
   }
 
   /**
-   * The quick way for a small message: room for one DATA frame of `length` bytes that goes out now.
-   * Returns the offset in `output.buffer` at which the caller writes them before any other call, or
-   * -1 when window or the socket do not allow it: then `sendData`.
+   * Fast path for small messages: reserves one DATA frame of `length` bytes. Returns the offset in
+   * `output.buffer` that the caller must fill before any other call, or -1 if flow control or the
+   * socket prevents sending now; use `sendData` then.
    */
   reserveData(stream: Stream<C>, length: number, endStream: boolean): number {
     if (
@@ -905,29 +890,30 @@ export class Http2Connection<C> {
   }
 
   /**
-   * Whether an answer of any size may be given to `stream` now. False: too much waits on others for
-   * a peer that reads slowly, `onDrain` will come.
+   * Whether a response of any size may be sent on `stream` now. False if too much data is queued on
+   * the connection; `onDrain` follows.
    */
   hasRoom(stream: Stream<C>): boolean {
     if (stream.isClosed || this.#queuedBytes * 2 < this.#limits.queuedBytesMax) return true;
-    this.#crowded.add(stream);
+    this.#awaitingCapacity.add(stream);
     return false;
   }
 
-  #tellCrowded(): void {
-    if (this.#crowded.size === 0 || this.#queuedBytes * 4 > this.#limits.queuedBytesMax) return;
-    const crowded = [...this.#crowded];
-    this.#crowded.clear();
-    for (const stream of crowded) {
-      // Who waits for a queue of its own is told when that is out.
+  #notifyCapacity(): void {
+    if (this.#awaitingCapacity.size === 0 || this.#queuedBytes * 4 > this.#limits.queuedBytesMax)
+      return;
+    const streams = [...this.#awaitingCapacity];
+    this.#awaitingCapacity.clear();
+    for (const stream of streams) {
+      // A stream that waits for its own queue is notified when that queue drains.
       if (!stream.isClosed && !stream.wantsDrain) this.#events.onDrain(stream);
     }
   }
 
   /**
-   * Sends `bytes`, now as far as the windows allow and later the rest. `bytes` is given away, or
-   * with `isBorrowed` only lent until this returns. False: enough is waiting on this stream,
-   * `onDrain` will come.
+   * Sends as much of `bytes` as flow control allows and queues the rest. Takes ownership of
+   * `bytes`, unless `isBorrowed`: then the rest is copied. Returns false if the stream's queue is
+   * full; `onDrain` follows.
    */
   sendData(stream: Stream<C>, bytes: Buffer, endStream: boolean, isBorrowed = false): boolean {
     if (stream.isClosed) return true;
@@ -935,7 +921,7 @@ export class Http2Connection<C> {
     if (endStream) stream.endPending = true;
     const sent = stream.queuedBytes === 0 ? this.#sendNow(stream, bytes, endStream) : 0;
     if (sent < bytes.length && !stream.isClosed) {
-      // What waited before is measured and not these bytes, so that one large message can pass.
+      // Count only previously queued bytes, so that a single large message can always be sent.
       if (this.#queuedBytes > this.#limits.queuedBytesMax) {
         this.fail(ErrorCode.ENHANCE_YOUR_CALM, "too much data is blocked by flow control");
         return true;
@@ -945,14 +931,14 @@ export class Http2Connection<C> {
       stream.queue.push(rest);
       stream.queuedBytes += rest.length;
       this.#queuedBytes += rest.length;
-      this.#await(stream);
+      this.#scheduleSend(stream);
     }
     if (stream.queuedBytes < STREAM_QUEUE_HIGH_BYTES) return true;
     stream.wantsDrain = true;
     return false;
   }
 
-  /** Frames from `bytes` while all is open; returns how many bytes went out. */
+  /** Writes DATA frames while flow control and the output allow. Returns the bytes written. */
   #sendNow(stream: Stream<C>, bytes: Buffer, endStream: boolean): number {
     if (bytes.length === 0) {
       if (!endStream) return 0;
@@ -1013,8 +999,8 @@ export class Http2Connection<C> {
   }
 
   /**
-   * Lets the streams that are open end and takes no new ones: GOAWAY for all ids, a PING to learn
-   * that the peer has read it, GOAWAY with the last id; then `onClose` once no stream is left.
+   * Graceful shutdown. Sends GOAWAY with the maximum stream ID and a PING. After the ack, sends
+   * GOAWAY with the actual last ID. Open streams may finish; `onClose` follows the last one.
    */
   drain(): void {
     if (this.isClosed || this.#drainStartedMs >= 0) return;
@@ -1033,7 +1019,7 @@ export class Http2Connection<C> {
 
   #closeIfDrained(): void {
     if (this.#streams.size > 0 || this.isClosed) return;
-    if (this.#isDrained || (this.#isLeaving && !this.#isServer)) {
+    if (this.#isDrained || (this.#refusesNewStreams && !this.#isServer)) {
       this.isClosed = true;
       this.#events.onClose(ErrorCode.NO_ERROR, "drained");
     }
@@ -1059,7 +1045,7 @@ export class Http2Connection<C> {
       this.#events.onReset(stream, code === ErrorCode.NO_ERROR ? ErrorCode.CANCEL : code);
     }
     this.#streams.clear();
-    this.#crowded.clear();
+    this.#awaitingCapacity.clear();
     this.#held = Buffer.alloc(0);
     this.#blockParts = [];
     this.#waiting = [];
@@ -1067,12 +1053,12 @@ export class Http2Connection<C> {
     this.#events.onClose(code, reason);
   }
 
-  /** Now and then, some ten times a second. */
+  /** Runs timeouts and flood accounting. Call about ten times a second. */
   tick(nowMs: number): void {
     this.nowMs = nowMs;
     this.#guard.tick(nowMs);
     if (this.isClosed) return;
-    this.#tellCrowded();
+    this.#notifyCapacity();
     if (this.output.pendingBytes > this.#limits.outputBytesMax) this.#overflow();
     if (!this.#settingsReceived && nowMs - this.#startedMs > HANDSHAKE_MS) {
       this.fail(ErrorCode.SETTINGS_TIMEOUT, "no SETTINGS");
@@ -1081,14 +1067,14 @@ export class Http2Connection<C> {
       this.#finishDrain();
     }
     if (this.#nextStreamId > this.#limits.openedStreamsMax * 2 && !this.isGoingAway) {
-      this.#leave(ErrorCode.NO_ERROR, STREAM_ID_MAX, "stream IDs exhausted");
+      this.#goAway(ErrorCode.NO_ERROR, STREAM_ID_MAX, "stream IDs exhausted");
     }
     if (this.output.pendingBytes === 0 && nowMs - this.receivedMs > 5_000) this.output.release();
   }
 
   // ---- bytes out ----
 
-  /** All that is pending, in order, given away. The driver writes it to the socket at once. */
+  /** Transfers all pending output, in order, to the driver, which writes it immediately. */
   takeOutput(): Buffer[] {
     const taken = this.output.take();
     if (this.#waiting.length > this.#waitingHead) this.#pump();
@@ -1101,7 +1087,7 @@ export class Http2Connection<C> {
     if (!isBlocked) this.#pump();
   }
 
-  /** The peer does not read: nothing more is kept for it. */
+  /** Closes the connection to a peer that does not read, rather than buffering more for it. */
   #overflow(): void {
     this.fail(ErrorCode.ENHANCE_YOUR_CALM, "the peer does not read its responses");
   }
@@ -1114,8 +1100,8 @@ export class Http2Connection<C> {
     );
   }
 
-  /** Puts a stream with queued data in the line of those that may send. */
-  #await(stream: Stream<C>): void {
+  /** Adds a stream with queued data to the send queue, if it has window. */
+  #scheduleSend(stream: Stream<C>): void {
     if (stream.isWaiting || this.#peerInitialWindow + stream.sendWindowDelta <= 0) return;
     stream.isWaiting = true;
     this.#waiting.push(stream);
@@ -1136,7 +1122,7 @@ export class Http2Connection<C> {
       stream.isWaiting = false;
       if (stream.isClosed) continue;
       if (this.#canSendQueued(stream)) this.#sendQueued(stream);
-      if (stream.queuedBytes > 0) this.#await(stream);
+      if (stream.queuedBytes > 0) this.#scheduleSend(stream);
       if (stream.wantsDrain && stream.queuedBytes <= STREAM_QUEUE_LOW_BYTES && !stream.isClosed) {
         stream.wantsDrain = false;
         this.#events.onDrain(stream);
@@ -1147,10 +1133,10 @@ export class Http2Connection<C> {
       this.#waitingHead = 0;
     }
     this.#isPumping = false;
-    this.#tellCrowded();
+    this.#notifyCapacity();
   }
 
-  /** One DATA frame from the queue, and what follows the queue when it is empty. */
+  /** Sends one DATA frame from the queue, then any trailers or END_STREAM if the queue is empty. */
   #sendQueued(stream: Stream<C>): void {
     const length = Math.min(
       stream.queuedBytes,
@@ -1210,7 +1196,7 @@ export class Http2Connection<C> {
 
   #forget(stream: Stream<C>): void {
     stream.isClosed = true;
-    if (this.#crowded.size > 0) this.#crowded.delete(stream);
+    if (this.#awaitingCapacity.size > 0) this.#awaitingCapacity.delete(stream);
     this.#queuedBytes -= stream.queuedBytes;
     stream.queuedBytes = 0;
     stream.queue = undefined;
@@ -1244,9 +1230,7 @@ export class Http2Connection<C> {
     writeUint32(this.output.buffer, at, value);
   }
 
-  /**
-   * Header of a frame with room for its payload; returns the payload's offset in `output.buffer`.
-   */
+  /** Writes a frame header and reserves the payload. Returns its offset in `output.buffer`. */
   #frame(length: number, typeAndFlags: number, id: number): number {
     const at = this.#reserveRaw(FRAME_HEADER_BYTES + length);
     writeFrameHeader(this.output.buffer, at, length, typeAndFlags, id);

@@ -1,8 +1,8 @@
 /**
- * Two leaky buckets against peers that make work without use: frames that carry neither a request
- * nor data (PING, SETTINGS, PRIORITY, WINDOW_UPDATE, empty DATA, frames on closed streams ...), and
- * streams that are opened only to be reset (CVE-2023-44487) or broken so that we reset them
- * (CVE-2025-8671).
+ * Two leaky buckets against peers that cause useless work. One counts frames that carry neither a
+ * request nor data (PING, SETTINGS, PRIORITY, WINDOW_UPDATE, empty DATA, frames on closed streams).
+ * The other counts streams that the peer resets at once (CVE-2023-44487) or provokes this side into
+ * resetting (CVE-2025-8671).
  */
 import { ConnectionError, ErrorCode } from "./error-code.ts";
 import { type Http2Limits, OVERHEAD_FRAMES_PER_USEFUL } from "./limits.ts";
@@ -28,7 +28,7 @@ export class FloodGuard {
     }
   }
 
-  /** A request or data, in either direction. */
+  /** Credits a request or DATA frame, in either direction, against the overhead count. */
   useful(): void {
     if (this.#overheadFrames <= 0) return;
     this.#overheadFrames = Math.max(0, this.#overheadFrames - OVERHEAD_FRAMES_PER_USEFUL);

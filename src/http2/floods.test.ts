@@ -1,4 +1,4 @@
-/** Each known way to make a server work or remember without end, and where it stops. */
+/** Known HTTP/2 resource-exhaustion attacks, and the limit that stops each. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -55,7 +55,7 @@ function flood(
   return sent;
 }
 
-test("flood: streams opened and reset at once (CVE-2023-44487) → ENHANCE_YOUR_CALM", () => {
+test("Http2Connection: rapid resets (CVE-2023-44487) cause ENHANCE_YOUR_CALM", () => {
   const { http2, recorder } = server();
   const sent = flood(http2, (number) =>
     Buffer.concat([request(number * 2 + 1), rawFrame(RST_STREAM, 0, number * 2 + 1, uint32(8))]),
@@ -65,7 +65,7 @@ test("flood: streams opened and reset at once (CVE-2023-44487) → ENHANCE_YOUR_
   assert.equal(http2.streamCount, 0);
 });
 
-test("flood: streams broken so that the server resets them (CVE-2025-8671) → ENHANCE_YOUR_CALM", () => {
+test("Http2Connection: provoked server resets (CVE-2025-8671) cause ENHANCE_YOUR_CALM", () => {
   const { http2, recorder } = server();
   flood(http2, (number) =>
     Buffer.concat([request(number * 2 + 1), rawFrame(WINDOW_UPDATE, 0, number * 2 + 1, uint32(0))]),
@@ -73,7 +73,7 @@ test("flood: streams broken so that the server resets them (CVE-2025-8671) → E
   assert.equal(recorder.closed?.code, ErrorCode.ENHANCE_YOUR_CALM);
 });
 
-test("flood: resets of streams that were answered or are old → no abuse", () => {
+test("Http2Connection: resets of answered or old streams are not a flood", () => {
   const { http2, recorder } = server();
   for (let number = 0; number < 5_000; number += 1) {
     const id = number * 2 + 1;
@@ -86,9 +86,9 @@ test("flood: resets of streams that were answered or are old → no abuse", () =
   assert.equal(http2.isClosed, false);
 });
 
-// While nobody led, clients reset each call at its timeout. All that were younger than a second
-// counted, and the connection was closed with its watches.
-test("flood: a thousand calls a second given up unanswered after 100 ms → no abuse", () => {
+// Regression: with no leader, clients reset each call at its timeout. Every reset within a second
+// counted as rapid, so the connection was closed, along with its watches.
+test("Http2Connection: 1,000 calls a second canceled after 100 ms are not a flood", () => {
   const { http2 } = server();
   for (let number = 0; number < 5_000; number += 1) {
     http2.receive(request(number * 2 + 1), number);
@@ -99,7 +99,7 @@ test("flood: a thousand calls a second given up unanswered after 100 ms → no a
   assert.equal(http2.isClosed, false);
 });
 
-test("flood: resets spread over time → forgiven", () => {
+test("Http2Connection: rapid resets at a low rate are tolerated", () => {
   const { http2 } = server();
   for (let number = 0; number < 5_000; number += 1) {
     const id = number * 2 + 1;
@@ -112,7 +112,7 @@ test("flood: resets spread over time → forgiven", () => {
   assert.equal(http2.isClosed, false);
 });
 
-test("flood: CONTINUATION without end (CVE-2024-27316) → ENHANCE_YOUR_CALM, little kept", () => {
+test("Http2Connection: endless CONTINUATION frames (CVE-2024-27316) cause ENHANCE_YOUR_CALM", () => {
   const { continuationFramesMax, headerBlockBytesMax } = HTTP2_LIMITS_DEFAULT;
   const cases: [Buffer, number][] = [
     [Buffer.alloc(0), continuationFramesMax + 1],
@@ -127,7 +127,7 @@ test("flood: CONTINUATION without end (CVE-2024-27316) → ENHANCE_YOUR_CALM, li
   }
 });
 
-test("flood: PING, SETTINGS, PRIORITY, WINDOW_UPDATE, empty DATA, unknown → ENHANCE_YOUR_CALM", () => {
+test("Http2Connection: floods of control, empty or unknown frames cause ENHANCE_YOUR_CALM", () => {
   const frames: [string, Buffer][] = [
     ["PING (CVE-2019-9512)", rawFrame(PING, 0, 0, "12345678")],
     ["SETTINGS (CVE-2019-9515)", rawFrame(SETTINGS, 0, 0, settings(4, 1000))],
@@ -149,7 +149,7 @@ test("flood: PING, SETTINGS, PRIORITY, WINDOW_UPDATE, empty DATA, unknown → EN
   }
 });
 
-test("flood: the same frames along with real traffic, or slowly → no abuse", () => {
+test("Http2Connection: PINGs mixed with data or sent slowly are not a flood", () => {
   const { http2 } = server();
   http2.receive(request(1, 0), 0);
   const mixed = Buffer.concat([rawFrame(DATA, 0, 1, "x"), rawFrame(PING, 0, 0, "12345678")]);
@@ -166,14 +166,14 @@ test("flood: the same frames along with real traffic, or slowly → no abuse", (
   assert.equal(slow.http2.isClosed, false);
 });
 
-// To measure the bandwidth, grpc-go answers DATA with a WINDOW_UPDATE and a PING. Each counted, and
-// DATA paid for one: a watch of 2 500 events a second was cut off after ten seconds.
+// grpc-go replies to DATA with a WINDOW_UPDATE and a PING to estimate bandwidth. Regression: DATA
+// offset only one of them, so a watch with 2,500 events a second was closed after ten seconds.
 const MEASURE = Buffer.concat([
   rawFrame(WINDOW_UPDATE, 0, 0, uint32(100)),
   rawFrame(PING, 0, 0, Buffer.alloc(8)),
 ]);
 
-test("flood: grpc-go measures the bandwidth of 2 500 events a second → no abuse", () => {
+test("Http2Connection: a grpc-go client's bandwidth probes at 2,500 events/s are not a flood", () => {
   const { http2, recorder } = server();
   http2.receive(request(1, 0), 0);
   const stream = recorder.streams.get(1) as Stream<string>;
@@ -189,7 +189,7 @@ test("flood: grpc-go measures the bandwidth of 2 500 events a second → no abus
   assert.equal(http2.isClosed, false);
 });
 
-test("flood: grpc-go measures the bandwidth of 4 000 calls a second to it → no abuse", () => {
+test("Http2Connection: a grpc-go server's bandwidth probes at 4,000 calls/s are not a flood", () => {
   const events = new Http2Recorder<Stream<string>>();
   const http2 = new Http2Connection<string>({
     role: "client",
@@ -212,7 +212,7 @@ test("flood: grpc-go measures the bandwidth of 4 000 calls a second to it → no
   assert.equal(http2.isClosed, false);
 });
 
-test("flood: SETTINGS that move the windows of many streams → cost as many frames", () => {
+test("Http2Connection: SETTINGS that change many stream windows count as many frames", () => {
   const { http2, recorder } = server();
   for (let number = 0; number < 6_400; number += 1) http2.receive(request(number * 2 + 1), 0);
   const sent = flood(http2, (number) => rawFrame(SETTINGS, 0, 0, settings(4, 1000 + number)));
@@ -220,7 +220,7 @@ test("flood: SETTINGS that move the windows of many streams → cost as many fra
   assert.ok(sent < 200);
 });
 
-test("flood: a header list beyond the limit → the stream is refused, its state still followed", () => {
+test("Http2Connection: an oversized header list resets the stream but keeps HPACK in sync", () => {
   const { http2, recorder } = server({ headerListBytesMax: 4_096 });
   const insert = Buffer.concat([
     Buffer.from("400161", "hex"),
@@ -240,7 +240,7 @@ test("flood: a header list beyond the limit → the stream is refused, its state
   assert.match(recorder.take().join(), /^3: headers .* a=b{2120} END$/);
 });
 
-test("flood: more streams than allowed (FR-04) → REFUSED_STREAM, the others go on", () => {
+test("Http2Connection: streams above the limit get REFUSED_STREAM, and others continue (FR-04)", () => {
   const { http2, recorder } = server({ concurrentStreamsMax: 2 });
   http2.receive(Buffer.concat([request(1), request(3), request(5)]), 0);
   const [frame] = readFrames(Buffer.concat(http2.takeOutput()));
@@ -253,7 +253,7 @@ test("flood: more streams than allowed (FR-04) → REFUSED_STREAM, the others go
   assert.equal(http2.streamCount, 2);
 });
 
-test("flood: answers asked for and no window given → new streams refused, then closed", () => {
+test("Http2Connection: a peer that grants no window has new streams refused, then is closed", () => {
   const limits = { queuedBytesRefuse: 10_000, queuedBytesMax: 15_000 };
   const { http2, recorder } = server(limits, settings(Setting.INITIAL_WINDOW_SIZE, 0));
   for (const id of [1, 3, 5]) http2.receive(request(id), 0);
@@ -273,8 +273,8 @@ test("flood: answers asked for and no window given → new streams refused, then
   assert.equal(http2.queuedBytes, 0);
 });
 
-test("http2: a message larger than all that may wait → sent whole; more beside it → closed", () => {
-  // An answer of 270 MB closed the connection of a client that was reading it, each time it asked.
+test("Http2Connection: one message may exceed the queue limit, but queuing more closes it", () => {
+  // Regression: a 270 MB response always closed the connection, although the client was reading.
   const { http2, recorder } = server({ queuedBytesMax: 100_000 });
   http2.receive(Buffer.concat([request(1), request(3)]), 0);
   const [large, small] = [1, 3].map((id) => recorder.streams.get(id) as Stream<string>);
@@ -291,7 +291,7 @@ test("http2: a message larger than all that may wait → sent whole; more beside
   assert.equal(recorder.closed?.code, ErrorCode.ENHANCE_YOUR_CALM);
 });
 
-test("flood: a peer that does not read → closed when its output is beyond the limit", () => {
+test("Http2Connection: closes when unread output exceeds the limit", () => {
   const { http2, recorder } = server({ outputBytesMax: 10_000 });
   http2.setOutputBlocked(true);
   let sent = 0;
@@ -303,7 +303,7 @@ test("flood: a peer that does not read → closed when its output is beyond the 
   assert.ok(sent < 600);
 });
 
-test("flood: the socket takes nothing → stream data waits in its stream, not in the output", () => {
+test("Http2Connection: while the socket is blocked, data stays in the stream's queue", () => {
   const { http2, recorder } = server();
   http2.receive(request(1), 0);
   const stream = recorder.streams.get(1) as Stream<string>;
@@ -317,7 +317,7 @@ test("flood: the socket takes nothing → stream data waits in its stream, not i
   assert.deepEqual([http2.output.pendingBytes, stream.queuedBytes], [1_009, 0]);
 });
 
-test("flood: a preface and then nothing → closed after two minutes", () => {
+test("Http2Connection: closes after two minutes without the peer's SETTINGS", () => {
   const recorder = new Http2Recorder<Stream<string>>();
   const limits = HTTP2_LIMITS_DEFAULT;
   const http2 = new Http2Connection<string>({ role: "server", limits, events: recorder });
@@ -329,7 +329,7 @@ test("flood: a preface and then nothing → closed after two minutes", () => {
   assert.equal(recorder.closed?.code, ErrorCode.SETTINGS_TIMEOUT);
 });
 
-test("flood guard: useful frames take overhead back, time forgives both kinds", () => {
+test("FloodGuard: useful frames offset overhead, and both counters decay over time", () => {
   const limits = { ...HTTP2_LIMITS_DEFAULT, overheadFramesMax: 2, rapidResetsMax: 1 };
   const guard = new FloodGuard(limits);
   guard.tick(0);
@@ -346,7 +346,7 @@ test("flood guard: useful frames take overhead back, time forgives both kinds", 
   guard.rapidReset();
 });
 
-test("output: taken bytes → never written to again, one signal a turn", () => {
+test("Output: taken bytes are not overwritten, and onOutput fires once per batch", () => {
   let signals = 0;
   const output = new Output(() => (signals += 1));
   const first = output.reserve(4);

@@ -45,13 +45,13 @@ export class HeaderBlock {
   readonly path: string | undefined;
   readonly scheme: string | undefined;
   readonly authority: string | undefined;
-  /** Of a response; 0 in a request or trailers. */
+  /** The response status; 0 in a request or trailers. */
   readonly status: number;
   /** -1 when absent. */
   readonly contentLength: number;
   /** Why the message is malformed. */
   readonly fault: string | undefined;
-  /** The list was larger than allowed and is not whole. */
+  /** The list exceeded the size limit and was truncated. */
   readonly isTooLarge: boolean;
   /** For the layer above: what it derived from this block. */
   context: unknown = undefined;
@@ -134,7 +134,7 @@ const PSEUDO: ReadonlyMap<string, number> = new Map([
   [":status", FieldKind.STATUS],
 ]);
 
-/** Fields that speak of one HTTP/1 connection (RFC 9113 8.2.2). */
+/** HTTP/1 connection-specific fields, which HTTP/2 forbids (RFC 9113 8.2.2). */
 const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",

@@ -46,7 +46,7 @@ const RESPONSES = [
   ],
 ];
 
-test("hpack: the single fields of RFC 7541 C.2 → decoded, indexed only when asked", () => {
+test("HpackDecoder: decodes the fields of RFC 7541 C.2, and indexes them only when told to", () => {
   const cases: [string, string, number][] = [
     ["400a637573746f6d2d6b65790d637573746f6d2d686561646572", "custom-key: custom-header", 55],
     ["040c2f73616d706c652f70617468", ":path: /sample/path", 0],
@@ -60,7 +60,7 @@ test("hpack: the single fields of RFC 7541 C.2 → decoded, indexed only when as
   }
 });
 
-test("hpack: the requests of RFC 7541 C.3 and C.4 → the same fields, plain and Huffman coded", () => {
+test("HpackDecoder: decodes the plain and Huffman-coded requests of RFC 7541 C.3 and C.4", () => {
   const plain = [
     "828684410f7777772e6578616d706c652e636f6d",
     "828684be58086e6f2d6361636865",
@@ -80,7 +80,7 @@ test("hpack: the requests of RFC 7541 C.3 and C.4 → the same fields, plain and
   }
 });
 
-test("hpack: the responses of RFC 7541 C.5 and C.6 with a table of 256 → evicted as there", () => {
+test("HpackDecoder: decodes and evicts as in RFC 7541 C.5 and C.6, with a 256-byte table", () => {
   const plain = [
     "4803333032580770726976617465611d4d6f6e2c203231204f637420323031332032303a31333a323120474d54" +
       "6e1768747470733a2f2f7777772e6578616d706c652e636f6d",
@@ -106,7 +106,7 @@ test("hpack: the responses of RFC 7541 C.5 and C.6 with a table of 256 → evict
   }
 });
 
-test("hpack: a block of known bytes, from its second time → the same object, until the table changes", () => {
+test("HpackDecoder: a repeated block is cached until the table changes", () => {
   const decoder = new HpackDecoder(LIST_BYTES_MAX);
   const insert = Buffer.from("400a637573746f6d2d6b65790d637573746f6d2d686561646572", "hex");
   const indexed = Buffer.of(0x82, 0xbe);
@@ -121,7 +121,7 @@ test("hpack: a block of known bytes, from its second time → the same object, u
   assert.equal(later.fields[1]?.name, "x");
 });
 
-test("hpack: malformed blocks → COMPRESSION_ERROR", () => {
+test("HpackDecoder: malformed blocks fail with COMPRESSION_ERROR", () => {
   const cases: [string, string][] = [
     ["80", "index 0"],
     ["be", "index beyond an empty dynamic table"],
@@ -144,7 +144,7 @@ test("hpack: malformed blocks → COMPRESSION_ERROR", () => {
   }
 });
 
-test("hpack: a bomb of indexes to one large field → cut at the limit, the table still follows", () => {
+test("HpackDecoder: an HPACK bomb is truncated at the limit, and the table stays in sync", () => {
   const decoder = new HpackDecoder(8 * 1024);
   const value = "v".repeat(3000);
   const insert = Buffer.concat([

@@ -1,10 +1,9 @@
 /**
  * HPACK decoding (RFC 7541) of one direction of one connection.
  *
- * A gRPC client repeats the same few header blocks, and after the first of each kind all of a block
- * is indexes. A block that left the dynamic table alone is therefore remembered by its bytes; the
- * memory is void as soon as the table changes. A hit costs one hash over some ten bytes and makes
- * nothing.
+ * A gRPC client repeats a few header blocks, which consist only of indexes after their first use.
+ * Blocks that do not modify the dynamic table are therefore cached by their bytes, until the table
+ * changes. A cache hit hashes about ten bytes and allocates nothing.
  */
 import { ConnectionError, ErrorCode } from "./error-code.ts";
 import { HeaderBlock, HeaderField } from "./header-block.ts";
@@ -20,7 +19,7 @@ interface CachedBlock {
 
 /** An entry takes at least 32 bytes, so the table never has more entries than this. */
 const TABLE_ENTRIES_MAX = HEADER_TABLE_BYTES / 32;
-/** Beyond this an integer is nonsense in a block of limited length. */
+/** No valid integer in a size-limited header block is larger than this. */
 const INTEGER_MAX = 0x0fff_ffff;
 
 export class HpackDecoder {
@@ -31,10 +30,10 @@ export class HpackDecoder {
   #count = 0;
   #tableBytes = 0;
   #tableBytesMax = HEADER_TABLE_BYTES;
-  /** Moves with every change of the table. */
+  /** Incremented on every change to the table. */
   #generation = 0;
   readonly #cache: (CachedBlock | undefined)[] = new Array(CACHED_BLOCKS).fill(undefined);
-  /** Hash of what last missed in each slot: a block is worth keeping from its second time on. */
+  /** Hash of the last miss in each slot. A block is cached the second time it is seen. */
   readonly #missed = new Int32Array(CACHED_BLOCKS);
   /** Read position of the block being decoded. */
   #at = 0;

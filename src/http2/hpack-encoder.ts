@@ -1,16 +1,16 @@
 /**
  * HPACK encoding (RFC 7541) of one direction of one connection.
  *
- * The dynamic table is filled once and never evicted from: a field that asks to be indexed enters
- * while there is room, and after that its index grows only by younger entries. A list of fields
- * that is sent again and again (`PreparedHeaders`) is thus a handful of constant bytes, until the
- * table changes once more. When the peer shrinks the table it is emptied and filled anew.
+ * Nothing is evicted from the dynamic table: indexable fields are added while they fit, and an
+ * entry's index changes only when newer entries are added. A repeated list (`PreparedHeaders`) thus
+ * encodes to a few constant bytes until the table changes. When the peer changes the table size,
+ * the table is cleared and refilled.
  */
 import { staticFieldIndex, staticNameIndex, STATIC_TABLE } from "./hpack-static.ts";
 import { huffmanEncode, huffmanLength } from "./huffman.ts";
 import { HEADER_TABLE_BYTES } from "./limits.ts";
 
-/** Where blocks are encoded; shared, because each is used up before the next is made. */
+/** Shared encoding buffer. Each block is consumed before the next one is encoded. */
 let scratch = Buffer.allocUnsafeSlow(4096);
 
 /** Name, value, name, value ... in order; names lower case, pseudo-header fields first. */
@@ -35,7 +35,7 @@ export class HpackEncoder {
   #tableBytesMax = HEADER_TABLE_BYTES;
   /** A size update owed to the peer at the start of the next block. */
   #resizePending = false;
-  /** Moves with every change of the table; PreparedHeaders of an older epoch are encoded anew. */
+  /** Incremented on every table change. PreparedHeaders of an older epoch are re-encoded. */
   #epoch = 0;
 
   /** The peer's SETTINGS_HEADER_TABLE_SIZE. */
@@ -86,7 +86,7 @@ export class HpackEncoder {
     let at = 0;
     if (this.#resizePending) {
       this.#resizePending = false;
-      // Down to nothing and up again, because entries of the old table were forgotten here.
+      // Resize to 0 and back, so that the peer also clears its table.
       at = writeInteger(into, at, 0x20, 5, 0);
       at = writeInteger(into, at, 0x20, 5, this.#tableBytesMax);
     }

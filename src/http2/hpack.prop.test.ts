@@ -10,7 +10,7 @@ const latin1 = fc
   .uint8Array({ maxLength: 80 })
   .map((bytes) => Buffer.from(bytes).toString("latin1"));
 
-test("huffman: any text of one-byte characters → the same after coding and decoding", () => {
+test("huffmanEncode: any Latin-1 string round-trips through huffmanDecode", () => {
   fc.assert(
     fc.property(latin1, (text) => {
       const coded = Buffer.alloc(huffmanLength(text));
@@ -33,7 +33,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("table"), bytes: fc.nat(6000) }) },
 );
 
-test("hpack: any run of prepared and single lists, with the table resized → decoded as sent", () => {
+test("HpackEncoder: any sequence of header lists and table resizes round-trips", () => {
   fc.assert(
     fc.property(
       fc.array(list, { minLength: 4, maxLength: 4 }),
@@ -71,7 +71,7 @@ test("hpack: any run of prepared and single lists, with the table resized → de
   );
 });
 
-test("hpack: a prepared list sent again → one byte a field", () => {
+test("HpackEncoder: a repeated prepared list takes one byte per field", () => {
   const encoder = new HpackEncoder();
   const headers = new PreparedHeaders([":status", "200", "content-type", "application/grpc"]);
   encoder.encodePrepared(headers);
@@ -79,7 +79,7 @@ test("hpack: a prepared list sent again → one byte a field", () => {
   assert.equal(encoder.encodePrepared(headers), encoder.encodePrepared(headers));
 });
 
-test("hpack: the peer allows no table → nothing is indexed, after a size update of 0", () => {
+test("HpackEncoder: with a table size of 0, sends a size update and indexes nothing", () => {
   const encoder = new HpackEncoder();
   const headers = new PreparedHeaders(["content-type", "application/grpc"]);
   encoder.setTableBytesMax(0);
@@ -88,7 +88,7 @@ test("hpack: the peer allows no table → nothing is indexed, after a size updat
   assert.equal((again[0] as number) & 0xf0, 0x00);
 });
 
-test("hpack: the static table has the field by its index", () => {
+test("staticFieldIndex: returns a field's index in the static table", () => {
   assert.equal(staticFieldIndex(":method", "POST"), 3);
   assert.equal(staticFieldIndex("www-authenticate", ""), 61);
 });

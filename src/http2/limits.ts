@@ -6,8 +6,8 @@ export interface Http2Limits {
   /** Streams of the peer open at once (SETTINGS_MAX_CONCURRENT_STREAMS). Beyond: REFUSED_STREAM. */
   readonly concurrentStreamsMax: number;
   /**
-   * Streams that a client opens on one connection. Beyond: it leaves at the next `tick`, as after a
-   * GOAWAY. There are 2^30 ids and none comes again: the rest is for what is opened until then.
+   * Streams that a client opens on one connection. Beyond: the next `tick` acts as if a GOAWAY had
+   * arrived. The rest of the 2^30 IDs, which cannot be reused, is headroom until that tick.
    */
   readonly openedStreamsMax: number;
   /** Receive window of a stream. Beyond: FLOW_CONTROL_ERROR on the stream. */
@@ -23,8 +23,8 @@ export interface Http2Limits {
   /** Bytes written but not yet taken by the driver. Beyond: the connection is closed. */
   readonly outputBytesMax: number;
   /**
-   * Bytes that wait for window on all streams together. When more is to wait beside as many, the
-   * connection is closed; one message is never too much by itself.
+   * Bytes blocked by flow control, over all streams. Queuing more while above this limit closes the
+   * connection. A single message may exceed it.
    */
   readonly queuedBytesMax: number;
   /** Bytes waiting on all streams at which new streams of the peer get REFUSED_STREAM. */
@@ -60,43 +60,40 @@ export const HTTP2_LIMITS_DEFAULT: Http2Limits = {
 };
 
 /**
- * A stream reset by the peer within this time, with nothing sent on it, counts as a rapid reset.
- * Shorter than the timeouts of calls, at which clients reset all that a stalled member owes them.
- * The timeout that a call claims does not matter: an attacker's could claim any.
+ * A stream that the peer resets within this time, before any response, counts as a rapid reset. It
+ * is shorter than call timeouts, after which clients reset all calls to a stalled member. The
+ * call's declared timeout is ignored, because an attacker could declare any.
  */
 export const RAPID_RESET_MS = 50;
 /**
- * Overhead frames that one request or DATA frame pays for. grpc-go answers DATA with a
- * WINDOW_UPDATE of the connection and a PING to measure the bandwidth, at times with a
- * WINDOW_UPDATE of the stream and SETTINGS too.
+ * Overhead frames credited per request or DATA frame. grpc-go replies to DATA with a connection
+ * WINDOW_UPDATE and a PING to estimate bandwidth, sometimes also with a stream WINDOW_UPDATE and
+ * SETTINGS.
  */
 export const OVERHEAD_FRAMES_PER_USEFUL = 4;
 /** A peer that has not sent its SETTINGS by then is dropped. */
 export const HANDSHAKE_MS = 120_000;
 /**
- * Largest frame payload taken, RFC 9113's least (SETTINGS_MAX_FRAME_SIZE). Beyond:
- * FRAME_SIZE_ERROR.
+ * Largest frame payload accepted: the minimum SETTINGS_MAX_FRAME_SIZE. Beyond: FRAME_SIZE_ERROR.
  */
 export const FRAME_BYTES_MAX = 16_384;
-/**
- * HPACK dynamic table of either side, RFC 7541's default. A larger wish of the peer is not used.
- */
+/** HPACK dynamic table size (RFC 7541's default), even if the peer allows a larger one. */
 export const HEADER_TABLE_BYTES = 4_096;
-/** Header blocks up to this length are remembered whole by the decoder. */
+/** The decoder caches header blocks up to this length. */
 export const CACHED_BLOCK_BYTES_MAX = 64;
-/** Slots for them; a power of two. A newer block takes the place of an older one. */
+/** Slots in that cache; a power of two. A newer block evicts an older one. */
 export const CACHED_BLOCKS = 32;
 /** Largest window and window increment (RFC 9113 6.9.1). Beyond: FLOW_CONTROL_ERROR. */
 export const WINDOW_BYTES_MAX = 0x7fff_ffff;
-/** `sendData` answers false from here on: the stream's owner should wait for `onDrain`. */
+/** Queue size at which `sendData` returns false; the stream's owner should wait for `onDrain`. */
 export const STREAM_QUEUE_HIGH_BYTES = 256 * 1024;
 /** `onDrain` comes when a stream's queue has fallen to this. */
 export const STREAM_QUEUE_LOW_BYTES = 64 * 1024;
-/** Output not yet taken at which queued stream data waits for the next turn. */
+/** Pending output at which queued stream data waits for the next flush. */
 export const OUTPUT_BULK_BYTES = 256 * 1024;
-/** Output not yet taken at which new stream data is queued too. */
+/** Pending output at which new stream data is queued too. */
 export const OUTPUT_DIRECT_BYTES = 4 * 1024 * 1024;
-/** Output chunks grow from the first to the second with what a connection sends in a turn. */
+/** Output chunks grow from this size to the maximum with the amount sent per flush. */
 export const OUTPUT_CHUNK_BYTES_MIN = 1024;
 /** Holds four DATA frames of the default size with their headers. */
 export const OUTPUT_CHUNK_BYTES_MAX = 65 * 1024;

@@ -9,7 +9,7 @@ function append(output: Output, count: number, byte: number): void {
   output.buffer.fill(byte, at, at + count);
 }
 
-test("output: a chunk that was taken and recycled → another connection fills it", () => {
+test("Output: a recycled chunk is reused by another connection", () => {
   const [first, second] = [new Output(() => undefined), new Output(() => undefined)];
   append(first, OUTPUT_CHUNK_BYTES_MAX, 1);
   const [chunk] = first.take();
@@ -18,7 +18,7 @@ test("output: a chunk that was taken and recycled → another connection fills i
   assert.equal(second.buffer.buffer, chunk.buffer);
 });
 
-test("output: connections append, take and recycle in any order → no bytes are overwritten early", () => {
+test("Output: no order of append, take and recycle overwrites bytes that are still in use", () => {
   const prng = new Prng(Number(process.env["SEED"] ?? "1"));
   const sides = [0, 1, 2].map(() => ({
     output: new Output(() => undefined),

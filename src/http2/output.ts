@@ -1,7 +1,6 @@
 /**
- * Bytes on their way to the socket. Frames are appended all through a turn of the event loop; the
- * driver takes them once. Bytes that were taken are not written to again until the driver calls
- * `recycle`, so they can be given away.
+ * Output buffer of a connection. Frames accumulate until the driver takes them. Taken bytes are not
+ * overwritten until the driver calls `recycle`, so they can go to the socket without a copy.
  */
 import { OUTPUT_CHUNK_BYTES_MAX, OUTPUT_CHUNK_BYTES_MIN } from "./limits.ts";
 
@@ -108,7 +107,7 @@ export class Output {
     this.#retiredTaken = 0;
   }
 
-  /** Lets go of all chunks; for connections that fell silent. Nothing may be pending. */
+  /** Frees all chunks of an idle connection. Does nothing if output is pending. */
   release(): void {
     if (this.#at !== this.#start) return;
     this.#retired.length = 0;

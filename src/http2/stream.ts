@@ -1,5 +1,5 @@
 /**
- * One stream of a connection. Its fields are the connection's to change; the layer above reads them
+ * One stream of a connection. Only the connection modifies its fields; the layer above reads them
  * and keeps its own state in `context`.
  */
 import type { HeaderList, PreparedHeaders } from "./hpack-encoder.ts";
@@ -8,7 +8,7 @@ export class Stream<C> {
   readonly id: number;
   /** The layer above's object for this stream. */
   context: C | undefined = undefined;
-  /** END_STREAM was sent (or stands in the queue's end: see `endPending`). */
+  /** END_STREAM was sent. While it still waits behind queued data, only `endPending` is set. */
   localEnded = false;
   /** END_STREAM was received. */
   remoteEnded = false;
@@ -37,9 +37,9 @@ export class Stream<C> {
   /** After the queue: trailers, or with `endPending` alone an END_STREAM on the last DATA. */
   trailers: PreparedHeaders | HeaderList | undefined = undefined;
   endPending = false;
-  /** Stands in the connection's list of streams that could send. */
+  /** Whether the stream is in the connection's send queue. */
   isWaiting = false;
-  /** `sendData` said false; `onDrain` is owed. */
+  /** `sendData` returned false, so `onDrain` is owed. */
   wantsDrain = false;
 
   constructor(id: number, receiveWindow: number, openedMs: number) {
