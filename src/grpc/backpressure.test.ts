@@ -1,4 +1,4 @@
-/** What waits on a connection is bounded, and what is slow is waited for. */
+/** Backpressure: per-connection buffers are bounded, and slow readers pause their senders. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "../errors/index.ts";
@@ -15,7 +15,7 @@ import { echo, World } from "./fixture.test.ts";
 import { GRPC_LIMITS_DEFAULT } from "./limits.ts";
 import type { Method, ServerStream } from "./types.ts";
 
-test("grpc: a client that takes no messages → the server's send says wait, then drains", () => {
+test("GrpcServer: send returns false while the client is paused, then onDrain fires", () => {
   const drains: string[] = [];
   let server: ServerStream | undefined;
   const world = new World({
@@ -49,7 +49,7 @@ test("grpc: a client that takes no messages → the server's send says wait, the
   assert.equal(receivedBytes, sentCount * message.length);
 });
 
-test("grpc: a handler that pauses → the client's send says wait, nothing is lost or reordered", () => {
+test("GrpcServer: a paused handler blocks the client's send; no message is lost or reordered", () => {
   const received: number[] = [];
   let server: ServerStream | undefined;
   const world = new World({
@@ -89,7 +89,7 @@ test("grpc: a handler that pauses → the client's send says wait, nothing is lo
   assert.ok(drainCount > 0);
 });
 
-test("grpc: calls that end with parts and messages kept → their memory is free again", () => {
+test("GrpcServer: a canceled call releases its partial and buffered messages", () => {
   const paused: Method = { kind: "stream", handle: (call) => call.pauseMessages() };
   const methods = { "/a.Echo/Say": echo, "/a.Echo/Chat": paused };
   const world = new World(methods, { limits: { bufferedBytesMax: 200_000 } });
@@ -116,8 +116,8 @@ test("grpc: calls that end with parts and messages kept → their memory is free
   assert.equal(world.server.stats.methods.get("/a.Echo/Chat")?.handled[Code.CANCELLED], 10);
 });
 
-// What such a call had kept was given back twice, so the limit of the connection wore away.
-test("grpc: a handler takes messages after its call has ended → the limit for kept ones holds", () => {
+// Regression: the call's memory was returned to the budget twice, which eroded the limit.
+test("GrpcServer: resuming a call that has ended does not raise the buffer limit", () => {
   const calls: ServerStream[] = [];
   const handle = (call: ServerStream): void => {
     call.pauseMessages();
@@ -140,8 +140,8 @@ test("grpc: a handler takes messages after its call has ended → the limit for 
   assert.deepEqual(codes, [Code.RESOURCE_EXHAUSTED]);
 });
 
-// One connection could have a member hold 100 000 requests of 1.5 MB, and as many bodies of 4 MB.
-test("grpc: requests that come and do not end → held up to the connection's limit", async () => {
+// Regression: one connection could pin 100,000 requests of 1.5 MB, or as many bodies of 4 MB.
+test("GrpcServer: unfinished requests are buffered only up to the connection's limit", async () => {
   const world = new World(
     { "/a.Echo/Say": echo },
     {
@@ -169,7 +169,7 @@ test("grpc: requests that come and do not end → held up to the connection's li
   for (let id = 21; id < 31; id += 2) begin(id, "/a.Echo/Say", "application/grpc");
   for (let id = 31; id < 41; id += 2) begin(id, "/health", "text/plain");
   assert.deepEqual(answered(), [25, 27, 29, 31, 33, 35, 37, 39]);
-  // Each that ends makes room for another.
+  // Each request that ends frees budget for another.
   peer.write(Buffer.concat([rawFrame(0, 1, 1), rawFrame(0, 1, 3)]));
   assert.deepEqual(answered(), [1, 3]);
   begin(41, "/health", "text/plain");
@@ -183,7 +183,7 @@ test("grpc: requests that come and do not end → held up to the connection's li
   assert.deepEqual(answered(), [41]);
 });
 
-test("grpc: an answer in pieces → one message, never queued beyond the mark", () => {
+test("GrpcServer: a response sent in pieces arrives as one message, with a bounded queue", () => {
   const lengthBytes = 3_000_000;
   let mostQueued = 0;
   const world = new World({
@@ -212,7 +212,7 @@ test("grpc: an answer in pieces → one message, never queued beyond the mark", 
   assert.ok(mostQueued < 400_000, String(mostQueued));
 });
 
-test("grpc: a failure inside a message sent in pieces → the stream is reset", () => {
+test("GrpcServer: a failure in the middle of a message resets the stream", () => {
   const world = new World({
     "/a.Echo/Big": {
       kind: "unary",
@@ -226,7 +226,7 @@ test("grpc: a failure inside a message sent in pieces → the stream is reset", 
   assert.equal(world.unary(world.client(), "/a.Echo/Big", "x").code, Code.INTERNAL);
 });
 
-test("grpc: a slow reader → reading from it stops, and goes on when it has caught up", () => {
+test("GrpcServer: stops reading from a slow client until it has caught up", () => {
   const world = new World({ "/a.Echo/Say": echo }, { limits: { socketBytesPause: 100_000 } });
   const client = world.client();
   const [mine, theirs] = world.ends as [PairedConnection, PairedConnection];
@@ -244,7 +244,7 @@ test("grpc: a slow reader → reading from it stops, and goes on when it has cau
   assert.equal(theirs.isPaused, false);
 });
 
-test("grpc: a peer that gives no window → what waits for it is bounded by closing", () => {
+test("GrpcServer: closes the connection when too much data is blocked by flow control", () => {
   const http2 = { ...GRPC_LIMITS_DEFAULT.http2, queuedBytesMax: 500_000 };
   const world = new World(
     { "/a.Echo/Big": { kind: "unary", handle: (call) => call.respond(Buffer.alloc(100_000)) } },

@@ -15,7 +15,7 @@ import { ResponseHead } from "./response-head.ts";
 import { writePrefix } from "./server-call.ts";
 import { codeOfReset } from "./status.ts";
 
-/** The end of a unary call: `response` is there exactly when `code` is OK. */
+/** Completion callback of a unary call. `response` is defined if and only if `code` is OK. */
 export type UnaryDone = (
   code: Code,
   message: string,
@@ -29,22 +29,22 @@ export interface ClientHost {
   readonly limits: GrpcLimits;
   readonly budget: BufferBudget;
   readonly closeReason: string;
-  /** The call has ended; others may wait for its place. */
+  /** Called when a call ends, so that a queued call can take its stream slot. */
   callEnded(): void;
 }
 
 /**
- * A call under way. Events are set right after `stream` returned it; none comes before. A unary
- * call tells its end by the callback that was given with it.
+ * A call in progress. Set the event handlers right after `stream` returns; no event fires earlier.
+ * A unary call reports its end through its `onDone` callback.
  */
 export class ClientCall {
-  /** The response's header fields have come. */
+  /** The response headers have arrived. */
   onHeaders: (() => void) | undefined = undefined;
   /** `message` belongs to the receiver. */
   onMessage: ((message: Buffer) => void) | undefined = undefined;
-  /** After `send` returned false. */
+  /** Called when sending may resume after `send` returned false. */
   onDrain: (() => void) | undefined = undefined;
-  /** Once; nothing follows. */
+  /** The final event; called once. */
   onEnd: ((code: Code, message: string) => void) | undefined = undefined;
   /** Monotonic milliseconds. */
   readonly deadlineMs: number;
@@ -70,7 +70,7 @@ export class ClientCall {
   #inbox: Buffer[] = [];
   #inboxBytes = 0;
   #heldEnd: { code: Code; message: string } | undefined = undefined;
-  /** Framed messages from before the stream could be opened. */
+  /** Framed messages sent before the stream could be opened. */
   #unsent: Buffer[] | undefined = undefined;
   #unsentEnd = false;
 
@@ -270,7 +270,7 @@ export class ClientCall {
     this.#end(code, message);
   }
 
-  /** For a call that never had a stream. */
+  /** Fails a call that never had a stream. */
   refuse(code: Code, message: string): void {
     this.#abort(code, message);
   }
@@ -287,7 +287,7 @@ export class ClientCall {
     this.#inboxBytes = 0;
     const stream = this.#stream;
     if (stream !== undefined && !stream.isClosed && !stream.localEnded) {
-      // The server has answered all it will, so the rest of the request is void.
+      // The response is complete, so cancel the rest of the request.
       this.#host.http2.resetStream(stream, ErrorCode.CANCEL);
     }
     if (this.#onDone === undefined) this.onEnd?.(code, message);

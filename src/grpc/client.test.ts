@@ -4,7 +4,7 @@ import { Code } from "../errors/index.ts";
 import { World, kept } from "./fixture.test.ts";
 import { CLIENT_WAITING_CALLS_MAX, GRPC_LIMITS_DEFAULT } from "./limits.ts";
 
-test("grpc: more calls than the stream limit → the client's wait for their turn (FR-04)", () => {
+test("GrpcClient: calls above the stream limit wait for a free stream (FR-04)", () => {
   const waiting = kept();
   const http2 = { ...GRPC_LIMITS_DEFAULT.http2, concurrentStreamsMax: 2 };
   const world = new World({ "/a.Echo/Say": waiting.method }, { limits: { http2 } });
@@ -21,9 +21,9 @@ test("grpc: more calls than the stream limit → the client's wait for their tur
   );
 });
 
-// While all streams were taken, calls that had given up were kept and counted as waiting. A stream
-// that was too many was not told so.
-test("grpc: as many calls wait for a stream as may → one more is refused, until they give up", () => {
+// Regression: expired calls stayed in the queue while all streams were busy, and a streaming call
+// that overflowed the queue was never notified.
+test("GrpcClient: a full wait queue rejects new calls until queued calls expire", () => {
   const http2 = { ...GRPC_LIMITS_DEFAULT.http2, concurrentStreamsMax: 1 };
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": waiting.method }, { limits: { http2 } });
@@ -48,7 +48,7 @@ test("grpc: as many calls wait for a stream as may → one more is refused, unti
   assert.deepEqual([first[0]?.text, last[0]?.text], ["answer", "answer"]);
 });
 
-test("grpc: a deadline passes at the client → DEADLINE_EXCEEDED, the server's call cancelled (FR-33)", () => {
+test("GrpcClient: a deadline ends the call with DEADLINE_EXCEEDED and cancels it on the server (FR-33)", () => {
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": waiting.method });
   const client = world.client();
@@ -63,8 +63,8 @@ test("grpc: a deadline passes at the client → DEADLINE_EXCEEDED, the server's 
   assert.equal(waiting.calls[0]?.isOver, true);
 });
 
-// A call made again as soon as it had timed out waited for a frozen server for ever.
-test("grpc: a call is made again when its deadline has passed → its own deadline holds too", () => {
+// Regression: a call retried from its timeout callback waited forever for a frozen server.
+test("GrpcClient: a call started from a timeout callback has a working deadline", () => {
   const world = new World({ "/a.Echo/Say": kept().method });
   const client = world.client();
   const codes: number[] = [];
@@ -78,8 +78,8 @@ test("grpc: a call is made again when its deadline has passed → its own deadli
   assert.deepEqual(codes, [4, 4, 4]);
 });
 
-// Without a certificate that the server wants, `holdfast ctl` said "connection lost" and no more.
-test("grpc: the connection breaks → the reason has the error's code", () => {
+// Regression: without a required client certificate, `holdfast ctl` said only "connection lost".
+test("GrpcClient: the close reason includes the socket's error code", () => {
   const world = new World({});
   const reasons: string[] = [];
   world.client({ onClose: (reason) => reasons.push(reason) });
@@ -88,7 +88,7 @@ test("grpc: the connection breaks → the reason has the error's code", () => {
   assert.deepEqual(reasons, [`connection lost: ${code}`]);
 });
 
-test("grpc: a client's keepalive → asks only while calls are open, ends them when unanswered", () => {
+test("GrpcClient: pings only while calls are open, and fails them if a ping times out", () => {
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": waiting.method });
   const client = world.client({
@@ -98,7 +98,7 @@ test("grpc: a client's keepalive → asks only while calls are open, ends them w
   assert.equal(world.ends[0]?.takeWritten().length, 0);
   const endings = world.begin(client, "/a.Echo/Say", "x");
   world.settle();
-  // After so long a silence it asks at once; the server answers.
+  // After such a long idle time the client pings immediately, and the server replies.
   world.time.advance(100);
   world.settle();
   world.time.advance(10_500);

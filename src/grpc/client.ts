@@ -1,7 +1,4 @@
-/**
- * A gRPC client on connections that were opened for it. No resolving, balancing or retry: see
- * client/.
- */
+/** A gRPC client over an existing connection. Resolving, balancing and retries are in client/. */
 import { Code } from "../errors/index.ts";
 import {
   type HeaderBlock,
@@ -33,18 +30,18 @@ export interface ClientOptions {
   /** Fields sent with each call (name, value, ...), such as a token. */
   readonly metadata?: HeaderList;
   readonly limits?: Partial<GrpcLimits>;
-  /** Missing: the server is never asked whether it is there. */
+  /** If absent, no keepalive pings are sent. */
   readonly keepalive?: {
     readonly timeMs: number;
     readonly timeoutMs: number;
     readonly permitWithoutStream: boolean;
   };
-  /** The server's settings have come: it is there, and calls go out at once. */
+  /** The server's SETTINGS have arrived, so calls are now sent immediately. */
   readonly onReady?: () => void;
-  /** The connection is gone; every call has been ended before. */
+  /** The connection has closed. All calls have already ended. */
   readonly onClose?: (reason: string) => void;
   /**
-   * The server is going away, or stream ids run out: calls go on, new ones fail with UNAVAILABLE.
+   * The server sent GOAWAY or stream IDs ran out. Open calls continue; new ones get UNAVAILABLE.
    */
   readonly onGoaway?: (code: number, debugText: string) => void;
 }
@@ -63,7 +60,7 @@ const CLIENT_LIMITS: GrpcLimits = {
   socketBytesPause: Number.POSITIVE_INFINITY,
 };
 
-/** Clients of one event loop: one timer and one flush a turn for all of them. */
+/** Clients that share one timer and one flush queue. */
 export class ClientGroup {
   readonly clock: Clock;
   readonly flushQueue: FlushQueue;
@@ -119,7 +116,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
   #isReady = false;
   #deadlineNextMs = Number.POSITIVE_INFINITY;
 
-  /** By `ClientGroup.open`. */
+  /** Use `ClientGroup.open` to create a client. */
   constructor(
     group: ClientGroup,
     connection: Connection,
@@ -213,7 +210,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
       if (isFull) call.refuse(Code.RESOURCE_EXHAUSTED, "too many calls are waiting for a stream");
       else call.refuse(Code.UNAVAILABLE, this.closeReason);
     };
-    // The events of a stream are not set yet: it is told at the end of the turn.
+    // A streaming call's handlers are not set yet, so defer its failure to the next flush.
     if (message !== undefined) refuse();
     else this.#group.flushQueue.add({ flush: refuse });
   }
@@ -307,7 +304,7 @@ export class GrpcClient implements Http2Events<ClientCall>, ClientHost {
   #sweep(nowMs: number): void {
     const calls: ClientCall[] = this.#waiting.slice(this.#waitingHead);
     for (const { context } of this.http2.streams()) if (context !== undefined) calls.push(context);
-    // Before calls are told: they may be made again at once, with deadlines of their own.
+    // Reset before expiring calls: their callbacks may start new calls with new deadlines.
     this.#deadlineNextMs = Number.POSITIVE_INFINITY;
     for (const call of calls) {
       if (call.deadlineMs <= nowMs) call.expire();

@@ -1,6 +1,6 @@
 /**
- * Joins an HTTP/2 connection to the byte stream that carries it: bytes in as they come, bytes out
- * once a turn, and back-pressure in between. The same for servers and clients.
+ * Connects an Http2Connection to its socket, for servers and clients. Input is processed as it
+ * arrives, output is flushed in batches, and backpressure is applied in both directions.
  */
 import type { Http2Connection } from "../http2/index.ts";
 import type { Clock, Connection, ConnectionEvents } from "../io/index.ts";
@@ -19,7 +19,7 @@ export interface DriverOptions {
   readonly counts: ByteCounts;
   /** Bytes waiting at the socket at which reading stops; Infinity = never. */
   readonly pauseBytes: number;
-  /** The byte stream is gone; nothing follows. */
+  /** Called once, when the socket has closed. */
   readonly onGone: () => void;
 }
 
@@ -30,7 +30,7 @@ export class Driver implements ConnectionEvents, Flushable {
   #isQueued = false;
   #isReadPaused = false;
   #isGone = false;
-  /** When a closed connection stops waiting for its peer to take the last bytes. */
+  /** Deadline for the peer to read the last bytes of a closed connection. */
   #destroyMs = Number.POSITIVE_INFINITY;
 
   /** Takes over the connection's events. `http2` is not yet started. */
@@ -67,7 +67,7 @@ export class Driver implements ConnectionEvents, Flushable {
     this.#options.onGone();
   }
 
-  /** The connection has output, or has closed: `flush` runs at the end of this turn. */
+  /** Schedules `flush` after the current callback. Called on new output and on close. */
   requestFlush(): void {
     if (this.#isQueued || this.#isGone) return;
     this.#isQueued = true;
@@ -86,7 +86,7 @@ export class Driver implements ConnectionEvents, Flushable {
     }
     this.#recycleOutput();
     if (this.#http2.isClosed) {
-      // The last stream may have ended while its output was taken: another flush is on its way.
+      // Taking the output may have ended the last stream and produced more; a flush is scheduled.
       if (this.#http2.output.pendingBytes === 0) this.#end();
     } else if (!isOpen && connection.bufferedBytes > 0) {
       this.#http2.setOutputBlocked(true);

@@ -1,4 +1,4 @@
-/** What a server connection keeps per stream: a gRPC call or a plain HTTP request. */
+/** Per-stream state of a server connection: a gRPC call or a plain HTTP request. */
 export interface Exchange {
   streamData(chunk: Buffer, lo: number, hi: number, endStream: boolean): void;
   /** The request ended with trailers, or with its headers. */

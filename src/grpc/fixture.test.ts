@@ -29,7 +29,7 @@ export interface Ending {
   call: ClientCall;
 }
 
-/** A server and a client in one thread, joined by bytes in memory, on time that stands still. */
+/** A server and a client connected in memory, with a manual clock. */
 export class World {
   readonly time = new ManualTime();
   readonly server: GrpcServer;
@@ -62,7 +62,7 @@ export class World {
     return client;
   }
 
-  /** A peer that sends what a test says: its end of a connection the server has taken. */
+  /** Connects to the server and returns the client end, for tests that write raw frames. */
   raw(): PairedConnection {
     const [mine, theirs] = connectionPair();
     this.server.serve(theirs);
@@ -74,7 +74,7 @@ export class World {
     return mine;
   }
 
-  /** Lets all bytes travel until nothing moves. */
+  /** Delivers bytes in both directions until none are pending. */
   settle(pieceBytes?: number): void {
     let moved = true;
     while (moved) {
@@ -123,7 +123,7 @@ export function kept(): { calls: ServerStream[]; method: Method; ended: ServerSt
   return { calls, ended, method: { kind: "unary", handle } };
 }
 
-test("fixture: a call goes to the server and comes back", () => {
+test("World: a unary call reaches the server and returns", () => {
   const world = new World({ "/a.Echo/Say": echo });
   assert.equal(world.unary(world.client(), "/a.Echo/Say", "hello").text, "hello");
 });

@@ -1,7 +1,7 @@
 /**
- * Writes each connection's output once, however many calls were answered by what runs at present:
- * the input of a connection, or a batch of entries that was applied. Right after it, a microtask:
- * waiting for the event loop to come round would cost an answer as much as making it.
+ * Coalesces writes: each connection is flushed once for all responses produced by the current
+ * callback, such as a socket read or a batch of applied entries. The flush runs right after that
+ * callback, because waiting for the next event-loop iteration would cost as much as the response.
  */
 import { afterCallback } from "../base/index.ts";
 
@@ -19,17 +19,13 @@ export class FlushQueue {
     this.#afterThis = afterThis;
   }
 
-  /**
-   * `flushable.flush()` will be called when the present callback has run: once, by its care.
-   */
+  /** Calls `flushable.flush()` after the current callback. The caller must avoid duplicates. */
   add(flushable: Flushable): void {
     if (this.#waiting.length === 0) this.#afterThis(this.#run);
     this.#waiting.push(flushable);
   }
 
-  /**
-   * For who knows that its batch is complete: the same, without waiting for its end.
-   */
+  /** Flushes immediately, for a caller that knows that its batch is complete. */
   flushNow(): void {
     const waiting = this.#waiting;
     if (waiting.length === 0) return;

@@ -19,7 +19,7 @@ const QUIET: Logger = {
 const PATH = "/a.Store/Put";
 const VALUE = Buffer.alloc(1_000_000, 97);
 
-/** A server that has 4 MB for parts of messages, and a client of it. */
+/** A client, and a server with a 4 MB buffer budget. */
 function connect() {
   const time = new ManualTime();
   const flushQueue = new FlushQueue((run) => time.soon(run));
@@ -50,18 +50,18 @@ function connect() {
   return { client, settle, codes, begin };
 }
 
-// Eighty puts of 1.4 MB at once on one connection: 33 were refused, as their parts came all at the
-// same time and were more than is kept of a connection.
-test("grpc: more large messages at once than memory for their parts → one after the other", () => {
+// Regression: of 80 concurrent 1.4 MB puts on one connection, 33 were rejected because their
+// interleaved parts exceeded the buffer budget.
+test("HeldStreams: large messages that together exceed the budget all succeed", () => {
   const { settle, codes, begin } = connect();
   for (let count = 0; count < 30; count += 1) begin();
   settle();
   assert.deepEqual(codes, Array(30).fill(0));
 });
 
-test("grpc: the message that goes before others is given up → the others go on", () => {
+test("HeldStreams: paused streams resume when the unpaused stream is canceled", () => {
   const { client, settle, codes, begin } = connect();
-  // Enough for others to be held back, each of which stops in the middle.
+  // Enough half-sent messages to make the server pause later streams.
   const headers = new PreparedHeaders([
     ...[":method", "POST", ":scheme", "http", ":path", PATH],
     ...["content-type", "application/grpc"],

@@ -1,7 +1,7 @@
 /**
- * Streams in the middle of a large message when the memory for such parts runs low: they get no
- * more window until some comes free. One of them goes on all the same, or they would wait for each
- * other.
+ * Flow control for large messages. When the buffer budget runs low, streams in the middle of a
+ * message get no more window until memory is freed. One stream is always allowed to continue, to
+ * avoid deadlock.
  */
 import type { Http2Connection, Stream } from "../http2/index.ts";
 import type { Exchange } from "./exchange.ts";
@@ -10,7 +10,7 @@ import type { BufferBudget } from "./message-reader.ts";
 export class HeldStreams {
   readonly #http2: Http2Connection<Exchange>;
   readonly #budget: BufferBudget;
-  /** The one that has waited longest first. */
+  /** Paused streams, oldest first. */
   readonly #held = new Set<Stream<Exchange>>();
   #passing: Stream<Exchange> | undefined = undefined;
 
@@ -19,7 +19,7 @@ export class HeldStreams {
     this.#budget = budget;
   }
 
-  /** A part of a message came, and more is to come. */
+  /** Called when the stream has received part of a message and expects more. */
   partCame(stream: Stream<Exchange>): void {
     if (!this.#budget.isLow || stream === this.#passing || this.#held.has(stream)) return;
     if (this.#passing === undefined) {
@@ -30,7 +30,7 @@ export class HeldStreams {
     this.#http2.pauseStream(stream);
   }
 
-  /** Its message is whole, or nobody waits for it any more. */
+  /** Called when the stream's message is complete or its call has ended. */
   done(stream: Stream<Exchange>): void {
     if (stream === this.#passing) this.#passing = undefined;
     this.#held.delete(stream);

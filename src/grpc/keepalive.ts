@@ -1,17 +1,17 @@
 /**
- * Keepalive of one connection, both halves: what we ask of a silent peer (FR-06), and how often a
- * client may ask us (FR-05). Times are monotonic milliseconds handed in.
+ * Keepalive for one connection: pinging an idle peer (FR-06), and limiting how often a client may
+ * ping (FR-05). The caller supplies monotonic times in milliseconds.
  */
 
 /** Defaults are etcd's. */
 export interface KeepaliveOptions {
-  /** Silence after which the peer is asked whether it is there; Infinity = never. */
+  /** Idle time after which the peer is pinged. Infinity disables pings. */
   readonly timeMs: number;
-  /** How long it has to show any sign of life. Beyond: the connection is dropped. */
+  /** The connection is dropped if nothing arrives for this long after a ping. */
   readonly timeoutMs: number;
-  /** Least time between PINGs of a client. More often, three times over: `too_many_pings`. */
+  /** Minimum interval between client PINGs. Three violations in a row cause `too_many_pings`. */
   readonly minTimeMs: number;
-  /** Whether a client may ask while it has no stream open. */
+  /** Whether a client may ping while it has no open stream. */
   readonly permitWithoutStream: boolean;
 }
 
@@ -22,11 +22,11 @@ export const KEEPALIVE_DEFAULT: KeepaliveOptions = {
   permitWithoutStream: false,
 };
 
-/** What grpc-go lets pass before it takes PINGs for abuse. */
+/** Early PINGs that are tolerated, as in grpc-go. */
 const PING_STRIKES_MAX = 2;
 /** A client that pings at exactly the minimum interval arrives slightly early half the time. */
 const PING_TOLERANCE = 0.9;
-/** A client without streams may ask this seldom in any case. */
+/** Minimum ping interval of a client without streams, unless `permitWithoutStream` is set. */
 const IDLE_PING_MS = 2 * 60 * 60 * 1000;
 
 export class Keepalive {
@@ -34,15 +34,15 @@ export class Keepalive {
   #strikes = 0;
   #lastPingMs = Number.NEGATIVE_INFINITY;
   /** When our PING went out; -1 while none is unanswered. */
-  #askedMs = -1;
+  #pingSentMs = -1;
 
   constructor(options: KeepaliveOptions) {
     this.#options = options;
   }
 
   /**
-   * A PING of the client has come. `hasSent`: we sent it headers or data since the one before, so
-   * it has a reason to measure. False: it does this too often.
+   * Records a client PING, and returns false if the client pings too often. `hasSent`: headers or
+   * data were sent since the previous PING, so this one may be a bandwidth probe and is allowed.
    */
   allowsPing(nowMs: number, streamCount: number, hasSent: boolean): boolean {
     const sinceMs = nowMs - this.#lastPingMs;
@@ -58,14 +58,14 @@ export class Keepalive {
     return this.#strikes <= PING_STRIKES_MAX;
   }
 
-  /** What to do now, when bytes last came at `receivedMs`. */
+  /** Returns the action that is due. `receivedMs` is when bytes last arrived. */
   tick(nowMs: number, receivedMs: number): "nothing" | "ping" | "dead" {
-    if (this.#askedMs >= 0) {
-      if (receivedMs >= this.#askedMs) this.#askedMs = -1;
-      else return nowMs - this.#askedMs >= this.#options.timeoutMs ? "dead" : "nothing";
+    if (this.#pingSentMs >= 0) {
+      if (receivedMs >= this.#pingSentMs) this.#pingSentMs = -1;
+      else return nowMs - this.#pingSentMs >= this.#options.timeoutMs ? "dead" : "nothing";
     }
     if (nowMs - receivedMs < this.#options.timeMs) return "nothing";
-    this.#askedMs = nowMs;
+    this.#pingSentMs = nowMs;
     return "ping";
   }
 }

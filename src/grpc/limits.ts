@@ -8,14 +8,14 @@ export interface GrpcLimits {
   /** Largest message sent (FR-02). Beyond: RESOURCE_EXHAUSTED. */
   readonly sendMessageBytesMax: number;
   /**
-   * Parts of messages, messages not yet taken and bodies of HTTP requests, per connection. From
-   * BUDGET_LOW_SHARE of it on, streams in the middle of a message get no window but one by one.
-   * Beyond: RESOURCE_EXHAUSTED.
+   * Per-connection budget for partial messages, undelivered messages and HTTP request bodies. Above
+   * BUDGET_LOW_SHARE of it, streams in the middle of a message get window one at a time. Beyond:
+   * RESOURCE_EXHAUSTED.
    */
   readonly bufferedBytesMax: number;
   /** Body of a plain HTTP request. Beyond: status 413. */
   readonly httpBodyBytesMax: number;
-  /** Bytes at the socket, not yet with the kernel, at which nothing more is read from it. */
+  /** Reading from a socket is paused while more than this is buffered for writing to it. */
   readonly socketBytesPause: number;
   readonly http2: Http2Limits;
 }
@@ -29,21 +29,21 @@ export const GRPC_LIMITS_DEFAULT: GrpcLimits = {
   http2: HTTP2_LIMITS_DEFAULT,
 };
 
-/** The rest is for what the first window of each stream lets through. */
+/** Share of the budget at which throttling starts. The rest absorbs streams' initial windows. */
 export const BUDGET_LOW_SHARE = 1 / 8;
 /** Compression flag and length before each message. */
 export const MESSAGE_PREFIX_BYTES = 5;
-/** A message under way is given memory by this at first, then as it grows. */
+/** Initial buffer size for a partial message. The buffer grows as bytes arrive. */
 export const MESSAGE_START_BYTES = 64 * 1024;
 /** A kept message whose chunk is this many times larger is copied, so as not to hold the chunk. */
 export const KEPT_CHUNK_RATIO = 4;
-/** What a kept message costs beside its bytes. */
+/** Overhead charged to the budget for each buffered message. */
 export const KEPT_MESSAGE_BYTES = 64;
 /** Longest `grpc-message` sent; the rest is cut. */
 export const STATUS_MESSAGE_BYTES_MAX = 8 * 1024;
 /** How often deadlines, keepalive and flood counters are looked at. */
 export const TICK_MS = 50;
-/** A connection that was told to close gets this long to take the last bytes. */
+/** Time that the peer gets to read the last bytes of a closing connection. */
 export const CLOSE_GRACE_MS = 5_000;
 /** Calls of a client that wait for the server's stream limit. Beyond: RESOURCE_EXHAUSTED. */
 export const CLIENT_WAITING_CALLS_MAX = 100_000;

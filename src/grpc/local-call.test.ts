@@ -23,7 +23,7 @@ function open(method: Method, hasRoom = true) {
   return { call, seen, stats };
 }
 
-test("local call: a unary response in pieces ends the call once, and is counted", () => {
+test("LocalCall: a unary response in pieces ends the call once, and is counted", () => {
   const { call, seen, stats } = open({
     kind: "unary",
     handle: (served, request) => {
@@ -38,7 +38,7 @@ test("local call: a unary response in pieces ends the call once, and is counted"
   assert.deepEqual([stats.started, stats.messagesSent, stats.handled[Code.OK]], [1, 1, 1]);
 });
 
-test("local call: a full receiver holds the handler back, and cancelling releases it", () => {
+test("LocalCall: a full receiver blocks the handler, and cancel runs its atEnd callback", () => {
   const events: string[] = [];
   const handle: Method = {
     kind: "stream",

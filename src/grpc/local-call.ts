@@ -13,7 +13,7 @@ export interface Caller {
   readonly peer: PeerInfo;
   /** Lower-case names. */
   readonly metadata: readonly { readonly name: string; readonly value: string }[];
-  /** Told to the handler; whoever makes the call enforces it. */
+  /** Visible to the handler, but enforced by the caller. */
   readonly deadlineMs: number;
 }
 
@@ -72,7 +72,7 @@ export class LocalCall implements ServerStream {
     if (this.#method.kind === "stream") this.#method.handle(this);
   }
 
-  /** One request message, given away. Not while `isPaused`. */
+  /** Delivers one request and transfers ownership of it. Do not call while `isPaused`. */
   request(message: Buffer): void {
     if (this.isOver) return;
     if (this.#stats !== undefined) this.#stats.messagesReceived += 1;
@@ -84,7 +84,7 @@ export class LocalCall implements ServerStream {
     if (!this.isOver) this.onHalfClose?.();
   }
 
-  /** The receiver has room again. */
+  /** The receiver can accept data again. */
   drained(): void {
     if (!this.#isFull || this.isOver) return;
     this.#isFull = false;
@@ -187,7 +187,7 @@ export class LocalCall implements ServerStream {
   }
 }
 
-/** A receiver that hands over whole messages. `onMessage` owns its buffer; false = no room. */
+/** A receiver that assembles whole messages. `onMessage` owns its buffer; false means wait. */
 export function wholeMessages(
   onMessage: (message: Buffer) => boolean,
   onStatus: LocalReceiver["onStatus"],

@@ -22,7 +22,7 @@ function readAll(reader: MessageReader, chunk: Buffer, lo = 0, hi = chunk.length
   return messages;
 }
 
-test("messages: whole in a chunk → views of it, copied nowhere", () => {
+test("MessageReader: messages within one chunk are returned as views, without copying", () => {
   const reader = new MessageReader(100, new BufferBudget(1000), "");
   const chunk = Buffer.concat([
     frame(Buffer.from("ab")),
@@ -35,7 +35,7 @@ test("messages: whole in a chunk → views of it, copied nowhere", () => {
   assert.equal(reader.isInside, false);
 });
 
-test("messages: cut at any places → the same messages, and the budget is given back", () => {
+test("MessageReader: any chunking yields the same messages and releases the budget", () => {
   const prng = new Prng(3);
   for (let run = 0; run < Math.min(RUNS, 5_000); run += 1) {
     const sent = Array.from({ length: prng.below(5) }, () =>
@@ -56,7 +56,7 @@ test("messages: cut at any places → the same messages, and the budget is given
   }
 });
 
-test("messages: hostile bytes → a message or a fault, never more memory than came", () => {
+test("MessageReader: random input yields messages or a fault, in bounded memory", () => {
   const prng = new Prng(11);
   for (let run = 0; run < RUNS; run += 1) {
     const budget = new BufferBudget(1 << 20);
@@ -75,7 +75,7 @@ test("messages: hostile bytes → a message or a fault, never more memory than c
   }
 });
 
-test("messages: larger than allowed → ResourceExhausted in grpc-go's words, nothing kept (FR-01)", () => {
+test("MessageReader: an oversized message fails with grpc-go's error, unbuffered (FR-01)", () => {
   const budget = new BufferBudget(1000);
   const reader = new MessageReader(100, budget, "");
   assert.deepEqual(readAll(reader, frame(Buffer.alloc(101)).subarray(0, 5)), []);
@@ -86,7 +86,7 @@ test("messages: larger than allowed → ResourceExhausted in grpc-go's words, no
   assert.equal(budget.bytes, 0);
 });
 
-test("messages: compressed → refused as grpc-go does", () => {
+test("MessageReader: unsupported compression flags fail with grpc-go's errors", () => {
   const faults = [
     ["", 1, Code.INTERNAL, "grpc: compressed flag set with identity or empty encoding"],
     ["identity", 1, Code.INTERNAL, "grpc: compressed flag set with identity or empty encoding"],
@@ -100,7 +100,7 @@ test("messages: compressed → refused as grpc-go does", () => {
   }
 });
 
-test("messages: parts on many streams beyond the connection's budget → ResourceExhausted", () => {
+test("MessageReader: partial messages above the shared budget fail with RESOURCE_EXHAUSTED", () => {
   const budget = new BufferBudget(100_000);
   const begin = (): MessageReader => {
     const reader = new MessageReader(1 << 20, budget, "");
@@ -114,7 +114,7 @@ test("messages: parts on many streams beyond the connection's budget → Resourc
   assert.equal(begin().fault, undefined);
 });
 
-test("messages: a small one kept for long → does not hold its large chunk", () => {
+test("compact: copies a small message so that it does not pin a large chunk", () => {
   const chunk = Buffer.allocUnsafeSlow(10_000);
   assert.notEqual(compact(chunk.subarray(0, 10)).buffer, chunk.buffer);
   assert.equal(compact(chunk.subarray(0, 9_000)).buffer, chunk.buffer);

@@ -1,10 +1,9 @@
 /**
- * Messages out of the bytes of a stream: each has a compression flag, a length and its bytes, and
- * lies across DATA frames and socket chunks in any way.
+ * Parses gRPC messages (compression flag, length, payload) from a stream. A message may be split
+ * across DATA frames and socket chunks at any point.
  *
- * A message that lies whole in a chunk is a view of it. One that does not is assembled in memory
- * that grows with what has really come, so that announcing a large message costs the announcer its
- * bytes.
+ * A message within one chunk is returned as a view of it. Otherwise it is assembled in a buffer
+ * that grows as bytes arrive, so a large length prefix alone cannot force a large allocation.
  */
 import { errorText } from "../base/index.ts";
 import { Code } from "../errors/index.ts";
@@ -15,9 +14,7 @@ import {
   MESSAGE_START_BYTES,
 } from "./limits.ts";
 
-/**
- * Memory for parts of messages and for messages not yet taken, shared by a connection's streams.
- */
+/** Memory budget for partial and undelivered messages, shared by a connection's streams. */
 export class BufferBudget {
   readonly #bytesMax: number;
   #bytes = 0;
@@ -30,12 +27,12 @@ export class BufferBudget {
     return this.#bytes;
   }
 
-  /** From here on less should come in (held-streams.ts). */
+  /** Whether incoming data should be throttled (held-streams.ts). */
   get isLow(): boolean {
     return this.#bytes >= this.#bytesMax * BUDGET_LOW_SHARE;
   }
 
-  /** False when that would be too much; then nothing was taken. */
+  /** Reserves `bytes`. Returns false, reserving nothing, if that would exceed the limit. */
   take(bytes: number): boolean {
     if (this.#bytes + bytes > this.#bytesMax) return false;
     this.#bytes += bytes;
@@ -56,7 +53,7 @@ export interface MessageFault {
 export type Gunzip = (compressed: Buffer, bytesMax: number) => Buffer | undefined;
 
 export class MessageReader {
-  /** Set when the stream cannot go on; `read` gives nothing any more. */
+  /** Set on a fatal stream error. From then on, `read` returns undefined. */
   fault: MessageFault | undefined = undefined;
   readonly #messageBytesMax: number;
   readonly #budget: BufferBudget;
@@ -81,7 +78,7 @@ export class MessageReader {
     this.#encoding = encoding;
   }
 
-  /** Hands in `chunk[lo, hi)`. Then `read` until it gives nothing, before the next `feed`. */
+  /** Supplies `chunk[lo, hi)`. Call `read` until it returns undefined before feeding again. */
   feed(chunk: Buffer, lo: number, hi: number): void {
     this.#chunk = chunk;
     this.#lo = lo;
@@ -126,7 +123,7 @@ export class MessageReader {
     return this.#length >= 0 || this.#prefixLength > 0;
   }
 
-  /** Lets go of what is held. */
+  /** Releases the partial message and returns its memory to the budget. */
   close(): void {
     if (this.#assembly !== undefined) this.#budget.give(this.#assembly.length);
     this.#assembly = undefined;
@@ -175,7 +172,7 @@ export class MessageReader {
 
   #assemble(chunk: Buffer, available: number): Buffer | undefined {
     const part = Math.min(available, this.#length - this.#assembled);
-    const target = this.#room(this.#assembled + part);
+    const target = this.#ensureCapacity(this.#assembled + part);
     if (target === undefined) return undefined;
     chunk.copy(target, this.#assembled, this.#lo, this.#lo + part);
     this.#assembled += part;
@@ -192,7 +189,7 @@ export class MessageReader {
     return target.length === length ? target : target.subarray(0, length);
   }
 
-  #room(bytes: number): Buffer | undefined {
+  #ensureCapacity(bytes: number): Buffer | undefined {
     const current = this.#assembly;
     if (current !== undefined && current.length >= bytes) return current;
     const doubled = current === undefined ? MESSAGE_START_BYTES : current.length * 2;
@@ -216,7 +213,7 @@ export function noDecompressor(encoding: string): MessageFault {
   };
 }
 
-/** A message to keep for long: a copy when it is a small part of a large chunk. */
+/** Copies a message that is a small part of a large chunk, so that keeping it frees the chunk. */
 export function compact(message: Buffer): Buffer {
   const isSmallPart = message.buffer.byteLength > message.length * KEPT_CHUNK_RATIO;
   return isSmallPart ? Buffer.from(message) : message;

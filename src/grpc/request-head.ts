@@ -1,6 +1,6 @@
 /**
- * What a server needs of a request's header block, worked out once per distinct block: the block
- * keeps it in `context`, so that repeated requests cost one load.
+ * The parsed headers of a request. Cached in the block's `context`, so that repeated requests with
+ * the same header block are parsed only once.
  */
 import { Code } from "../errors/index.ts";
 import type { HeaderBlock } from "../http2/index.ts";
@@ -26,9 +26,9 @@ export class RequestHead {
   /** False: plain HTTP. */
   readonly isGrpc: boolean;
   readonly entry: MethodEntry | undefined;
-  /** Why the call cannot even begin; set whenever `isGrpc` and `entry` is not. */
+  /** Why the call is rejected. Set whenever `isGrpc` is true and `entry` is undefined. */
   readonly refusal: MessageFault | undefined;
-  /** Infinity when the client did not say. */
+  /** Infinity if the client sent no timeout. */
   readonly timeoutMs: number;
   /** grpc-encoding, "" when absent. */
   readonly encoding: string;
@@ -75,7 +75,7 @@ function isGrpcType(contentType: string): boolean {
   return next === undefined || next === "+" || next === ";";
 }
 
-/** grpc-go's words. */
+/** Uses grpc-go's error messages. */
 function unknownMethod(path: string, registry: Registry): MessageFault {
   const slash = path.lastIndexOf("/");
   let message: string;

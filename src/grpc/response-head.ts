@@ -1,6 +1,4 @@
-/**
- * What a client needs of a response's header block or trailers, worked out once per distinct block.
- */
+/** The parsed headers or trailers of a response, cached per distinct header block. */
 import { Code } from "../errors/index.ts";
 import type { HeaderBlock } from "../http2/index.ts";
 import { codeOfHttpStatus, decodeStatusMessage } from "./status.ts";
@@ -10,7 +8,7 @@ export class ResponseHead {
   readonly code: Code | undefined;
   readonly message: string;
   readonly encoding: string;
-  /** Why this is no gRPC response; undefined when it is one. */
+  /** Why this is not a valid gRPC response, or undefined if it is valid. */
   readonly fault: { readonly code: Code; readonly message: string } | undefined;
 
   constructor(block: HeaderBlock, isTrailers: boolean) {

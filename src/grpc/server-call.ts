@@ -1,7 +1,7 @@
 /**
  * One gRPC call on a server: message framing, status and cancellation over one HTTP/2 stream.
  *
- * Invariant: after `isOver` nothing is sent and no event is told.
+ * Invariant: once `isOver` is set, nothing is sent and no event fires.
  */
 import { assert } from "../base/index.ts";
 import { Code } from "../errors/index.ts";
@@ -62,8 +62,8 @@ export class Call implements Exchange, ServerStream {
   #reader: MessageReader | undefined = undefined;
   /** The request of a unary call, until the client has half-closed. */
   #request: Buffer | undefined = undefined;
-  /** A server_stream call has its request: it was handled at once, before the half-close. */
-  #isAsked = false;
+  /** A server_stream call has received its request, which is dispatched before the half-close. */
+  #hasRequest = false;
   /** Messages that came while paused, in order. */
   #inbox: Buffer[] | undefined = undefined;
   /** Taken from the connection's budget for `#request` or `#inbox`. */
@@ -116,7 +116,7 @@ export class Call implements Exchange, ServerStream {
     return this.#block.fields;
   }
 
-  // ---- answers ----
+  // ---- the response ----
 
   addHeader(name: string, value: string): void {
     assert(!this.#hasHeaders, "addHeader after the headers were sent");
@@ -141,7 +141,7 @@ export class Call implements Exchange, ServerStream {
     return !this.#stream.wantsDrain;
   }
 
-  /** Prefix and message in one DATA frame when it fits, else through the queue. False: refused. */
+  /** Writes one DATA frame directly if possible, else queues. False: the message is too large. */
   #write(message: Uint8Array): boolean {
     const length = message.length;
     if (!this.canSend(length)) return false;
@@ -255,7 +255,7 @@ export class Call implements Exchange, ServerStream {
     }
     this.#reader = undefined;
     this.#request = undefined;
-    this.#giveRoom();
+    this.#releaseBudget();
     this.#inbox = undefined;
     const releases = this.#releases;
     if (releases === undefined) return;
@@ -319,7 +319,7 @@ export class Call implements Exchange, ServerStream {
       if (this.isOver) return;
     }
     if (reader.fault !== undefined) this.fail(reader.fault.code, reader.fault.message);
-    // Other streams are paused by their handlers, and their messages are small.
+    // Streaming calls have small messages, and their handlers do their own pausing.
     else if (this.#entry.method.kind === "unary") this.#paceUnary(reader);
   }
 
@@ -331,12 +331,12 @@ export class Call implements Exchange, ServerStream {
 
   #receive(message: Buffer): void {
     const { kind } = this.#entry.method;
-    if (this.#request !== undefined || this.#isAsked) {
+    if (this.#request !== undefined || this.#hasRequest) {
       this.fail(Code.INTERNAL, TOO_MANY_REQUESTS);
     } else if (kind === "unary") {
-      if (this.#takeRoom(message.length)) this.#request = message;
+      if (this.#reserveBudget(message.length)) this.#request = message;
     } else if (kind === "server_stream") {
-      this.#isAsked = true;
+      this.#hasRequest = true;
       this.#dispatch(message);
     } else if (this.#isPaused) {
       this.#keep(message);
@@ -347,13 +347,13 @@ export class Call implements Exchange, ServerStream {
 
   #keep(message: Buffer): void {
     const kept = compact(message);
-    if (!this.#takeRoom(kept.length + KEPT_MESSAGE_BYTES)) return;
+    if (!this.#reserveBudget(kept.length + KEPT_MESSAGE_BYTES)) return;
     this.#inbox ??= [];
     this.#inbox.push(kept);
   }
 
-  /** False: the connection keeps too much already, and the call has failed with that. */
-  #takeRoom(bytes: number): boolean {
+  /** Charges the connection's budget. If it is exhausted, fails the call and returns false. */
+  #reserveBudget(bytes: number): boolean {
     if (!this.#host.budget.take(bytes)) {
       this.fail(Code.RESOURCE_EXHAUSTED, "grpc: too many unprocessed messages on this connection");
       return false;
@@ -362,7 +362,7 @@ export class Call implements Exchange, ServerStream {
     return true;
   }
 
-  #giveRoom(): void {
+  #releaseBudget(): void {
     this.#host.budget.give(this.#keptBytes);
     this.#keptBytes = 0;
   }
@@ -374,11 +374,11 @@ export class Call implements Exchange, ServerStream {
     } else if (this.#entry.method.kind === "unary") {
       const request = this.#request;
       this.#request = undefined;
-      this.#giveRoom();
+      this.#releaseBudget();
       if (request === undefined) this.fail(Code.INTERNAL, NO_REQUEST);
       else this.#dispatch(request);
     } else if (this.#entry.method.kind === "server_stream") {
-      if (!this.#isAsked) this.fail(Code.INTERNAL, NO_REQUEST);
+      if (!this.#hasRequest) this.fail(Code.INTERNAL, NO_REQUEST);
     } else if (this.#isPaused) {
       this.#isHalfCloseHeld = true;
     } else {
@@ -396,7 +396,7 @@ export class Call implements Exchange, ServerStream {
     this.#isPaused = false;
     const inbox = this.#inbox;
     this.#inbox = undefined;
-    this.#giveRoom();
+    this.#releaseBudget();
     for (let at = 0; inbox !== undefined && at < inbox.length; at += 1) {
       if (this.isOver) return;
       // The handler may pause again at any message.
@@ -421,8 +421,7 @@ export class Call implements Exchange, ServerStream {
   expire(): void {
     if (this.isOver) return;
     if (this.#stream.queuedBytes > 0 || this.#pieceBytesLeft > 0) {
-      // The client has not taken what came before the status, so it would not get the status
-      // either.
+      // A status would be stuck behind data that the client has not read, so reset the stream.
       this.#done(Code.DEADLINE_EXCEEDED);
       this.#host.http2.resetStream(this.#stream, ErrorCode.CANCEL);
     } else {
@@ -431,7 +430,7 @@ export class Call implements Exchange, ServerStream {
   }
 }
 
-// grpc-go's words.
+// grpc-go's error messages.
 const NO_REQUEST =
   "cardinality violation: received no request message from non-client-streaming RPC";
 const TOO_MANY_REQUESTS =

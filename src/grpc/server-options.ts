@@ -1,4 +1,4 @@
-/** What a gRPC server is given, and what its connections share. */
+/** Options of a gRPC server, and the state that its connections share. */
 import type { Code } from "../errors/index.ts";
 import type { Clock, HttpHandler, Logger, Timers } from "../io/index.ts";
 import type { FlushQueue } from "./flush-queue.ts";

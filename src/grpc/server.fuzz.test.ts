@@ -1,7 +1,4 @@
-/**
- * Hostile gRPC over well-formed and broken HTTP/2: every call that began ends once, and nothing is
- * left.
- */
+/** Fuzzes the server with valid and corrupt HTTP/2. Every call must end once and leak nothing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../base/index.ts";
@@ -178,7 +175,7 @@ function run(seed: number): void {
   assert.equal(server.connectionCount, 0);
 }
 
-test("grpc fuzz: hostile calls and handlers → each call ends once, none is left", () => {
+test("GrpcServer: with random frames and handlers, every call ends exactly once", () => {
   for (let seed = 1; seed <= RUNS; seed += 1) {
     try {
       run(seed);

@@ -14,7 +14,7 @@ import { echo, kept, World } from "./fixture.test.ts";
 import { GRPC_LIMITS_DEFAULT } from "./limits.ts";
 import { encodeBinary } from "./metadata.ts";
 
-test("grpc: a unary call → answered, counted by method and code", () => {
+test("GrpcServer: a unary call is answered and counted by method and code", () => {
   const world = new World({ "/a.Echo/Say": echo });
   const client = world.client();
   for (const text of ["hello", "", "again"]) {
@@ -30,14 +30,14 @@ test("grpc: a unary call → answered, counted by method and code", () => {
   assert.ok(world.server.stats.receivedBytes > 0 && world.server.stats.sentBytes > 0);
 });
 
-test("grpc: bytes that travel one by one → the same answers", () => {
+test("GrpcServer: a call succeeds when bytes arrive one at a time", () => {
   const world = new World({ "/a.Echo/Say": echo });
   const endings = world.begin(world.client(), "/a.Echo/Say", "hello");
   world.settle(1);
   assert.equal(endings[0]?.text, "hello");
 });
 
-test("grpc: a handler that fails → its code and text, percent-encoded on the way", () => {
+test("GrpcServer: a handler's error code and non-ASCII message reach the client", () => {
   const world = new World({
     "/a.Echo/Say": { kind: "unary", handle: (call) => call.fail(Code.NOT_FOUND, "no é at 5%") },
   });
@@ -45,7 +45,7 @@ test("grpc: a handler that fails → its code and text, percent-encoded on the w
   assert.deepEqual([code, message, text], [Code.NOT_FOUND, "no é at 5%", undefined]);
 });
 
-test("grpc: unknown methods and services → UNIMPLEMENTED in grpc-go's words", () => {
+test("GrpcServer: unknown methods and services get UNIMPLEMENTED with grpc-go's messages", () => {
   const world = new World({ "/a.Echo/Say": echo });
   const client = world.client();
   const cases: [string, string][] = [
@@ -59,7 +59,7 @@ test("grpc: unknown methods and services → UNIMPLEMENTED in grpc-go's words", 
   }
 });
 
-test("grpc: a compressed request → UNIMPLEMENTED", () => {
+test("GrpcServer: without gunzip, a compressed request gets UNIMPLEMENTED", () => {
   const world = new World({ "/a.Echo/Say": echo });
   const metadata = ["grpc-encoding", "gzip"];
   const { code, message } = world.unary(world.client(), "/a.Echo/Say", "x", { metadata });
@@ -67,7 +67,7 @@ test("grpc: a compressed request → UNIMPLEMENTED", () => {
   assert.equal(message, 'grpc: Decompressor is not installed for grpc-encoding "gzip"');
 });
 
-test("grpc: a request above the limit → ResourceExhausted before it is buffered (FR-01)", () => {
+test("GrpcServer: a request above the size limit gets RESOURCE_EXHAUSTED (FR-01)", () => {
   const world = new World({ "/a.Echo/Say": echo });
   const client = world.client();
   const max = GRPC_LIMITS_DEFAULT.receiveMessageBytesMax;
@@ -79,7 +79,7 @@ test("grpc: a request above the limit → ResourceExhausted before it is buffere
   assert.equal(world.unary(client, "/a.Echo/Say", "still here").code, Code.OK);
 });
 
-test("grpc: an answer above what may be sent → ResourceExhausted (FR-02)", () => {
+test("GrpcServer: a response above the size limit gets RESOURCE_EXHAUSTED (FR-02)", () => {
   assert.equal(GRPC_LIMITS_DEFAULT.sendMessageBytesMax, 2 ** 31 - 1);
   const world = new World({ "/a.Echo/Say": echo }, { limits: { sendMessageBytesMax: 4 } });
   const { code, message } = world.unary(world.client(), "/a.Echo/Say", "hello");
@@ -87,7 +87,7 @@ test("grpc: an answer above what may be sent → ResourceExhausted (FR-02)", () 
   assert.equal(message, "grpc: trying to send message larger than max (5 vs. 4)");
 });
 
-test("grpc: metadata both ways, text and binary", () => {
+test("GrpcServer: text and binary metadata pass in both directions", () => {
   const seen: unknown[] = [];
   const world = new World({
     "/a.Echo/Say": {
@@ -113,7 +113,7 @@ test("grpc: metadata both ways, text and binary", () => {
   assert.equal(call.trailers?.get("x-trailer-bin"), "AQI");
 });
 
-test("grpc: a deadline passes at the server → DEADLINE_EXCEEDED, the handler told once (FR-33)", () => {
+test("GrpcServer: a deadline ends the call with DEADLINE_EXCEEDED and notifies the handler once (FR-33)", () => {
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": waiting.method });
   const peer = world.raw();
@@ -142,7 +142,7 @@ test("grpc: a deadline passes at the server → DEADLINE_EXCEEDED, the handler t
   assert.equal(world.server.stats.methods.get("/a.Echo/Say")?.handled[4], 1);
 });
 
-test("grpc: a deadline passes while the client takes nothing → the stream is reset (FR-33)", () => {
+test("GrpcServer: a deadline resets a stream that is blocked by flow control (FR-33)", () => {
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": waiting.method });
   const peer = world.raw();
@@ -167,14 +167,14 @@ test("grpc: a deadline passes while the client takes nothing → the stream is r
   assert.equal(world.server.stats.methods.get("/a.Echo/Say")?.handled[4], 1);
 });
 
-test("grpc: a malformed grpc-timeout → INTERNAL", () => {
+test("GrpcServer: a malformed grpc-timeout gets INTERNAL", () => {
   const world = new World({ "/a.Echo/Say": echo });
   const metadata = ["grpc-timeout", "1x"];
   const { code, message } = world.unary(world.client(), "/a.Echo/Say", "x", { metadata });
   assert.deepEqual([code, message], [Code.INTERNAL, 'malformed grpc-timeout: "1x"']);
 });
 
-test("grpc: a call is cancelled → the handler told once, its answer goes nowhere (FR-33)", () => {
+test("GrpcServer: cancellation notifies the handler once and discards its response (FR-33)", () => {
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": waiting.method });
   const client = world.client();
@@ -193,7 +193,7 @@ test("grpc: a call is cancelled → the handler told once, its answer goes nowhe
   assert.deepEqual([stats?.handled[Code.CANCELLED], stats?.messagesSent], [1, 0]);
 });
 
-test("grpc: the connection is lost → calls cancelled at the server, UNAVAILABLE at the client", () => {
+test("GrpcServer: a lost connection cancels its calls, and the client sees UNAVAILABLE", () => {
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": waiting.method });
   const reasons: string[] = [];
@@ -212,7 +212,7 @@ test("grpc: the connection is lost → calls cancelled at the server, UNAVAILABL
   assert.deepEqual(ended, [Code.UNAVAILABLE]);
 });
 
-test("grpc: a bidirectional stream → messages in order, half-close, status", () => {
+test("GrpcServer: a bidirectional stream delivers messages, half-close and status in order", () => {
   const world = new World({
     "/a.Echo/Chat": {
       kind: "stream",
@@ -239,7 +239,7 @@ test("grpc: a bidirectional stream → messages in order, half-close, status", (
   );
 });
 
-test("grpc: a stream that fails midway → the messages before it, then its status", () => {
+test("GrpcServer: a stream that fails delivers its earlier messages, then the status", () => {
   const world = new World({
     "/a.Echo/List": {
       kind: "server_stream",
@@ -260,7 +260,7 @@ test("grpc: a stream that fails midway → the messages before it, then its stat
   assert.deepEqual(received, ["one", `end ${Code.DATA_LOSS} gone`]);
 });
 
-test("grpc: unary requests of no message, two, or a part of one → INTERNAL", () => {
+test("GrpcServer: a unary call with no message, two, or a partial one gets INTERNAL", () => {
   const world = new World({ "/a.Echo/Say": echo });
   assert.match(askWith(world)[1], /received no request message/);
   assert.match(askWith(world, "a", "b")[1], /received multiple request messages/);
@@ -278,8 +278,8 @@ test("grpc: unary requests of no message, two, or a part of one → INTERNAL", (
   assert.equal(world.server.stats.methods.get("/a.Echo/Say")?.handled[Code.INTERNAL], 3);
 });
 
-test("grpc: a stream of one request, half-closed without it, or with two → INTERNAL", () => {
-  // Without a request it stayed open for ever.
+test("GrpcServer: a server-streaming call with no request or two requests gets INTERNAL", () => {
+  // Regression: without a request, the call stayed open forever.
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": { ...waiting.method, kind: "server_stream" } });
   assert.match(askWith(world)[1], /received no request message/);
@@ -287,7 +287,7 @@ test("grpc: a stream of one request, half-closed without it, or with two → INT
   assert.match(askWith(world, "a", "b")[1], /received multiple request messages/);
 });
 
-/** A call of Say with these messages: how it ended. */
+/** Calls Say with these messages and returns the status code and message. */
 function askWith(world: World, ...messages: string[]): [number, string] {
   const call = world.client().stream("/a.Echo/Say");
   let ending: [number, string] = [-1, ""];
@@ -298,7 +298,7 @@ function askWith(world: World, ...messages: string[]): [number, string] {
   return ending;
 }
 
-test("grpc: a drain → calls under way end, new ones refused, then the server is idle", () => {
+test("GrpcServer: drain finishes open calls, refuses new ones, then reports idle", () => {
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": waiting.method });
   const client = world.client();
@@ -316,8 +316,8 @@ test("grpc: a drain → calls under way end, new ones refused, then the server i
   assert.deepEqual(idle, ["idle"]);
 });
 
-// A member that was stopped cut off the end of a range of more than 500 KB that was under way.
-test("grpc: the last answer of a draining connection is large → the client gets all of it", () => {
+// Regression: a member that was stopping truncated in-flight range responses above 500 KB.
+test("GrpcServer: a draining connection delivers a large final response in full", () => {
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": waiting.method });
   const endings = world.begin(world.client(), "/a.Echo/Say", "x");
@@ -331,7 +331,7 @@ test("grpc: the last answer of a draining connection is large → the client get
   assert.equal(endings[0]?.text?.length, 700_000);
 });
 
-test("grpc: the server closes → calls end with UNAVAILABLE, connections are gone", () => {
+test("GrpcServer: close ends calls with UNAVAILABLE and drops all connections", () => {
   const waiting = kept();
   const world = new World({ "/a.Echo/Say": waiting.method });
   const endings = world.begin(world.client(), "/a.Echo/Say", "x");
@@ -343,7 +343,7 @@ test("grpc: the server closes → calls end with UNAVAILABLE, connections are go
   assert.equal(world.server.connectionCount, 0);
 });
 
-test("grpc: a client that asks too often → GOAWAY ENHANCE_YOUR_CALM too_many_pings (FR-05)", () => {
+test("GrpcServer: a client that pings too often gets GOAWAY too_many_pings (FR-05)", () => {
   const world = new World({ "/a.Echo/Say": echo });
   const peer = world.raw();
   for (let count = 0; count < 4; count += 1) {
@@ -357,7 +357,7 @@ test("grpc: a client that asks too often → GOAWAY ENHANCE_YOUR_CALM too_many_p
   assert.equal(goaway?.payload.subarray(8).toString(), "too_many_pings");
 });
 
-test("grpc: a silent client → asked after Time, dropped after Timeout (FR-06)", () => {
+test("GrpcServer: an idle client is pinged after timeMs and dropped after timeoutMs (FR-06)", () => {
   const keepalive = { timeMs: 10_000, timeoutMs: 1_000 };
   const world = new World({ "/a.Echo/Say": echo }, { keepalive });
   const peer = world.raw();
@@ -376,7 +376,7 @@ test("grpc: a silent client → asked after Time, dropped after Timeout (FR-06)"
   assert.equal(world.server.connectionCount, 0);
 });
 
-test("grpc: plain HTTP on the same connection → given to the handler (FR-11)", async () => {
+test("GrpcServer: plain HTTP requests go to the HTTP handler (FR-11)", async () => {
   const requests: string[] = [];
   const onHttpRequest: HttpHandler = async (request) => {
     requests.push(`${request.method} ${request.path} ${request.query.get("a")} ${request.body}`);
@@ -414,7 +414,7 @@ test("grpc: plain HTTP on the same connection → given to the handler (FR-11)",
   assert.deepEqual(requests, ["POST /health b x", "POST /throw null "]);
 });
 
-test("grpc: plain HTTP without a handler → 415", () => {
+test("GrpcServer: plain HTTP without a handler gets 415", () => {
   const world = new World({ "/a.Echo/Say": echo });
   const peer = world.raw();
   const head = literalBlock(":method", "GET", ":scheme", "http", ":path", "/a.Echo/Say");

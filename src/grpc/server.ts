@@ -73,7 +73,7 @@ export class GrpcServer {
     for (const connection of this.#connections) connection.tick(nowMs);
   }
 
-  /** No new calls; connections close as their calls end. `onIdle`: all have. */
+  /** Refuses new calls and closes each connection after its last call. Then calls `onIdle`. */
   drain(onIdle: () => void): void {
     this.#isDraining = true;
     this.#onIdle = onIdle;
@@ -81,7 +81,7 @@ export class GrpcServer {
     this.#checkIdle();
   }
 
-  /** Sends what calls were answered with, which otherwise leaves when the present callback ends. */
+  /** Sends pending responses now, rather than after the current callback. */
   flush(): void {
     this.#shared.flushQueue.flushNow();
   }

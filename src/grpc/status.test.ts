@@ -13,7 +13,7 @@ import {
   parseTimeout,
 } from "./status.ts";
 
-test("status: any message → printable ASCII, and back the same", () => {
+test("encodeStatusMessage: any message round-trips through printable ASCII", () => {
   fc.assert(
     fc.property(fc.string({ unit: "binary", maxLength: 50 }), (message) => {
       const encoded = encodeStatusMessage(message);
@@ -23,7 +23,7 @@ test("status: any message → printable ASCII, and back the same", () => {
   );
 });
 
-test("status: etcd's texts → sent as they are; odd ones as the specification says", () => {
+test("encodeStatusMessage: leaves etcd's messages unchanged and escapes others per the spec", () => {
   assert.equal(
     encodeStatusMessage("etcdserver: mvcc: required revision has been compacted"),
     "etcdserver: mvcc: required revision has been compacted",
@@ -33,7 +33,7 @@ test("status: etcd's texts → sent as they are; odd ones as the specification s
   assert.ok(encodeStatusMessage("é".repeat(100_000)).length <= 6 * 8 * 1024);
 });
 
-test("timeout: each unit → milliseconds; malformed → NaN", () => {
+test("parseTimeout: converts each unit to milliseconds, and malformed input to NaN", () => {
   const cases: [string, number][] = [
     ["1H", 3_600_000],
     ["2M", 120_000],
@@ -50,7 +50,7 @@ test("timeout: each unit → milliseconds; malformed → NaN", () => {
   }
 });
 
-test("timeout: any duration → at most eight digits, never shorter than asked", () => {
+test("formatTimeout: uses at most eight digits and never shortens the duration", () => {
   fc.assert(
     fc.property(fc.double({ min: 0, max: 1e12, noNaN: true }), (ms) => {
       const text = formatTimeout(ms);
@@ -60,14 +60,14 @@ test("timeout: any duration → at most eight digits, never shorter than asked",
   );
 });
 
-test("binary metadata: with and without padding → the same bytes", () => {
+test("decodeBinary: accepts base64 with and without padding", () => {
   const bytes = Buffer.of(0, 255, 7, 1);
   assert.equal(encodeBinary(bytes), "AP8HAQ");
   assert.deepEqual(decodeBinary("AP8HAQ"), bytes);
   assert.deepEqual(decodeBinary("AP8HAQ=="), bytes);
 });
 
-test("status: resets and HTTP statuses → the codes of the gRPC documents", () => {
+test("codeOfReset, codeOfHttpStatus: follow the mappings in the gRPC specification", () => {
   assert.equal(codeOfReset(ErrorCode.REFUSED_STREAM), Code.UNAVAILABLE);
   assert.equal(codeOfReset(ErrorCode.CANCEL), Code.CANCELLED);
   assert.equal(codeOfReset(ErrorCode.ENHANCE_YOUR_CALM), Code.RESOURCE_EXHAUSTED);

@@ -22,7 +22,7 @@ export function encodeStatusMessage(message: string): string {
   return out;
 }
 
-/** Takes what is not valid %XX as it stands. */
+/** Leaves invalid %XX sequences unchanged. */
 export function decodeStatusMessage(text: string): string {
   if (!text.includes("%")) return text;
   const bytes: number[] = [];
@@ -73,7 +73,7 @@ export function formatTimeout(timeoutMs: number): string {
   return `${Math.min(Math.ceil(seconds / 3600), 99_999_999)}H`;
 }
 
-/** What a client makes of a stream that was reset. */
+/** Maps an RST_STREAM error code to a gRPC status code. */
 export function codeOfReset(errorCode: number): Code {
   switch (errorCode) {
     case ErrorCode.REFUSED_STREAM:
@@ -89,7 +89,7 @@ export function codeOfReset(errorCode: number): Code {
   }
 }
 
-/** What a client makes of an HTTP status without a gRPC one. */
+/** Maps the HTTP status of a response without grpc-status to a gRPC status code. */
 export function codeOfHttpStatus(status: number): Code {
   switch (status) {
     case 400:

@@ -12,9 +12,9 @@ export interface ServerCall {
   /** "/etcdserverpb.KV/Put". */
   readonly path: string;
   readonly peer: PeerInfo;
-  /** Monotonic milliseconds at which the client gives up; Infinity when it did not say. */
+  /** Monotonic time at which the client gives up, or Infinity if it set no deadline. */
   readonly deadlineMs: number;
-  /** Answered, failed, or given up: the client cancelled, its deadline passed, it is gone. */
+  /** The call completed, failed, was canceled, timed out or lost its connection. */
   readonly isOver: boolean;
   /** First value of a request header, ASCII, by lower-case name. */
   metadata(name: string): string | undefined;
@@ -22,19 +22,19 @@ export interface ServerCall {
   metadataBinary(name: string): Buffer | undefined;
   /** All fields of the request's header block, pseudo-header fields first. */
   metadataAll(): readonly { readonly name: string; readonly value: string }[];
-  /** A field of the response's header; before the first message. */
+  /** Adds a response header. Call before sending the first message. */
   addHeader(name: string, value: string): void;
-  /** A field of the trailers; before the end. */
+  /** Adds a trailer. Call before ending the call. */
   addTrailer(name: string, value: string): void;
 
   /**
-   * Whether a message of this length may be sent. If not, the call has failed with that, and the
-   * message need not be built.
+   * Whether a message of this length may be sent. If not, this fails the call, and the message need
+   * not be built.
    */
   canSend(lengthBytes: number): boolean;
   /**
-   * Whether a large answer may be given now. False: too much waits for this client on other calls
-   * of its connection; `onDrain` follows.
+   * Whether a large response may be sent now. False if too much data is queued on the connection;
+   * `onDrain` follows.
    */
   hasRoom(): boolean;
   /** Unary and client streaming: the one response. `message` is copied before this returns. */
@@ -42,15 +42,12 @@ export interface ServerCall {
   /** Ends the call with a status other than OK, at any time. */
   fail(code: Code, message: string): void;
 
-  /**
-   * Streaming: one message, copied. False = more than the window's worth is waiting: wait for
-   * `onDrain`.
-   */
+  /** Streaming: sends a copy of one message. False: the queue is full, so wait for `onDrain`. */
   send(message: Uint8Array): boolean;
   /**
-   * One message of known length in pieces, so that a large one is never held whole: after
-   * `beginMessage(n)`, calls of `sendPiece` whose lengths sum to n. Also for a unary answer.
-   * A piece is copied as far as it has to wait, unless it is not lent: then it never changes.
+   * Sends one message of known length in pieces, so that it is never in memory whole: call
+   * `beginMessage(n)`, then `sendPiece` with lengths that sum to n. Also works for unary calls.
+   * Queued bytes are copied, unless `isLent` is false: then the piece must never be modified.
    */
   beginMessage(lengthBytes: number): boolean;
   sendPiece(piece: Uint8Array, isLent?: boolean): boolean;
@@ -69,8 +66,8 @@ export interface ServerStream extends ServerCall {
   onHalfClose: (() => void) | undefined;
   onDrain: (() => void) | undefined;
   /**
-   * Runs `release` once when the call is over, whoever ended it; at once if it is already. What is
-   * held for a call is let go of here and nowhere else.
+   * Runs `release` once when the call ends for any reason, or immediately if it has ended. Release
+   * per-call resources here and nowhere else.
    */
   atEnd(release: () => void): void;
   pauseMessages(): void;
