@@ -4,7 +4,7 @@ import { fieldBig, fieldInt } from "./fields.ts";
 import { encodeHeaderField } from "./header.ts";
 import { type AlarmMember, type AlarmRequest, AlarmType, type ResponseHeader } from "./messages.ts";
 
-/** Field 2001, beside what etcd knows of. */
+/** Field 2001, a Holdfast extension. */
 const SCOPED_TAG = 2001 << 3;
 
 export function decodeAlarmRequest(bytes: Buffer, lo = 0, hi = bytes.length): AlarmRequest {
@@ -37,7 +37,7 @@ function fieldScoped(writer: ByteWriter, { isScoped }: { readonly isScoped?: boo
   writer.bool(true);
 }
 
-/** An alarm of one member that etcd would apply to all, so that it drops the others' writes. */
+/** A member-scoped alarm that etcd would apply cluster-wide, dropping other members' writes. */
 export function isHiddenFromEtcd({ alarm, isScoped }: AlarmMember): boolean {
   return isScoped === true && (alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT);
 }
@@ -98,7 +98,7 @@ const NAMES = new Map<number, string>(
   Object.entries(AlarmType).map(([name, number]) => [number, name]),
 );
 
-/** As operators see it; UNKNOWN for a type of a later version. */
+/** The name shown to operators, or UNKNOWN for a type added by a later version. */
 export function alarmName(alarm: number): string {
   return NAMES.get(alarm) ?? "UNKNOWN";
 }

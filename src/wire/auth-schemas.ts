@@ -1,4 +1,4 @@
-/** Tables of the Auth service's messages; names and numbers are those of proto/. */
+/** Schemas of the Auth service's messages. Names and numbers match proto/. */
 import { ResponseHeaderSchema } from "./header-schema.ts";
 import { message } from "./schema.ts";
 

@@ -1,4 +1,4 @@
-/** Tables for `encodeMessage` and `decodeMessage`; names and numbers are those of proto/. */
+/** Schemas for `encodeMessage` and `decodeMessage`. Names and numbers match proto/. */
 import { ResponseHeaderSchema } from "./header-schema.ts";
 import { message } from "./schema.ts";
 

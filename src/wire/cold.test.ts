@@ -10,7 +10,7 @@ import { marshal } from "./marshal.ts";
 
 const header = { clusterId: 1n, memberId: 2n, revision: 3, raftTerm: 4 };
 
-test("cold: a status → encoded and decoded, absent fields zero (MA-03)", () => {
+test("encodeMessage: a StatusResponse round-trips, and absent fields decode as zero (MA-03)", () => {
   const bytes = encodeMessage(schemas.StatusResponseSchema, {
     version: "3.7.1",
     dbSize: 20_480n,
@@ -25,13 +25,13 @@ test("cold: a status → encoded and decoded, absent fields zero (MA-03)", () =>
   assert.equal(status.downgradeInfo?.targetVersion, "");
 });
 
-test("cold: damaged bytes for every schema → a message or MalformedError (seeded)", () => {
+test("decodeMessage: random bytes decode or throw MalformedError, for every schema", () => {
   const runs = Math.ceil(Number(process.env["FUZZ_RUNS"] ?? 2_000) / 4);
   const prng = new Prng(Number(process.env["SEED"] ?? 5));
   const all = Object.values(schemas).filter((schema) => "typeName" in schema);
   for (let run = 0; run < runs; run += 1) {
     const bytes = prng.bytes(prng.below(80));
-    // Lengths and field numbers that fit are what gets deep.
+    // Plausible tags and lengths make the decoder reach nested fields.
     for (let at = 0; at < bytes.length; at += 1 + prng.below(4)) bytes[at] = 2 + 8 * prng.below(6);
     for (const schema of all) {
       try {
@@ -43,7 +43,7 @@ test("cold: damaged bytes for every schema → a message or MalformedError (seed
   }
 });
 
-test("alarm and keep-alive responses → round trip with the whole header (FR-26)", () => {
+test("encodeAlarmResponse, encodeLeaseKeepAliveResponse: round-trip with a full header (FR-26)", () => {
   const alarms = [{ memberId: 9n, alarm: 1 }];
   const alarm = marshal(
     (writer, list: typeof alarms) => encodeAlarmResponse(writer, header, list),
@@ -58,7 +58,7 @@ test("alarm and keep-alive responses → round trip with the whole header (FR-26
   assert.deepEqual(decodeLeaseKeepAliveResponse(keepAlive), renewed);
 });
 
-test("fields: numbers above 15 → tags of two bytes", () => {
+test("fieldUint: field numbers above 15 get two-byte tags", () => {
   const bytes = marshal((writer, value: number) => fieldUint(writer, 16 * 8, value), 1);
   assert.equal(bytes.toString("hex"), "800101");
 });

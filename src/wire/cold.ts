@@ -1,5 +1,5 @@
 /**
- * Messages off the hot path, by their tables: `encodeMessage(StatusResponseSchema, {...})`.
+ * Schema-driven codec for messages off the hot path: `encodeMessage(StatusResponseSchema, {...})`.
  * 64-bit fields are bigint here, and absent fields of `init` are zero.
  */
 import { ByteReader, ByteWriter } from "../base/index.ts";
@@ -8,7 +8,7 @@ import type { Field, Fields, MessageInit, MessageShape, Scalar, Schema } from ".
 
 const BYTES_TYPICAL = 256;
 
-/** Owned by the caller. */
+/** The caller owns the returned buffer. */
 export function encodeMessage<F extends Fields>(schema: Schema<F>, init: MessageInit<F>): Buffer {
   const writer = new ByteWriter(BYTES_TYPICAL);
   writeFields(writer, schema, init as Values);
@@ -22,7 +22,7 @@ export function decodeMessage<F extends Fields>(schema: Schema<F>, bytes: Buffer
   return values as MessageShape<F>;
 }
 
-/** A message seen without its type. */
+/** An untyped message. */
 type Values = Record<string, unknown>;
 
 const VARINT = 0;
@@ -99,7 +99,7 @@ function zeroOf(schema: Schema): Values {
   const values: Values = {};
   for (const [name, [, kind, many]] of Object.entries(schema.fields)) {
     if (many === "list") values[name] = [];
-    // Keys come from outside, and "__proto__" is one like any other.
+    // No prototype: keys are untrusted, and "__proto__" must be an ordinary key.
     else if (many === "map") values[name] = Object.create(null);
     else values[name] = typeof kind === "object" ? undefined : ZEROS[kind];
   }

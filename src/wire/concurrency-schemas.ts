@@ -1,4 +1,4 @@
-/** Tables of the Lock and Election services' messages; names and numbers are those of proto/. */
+/** Schemas of the Lock and Election services' messages. Names and numbers match proto/. */
 import { ResponseHeaderSchema } from "./header-schema.ts";
 import { message } from "./schema.ts";
 

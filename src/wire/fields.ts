@@ -1,5 +1,5 @@
 /**
- * Fields as proto3 writes them: a tag and a value, nothing at all for a zero.
+ * proto3 field encoding: a tag and a value, or nothing if the value is zero.
  *
  * A tag is `field number << 3 | wire type`; the codecs write it as one number, with the field's
  * number and name beside it, as in proto/.
@@ -51,7 +51,7 @@ export function fieldUtf8(writer: ByteWriter, tag: number, value: string): void 
   writer.utf8(value);
 }
 
-/** Sizes of the same, for fields 1 to 15 (a tag of one byte). */
+/** Encoded sizes, for field numbers 1 to 15 (a one-byte tag). */
 export function sizeFieldUint(value: number): number {
   return value === 0 ? 0 : 1 + sizeOfUint(value);
 }

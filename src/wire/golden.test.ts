@@ -1,6 +1,6 @@
 /**
- * Bytes written by etcd 3.4.23 (its log, after a handful of etcdctl calls), read and written again.
- * Whatever the generated codecs say, these are what other members and tools wrote.
+ * Round trips of log entries that etcd 3.4.23 wrote for a few etcdctl calls. These bytes are a
+ * reference that does not depend on the generated codecs.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -36,7 +36,7 @@ const PROPOSALS: readonly (readonly [RaftOperation["kind"], string])[] = [
   ["alarm", "5200a2060a088e86f1c0dabfa8f941"],
 ];
 
-test("golden: etcd's proposals → read, and written again byte for byte (16.1)", () => {
+test("decodeRaftRequest: etcd's proposals round-trip byte for byte (16.1)", () => {
   for (const [kind, hex] of PROPOSALS) {
     const request = decodeRaftRequest(bytes(hex));
     assert.equal(request.operation.kind, kind);
@@ -45,7 +45,7 @@ test("golden: etcd's proposals → read, and written again byte for byte (16.1)"
   }
 });
 
-test("golden: etcd's txn → its parts, a zero operand kept (TX-01, TX-05)", () => {
+test("decodeRaftRequest: decodes etcd's txn and keeps a zero operand (TX-01, TX-05)", () => {
   const { operation } = decodeRaftRequest(bytes(PROPOSALS[5]?.[1] ?? ""));
   assert.ok(operation.kind === "txn");
   assert.deepEqual(operation.txn.compare[0], {
@@ -61,7 +61,7 @@ test("golden: etcd's txn → its parts, a zero operand kept (TX-01, TX-05)", () 
   );
 });
 
-test("golden: etcd's entries and hard states → zeros are written too (RA-09, RA-10)", () => {
+test("encodeEntry, encodeHardState: write zero fields, as etcd does (RA-09, RA-10)", () => {
   for (const hex of ["080010021802", `0800100218052219${PROPOSALS[0]?.[1]}`]) {
     assert.equal(marshal(encodeEntry, decodeEntry(bytes(hex))).toString("hex"), hex);
   }
@@ -72,7 +72,7 @@ test("golden: etcd's entries and hard states → zeros are written too (RA-09, R
   assert.deepEqual(decodeHardState(bytes("")), { term: 0, vote: 0n, commit: 0 });
 });
 
-test("golden: etcd's first configuration change → read and written again (RA-10)", () => {
+test("decodeConfChange: etcd's bootstrap change round-trips byte for byte (RA-10)", () => {
   const context =
     '{"id":17628310501313495538,"peerURLs":["http://127.0.0.1:24801"],"name":"default"}';
   const hex = "0800100018f283d1e888e095d2f4012252" + Buffer.from(context).toString("hex");
@@ -82,13 +82,13 @@ test("golden: etcd's first configuration change → read and written again (RA-1
   assert.equal(marshal(encodeConfChange, change).toString("hex"), hex);
 });
 
-test("golden: an id of before 3.0 (field 1) → counts instead of the header's", () => {
+test("decodeRaftRequest: a pre-3.0 ID in field 1 overrides the header's ID", () => {
   const { header } = decodeRaftRequest(bytes("088586f1c0dabfa8f9415200a2060a088e86f1c0dabfa8f941"));
   assert.equal(header.memberPrefix, 0x41f2);
   assert.equal(header.sequence % 256, 0x05);
 });
 
-test("proposal: an operation of a later version → unknown with its field, never lost (16.1)", () => {
+test("decodeRaftRequest: an operation of a later version decodes as unknown, with its field (16.1)", () => {
   const unknown = decodeRaftRequest(bytes("a2060208013a0208037a0161"));
   assert.equal(unknown.operation.kind, "compaction");
   const request = {
@@ -100,7 +100,7 @@ test("proposal: an operation of a later version → unknown with its field, neve
   assert.deepEqual(decodeRaftRequest(bytes("")).operation, { kind: "unknown", tag: 0 });
 });
 
-test("golden: the cluster's version, as etcd 3.4 sets it by its second API → the same operation", () => {
+test("decodeRaftRequest: etcd 3.4's v2 write of the cluster version is a clusterVersionSet", () => {
   const request = bytes(
     "088186f1c0dabfa8f94112035055541a0a2f302f76657273696f6e2205332e342e30280032003800",
   );
@@ -108,14 +108,14 @@ test("golden: the cluster's version, as etcd 3.4 sets it by its second API → t
   assert.deepEqual(operation, { kind: "clusterVersionSet", version: "3.4.0" });
 });
 
-test("golden: what /health of etcd 3.4 asks of its v2 store → a v2 read, no empty put (RA-14)", () => {
+test("decodeRaftRequest: etcd 3.4's /health entry is a v2 read, not an empty put (RA-14)", () => {
   const question =
     "08859c81f2e4bfe8d1141204514745541a0022002800320038004800500058006000680070007800800100";
   assert.deepEqual(decodeRaftRequest(bytes(question)).operation, {
     kind: "v2FromEtcd",
     isWrite: false,
   });
-  // The operations of a request are messages, one and all.
+  // Every operation field must be a message.
   for (const flat of ["2000", "2800", "a05100", "a2060028012a00"]) {
     assert.throws(() => decodeRaftRequest(bytes(flat)), MalformedError, flat);
   }

@@ -1,6 +1,6 @@
 import { message } from "./schema.ts";
 
-/** The header of every answer, as the tables have it. */
+/** The header of every response, for the schema-driven codec. */
 export const ResponseHeaderSchema = message("etcdserverpb.ResponseHeader", {
   clusterId: [1, "uint64"],
   memberId: [2, "uint64"],

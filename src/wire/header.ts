@@ -1,8 +1,8 @@
 /**
  * etcdserverpb.ResponseHeader: field 1 of every response.
  *
- * A response of its own gets the whole header, which rpc/ hands in; one inside a transaction gets
- * the revision alone (FR-30).
+ * A top-level response carries the full header, supplied by rpc/. A response inside a transaction
+ * carries only the revision (FR-30).
  */
 import { ByteReader, type ByteWriter } from "../base/index.ts";
 import {
@@ -59,7 +59,7 @@ export function emptyHeader(): ResponseHeader {
   return { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
 }
 
-/** Reads to the reader's end into `header`, over what is there (protobuf merges). */
+/** Reads to the reader's end, merging into `header` as protobuf does. */
 export function readHeader(reader: ByteReader, header: ResponseHeader): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
@@ -82,7 +82,7 @@ export function readHeader(reader: ByteReader, header: ResponseHeader): void {
   }
 }
 
-/** Only the revision of the header field whose tag was just read; `revision` when it has none. */
+/** Reads only the revision of the header whose tag was just read. Defaults to `revision`. */
 export function readHeaderRevision(reader: ByteReader, revision: number): number {
   const outer = reader.enter();
   let found = revision;

@@ -9,7 +9,7 @@ function roundTrip(operation: RaftOperation): RaftOperation {
   return decodeRaftRequest(marshalRaftRequest({ header, operation })).operation;
 }
 
-test("raft request: an incarnation beside the cluster version → read as it was written", () => {
+test("decodeRaftRequest: clusterVersionSet round-trips with and without an incarnation", () => {
   const plain = { kind: "clusterVersionSet", version: "3.7.0" } as const;
   assert.deepEqual(roundTrip(plain), plain);
   const withOne = { ...plain, incarnation: "00112233445566aa" };

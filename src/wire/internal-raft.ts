@@ -1,9 +1,9 @@
 /**
  * InternalRaftRequest: a proposal, as the data of a normal log entry.
  *
- * etcd writes the fields in order of their numbers, so an operation below 100 stands before the
- * header and one above it behind. If a request has several operations, the last one counts
- * (`hideFromEtcd` relies on that).
+ * etcd writes fields in numeric order, so operations below 100 precede the header and the others
+ * follow it. If a request has several operations, the last one wins (`hideFromEtcd` relies on
+ * that).
  *
  * An operation that this version does not know decodes as "unknown", which stops the member.
  * Fields beside a known operation are ignored, so they can carry additions.
@@ -76,8 +76,8 @@ const FIELD_OF = {
 } as const;
 
 /**
- * One of these as anything but a message is malformed, as it is to etcd: that is how a request of
- * the v2 store, in a log of etcd 3.4, is known to be none of these (RA-14).
+ * These fields must be messages; any other wire type is malformed, as in etcd. This keeps a v2
+ * request in an etcd 3.4 log from being mistaken for one of these operations (RA-14).
  */
 const OPERATION_FIELDS: ReadonlySet<number> = new Set(Object.values(FIELD_OF));
 
@@ -239,13 +239,13 @@ function encodeHeaderField(writer: ByteWriter, header: RaftRequestHeader): void 
 }
 
 /**
- * Values are views into `bytes`. Throws MalformedError and nothing else; what to do with an entry
- * that does is the same on every member, since all hold the same bytes.
+ * Values are views into `bytes`. Throws only MalformedError, and does so on every member alike,
+ * since all have the same bytes.
  */
 export function decodeRaftRequest(bytes: Buffer, lo = 0, hi = bytes.length): RaftRequest {
   if (!isV2Request(bytes, lo, hi)) return readRaftRequest(bytes, lo, hi);
   const reader = new ByteReader(bytes, lo, hi);
-  // It stays empty for etcd's entries: nobody here waits for those.
+  // The header stays empty for entries written by etcd: no local request waits for them.
   const header = { memberPrefix: 0, sequence: 0, username: "", authRevision: 0 };
   return { header, operation: readV2Request(reader, () => readHeader(reader, header)) };
 }
@@ -269,7 +269,7 @@ function readRaftRequest(bytes: Buffer, lo: number, hi: number): RaftRequest {
       else operation = readOperation(reader, tag >>> 3, operation);
       reader.leave(outer);
     } else if (tag === 8) {
-      // 1 ID: etcd before 3.0; it counts when it is not zero.
+      // 1 ID: used by etcd before 3.0. If nonzero, it overrides the header's ID.
       reader.varint();
       oldIdLo = reader.lo;
       oldIdHi = reader.hi;
@@ -284,8 +284,8 @@ function readRaftRequest(bytes: Buffer, lo: number, hi: number): RaftRequest {
 }
 
 /**
- * The header alone, into `header`: what stands before it is passed over undecoded. False when the
- * bytes are no request.
+ * Decodes only the header, into `header`, skipping the fields before it. Returns false if the bytes
+ * are malformed or have no header.
  */
 export function readRaftRequestHeader(bytes: Buffer, header: RaftRequestHeader): boolean {
   const reader = new ByteReader(bytes, 0, bytes.length);

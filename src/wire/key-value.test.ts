@@ -22,7 +22,7 @@ const pair = {
   lease: -2n,
 };
 
-test("key-value: a pair → Go's bytes, fields in order, zeros left out (MA-06)", () => {
+test("marshalKeyValue: matches Go's bytes, with fields in order and zeros omitted (MA-06)", () => {
   assert.equal(
     marshalKeyValue(pair).toString("hex"),
     "0a036bff00100218ac022007" + "2a0576616c756530feffffffffffffffff01",
@@ -32,7 +32,7 @@ test("key-value: a pair → Go's bytes, fields in order, zeros left out (MA-06)"
   assert.equal(sizeKeyValue(pair), marshalKeyValue(pair).length);
 });
 
-test("key-value: one field → read without the others, absent ones are zero", () => {
+test("keyValueKey and other accessors: read one field, and return zero if it is absent", () => {
   const bytes = marshalKeyValue(pair);
   assert.equal(keyValueKey(bytes), pair.key);
   assert.equal(keyValueCreateRevision(bytes), 2);
@@ -47,7 +47,7 @@ test("key-value: one field → read without the others, absent ones are zero", (
   assert.equal(keyValueLease(none), 0n);
 });
 
-test("key-value: the value → a view into the pair; bytes of one taken earlier stay as they were", () => {
+test("marshalKeyValue: later calls leave the result intact, and keyValueValue is a view of it", () => {
   const first = marshalKeyValue(pair);
   const copy = Buffer.from(first);
   marshalKeyValue({ ...pair, key: "another one", value: Buffer.alloc(2000, 1) });
@@ -56,7 +56,7 @@ test("key-value: the value → a view into the pair; bytes of one taken earlier 
   assert.equal(value.buffer, first.buffer);
 });
 
-test("key-value: damaged bytes → MalformedError from every reader", () => {
+test("decodeKeyValue and accessors: truncated bytes throw MalformedError", () => {
   const bytes = marshalKeyValue(pair).subarray(0, 8);
   for (const read of [decodeKeyValue, keyValueKey, keyValueModRevision, keyValueValue]) {
     assert.throws(() => read(bytes), MalformedError);

@@ -41,7 +41,7 @@ export function marshalKeyValue(kv: KeyValue): EncodedKeyValue {
   return marshal(encodeKeyValue, kv);
 }
 
-/** The same, for who copies them at once: borrowed until the next message is encoded. */
+/** Like `marshalKeyValue`, without a copy. Valid only until the next message is encoded. */
 export function borrowKeyValue(kv: KeyValue): EncodedKeyValue {
   return marshalBorrowed(encodeKeyValue, kv);
 }
@@ -84,7 +84,7 @@ export function decodeKeyValue(bytes: Buffer, lo = 0, hi = bytes.length): KeyVal
   return kv;
 }
 
-/* One field of an encoded pair, without making the others. MalformedError on bad bytes. */
+/* Accessors that decode one field of an encoded key-value. They throw MalformedError. */
 
 export function keyValueKey(kv: EncodedKeyValue): Key {
   const reader = new ByteReader(kv);

@@ -12,7 +12,7 @@ import { marshal } from "./marshal.ts";
 
 const bytes = (hex: string): Buffer => Buffer.from(hex, "hex");
 
-test("put: previous pair sent in two parts → merged, each whole by itself", () => {
+test("decodePutResponse: merges a prev_kv sent in two parts, unless the first is truncated", () => {
   const merged = decodePutResponse(bytes("12030a0161" + "12021805"));
   assert.ok(merged.prevKv !== undefined);
   assert.equal(decodeKeyValue(merged.prevKv).key, "a");
@@ -21,7 +21,7 @@ test("put: previous pair sent in two parts → merged, each whole by itself", ()
   assert.throws(() => decodePutResponse(bytes("12030a0261" + "12021805")), MalformedError);
 });
 
-test("put: the value → a view into the request, whole at any offset", () => {
+test("decodePutRequest: decodes at an offset and returns the value as a view", () => {
   const message = bytes("ffff0a016b1203616263ffff");
   const put = decodePutRequest(message, 2, message.length - 2);
   assert.equal(put.key, "k");
@@ -29,7 +29,7 @@ test("put: the value → a view into the request, whole at any offset", () => {
   assert.equal(put.value.buffer, message.buffer);
 });
 
-test("range: revisions beyond 2^53 → the sign and the order stay when written again (KV-03)", () => {
+test("decodeRangeRequest: a revision above 2^53 stays large and positive when re-encoded (KV-03)", () => {
   const request = decodeRangeRequest(bytes("0a016b20ffffffffffffffff7f"));
   assert.equal(request.revision, 2 ** 63);
   const again = decodeRangeRequest(marshal(encodeRangeRequest, request));

@@ -1,8 +1,8 @@
 /**
- * The KV service's messages but transactions (txn.ts).
+ * The KV service's messages, except transactions (txn.ts).
  *
- * `encodeXResponse` is for a response of its own, with the whole header; `encodeInnerX` for one
- * inside a transaction, with the revision alone (FR-30). Pairs are written as they are stored.
+ * `encodeXResponse` writes a top-level response with the full header. `encodeInnerX` writes one
+ * inside a transaction, with only the revision (FR-30). Key-values are copied as stored.
  */
 import { ByteReader, type ByteWriter } from "../base/index.ts";
 import {
@@ -310,9 +310,9 @@ export function encodeCompactionResponse(writer: ByteWriter, header: ResponseHea
   encodeHeaderField(writer, header); // 1
 }
 
-/* Shared with range.ts and txn.ts */
+/* Shared with txn.ts and watch.ts */
 
-/** A pair as a field; nothing when there is none. An empty pair that is there keeps its tag. */
+/** Writes a key-value as a field, or nothing if undefined. An empty one still gets its tag. */
 export function encodePairField(
   writer: ByteWriter,
   tag: number,
@@ -323,10 +323,10 @@ export function encodePairField(
   writer.bytes(kv);
 }
 
-/** A singular message that is sent twice is merged; of encoded messages that is their sequence. */
+/** Merges two occurrences of a singular message field, by concatenating their encodings. */
 export function mergePair(before: EncodedKeyValue | undefined, next: Buffer): EncodedKeyValue {
   if (before === undefined) return next;
-  // Each has to be whole by itself: the start of one must not complete the end of the other.
+  // Validate the first part, so that the second cannot complete a truncated field of it.
   decodeKeyValue(before);
   return Buffer.concat([before, next]);
 }

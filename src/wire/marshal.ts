@@ -3,8 +3,8 @@ import { ByteWriter } from "../base/index.ts";
 const shared = new ByteWriter(64 * 1024);
 
 /**
- * One message as bytes of its own: `marshal(encodeKeyValue, kv)`. An encoder never calls this, so
- * one shared writer is enough.
+ * Encodes one message into a buffer that the caller owns: `marshal(encodeKeyValue, kv)`. Encoders
+ * never call this, so one shared writer is enough.
  */
 export function marshal<T>(encode: (writer: ByteWriter, message: T) => void, message: T): Buffer {
   shared.reset();
@@ -12,7 +12,7 @@ export function marshal<T>(encode: (writer: ByteWriter, message: T) => void, mes
   return shared.take();
 }
 
-/** The same without a copy: borrowed until the next message is encoded. */
+/** Like `marshal`, without a copy. Valid only until the next message is encoded. */
 export function marshalBorrowed<T>(
   encode: (writer: ByteWriter, message: T) => void,
   message: T,

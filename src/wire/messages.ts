@@ -1,9 +1,9 @@
 /**
- * The hot messages as plain objects. Field names follow etcd's .proto files in camelCase.
+ * Hot-path messages as plain objects. Field names follow etcd's .proto files in camelCase.
  *
- * Units and shapes: keys are one-byte strings (base/latin1), values are Buffers, revisions, indexes
- * and terms are numbers, lease, member and cluster ids are bigint (0n = none). A number that a
- * client sends beyond 2^53 is rounded; it only ever compares, and compares right.
+ * Keys are one-byte strings (base/latin1) and values are Buffers. Revisions, indexes and terms are
+ * numbers; lease, member and cluster IDs are bigint (0n = none). A client's number above 2^53 is
+ * rounded, which is harmless because it is only used in comparisons.
  *
  * An `EncodedKeyValue` is a marshalled mvccpb.KeyValue. The store encodes a pair once, when it is
  * written; reads, watch events and snapshots pass the bytes on as they are.
@@ -93,8 +93,8 @@ export interface Compare {
   key: Key;
   rangeEnd: Key;
   /**
-   * The operand as sent; `undefined` when the oneof is unset. One that does not fit `target` reads
-   * as zero (TX-08).
+   * The operand as sent, or `undefined` if the oneof is unset. An operand that does not match
+   * `target` is treated as zero (TX-08).
    */
   operand:
     | { kind: "version" | "createRevision" | "modRevision"; value: number }
@@ -173,21 +173,21 @@ export interface LeaseCheckpoint {
 }
 
 export const AlarmAction = { GET: 0, ACTIVATE: 1, DEACTIVATE: 2 } as const;
-/** TIME_TRAVEL is ours alone: the member lost what it had promised. */
+/** TIME_TRAVEL is a Holdfast extension: the member's disk was rolled back. */
 export const AlarmType = { NONE: 0, NOSPACE: 1, CORRUPT: 2, TIME_TRAVEL: 2002 } as const;
 
 export interface AlarmRequest {
   action: number;
   memberId: bigint;
   alarm: number;
-  /** As AlarmMember's. */
+  /** See `AlarmMember.isScoped`. */
   isScoped?: boolean;
 }
 
 export interface AlarmMember {
   memberId: bigint;
   alarm: number;
-  /** It concerns this member alone: the others go on. etcd lacks this (`isHiddenFromEtcd`). */
+  /** The alarm affects only this member. etcd has no such alarms (`isHiddenFromEtcd`). */
   isScoped?: boolean;
 }
 
@@ -209,7 +209,7 @@ export interface RaftRequestHeader {
   authRevision: number;
 }
 
-/** The oneof of InternalRaftRequest, as far as it exists here. */
+/** The operations of InternalRaftRequest that Holdfast knows. */
 export type RaftOperation =
   | { kind: "put"; put: PutRequest }
   | { kind: "deleteRange"; deleteRange: DeleteRangeRequest }
@@ -220,7 +220,7 @@ export type RaftOperation =
   | { kind: "leaseRevoke"; leaseRevoke: LeaseRevokeRequest }
   | { kind: "leaseCheckpoint"; checkpoints: LeaseCheckpoint[] }
   | { kind: "alarm"; alarm: AlarmRequest }
-  /** The incarnation, 16 hex digits, is beside what etcd knows: it comes with the first version. */
+  /** `incarnation` (16 hex digits) is a Holdfast extension, set with the first cluster version. */
   | { kind: "clusterVersionSet"; version: string; incarnation?: string }
   /** `fleet` is the agents' record, in a field that etcd and the first release skip. */
   | {
@@ -348,12 +348,12 @@ export const MessageType = {
   STORAGE_APPLY: 21,
   STORAGE_APPLY_RESP: 22,
   FORGET_LEADER: 23,
-  /** Ours alone: lives are compared (peer-note.ts). Of term 0, so that etcd passes it over. */
+  /** Holdfast only: exchanges boot epochs (peer-note.ts). Sent with term 0, so etcd ignores it. */
   HELLO: 2002,
   HELLO_RESP: 2003,
 } as const;
 
-/** raftpb.Message as it travels between members; `responses` (14) never does and is not here. */
+/** raftpb.Message as sent between members. Omits `responses` (14), which is never sent. */
 export interface Message {
   type: number;
   to: bigint;
@@ -368,16 +368,13 @@ export interface Message {
   rejectHint: number;
   context: Buffer;
   vote: bigint;
-  /** Of the sender's state; beside what etcd knows of. */
+  /** The sender's state digest. This field and those below are Holdfast extensions. */
   digest: StateDigest | undefined;
-  /** A peer note (peer-note.ts), encoded; likewise. */
+  /** An encoded peer note (peer-note.ts). */
   note: Buffer | undefined;
-  /**
-   * No client watches or reads at the follower that sends this (docs/design/replication.md);
-   * likewise.
-   */
+  /** No client is watching or reading at the sending follower (docs/design/replication.md). */
   isUnread: boolean;
-  /** The sender's claim to an incarnation (integrity/incarnation-filter.ts); likewise. */
+  /** The incarnation that the sender claims (integrity/incarnation-filter.ts). */
   incarnation: string | undefined;
 }
 
@@ -389,8 +386,8 @@ export interface WatchEvent {
 }
 
 /**
- * Chosen by the client if it likes, anywhere in int64: a bigint where a number would not be exact,
- * so that equal ids are `===` and ordinary ones cost nothing.
+ * Any int64, optionally chosen by the client. It is a bigint only if a number would be inexact, so
+ * equal IDs are `===` and ordinary ones need no allocation.
  */
 export type WatchId = number | bigint;
 
@@ -399,7 +396,7 @@ export interface WatchCreateRequest {
   rangeEnd: Key;
   startRevision: number;
   progressNotify: boolean;
-  /** 0 = NOPUT, 1 = NODELETE; decoding leaves out others and repetitions. */
+  /** 0 = NOPUT, 1 = NODELETE. Decoding drops unknown and duplicate values. */
   filters: number[];
   prevKv: boolean;
   watchId: WatchId;

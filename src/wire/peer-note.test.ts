@@ -24,17 +24,17 @@ const NOTE: PeerNote = {
   epochs: [{ id: 3n, epoch: 4 }],
 };
 
-test("note between members: written and read → the same", () => {
+test("encodePeerNote: a note round-trips", () => {
   assert.deepEqual(decodePeerNote(encodePeerNote(NOTE)), NOTE);
 });
 
-test("note between members: in a message → comes with it, and other fields are as before", () => {
+test("encodeRaftMessage: a peer note round-trips with the other fields", () => {
   const note = encodePeerNote(NOTE);
   const message = { ...emptyRaftMessage(), type: MessageType.APP_RESP, index: 5, note };
   assert.deepEqual(decodeRaftMessage(marshal(encodeRaftMessage, message)), message);
 });
 
-test("note between members: cut or changed bytes → a note or nothing, never a throw", () => {
+test("decodePeerNote: never throws on truncated or corrupt bytes", () => {
   const prng = new Prng(1);
   for (let round = 0; round < 2_000; round += 1) {
     const bytes = encodePeerNote(NOTE);

@@ -1,22 +1,22 @@
 /**
- * What members tell each other about their lives, in a field of raftpb.Message that etcd does not
- * know and passes over (docs/design/integrity.md).
+ * Boot epochs and watermarks, which members exchange to detect disk rollbacks. They travel in an
+ * extension field of raftpb.Message that etcd ignores (docs/design/integrity.md).
  *
- * A life is the time from one start of a member to its end: its epoch is higher than that of all
- * lives before, its nonce random. A floor is what a member is known to have promised: a later life
- * of it that has less on its disk has lost something.
+ * Each start of a member has a higher epoch than the last, and a random nonce. A watermark is the
+ * term, vote and log position that a member is known to have persisted. If it restarts with less on
+ * its disk, it has lost data.
  *
- * Layout, little-endian: the sender's epoch, nonce and base (u32 each), a count of floors (u8),
- * that many floors (60 bytes each), and epochs alone (12 bytes each) to the end.
+ * Layout, little-endian: the sender's epoch, nonce and base (u32 each), a watermark count (u8), the
+ * watermarks (60 bytes each), then member epochs (12 bytes each) to the end.
  */
 import { readUint64Le, writeUint64Le } from "../base/index.ts";
 
 export interface BootEpoch {
-  /** From 1, one more at each start; 0 = none known. */
+  /** Starts at 1 and increases at each start; 0 = unknown. */
   readonly epoch: number;
-  /** Tells two lives of one epoch apart: then one of them began from an old copy of the disk. */
+  /** Distinguishes two starts with the same epoch, one of which used an old copy of the disk. */
   readonly nonce: number;
-  /** The epoch since which promises count; the loss of earlier ones was accepted by an operator. */
+  /** Watermarks from before this epoch are void: an operator accepted the loss. */
   readonly base: number;
 }
 
@@ -24,12 +24,12 @@ export interface Watermark extends BootEpoch {
   readonly id: bigint;
   /** Highest term that is known to be on its disk. */
   readonly term: number;
-  /** Highest term in which it gave its vote to anybody, or stood itself. */
+  /** Highest term in which it voted, for another member or for itself. */
   readonly votedTerm: number;
   /** It acknowledged everything up to `match` to the leader of `ackTerm`. */
   readonly ackTerm: number;
   readonly match: number;
-  /** Highest index that it acknowledged and that is committed: no leader ever takes it back. */
+  /** Highest committed index that it acknowledged. No leader will ever truncate it. */
   readonly stable: number;
 }
 
@@ -50,23 +50,23 @@ export const PEER_NOTE_TAG = (2002 << 3) | 2;
 const HEAD_BYTES = 13;
 const WATERMARK_BYTES = 60;
 const EPOCH_BYTES = 12;
-/** More than members of any cluster. */
+/** The count is one byte, which is ample for any cluster. */
 const WATERMARKS_MAX = 255;
 
-/** At most 255 floors are written. */
+/** Writes at most 255 watermarks. */
 export function encodePeerNote({ life, floors, epochs }: PeerNote): Buffer {
   const count = Math.min(WATERMARKS_MAX, floors.length);
   const bytes = Buffer.alloc(HEAD_BYTES + count * WATERMARK_BYTES + epochs.length * EPOCH_BYTES);
   let at = writeBootEpoch(bytes, 0, life);
   at = bytes.writeUInt8(count, at);
-  for (const floor of floors.slice(0, count)) {
-    at = writeUint64Le(bytes, floor.id, at);
-    at = writeBootEpoch(bytes, at, floor);
-    at = bytes.writeDoubleLE(floor.term, at);
-    at = bytes.writeDoubleLE(floor.votedTerm, at);
-    at = bytes.writeDoubleLE(floor.ackTerm, at);
-    at = bytes.writeDoubleLE(floor.match, at);
-    at = bytes.writeDoubleLE(floor.stable, at);
+  for (const watermark of floors.slice(0, count)) {
+    at = writeUint64Le(bytes, watermark.id, at);
+    at = writeBootEpoch(bytes, at, watermark);
+    at = bytes.writeDoubleLE(watermark.term, at);
+    at = bytes.writeDoubleLE(watermark.votedTerm, at);
+    at = bytes.writeDoubleLE(watermark.ackTerm, at);
+    at = bytes.writeDoubleLE(watermark.match, at);
+    at = bytes.writeDoubleLE(watermark.stable, at);
   }
   for (const { id, epoch } of epochs) {
     at = writeUint64Le(bytes, id, at);
@@ -81,7 +81,7 @@ function writeBootEpoch(bytes: Buffer, at: number, { epoch, nonce, base }: BootE
   return bytes.writeUInt32LE(base, at + 8);
 }
 
-/** Undefined for anything that is none. */
+/** Returns undefined if the bytes are not a valid note. */
 export function decodePeerNote(bytes: Buffer): PeerNote | undefined {
   if (bytes.length < HEAD_BYTES) return undefined;
   const count = bytes.readUInt8(HEAD_BYTES - 1);
@@ -90,9 +90,9 @@ export function decodePeerNote(bytes: Buffer): PeerNote | undefined {
     return undefined;
   const floors: Watermark[] = [];
   for (let at = HEAD_BYTES; at < watermarksEnd; at += WATERMARK_BYTES) {
-    const floor = readWatermark(bytes, at);
-    if (floor === undefined) return undefined;
-    floors.push(floor);
+    const watermark = readWatermark(bytes, at);
+    if (watermark === undefined) return undefined;
+    floors.push(watermark);
   }
   const epochs: MemberEpoch[] = [];
   for (let at = watermarksEnd; at < bytes.length; at += EPOCH_BYTES) {

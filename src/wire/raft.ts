@@ -1,9 +1,8 @@
 /**
- * raftpb: what the log and the members exchange.
+ * raftpb: the messages stored in the log and exchanged between members.
  *
- * These are proto2 messages that etcd writes with every scalar present, zero or not (RA-09), and
- * that is how they are written here, so that a log record of ours has the bytes of etcd's. Reading
- * takes fields that are absent as zero.
+ * etcd writes every scalar of these proto2 messages, even zeros (RA-09). So does this encoder, so
+ * that log records match etcd's byte for byte. Absent fields decode as zero.
  */
 import { ByteReader, type ByteWriter, sizeOfBytes, sizeOfInt, sizeOfUint } from "../base/index.ts";
 import { EMPTY, fieldBytes } from "./fields.ts";
@@ -118,7 +117,7 @@ export function readConfState(reader: ByteReader, state: ConfState): void {
   while (reader.pos < reader.end) {
     const tag = reader.tag();
     switch (tag) {
-      case 8: // 1, as it is written; packed in the next line, as it may be
+      case 8: // 1, unpacked as etcd writes it; the next case is the packed form
       case 10:
         readIds(reader, tag, state.voters);
         break;
@@ -286,7 +285,7 @@ function readSnapshot(reader: ByteReader, snapshot: Snapshot): void {
 
 /* Message */
 
-/** Field 2004 of raftpb.Message, a varint that etcd passes over. */
+/** Field 2004 of raftpb.Message, a varint that etcd ignores. */
 const UNREAD_TAG = 2004 << 3;
 /** Field 2005, a string, which etcd and the first release skip. */
 const INCARNATION_TAG = (2005 << 3) | 2;

@@ -32,7 +32,7 @@ function pairs(count: number, valueBytes: number): Buffer[] {
   );
 }
 
-test("range response: in pieces → the bytes of the whole one, in the size foretold (KV-09)", () => {
+test("encodeRangeResponse: incremental encoding gives the same bytes and the predicted size (KV-09)", () => {
   for (const [count, valueBytes] of [
     [0, 1],
     [1, 10],
@@ -56,7 +56,7 @@ test("range response: in pieces → the bytes of the whole one, in the size fore
   }
 });
 
-test("range response: decoded → the header's revision and views of the pairs", () => {
+test("decodeRangeResponse: returns the header's revision and the key-values", () => {
   const kvs = pairs(3, 20);
   const writer = new ByteWriter();
   encodeRangeResponse(writer, header, { revision: 0, kvs, more: false, count: 3 });
@@ -65,7 +65,7 @@ test("range response: decoded → the header's revision and views of the pairs",
   assert.deepEqual(decodeHeaderOf(bytes), header);
 });
 
-test("range stream: chunks merged → the unary answer, header and count in the last alone (RS-04)", () => {
+test("encodeRangeStreamResponse: merged chunks equal the unary response; only the last has a header (RS-04)", () => {
   const kvs = pairs(5, 300);
   const writer = new ByteWriter();
   const chunks = [kvs.slice(0, 2), kvs.slice(2, 4), kvs.slice(4)].map((some, at) => {

@@ -1,9 +1,9 @@
 /**
- * RangeResponse: whole, inside a transaction, and in pieces.
+ * RangeResponse codecs: top-level, inside a transaction, and incremental.
  *
- * The order on the wire is header, pairs, more, count. So a large range can be sent without being
- * held: `sizeRangeResponse` from the sum of `sizeFramedPair`, then the head, each pair behind its
- * frame, and the tail.
+ * The wire order is header, key-values, more, count, so a large range can be sent without buffering
+ * it. Compute `sizeRangeResponse` from the sum of `sizeFramedPair`, then write the head, each
+ * framed key-value, and the tail.
  */
 import { ByteReader, type ByteWriter, sizeOfBytes } from "../base/index.ts";
 import { fieldBool, fieldInt, sizeFieldBool, sizeFieldInt } from "./fields.ts";
@@ -50,7 +50,7 @@ export function encodeRangeHead(writer: ByteWriter, header: ResponseHeader): voi
   encodeHeaderField(writer, header); // 1
 }
 
-/** One pair behind its tag and length. */
+/** Writes one key-value with its tag and length. */
 export function encodePair(writer: ByteWriter, pair: EncodedKeyValue): void {
   writer.byte(18); // 2
   writer.bytes(pair);
@@ -111,8 +111,8 @@ export function sizeInnerRangeResponse(response: RangeResponse): number {
 /* RangeStream */
 
 /**
- * RangeStreamResponse { range_response = 1 }. `header` only with the last message, where `more` and
- * `count` stand too; earlier ones hold pairs alone (RS-04).
+ * RangeStreamResponse { range_response = 1 }. Only the last message has `header`, `more` and
+ * `count`; earlier ones hold only key-values (RS-04).
  */
 export function encodeRangeStreamResponse(
   writer: ByteWriter,

@@ -1,14 +1,14 @@
 /**
- * Messages off the hot path, described by tables: a name for each field, with its number and kind.
- * What a message looks like follows from its table:
+ * Schemas for messages off the hot path. A schema maps each field name to its number and kind, and
+ * the message's TypeScript type is derived from it:
  *
  *     const DowngradeInfoSchema = message("etcdserverpb.DowngradeInfo", {
  *       enabled: [1, "bool"],
  *       targetVersion: [2, "string"],
  *     });
  *
- * A table costs nothing to load. What protobuf's own descriptors need at run time is 90 modules,
- * 12 MB and 50 ms of every program's start; tests hold the tables against them.
+ * Schemas cost nothing to load, whereas protobuf's runtime descriptors would add 90 modules, 12 MB
+ * and 50 ms to every start. Tests check the schemas against those descriptors.
  */
 
 /** What a value of each kind is once decoded; 64-bit integers are bigint, enums numbers. */
@@ -25,15 +25,15 @@ interface Scalars {
 export type Scalar = keyof Scalars;
 
 /**
- * Number and kind; "list" for repeated strings, bytes and messages (numbers, which would be packed,
- * do not occur), "map" for messages by text.
+ * A field's number and kind. "list" marks repeated strings, bytes or messages (packed numbers are
+ * not supported). "map" marks a map from string to message.
  */
 export type Field =
   | readonly [number: number, kind: Scalar | Schema]
   | readonly [number: number, kind: "string" | "bytes" | Schema, many: "list"]
   | readonly [number: number, kind: Schema, many: "map"];
 
-/** In the order of their numbers, which is that on the wire. */
+/** Fields must be listed in numeric order, which is their order on the wire. */
 export type Fields = Readonly<Record<string, Field>>;
 
 export interface Schema<F extends Fields = Fields> {

@@ -14,7 +14,7 @@ function put(value: Buffer): Buffer {
   return marshalRaftRequest({ header: HEADER, operation: { kind: "put", put: request } });
 }
 
-test("stamp: behind an entry's data → read back, and passed over by who decodes the request", () => {
+test("stampEntry: readStamp finds the digest, and decodeRaftRequest ignores it", () => {
   const data = put(Buffer.from("v"));
   const stamped = stampEntry(data, DIGEST);
   assert.deepEqual(readStamp(stamped), DIGEST);
@@ -25,14 +25,14 @@ test("stamp: behind an entry's data → read back, and passed over by who decode
   }
 });
 
-test("stamp: a value that ends with the bytes of one → is none", () => {
+test("readStamp: ignores a value that ends with stamp-like bytes", () => {
   const stamp = stampEntry(Buffer.alloc(0), DIGEST);
   assert.equal(stamp.length, STAMP_BYTES);
   const inside = Buffer.concat([Buffer.from([0x22, stamp.length + 2, 0x2a, stamp.length]), stamp]);
   assert.equal(readStamp(inside), undefined);
 });
 
-test("message: the digest of its sender's state → comes through, and is missing where none was sent", () => {
+test("encodeRaftMessage: a state digest round-trips, and stays absent if none was set", () => {
   const message = { ...emptyRaftMessage(), to: 1n, from: 2n, digest: DIGEST };
   const bytes = marshal(encodeRaftMessage, message);
   assert.deepEqual(decodeRaftMessage(bytes), message);
@@ -40,7 +40,7 @@ test("message: the digest of its sender's state → comes through, and is missin
   assert.equal(decodeRaftMessage(plain).digest, undefined);
 });
 
-test("message: a field of the digest with another size → is none, and what follows it is read", () => {
+test("decodeRaftMessage: skips a digest field of the wrong size and reads on", () => {
   const field = Buffer.from([0x9a, 0x7d, 3, 1, 2, 3]);
   const rest = { ...emptyRaftMessage(), to: 1n, from: 2n, isUnread: true };
   const bytes = Buffer.concat([field, marshal(encodeRaftMessage, rest)]);

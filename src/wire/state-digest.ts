@@ -1,11 +1,11 @@
 /**
- * What a member's state comes to at an index, as it travels: in messages between members, and as a
- * stamp behind the data of some log entries. Both are fields that etcd does not know and passes
- * over; so is the row of the store that has the same 16 bytes.
+ * Encoding of the state digest at a log index. It is sent in messages between members, and appended
+ * to the data of some log entries as a "stamp"; etcd ignores both fields. The store keeps the same
+ * 16 bytes in a row that etcd also ignores.
  */
 import { ByteReader, type ByteWriter, copyShort, MalformedError } from "../base/index.ts";
 
-/** Members that applied the same entries with the same effects have the same lanes at `index`. */
+/** Members that applied the same entries with the same effects have equal `a` and `b`. */
 export interface StateDigest {
   readonly index: number;
   /** Signed 32-bit numbers. */
@@ -22,14 +22,14 @@ export function encodeStateDigest(digest: StateDigest): Buffer {
   return bytes;
 }
 
-/** Returns where it ends. */
+/** Returns the offset after the digest. */
 function writeDigest(bytes: Buffer, at: number, { index, a, b }: StateDigest): number {
   bytes.writeDoubleLE(index, at);
   bytes.writeInt32LE(a, at + 8);
   return bytes.writeInt32LE(b, at + 12);
 }
 
-/** Undefined for anything that is none. */
+/** Returns undefined if the bytes are not a valid digest. */
 export function decodeStateDigest(bytes: Buffer | undefined): StateDigest | undefined {
   return bytes?.length === STATE_DIGEST_BYTES ? digestAt(bytes, 0) : undefined;
 }
@@ -50,7 +50,7 @@ const STAMP_HEAD = Buffer.from([
 ]);
 export const STAMP_BYTES = STAMP_HEAD.length + STATE_DIGEST_BYTES;
 
-/** The data of a normal entry with a stamp behind it; a new buffer. */
+/** Returns a new buffer: the data of a normal entry with the digest appended. */
 export function stampEntry(data: Buffer, digest: StateDigest): Buffer {
   const stamped = Buffer.allocUnsafe(data.length + STAMP_BYTES);
   stamped.set(data);
@@ -59,7 +59,7 @@ export function stampEntry(data: Buffer, digest: StateDigest): Buffer {
   return stamped;
 }
 
-/** The stamp of a normal entry; undefined when there is none. */
+/** The digest appended to a normal entry, or undefined if it has none. */
 export function readStamp(data: Buffer): StateDigest | undefined {
   const at = data.length - STAMP_BYTES;
   if (at < 0) return undefined;
@@ -68,7 +68,7 @@ export function readStamp(data: Buffer): StateDigest | undefined {
   return digestAt(data, at + STAMP_HEAD.length);
 }
 
-/** A value may end with the same bytes: a field begins where the one before it ends. */
+/** Whether a top-level field starts at `at`. A value could end with stamp-like bytes. */
 function isFieldAt(data: Buffer, at: number): boolean {
   const reader = new ByteReader(data, 0, data.length);
   try {

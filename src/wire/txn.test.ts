@@ -36,7 +36,7 @@ function wrapped(bytes: Buffer): Buffer {
   return writer.take();
 }
 
-test("txn: 256 levels deep → read; one more, or a hundred thousand → refused (TX-02)", () => {
+test("decodeTxnRequest: accepts 256 nesting levels and rejects more (TX-02)", () => {
   const deepest = marshal(encodeTxnRequest, nested(256));
   assert.deepEqual(decodeTxnRequest(deepest), nested(256));
   assert.throws(() => decodeTxnRequest(wrapped(deepest)), /transactions nest too deep/);
@@ -61,13 +61,13 @@ test("txn: 256 levels deep → read; one more, or a hundred thousand → refused
   });
 });
 
-test("txn: a million empty parts in two megabytes → refused, not built", () => {
+test("decodeTxnRequest: rejects a million empty compares", () => {
   const bytes = Buffer.alloc(2_000_000);
   for (let at = 0; at < bytes.length; at += 2) bytes[at] = 10;
   assert.throws(() => decodeTxnRequest(bytes), /transaction has too many operations/);
 });
 
-test("txn: a log entry with more parts than a request may have → read, since etcd proposes it", () => {
+test("readTxnRequest: a log entry may exceed the item limit of client requests", () => {
   const bytes = Buffer.alloc(600_000);
   for (let at = 0; at < bytes.length; at += 2) bytes[at] = 10;
   const request = emptyTxnRequest();
@@ -75,7 +75,7 @@ test("txn: a log entry with more parts than a request may have → read, since e
   assert.equal(request.compare.length, 300_000);
 });
 
-test("txn: an operation sent twice in one → merged; another kind → the last one (TX-01)", () => {
+test("decodeTxnRequest: merges a repeated operation; among different kinds the last wins (TX-01)", () => {
   const put = (hex: string): string => `12${(hex.length / 2).toString(16).padStart(2, "0")}${hex}`;
   const twice = put("0a0161") + put("120162");
   const op = (hex: string): Buffer =>
@@ -88,13 +88,13 @@ test("txn: an operation sent twice in one → merged; another kind → the last 
   ]);
 });
 
-test("txn: an operation without content → none, and written so again (TX-03)", () => {
+test("decodeTxnRequest: an empty operation round-trips as kind none (TX-03)", () => {
   const request: TxnRequest = { compare: [], success: [{ kind: "none" }], failure: [] };
   assert.equal(marshal(encodeTxnRequest, request).toString("hex"), "1200");
   assert.deepEqual(decodeTxnRequest(Buffer.from("1200", "hex")), request);
 });
 
-test("txn response: inner answers → the revision alone; a nested one → an empty header (FR-30)", () => {
+test("encodeTxnResponse: inner headers hold only the revision, and a nested txn's is empty (FR-30)", () => {
   const response: TxnResponse = {
     revision: 30,
     succeeded: true,
@@ -115,6 +115,6 @@ test("txn response: inner answers → the revision alone; a nested one → an em
   assert.equal(sizeTxnResponseBody(response), bytes.length - 10);
 });
 
-test("txn response: an answer without content → refused, since those behind it would shift", () => {
+test("decodeTxnResponse: rejects an empty response op, which would misalign later ones", () => {
   assert.throws(() => decodeTxnResponse(Buffer.from("1a00", "hex")), MalformedError);
 });

@@ -1,10 +1,9 @@
 /**
- * Transactions: the only messages that nest in themselves.
+ * Transactions, the only recursive messages.
  *
- * A client decides how deep and how many, so both are bounded while decoding: TXN_DEPTH_MAX levels
- * keep the stack small, TXN_ITEMS_MAX compares and operations in one request keep its objects in
- * proportion to its size. A log entry has no limit on items: its proposer has validated it, and an
- * etcd member with default limits accepts more.
+ * Clients control their depth and size, so decoding bounds both. TXN_DEPTH_MAX limits stack use,
+ * and TXN_ITEMS_MAX limits the compares and operations allocated per request. Log entries have no
+ * item limit: the proposer has validated them, and etcd with default limits accepts more.
  */
 import { ByteReader, type ByteWriter, MalformedError, sizeOfUint } from "../base/index.ts";
 import { fieldBool, fieldInt, fieldLatin1, sizeFieldInt } from "./fields.ts";
@@ -183,7 +182,7 @@ function encodeCompare(writer: ByteWriter, compare: Compare): void {
   fieldInt(writer, 16, compare.target); // 2
   fieldLatin1(writer, 26, compare.key); // 3
   const operand = compare.operand;
-  // A member of a oneof is written even when it is zero: that it is there says which it is.
+  // A oneof member is written even when zero, because its presence selects the variant.
   switch (operand?.kind) {
     case "version":
       writer.byte(32); // 4
@@ -214,7 +213,7 @@ function encodeCompare(writer: ByteWriter, compare: Compare): void {
 /** Length and body of a RequestOp. */
 function encodeRequestOp(writer: ByteWriter, op: RequestOp): void {
   if (op.kind === "put") {
-    // The only one that is often large: sized, so that its value is written once.
+    // Puts are often large. Computing the size first avoids moving the value afterwards.
     const size = sizePutRequest(op.put);
     writer.uint(1 + sizeOfUint(size) + size);
     writer.byte(18); // 2
@@ -313,7 +312,7 @@ function sizeInner(op: ResponseOp): number {
   }
 }
 
-/** Bytes that `encodeTxnResponse` writes behind the header. */
+/** Bytes that `encodeTxnResponse` writes after the header. */
 export function sizeTxnResponseBody(response: TxnResponse): number {
   return sizeInner({ kind: "txn", txn: response }) - sizeInnerHeaderField(response.revision);
 }
@@ -371,7 +370,7 @@ function readResponseOp(reader: ByteReader, depth: number): ResponseOp {
     }
     reader.leave(outer);
   }
-  // Leaving it out would pair the answers behind it with the wrong operations.
+  // Skipping it would pair later responses with the wrong operations.
   if (op === undefined) throw new MalformedError("response without an operation", reader.pos);
   return op;
 }

@@ -24,7 +24,7 @@ function request(method: string, path: string, value: string): Buffer {
 
 const PATH = "/0/members/8e9e05c52164694d/attributes";
 
-test("v2 entries: an etcd member's attributes decode to its name and client URLs", () => {
+test("decodeRaftRequest: etcd's v2 member attributes decode to a name and client URLs", () => {
   const value = '{"name":"one","clientURLs":["http://10.0.0.1:2379"]}';
   assert.deepEqual(decodeRaftRequest(request("PUT", PATH, value)).operation, {
     kind: "memberAttributesSet",
@@ -38,7 +38,7 @@ test("v2 entries: an etcd member's attributes decode to its name and client URLs
   });
 });
 
-test("v2 entries: all others that etcd wrote are recognized as etcd's", () => {
+test("decodeRaftRequest: etcd's other v2 entries decode as v2FromEtcd", () => {
   const operationOf = (...fields: [string, string, string]) =>
     decodeRaftRequest(request(...fields)).operation;
   assert.deepEqual(operationOf("QGET", "", ""), { kind: "v2FromEtcd", isWrite: false });
@@ -48,7 +48,7 @@ test("v2 entries: all others that etcd wrote are recognized as etcd's", () => {
   assert.throws(() => operationOf("PUT", PATH, "no JSON"), MalformedError);
 });
 
-test("v2 entries: ours start as etcd's Request does, and decode again behind a digest", () => {
+test("marshalRaftRequest: a v2 entry starts like etcd's Request and round-trips with a digest", () => {
   const header = { memberPrefix: 0, sequence: 7, username: "u", authRevision: 3 };
   const fields = {
     key: "/k",

@@ -30,7 +30,7 @@ const events: WatchEvent[] = [
   { type: "delete", kv: Buffer.from("0a016b180c", "hex"), prevKv: kv },
 ];
 
-test("watch: shared events behind a head of its own → the bytes of the whole response (WA-10)", () => {
+test("encodeWatchResponseHead: a head plus shared events equals the whole response (WA-10)", () => {
   const shared = marshal(encodeEvents, events);
   for (const watchId of [0, 1, 5_000]) {
     for (const fragment of [false, true]) {
@@ -58,13 +58,13 @@ test("watch: shared events behind a head of its own → the bytes of the whole r
   }
 });
 
-test("watch: one event → its size with the frame, what fragments count (WA-14)", () => {
+test("sizeEventField: equals the encoded size of an event, including tag and length (WA-14)", () => {
   for (const event of events) {
     assert.equal(marshal(encodeEventField, event).length, sizeEventField(event));
   }
 });
 
-test("watch request: filters packed, unpacked, repeated and unknown → each known one once (WA-09)", () => {
+test("decodeWatchRequest: reads packed and unpacked filters, dropping duplicate and unknown ones (WA-09)", () => {
   const filters = (hex: string): number[] => {
     const body = hex.length / 2;
     const request = decodeWatchRequest(
@@ -78,12 +78,12 @@ test("watch request: filters packed, unpacked, repeated and unknown → each kno
   assert.deepEqual(filters("2a0401010502"), [1]);
 });
 
-test("watch request: empty, and of an unknown kind → none (WA-18)", () => {
+test("decodeWatchRequest: an empty or unknown request decodes as none (WA-18)", () => {
   assert.deepEqual(decodeWatchRequest(Buffer.alloc(0)), { kind: "none" });
   assert.deepEqual(decodeWatchRequest(Buffer.from("2200", "hex")), { kind: "none" });
   assert.deepEqual(decodeWatchRequest(Buffer.from("1a00", "hex")), { kind: "progress" });
 });
 
-test("watch response: an event of an unknown type → refused", () => {
+test("decodeWatchResponse: rejects an unknown event type", () => {
   assert.throws(() => decodeWatchResponse(Buffer.from("5a020802", "hex")), /unknown type/);
 });

@@ -1,9 +1,9 @@
 /**
  * The Watch service's messages.
  *
- * A batch of events goes to many watchers, and only header and watch id differ between them; both
- * stand before the events (field 11) on the wire. So the events are encoded once (`encodeEvents`),
- * and each watcher gets a short prefix of its own in front of the shared bytes:
+ * A batch of events goes to many watchers, whose responses differ only in header and watch ID. Both
+ * precede the events (field 11) on the wire, so the events are encoded once (`encodeEvents`) and
+ * each watcher gets its own short prefix before the shared bytes:
  *
  *   const events = marshal(encodeEvents, batch);              // once per batch
  *   encodeWatchResponseHead(writer, header, watchId, false);  // per watcher, header made once,
@@ -113,7 +113,7 @@ function readCreate(reader: ByteReader, create: WatchCreateRequest): void {
   }
 }
 
-/** Only those that mean something, and once, so that the list stays short whatever is sent. */
+/** Drops unknown and duplicate filters, so that the list stays short for any input. */
 function addFilter(filters: number[], filter: number): void {
   if ((filter === 0 || filter === 1) && !filters.includes(filter)) filters.push(filter);
 }
@@ -203,15 +203,15 @@ function sizeEvent(event: WatchEvent): number {
   return size;
 }
 
-/** Bytes of one event in a response, its frame included: what splitting into fragments counts. */
+/** Size of one event including its tag and length, as counted when fragmenting a response. */
 export function sizeEventField(event: WatchEvent): number {
   const size = sizeEvent(event);
   return 1 + sizeOfUint(size) + size;
 }
 
 /**
- * What stands in front of the events for one watcher. `headerField` is field 1 as
- * `encodeHeaderField` writes it: the same for all watchers of a revision.
+ * Writes one watcher's prefix of the shared events. `headerField` is field 1 as written by
+ * `encodeHeaderField`, and is the same for all watchers of a revision.
  */
 export function encodeWatchResponseHead(
   writer: ByteWriter,
