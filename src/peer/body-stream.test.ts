@@ -3,8 +3,8 @@ import { test } from "node:test";
 import type { HttpBody, HttpBodyEvents } from "../io/index.ts";
 import { BodyStream } from "./body-stream.ts";
 
-/** A store that arrives is a gigabyte in pieces of 64 KiB: V8 collected its heap forty times. */
-test("chunks: the memory of one is given back when the next is asked for", async () => {
+/** Regression: receiving a 1 GB snapshot in 64 KiB chunks caused forty major GCs. */
+test("BodyStream: frees a chunk's memory when the next chunk is requested", async () => {
   let events: HttpBodyEvents | undefined;
   const body: HttpBody = {
     start: (given) => {
@@ -25,6 +25,6 @@ test("chunks: the memory of one is given back when the next is asked for", async
     assert.equal(chunks[0]?.length ?? 0, 0);
     chunks.push(chunk);
   }
-  // Others may have a part of it.
+  // A chunk that shares its ArrayBuffer must not be freed.
   assert.equal(shared.length, 4);
 });

@@ -1,7 +1,7 @@
-/** A body as chunks that are asked for, read ahead by a bounded amount. */
+/** Pull-based reading of an HTTP body, with bounded read-ahead. */
 import type { HttpBody, HttpHeaders } from "../io/index.ts";
 
-/** Read ahead of who asks. Beyond: the connection is left unread until half of it is used. */
+/** Read-ahead limit. Above it, the connection is paused until half has been consumed. */
 const AHEAD_BYTES_MAX = 1024 * 1024;
 
 export class BodyStream {
@@ -13,7 +13,7 @@ export class BodyStream {
   #error: Error | undefined;
   #wake: (() => void) | undefined;
 
-  /** Silence of `silenceMs` breaks the body off, also while it is not asked for. */
+  /** The body fails after `silenceMs` without data, even while nobody is reading it. */
   constructor(body: HttpBody, silenceMs: number) {
     this.#body = body;
     const events = {
@@ -30,7 +30,7 @@ export class BodyStream {
     body.start(events, silenceMs);
   }
 
-  /** Of a body that has ended. */
+  /** Undefined until the body has ended and all chunks have been consumed. */
   get trailers(): HttpHeaders | undefined {
     return this.#queue.length === 0 ? this.#trailers : undefined;
   }
@@ -45,11 +45,11 @@ export class BodyStream {
     this.#wake?.();
   }
 
-  /** undefined at the end. Rejects when the body broke off. One call at a time. */
+  /** The next chunk, or undefined at the end. Rejects if the body failed. One call at a time. */
   async next(): Promise<Buffer | undefined> {
     for (;;) {
       const chunk = this.#queue.shift();
-      if (chunk !== undefined) return this.#used(chunk);
+      if (chunk !== undefined) return this.#consume(chunk);
       if (this.#error !== undefined) throw this.#error;
       if (this.#trailers !== undefined) return undefined;
       await new Promise<void>((resolve) => {
@@ -59,7 +59,7 @@ export class BodyStream {
     }
   }
 
-  #used(chunk: Buffer): Buffer {
+  #consume(chunk: Buffer): Buffer {
     this.#bytes -= chunk.length;
     if (this.#isPaused && this.#bytes <= AHEAD_BYTES_MAX / 2) {
       this.#isPaused = false;
@@ -68,7 +68,7 @@ export class BodyStream {
     return chunk;
   }
 
-  /** Exactly `count` bytes; the rest stays. Rejects when the body ends before. */
+  /** Reads exactly `count` bytes and leaves the rest queued. Rejects if the body ends first. */
   async read(count: number): Promise<Buffer> {
     const pieces: Buffer[] = [];
     let missing = count;
@@ -87,29 +87,29 @@ export class BodyStream {
   }
 
   /**
-   * What is left. A chunk is done with when the next is asked for. Giving the iteration up breaks
-   * the body off.
+   * Yields the remaining chunks. A chunk is valid only until the next one is requested. Abandoning
+   * the iteration destroys the body.
    */
   async *chunks(): AsyncGenerator<Buffer> {
-    let isWhole = false;
+    let isComplete = false;
     try {
       for (;;) {
         const chunk = await this.next();
         if (chunk === undefined) break;
         yield chunk;
-        giveBack(chunk);
+        freeChunk(chunk);
       }
-      isWhole = true;
+      isComplete = true;
     } finally {
-      if (!isWhole) this.#body.destroy();
+      if (!isComplete) this.#body.destroy();
     }
   }
 }
 
 /**
- * The memory of a chunk, at once. Of chunks that wait for it, V8 collects its whole heap every
- * 25 MB: a quarter of the processor time of a member that receives a store.
+ * Frees a chunk's memory immediately. Left to the garbage collector, chunks trigger a major GC
+ * every 25 MB, which takes a quarter of the CPU time of a member that receives a snapshot.
  */
-function giveBack({ buffer, length }: Buffer): void {
+function freeChunk({ buffer, length }: Buffer): void {
   if (buffer instanceof ArrayBuffer && buffer.byteLength === length) buffer.transfer(0);
 }

@@ -1,9 +1,9 @@
-/** Bodies as a whole, for the small questions. */
+/** Reads a small HTTP body into one buffer. */
 import type { HttpBody, HttpBodyEvents } from "../io/index.ts";
 
 /**
- * Rejects when the body is longer than `bytesMax`, breaks off, or is silent for `silenceMs`. One
- * that is too long is left unread, so that an answer to it can still go; the silence then ends it.
+ * Rejects if the body exceeds `bytesMax`, fails, or is idle for `silenceMs`. An oversized body is
+ * paused, not destroyed, so that a response can still be sent; the idle timeout then ends it.
  */
 export function readAll(body: HttpBody, bytesMax: number, silenceMs: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {

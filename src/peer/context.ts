@@ -1,4 +1,4 @@
-/** What the parts of the room share: its options with their defaults, and the common headers. */
+/** State shared across the peer transport: options with their defaults, and common headers. */
 import { formatId } from "../datadir/index.ts";
 import { type HttpHeaders, PEER_FEATURES } from "../io/index.ts";
 import { DIAL_TIMEOUT_MS, QUESTION_MS, READ_TIMEOUT_MS, WRITE_TIMEOUT_MS } from "./limits.ts";
@@ -25,7 +25,7 @@ export function makeContext(options: PeerOptions): Context {
   };
 }
 
-/** Of every request to a peer. */
+/** Headers sent with every request to a peer. */
 export function requestHeaders(context: Context): Record<string, string> {
   const { handler, serverVersion, holdfastVersion, peerUrls } = context;
   return {
@@ -43,7 +43,7 @@ export function requestHeaders(context: Context): Record<string, string> {
   };
 }
 
-/** Of every answer to one. */
+/** Headers sent with every response to a peer. */
 export function answerHeaders(context: Context): HttpHeaders {
   const { handler, serverVersion, holdfastVersion } = context;
   return {
@@ -66,7 +66,7 @@ export function reasonOf(error: unknown): string {
   return typeof code === "string" ? code : (message ?? String(error));
 }
 
-/** Nothing listens there: the host has answered so itself. */
+/** Whether the host reported that nothing listens at the address. */
 export function isRefused(error: unknown): boolean {
   const reason = reasonOf(error);
   return reason === "ECONNREFUSED" || reason === "ENOENT";

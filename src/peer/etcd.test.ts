@@ -1,6 +1,6 @@
 /**
- * One real etcd member among two stand-ins of ours: it wins its election by their votes, and its
- * clients' writes are committed by their acknowledgements.
+ * One real etcd member and two fake Holdfast voters. etcd wins the election with their votes and
+ * commits its clients' writes with their acknowledgements.
  */
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
@@ -29,12 +29,12 @@ async function freePort(): Promise<number> {
   return port;
 }
 
-/** A voter that grants every vote and keeps no log: it says yes to whatever a leader appends. */
+/** A voter that keeps no log. It grants every vote and acknowledges every append. */
 class StandIn {
   readonly member: TestMember;
   readonly appends: Message[] = [];
   commit = 0;
-  /** Hears nothing of appends, as a member that is far behind. */
+  /** Ignores appends, to simulate a member that is far behind. */
   isDeaf = false;
 
   constructor(member: TestMember) {
@@ -115,7 +115,7 @@ async function etcdctl(clientUrl: string, ...parts: string[]): Promise<string> {
   return stdout.trim();
 }
 
-test("real etcd: leads by our votes, and its writes are committed by our acknowledgements (PE-01, PE-02, PE-03, PE-05, PE-06, PE-12, PE-30, PE-31, PE-32, PE-33, PE-34, PE-36, PE-39, PV-02, PV-04)", {
+test("Peers: a real etcd wins an election and commits writes through this transport (PE-01, PE-02, PE-03, PE-05, PE-06, PE-12, PE-30, PE-31, PE-32, PE-33, PE-34, PE-36, PE-39, PV-02, PV-04)", {
   skip: !existsSync(ETCD) && "etcd is not installed",
   timeout: 60_000,
 }, async (t) => {
@@ -134,7 +134,7 @@ test("real etcd: leads by our votes, and its writes are committed by our acknowl
     const entries = appends.flatMap((append) => append.entries);
     assert.ok(entries.length >= 21, `${entries.length} entries`);
     assert.ok(commit >= 21, `commit ${commit}`);
-    // By the streams, in order, as one log without a gap.
+    // The entries arrived over the streams, in order.
     const row = member.peers.measures()[0];
     assert.equal(row?.streams, 4);
     const indexes = [...new Set(entries.map((entry) => entry.index))];
@@ -160,7 +160,7 @@ test("real etcd: leads by our votes, and its writes are committed by our acknowl
   await assert.rejects(fetchCluster(options, [refused]), /127\.0\.0\.1:1: connect ECONNREFUSED/);
 });
 
-/** Puts by the JSON gateway over a few kept connections: etcdctl would take a process for each. */
+/** Puts through the JSON gateway on a few connections; etcdctl would need a process per put. */
 async function putMany(clientUrl: string, count: number): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {
@@ -175,7 +175,7 @@ async function putMany(clientUrl: string, count: number): Promise<void> {
   await Promise.all(Array.from({ length: 32 }, worker));
 }
 
-test("real etcd: a member that is far behind → its snapshot arrives as a store's file (PE-04, PE-36)", {
+test("Peers: a lagging member receives a bbolt snapshot from a real etcd (PE-04, PE-36)", {
   skip: !existsSync(ETCD) && "etcd is not installed",
   timeout: 60_000,
 }, async (t) => {
@@ -190,7 +190,7 @@ test("real etcd: a member that is far behind → its snapshot arrives as a store
     for await (const chunk of arrival.chunks) chunks.push(Buffer.from(chunk));
     arrived.resolve({ arrival, file: Buffer.concat(chunks) });
   };
-  // etcd 3.4 keeps 5 000 entries behind the last snapshot for whoever is late.
+  // etcd 3.4 retains 5,000 entries before the last snapshot for slow followers.
   await putMany(clientUrl, 5_300);
   const { arrival, file } = await arrived.promise;
   assert.equal(arrival.message.type, MessageType.SNAP);

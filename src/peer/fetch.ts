@@ -1,4 +1,4 @@
-/** What is asked of a cluster before one is a member of it (PV-04, PV-05). */
+/** Requests that a process sends to a cluster before it is a member (PV-04, PV-05). */
 import type { HttpClient, HttpHeaders, PeerMember, PeerVersions } from "../io/index.ts";
 import { readAll } from "./body.ts";
 import { decodeMembers } from "./members-json.ts";
@@ -6,7 +6,7 @@ import { HEADER, parseId } from "./versions.ts";
 
 export interface FetchOptions {
   readonly http: HttpClient;
-  /** For each URL: to connect, and again to answer. */
+  /** Per URL. Applies separately to connecting and to waiting for the response. */
   readonly timeoutMs: number;
 }
 
@@ -19,8 +19,8 @@ export interface FetchedCluster {
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * The cluster as the first of `urls` tells it that answers, asked one after the other. Rejects with
- * an Error that names what each of them did.
+ * Tries `urls` in order and returns the cluster as described by the first that responds. If all
+ * fail, the error lists each URL's failure.
  */
 export async function fetchCluster(
   options: FetchOptions,
@@ -48,7 +48,7 @@ export async function fetchVersions(options: FetchOptions, url: string): Promise
   return decodeVersions(text);
 }
 
-/** Which member answers at a peer URL; 0 = one that does not say, as of etcd. */
+/** The ID of the member at a peer URL, or 0 if it sends none (etcd never does). */
 export async function fetchMemberId(options: FetchOptions, url: string): Promise<bigint> {
   return parseId((await fetchHeaders(options, url))[HEADER.memberId]);
 }
@@ -58,7 +58,7 @@ export async function fetchHeaders(options: FetchOptions, url: string): Promise<
   return (await get(options, url, "/version")).headers;
 }
 
-/** Whether a downgrade is under way; members before 3.5 do not know the question. */
+/** Whether a downgrade is in progress. etcd before 3.5 does not have this route. */
 export async function fetchDowngradeEnabled(options: FetchOptions, url: string): Promise<boolean> {
   const { text } = await get(options, url, "/downgrade/enabled");
   return text.trim() === "true";

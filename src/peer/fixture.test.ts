@@ -1,4 +1,4 @@
-/** Members on loopback for the tests of the room: real sockets, a handler that keeps all it got. */
+/** Test members for the peer transport: real loopback sockets and a recording handler. */
 import type { TestContext } from "node:test";
 import {
   ConnectionGate,
@@ -31,7 +31,7 @@ import { openPeers, type PeerOptions, type Peers } from "./index.ts";
 
 export const CLUSTER_ID = 0xcafe_f00d_1234_5678n;
 
-/** Keeps its lines, and lets a test wait for what goes with one. */
+/** Records log lines, and lets a test wait for a condition that is rechecked after each line. */
 export class RecordingLogger implements Logger {
   readonly lines: string[] = [];
   #waiting: { isTrue: () => boolean; resolve: () => void }[] = [];
@@ -62,7 +62,7 @@ export class RecordingLogger implements Logger {
 
   #add(line: string): void {
     this.lines.push(line);
-    // What the line tells of is done once its caller has gone on.
+    // The caller may change state after logging, so check in a microtask.
     queueMicrotask(() => {
       for (const waiting of this.#waiting) if (waiting.isTrue()) waiting.resolve();
     });
@@ -78,7 +78,7 @@ export class RecordingLogger implements Logger {
   }
 }
 
-/** Values that are waited for in their order, whoever comes first. */
+/** An unbounded FIFO queue whose `next` waits for a value. */
 export class Arrivals<T> {
   readonly all: T[] = [];
   #taken = 0;
@@ -217,9 +217,9 @@ export interface TestMember {
   readonly peers: Peers;
   readonly gate: ConnectionGate;
   readonly log: RecordingLogger;
-  /** Answers its requests; may be replaced. */
+  /** The member's request handler. Tests may replace it. */
   route: HttpStreamHandler;
-  /** Ends listening and connections at once, as the death of its process would. */
+  /** Closes the listener and all connections at once, as if the process had died. */
   kill(): Promise<void>;
 }
 
@@ -290,7 +290,7 @@ export function entryOf(index: number, term: number, text: string): Entry {
   return { type: 0, term, index, data: Buffer.from(text) };
 }
 
-/** Settles when `from` has `count` streams to and from `to`: 4 are all there are. */
+/** Resolves when `from` has `count` streams with `to`. A fully connected pair has 4. */
 export async function connected(from: TestMember, to: TestMember, count = 4): Promise<void> {
   await from.log.until(() => streamsOf(from, to.id) === count);
 }

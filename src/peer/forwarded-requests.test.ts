@@ -1,4 +1,4 @@
-/** What members ask each other beside the consensus, both ends, and each refusal. */
+/** Peer RPCs other than Raft messages: client, server and error mapping. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { type EtcdError, errors } from "../errors/index.ts";
@@ -36,7 +36,7 @@ async function ask(
   return { status: answer.status, headers: answer.headers, text };
 }
 
-test("lease renewal: asked of another member → the TTL, or its refusal (PE-09)", async (t) => {
+test("ForwardedRequests: keepAlive returns the TTL or the peer's error (PE-09)", async (t) => {
   const [a, b] = await asker(t);
   const leases: bigint[] = [];
   b.handler.renew = (leaseId) => {
@@ -70,9 +70,9 @@ test("lease renewal: asked of another member → the TTL, or its refusal (PE-09)
   assert.equal(late.text, "waiting for node to catch up its applied index has timed out\n");
 });
 
-test("lease renewal: a thousand at once → a few at a time, all answered (PE-09)", async (t) => {
-  // Each opened a connection. Beyond 128 the leader takes none, so that the renewals of a client
-  // with many leases timed out at a follower, and the leases ended.
+test("ForwardedRequests: 1,000 simultaneous renewals all succeed, with limited concurrency (PE-09)", async (t) => {
+  // Regression: each renewal opened a connection, and the leader accepts only 128. Renewals sent
+  // through a follower timed out and the leases expired.
   const [a, b] = await asker(t);
   const held: ((ttlSeconds: number) => void)[] = [];
   b.handler.renew = () => new Promise((answer) => held.push(answer));
@@ -80,7 +80,7 @@ test("lease renewal: a thousand at once → a few at a time, all answered (PE-09
   const all = Promise.all(renewals());
   const turn = () => new Promise((go) => setImmediate(go));
   while (held.length < FORWARDED_CONCURRENCY) await turn();
-  // Many times what others would need to arrive.
+  // Leave ample time for any further request to arrive.
   for (let turns = 0; turns < 500; turns += 1) await turn();
   assert.equal(held.length, FORWARDED_CONCURRENCY);
   b.handler.renew = () => Promise.resolve(60);
@@ -91,7 +91,7 @@ test("lease renewal: a thousand at once → a few at a time, all answered (PE-09
   assert.ok(late.every(({ status }) => status === "rejected"));
 });
 
-test("lease times: asked of another member → times and keys of any bytes, or not found (PE-10)", async (t) => {
+test("ForwardedRequests: leaseTimes returns TTLs and binary keys, or LeaseNotFound (PE-10)", async (t) => {
   const [a, b] = await asker(t);
   assert.deepEqual(await a.peers.network.leaseTimes(b.id, 5n, true), b.handler.lease);
   b.handler.lease = { ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] };
@@ -101,16 +101,16 @@ test("lease times: asked of another member → times and keys of any bytes, or n
   );
 });
 
-// 5 MB of names were more than an answer could have: the follower asked again until its client was
-// told "request timed out", and the leader put them together each time.
-test("lease times: of a lease with very many keys → all of them (PE-10)", async (t) => {
+// Regression: 5 MB of key names exceeded the response limit. The follower retried until its client
+// timed out, and the leader rebuilt the list each time.
+test("ForwardedRequests: leaseTimes returns all keys of a very large lease (PE-10)", async (t) => {
   const [a, b] = await asker(t);
   const keys = Array.from({ length: 5_000 }, (_, at) => String(at).padStart(1_000, "k"));
   b.handler.lease = { ttlSeconds: 7, grantedTtlSeconds: 60, keys };
   assert.deepEqual(await a.peers.network.leaseTimes(b.id, 5n, true), b.handler.lease);
 });
 
-test("promotion: asked of the leader → the members, or its refusal (PE-07)", async (t) => {
+test("ForwardedRequests: promote returns the members or the leader's error (PE-07)", async (t) => {
   const [a, b] = await asker(t);
   assert.deepEqual(await a.peers.network.promote(b.id, 2n ** 64n - 1n), b.handler.members());
   for (const refusal of [
@@ -128,7 +128,7 @@ test("promotion: asked of the leader → the members, or its refusal (PE-07)", a
   assert.equal(await status("/members/promote/9"), 412);
 });
 
-test("replacement: asked of the leader → who lost what, and as what it comes back; what is not said is false", async (t) => {
+test("ForwardedRequests: replace carries the lost member and its learner flags", async (t) => {
   const [a, b] = await asker(t);
   const lost = { id: 2n ** 64n - 3n, peerUrls: ["http://lost"], isLearner: true };
   const [first, ...others] = b.handler.members() as [PeerMember, ...PeerMember[]];
@@ -150,7 +150,7 @@ test("replacement: asked of the leader → who lost what, and as what it comes b
   );
 });
 
-test("hash: asked of another member → its numbers, or compacted, future, another cluster (PE-08)", async (t) => {
+test("ForwardedRequests: hashKv returns the hash, or a revision or cluster ID error (PE-08)", async (t) => {
   const [a, b] = await asker(t);
   const answer = await a.peers.network.hashKv(b.id, 8);
   assert.deepEqual(answer, { hash: 42, revision: 9, compactRevision: 3, hashRevision: 8 });
@@ -167,7 +167,7 @@ test("hash: asked of another member → its numbers, or compacted, future, anoth
   assert.equal((await ask(t, b.url, { target, body: Buffer.from("{") })).status, 400);
 });
 
-test("members and versions: a joiner's questions → the cluster as one of them tells it (PE-06, PE-11, PE-12, PV-02, PV-04)", async (t) => {
+test("fetchCluster, fetchVersions: return what the first reachable member reports (PE-06, PE-11, PE-12, PV-02, PV-04)", async (t) => {
   const [a, b] = await asker(t);
   assert.deepEqual(await a.peers.network.versions(b.id), { server: "3.7.1", cluster: "3.7.0" });
   const http = openHttpClient();
@@ -186,7 +186,7 @@ test("members and versions: a joiner's questions → the cluster as one of them 
   assert.ok(performance.now() - startMs < 900);
 });
 
-test("questions: a member nobody knows, or that is not there → a plain error with the reason", async (t) => {
+test("ForwardedRequests: an unknown or unreachable member fails with the reason", async (t) => {
   const a = await startTestMember(t, 0xan);
   await assert.rejects(a.peers.network.versions(9n), /member 9 is not known/);
   a.peers.network.add(9n, ["http://127.0.0.1:1", "http://127.0.0.1:2"]);
@@ -196,7 +196,7 @@ test("questions: a member nobody knows, or that is not there → a plain error w
   );
 });
 
-test("probe: a peer is asked for its clock now and then → round trip and difference are measured, a wrong clock is told (PE-05)", async (t) => {
+test("Prober: measures round-trip time and clock difference, and warns of skew (PE-05)", async (t) => {
   const often = {
     ...systemTimers,
     every: (_ms: number, run: () => void) => systemTimers.every(10, run),
@@ -216,7 +216,7 @@ test("probe: a peer is asked for its clock now and then → round trip and diffe
   assert.match(health.Now, /^\d{4}-\d\d-\d\dT[\d:.]+Z$/);
 });
 
-test("router: unknown paths and wrong methods → 404 and 405 with what is allowed", async (t) => {
+test("Router: an unknown path gets 404, and a wrong method 405 with an Allow header", async (t) => {
   const [, b] = await asker(t);
   assert.equal((await ask(t, b.url, { target: "/v3/kv/range" })).status, 404);
   const refused = await ask(t, b.url, { method: "POST", target: "/members" });
@@ -226,7 +226,7 @@ test("router: unknown paths and wrong methods → 404 and 405 with what is allow
   assert.deepEqual([raft.status, raft.text], [412, "incompatible version\n"]);
 });
 
-test("members as JSON: ids are whole, empty fields left out, nonsense refused (PE-06)", () => {
+test("encodeMembers, decodeMembers: keep 64-bit IDs, omit empty fields, reject bad input (PE-06)", () => {
   const peerUrls = ["http://a:1"];
   const rows = [
     { id: 2n ** 64n - 1n, name: "x", peerUrls, clientUrls: ["http://c:2"], isLearner: true },

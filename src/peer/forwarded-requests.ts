@@ -1,4 +1,4 @@
-/** What members ask each other beside the consensus, as the one who asks (PE-06 to PE-12). */
+/** Client side of the peer RPCs other than Raft messages (PE-06 to PE-12). */
 import { type EtcdError, errors } from "../errors/index.ts";
 import {
   type LeaseAnswer,
@@ -29,7 +29,7 @@ import {
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
-interface Question {
+interface PeerRequest {
   readonly method: "GET" | "POST";
   readonly target: string;
   readonly contentType?: string;
@@ -40,8 +40,8 @@ interface Question {
   readonly answerBytesMax?: number;
 }
 
-/** Of a question that waits. */
-interface Turn {
+/** Callbacks of a request that waits for a concurrency slot. */
+interface Waiter {
   begin(): void;
   fail(error: unknown): void;
 }
@@ -52,15 +52,15 @@ interface Answer {
 }
 
 const PROTOBUF = "application/protobuf";
-/** Ours alone. */
+/** Routes that only Holdfast has. */
 export const REPLACE_TARGET = "/holdfast/members/replace";
 export const REMOVAL_BLOCKERS_TARGET = "/holdfast/members/removal-blockers";
 
 export class ForwardedRequests {
   readonly #context: Context;
   readonly #picker: UrlPicker;
-  #underWay = 0;
-  readonly #waiting: Turn[] = [];
+  #inFlight = 0;
+  readonly #waiting: Waiter[] = [];
 
   constructor(context: Context, picker: UrlPicker) {
     this.#context = context;
@@ -69,14 +69,14 @@ export class ForwardedRequests {
 
   async versions(): Promise<PeerVersions> {
     const { dialTimeoutMs: timeoutMs } = this.#context;
-    const answer = await this.#ask({ method: "GET", target: "/version", timeoutMs });
+    const answer = await this.#request({ method: "GET", target: "/version", timeoutMs });
     return decodeVersions(expected(answer).toString("utf8"));
   }
 
   async keepAlive(leaseId: bigint): Promise<number> {
     const body = marshal(encodeLeaseKeepAliveRequest, { id: leaseId });
-    const question = { method: "POST", target: "/leases", contentType: PROTOBUF, body } as const;
-    const answer = await this.#ask(question);
+    const request = { method: "POST", target: "/leases", contentType: PROTOBUF, body } as const;
+    const answer = await this.#request(request);
     return decodeLeaseKeepAliveResponse(expectedOfLease(answer)).ttlSeconds;
   }
 
@@ -84,7 +84,7 @@ export class ForwardedRequests {
     const body = encodeMessage(LeaseInternalRequestSchema, {
       LeaseTimeToLiveRequest: { ID: leaseId, keys: withKeys },
     });
-    const answer = await this.#ask({
+    const answer = await this.#request({
       method: "POST",
       target: "/leases/internal",
       contentType: PROTOBUF,
@@ -102,7 +102,7 @@ export class ForwardedRequests {
 
   async promote(learnerId: bigint, token?: string): Promise<readonly PeerMember[]> {
     const target = `/members/promote/${learnerId}`;
-    const answer = await this.#ask({ method: "POST", target, token });
+    const answer = await this.#request({ method: "POST", target, token });
     const text = answer.body.toString("utf8");
     if (answer.status === 200) return decodeMembers(text);
     if (answer.status === 404) throw errors.MemberNotFound;
@@ -113,7 +113,7 @@ export class ForwardedRequests {
   }
 
   async hashKv(revision: number): Promise<PeerHash> {
-    const answer = await this.#ask({
+    const answer = await this.#request({
       method: "GET",
       target: "/members/hashkv",
       contentType: "application/json",
@@ -133,15 +133,15 @@ export class ForwardedRequests {
     };
   }
 
-  /** Asked by our own kind alone. */
+  /** Holdfast only: etcd has no such route. */
   async replace(lost: LostMember): Promise<readonly PeerMember[]> {
     const row = { ...lost, name: "", clientUrls: [] };
-    const question = {
+    const request = {
       method: "POST",
       target: REPLACE_TARGET,
       contentType: "application/json",
     } as const;
-    const answer = await this.#ask({ ...question, body: Buffer.from(encodeMembers([row])) });
+    const answer = await this.#request({ ...request, body: Buffer.from(encodeMembers([row])) });
     const text = answer.body.toString("utf8");
     if (answer.status === 200) return decodeMembers(text);
     if (answer.status === 404 && text.includes("member")) throw errors.MemberNotFound;
@@ -149,7 +149,7 @@ export class ForwardedRequests {
   }
 
   async removalBlockers(member: PeerMember): Promise<readonly PeerMember[]> {
-    const answer = await this.#ask({
+    const answer = await this.#request({
       method: "POST",
       target: REMOVAL_BLOCKERS_TARGET,
       contentType: "application/json",
@@ -162,42 +162,42 @@ export class ForwardedRequests {
     throw known(text) ?? unexpected(answer);
   }
 
-  /** In its turn. When cannot reach the member, those that wait are told so with it. */
-  async #ask(question: Question): Promise<Answer> {
-    if (this.#underWay >= FORWARDED_CONCURRENCY) {
+  /** Sends once a slot is free. If the member is unreachable, all queued requests fail too. */
+  async #request(request: PeerRequest): Promise<Answer> {
+    if (this.#inFlight >= FORWARDED_CONCURRENCY) {
       await new Promise<void>((begin, fail) => this.#waiting.push({ begin, fail }));
     } else {
-      this.#underWay += 1;
+      this.#inFlight += 1;
     }
     try {
-      return await this.#askNow(question);
+      return await this.#requestNow(request);
     } catch (error) {
-      for (const turn of this.#waiting.splice(0)) turn.fail(error);
+      for (const waiter of this.#waiting.splice(0)) waiter.fail(error);
       throw error;
     } finally {
-      // Its connection is free for the next one once the answer has been dealt with.
+      // Deferred, because the connection is reusable only after the response has been handled.
       this.#context.timers.soon(() => this.#next());
     }
   }
 
   #next(): void {
     const next = this.#waiting.shift();
-    if (next === undefined) this.#underWay -= 1;
+    if (next === undefined) this.#inFlight -= 1;
     else next.begin();
   }
 
-  /** At each URL in turn, until one answers. */
-  async #askNow(question: Question): Promise<Answer> {
+  /** Tries each URL, the preferred one first, until one responds. */
+  async #requestNow(request: PeerRequest): Promise<Answer> {
     const { dialTimeoutMs, http, forwardTimeoutMs } = this.#context;
-    const { body, contentType, method, target, timeoutMs = forwardTimeoutMs } = question;
-    const { answerBytesMax = ANSWER_BYTES_MAX } = question;
+    const { body, contentType, method, target, timeoutMs = forwardTimeoutMs } = request;
+    const { answerBytesMax = ANSWER_BYTES_MAX } = request;
     const first = this.#picker.pick();
     const urls = this.#picker.all();
     const failures: string[] = [];
     for (const url of [...urls].sort((a, b) => Number(b === first) - Number(a === first))) {
       try {
         const headers = requestHeaders(this.#context);
-        if (question.token !== undefined) headers["authorization"] = question.token;
+        if (request.token !== undefined) headers["authorization"] = request.token;
         if (contentType !== undefined) headers["content-type"] = contentType;
         const answer = await http.request({
           method,
@@ -234,7 +234,7 @@ function unexpected({ status, body }: Answer): Error {
   return new Error(`status ${status}: ${body.toString("utf8").trim().slice(0, 200)}`);
 }
 
-/** Refusals that come as their text, with or without the prefix that clients see. */
+/** Errors recognized by their text, with or without the "etcdserver: " prefix. */
 const REFUSALS: readonly EtcdError[] = [
   errors.Compacted,
   errors.FutureRev,

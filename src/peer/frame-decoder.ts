@@ -1,8 +1,8 @@
 /**
- * Frames of the two kinds of stream, taken from chunks as they come (PE-31 to PE-33).
+ * Incremental frame decoder for both stream types, msgapp and message (PE-31 to PE-33).
  *
- * A field that lies in one chunk is read where it is; only what spans chunks is gathered. What a
- * length promises is not believed: memory is taken as the bytes arrive, and lengths have limits.
+ * Fields within one chunk are read in place; only fields that span chunks are copied. Length
+ * prefixes are not trusted: they are capped, and memory is allocated as the bytes arrive.
  *
  * Owns:   the chunks; messages and their entries are views into them.
  * Errors: `push` throws MalformedError; the stream is to be closed then.
@@ -24,7 +24,7 @@ import {
 } from "./frame-encoder.ts";
 import { FRAME_BYTES_MAX, FRAME_ENTRIES_MAX, TRUSTED_BYTES } from "./limits.ts";
 
-/** What the next bytes are. */
+/** The field that the decoder expects next. */
 const Step = {
   KIND: 0,
   COUNT: 1,
@@ -40,10 +40,10 @@ const NOTHING: Buffer = Buffer.alloc(0);
 
 export interface FrameDecoderOptions {
   readonly kind: StreamKind;
-  /** At the two ends of the stream: append frames do not say. */
+  /** Sender and receiver of the stream. Compact append frames omit them. */
   readonly from: bigint;
   readonly to: bigint;
-  /** Not told about link heartbeats. */
+  /** Not called for link heartbeats. */
   readonly onMessage: (message: Message) => void;
 }
 
@@ -51,9 +51,9 @@ export class FrameDecoder {
   readonly #options: FrameDecoderOptions;
   readonly #first: Step;
   #step: Step;
-  /** Bytes that the step takes. */
+  /** Length in bytes of the field that is expected next. */
   #need: number;
-  /** The beginning of them, when a chunk ended in their middle. */
+  /** The part of that field received so far, if it spans chunks. */
   #held: Buffer = NOTHING;
   #heldBytes = 0;
   #term = 0;
@@ -87,7 +87,7 @@ export class FrameDecoder {
     if (at < chunk.length) this.#hold(chunk, at);
   }
 
-  /** Copies what the step still needs; answers where in the chunk that ends. */
+  /** Buffers more of the current field. Returns the offset in `chunk` after the copied bytes. */
   #hold(chunk: Buffer, at: number): number {
     const count = Math.min(this.#need - this.#heldBytes, chunk.length - at);
     const wanted = this.#heldBytes + count;

@@ -1,4 +1,4 @@
-/** Frames of the two kinds of stream, written into a buffer that is reused (PE-31 to PE-33). */
+/** Frame encoders for both stream types, writing into a reused buffer (PE-31 to PE-33). */
 import type { ByteWriter } from "../base/index.ts";
 import {
   emptyRaftMessage,
@@ -16,7 +16,7 @@ export const FRAME_LINK_HEARTBEAT = 0;
 export const FRAME_APPEND = 1;
 export const FRAME_MESSAGE = 2;
 
-/** Bytes of a message or an entry beside its payload: an estimate that is hardly ever exceeded. */
+/** Generous estimate of the encoded size of a message or entry, excluding its payload. */
 const OVERHEAD_BYTES = 64;
 
 export interface FrameEncoder {
@@ -35,13 +35,13 @@ const MESSAGE_ENCODER: FrameEncoder = {
   encodeLinkHeartbeat: (writer) => encodeSized(writer, LINK_HEARTBEAT),
 };
 
-/** The msgappv2 form: an append that goes on from the last one is only its entries (PE-32). */
+/** msgappv2: an append that continues the previous one is only entries and commit (PE-32). */
 class AppendEncoder implements FrameEncoder {
   #term = 0;
   #index = 0;
 
   encode(writer: ByteWriter, message: Message): void {
-    if (this.#goesOn(message)) {
+    if (this.#isContinuation(message)) {
       this.#encodeAppend(writer, message);
       return;
     }
@@ -55,20 +55,20 @@ class AppendEncoder implements FrameEncoder {
     writer.byte(FRAME_LINK_HEARTBEAT);
   }
 
-  #goesOn(message: Message): boolean {
+  #isContinuation(message: Message): boolean {
     return (
       message.index === this.#index &&
       message.logTerm === this.#term &&
       message.term === this.#term &&
       message.type === MessageType.APP &&
-      // The short form has no place for it.
+      // The compact form has no context field.
       message.context.length === 0
     );
   }
 
   #encodeAppend(writer: ByteWriter, message: Message): void {
     const { entries } = message;
-    writer.ensure(roomFor(entries));
+    writer.ensure(estimateSize(entries));
     writer.byte(FRAME_APPEND);
     length64(writer, entries.length);
     for (let at = 0; at < entries.length; at += 1) {
@@ -82,7 +82,7 @@ class AppendEncoder implements FrameEncoder {
 }
 
 function encodeSized(writer: ByteWriter, message: Message): void {
-  writer.ensure(roomFor(message.entries));
+  writer.ensure(estimateSize(message.entries));
   const start = writer.length;
   length64(writer, 0);
   encodeRaftMessage(writer, message);
@@ -90,12 +90,12 @@ function encodeSized(writer: ByteWriter, message: Message): void {
   writer.buffer.writeUInt32BE(size, start + 4);
 }
 
-function roomFor(entries: readonly Entry[]): number {
-  let room = 2 * OVERHEAD_BYTES;
+function estimateSize(entries: readonly Entry[]): number {
+  let size = 2 * OVERHEAD_BYTES;
   for (let at = 0; at < entries.length; at += 1) {
-    room += OVERHEAD_BYTES + (entries[at] as Entry).data.length;
+    size += OVERHEAD_BYTES + (entries[at] as Entry).data.length;
   }
-  return room;
+  return size;
 }
 
 const TWO_32 = 0x1_0000_0000;

@@ -1,4 +1,4 @@
-/** Bytes that no encoder wrote: refused or read, never a crash, never more memory than they are. */
+/** Fuzzes FrameDecoder: any input is decoded or rejected, with no crash and bounded memory. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ByteWriter, MalformedError, Prng } from "../base/index.ts";
@@ -53,7 +53,7 @@ function mutate(prng: Prng, bytes: Buffer): Buffer {
   return prng.chance(0.3) ? mutated.subarray(0, prng.below(mutated.length + 1)) : mutated;
 }
 
-test(`frames: ${RUNS} random sequences, cut anywhere → what was sent (PE-31, PE-32, PE-33)`, () => {
+test(`FrameDecoder: ${RUNS} random message sequences round-trip in any chunking (PE-31, PE-32, PE-33)`, () => {
   const prng = new Prng(7);
   for (let run = 0; run < RUNS; run += 1) {
     const kind = prng.chance(0.5) ? "msgapp" : "message";
@@ -65,7 +65,7 @@ test(`frames: ${RUNS} random sequences, cut anywhere → what was sent (PE-31, P
   }
 });
 
-test(`frames: ${RUNS} damaged sequences → MalformedError or messages, bounded memory (PE-31)`, () => {
+test(`FrameDecoder: ${RUNS} corrupt sequences decode or throw MalformedError, in bounded memory (PE-31)`, () => {
   const prng = new Prng(11);
   let refused = 0;
   for (let run = 0; run < RUNS; run += 1) {

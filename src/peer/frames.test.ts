@@ -1,4 +1,4 @@
-/** The bytes of the frames, byte by byte, and both ends against each other. */
+/** The exact bytes of frames, and round trips through the encoder and decoder. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ByteWriter, MalformedError } from "../base/index.ts";
@@ -32,13 +32,13 @@ function append(parts: Partial<Message>): Message {
   return messageOf({ type: MessageType.APP, from: 1n, to: 2n, term: 3, logTerm: 3, ...parts });
 }
 
-test("message frame: eight bytes of length, then the message (PE-31)", () => {
+test("frameEncoder: a message frame is an 8-byte length followed by the message (PE-31)", () => {
   const message = messageOf({ type: MessageType.VOTE, from: 1n, to: 2n, term: 3 });
   const bytes = marshal(encodeRaftMessage, message);
   assert.deepEqual(encoded("message", [message]), Buffer.concat([u64(bytes.length), bytes]));
 });
 
-test("link heartbeats: an empty heartbeat, or a zero byte → not told to anybody (PE-31, PE-32, PE-34)", () => {
+test("FrameDecoder: link heartbeats (an empty heartbeat or a zero byte) are not delivered (PE-31, PE-32, PE-34)", () => {
   const writer = new ByteWriter();
   frameEncoder("message").encodeLinkHeartbeat(writer);
   const empty = marshal(encodeRaftMessage, messageOf({ type: MessageType.HEARTBEAT }));
@@ -51,7 +51,7 @@ test("link heartbeats: an empty heartbeat, or a zero byte → not told to anybod
   assert.deepEqual(decoded("msgapp", [zero]), []);
 });
 
-test("append frames: in full first, short while they go on, in full again after a gap or a new term (PE-32, PE-33)", () => {
+test("frameEncoder: consecutive appends are compact; a gap or new term needs a full frame (PE-32, PE-33)", () => {
   const entry = entryOf(8, 3, "x");
   const messages = [
     append({ index: 7, entries: [entry], commit: 6 }),
@@ -76,7 +76,7 @@ test("append frames: in full first, short while they go on, in full again after 
   assert.deepEqual(decoded("msgapp", frames), messages);
 });
 
-test("decoder: any cut of the bytes into chunks → the same messages", () => {
+test("FrameDecoder: decodes the same messages for every chunk size", () => {
   const messages = [
     append({ index: 7, entries: [entryOf(8, 3, "x".repeat(40))], commit: 6 }),
     append({ index: 8, entries: [entryOf(9, 3, "yy"), entryOf(10, 3, "")], commit: 8 }),
@@ -92,7 +92,7 @@ test("decoder: any cut of the bytes into chunks → the same messages", () => {
   }
 });
 
-test("decoder: lengths beyond their limits, unknown kinds, broken messages → refused (PE-31)", () => {
+test("FrameDecoder: rejects excessive lengths, unknown frame kinds and malformed messages (PE-31)", () => {
   const bad: readonly [StreamKind, Buffer][] = [
     ["message", u64(512 * 1024 * 1024 + 1)],
     ["message", Buffer.alloc(8, 0xff)],
@@ -107,7 +107,7 @@ test("decoder: lengths beyond their limits, unknown kinds, broken messages → r
   }
 });
 
-test("decoder: a large length → memory is taken only as bytes arrive", () => {
+test("FrameDecoder: a large length prefix allocates memory only as bytes arrive", () => {
   const onMessage = (): void => assert.fail("there is no message");
   const before = process.memoryUsage().arrayBuffers;
   const decoders = Array.from({ length: 20 }, () => {

@@ -1,4 +1,4 @@
-/** What a slow or dead peer costs: its own queue, and nobody else anything. */
+/** A slow or dead peer fills only its own bounded queue and does not affect other peers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Counter } from "../base/index.ts";
@@ -14,7 +14,7 @@ import {
 import { STREAM_QUEUE_BYTES_MAX, STREAM_QUEUE_MESSAGES_MAX } from "./limits.ts";
 import { StreamWriter } from "./stream-writer.ts";
 
-/** A connection that takes what it is told to. */
+/** A fake connection that the test can block and unblock. */
 class Valve implements HttpStreamResponse {
   events: HttpStreamResponse["events"];
   readonly written: Buffer[] = [];
@@ -62,7 +62,7 @@ function writerOn(valve: Valve) {
 
 const small = messageOf({ type: MessageType.APP, term: 1, logTerm: 1, index: 1 });
 
-test("stream writer: messages of one turn → one write; each turn asks for one flush", () => {
+test("StreamWriter: messages sent before a flush go out in one write", () => {
   const valve = new Valve();
   const { scheduled, writer } = writerOn(valve);
   for (let at = 0; at < 5; at += 1) writer.send(small);
@@ -73,7 +73,7 @@ test("stream writer: messages of one turn → one write; each turn asks for one 
   assert.equal(valve.written.length, 1);
 });
 
-test("stream writer: 4096 messages wait → the next is not taken, until the connection drains (PE-36)", () => {
+test("StreamWriter: refuses messages while 4096 are queued, until the connection drains (PE-36)", () => {
   const valve = new Valve();
   valve.isOpen = false;
   const { writer } = writerOn(valve);
@@ -91,7 +91,7 @@ test("stream writer: 4096 messages wait → the next is not taken, until the con
   assert.equal(valve.written.length, 1 + STREAM_QUEUE_MESSAGES_MAX);
 });
 
-test("stream writer: its bytes wait → bounded in bytes too, and a connection that closes again keeps the rest", () => {
+test("StreamWriter: the queue is bounded in bytes, and draining stops when writes block again", () => {
   const valve = new Valve();
   valve.isOpen = false;
   const { writer } = writerOn(valve);
@@ -108,7 +108,7 @@ test("stream writer: its bytes wait → bounded in bytes too, and a connection t
   assert.equal(valve.written.length, before + 1);
 });
 
-test("stream writer: a full queue and a connection that drains at once → others have their turns", () => {
+test("StreamWriter: yields to the event loop while draining a long queue", () => {
   const valve = new Valve();
   valve.isOpen = false;
   const { later, writer } = writerOn(valve);
@@ -128,7 +128,7 @@ test("stream writer: a full queue and a connection that drains at once → other
   assert.ok(turns >= 9, `${turns} turns`);
 });
 
-test("stream writer: nothing taken for the write timeout → ended; slow progress → kept (PE-34)", () => {
+test("StreamWriter: closes a stalled stream after the write timeout, but keeps a slow one (PE-34)", () => {
   const valve = new Valve();
   valve.isOpen = false;
   const { gone, writer } = writerOn(valve);
@@ -145,7 +145,7 @@ test("stream writer: nothing taken for the write timeout → ended; slow progres
   assert.equal(writer.send(small), false);
 });
 
-/** As Node's sockets are: a write counts as a whole until the last byte of it is taken. */
+/** Like a Node.js socket, counts a whole write as buffered until its last byte is sent. */
 class SlowLink extends Valve {
   readonly #left: number[] = [];
 
@@ -169,13 +169,13 @@ class SlowLink extends Valve {
   }
 }
 
-/** Behind a link of 1 Mbit/s a member was hung up on in the middle of each large append. */
-test("stream writer: one append that takes longer than the write timeout → kept, as it gets on (PE-34)", () => {
+/** Regression: on a 1 Mbit/s link, the stream was closed in the middle of each large append. */
+test("StreamWriter: an append that outlasts the write timeout survives if it makes progress (PE-34)", () => {
   const link = new SlowLink();
   const { gone, later, writer } = writerOn(link);
   const entries = [entryOf(2, 1, "x".repeat(10 * 1024 * 1024))];
   writer.send(messageOf({ type: MessageType.APP, term: 1, logTerm: 1, index: 1, entries }));
-  // 100 KiB in a fifth of the timeout: 500 in the whole of it.
+  // 100 KiB every 20 ms, which is 500 KiB per write timeout.
   for (let nowMs = 0; nowMs < 2_000; nowMs += 20) {
     link.take(100 * 1024);
     later.shift()?.();
@@ -184,9 +184,9 @@ test("stream writer: one append that takes longer than the write timeout → kep
   }
 });
 
-test("slow peer: it reads nothing → its queue fills and is reported, others get theirs at once (PE-36)", async (t) => {
+test("Peer: a full stream queue is reported as unreachable and does not delay other peers (PE-36)", async (t) => {
   const [a, b] = await startConnectedPair(t, { writeTimeoutMs: 60_000 });
-  // The stalled one takes both streams and never reads what comes.
+  // The stalled peer has all streams open, but gets no chance to read during the burst below.
   const stalled = await startTestMember(t, 0xcn);
   a.peers.network.add(stalled.id, [stalled.url]);
   stalled.peers.network.add(a.id, [a.url]);
@@ -194,7 +194,7 @@ test("slow peer: it reads nothing → its queue fills and is reported, others ge
   stalled.handler.receive = () => "taken";
   const entries = [entryOf(2, 1, "x".repeat(1024 * 1024))];
   const append = { type: MessageType.APP, from: a.id, term: 1, logTerm: 1, index: 1, entries };
-  // More in one turn than its queue holds: nothing of it can have left.
+  // Send more than the queue holds without yielding, so that it cannot drain.
   for (let at = 0; at < 100; at += 1)
     a.peers.network.send(messageOf({ ...append, to: stalled.id }));
   a.peers.network.send(messageOf({ type: MessageType.HEARTBEAT, from: a.id, to: b.id, term: 1 }));
@@ -205,7 +205,7 @@ test("slow peer: it reads nothing → its queue fills and is reported, others ge
   assert.deepEqual(new Set(a.handler.unreachables.all), new Set([stalled.id]));
 });
 
-test("dead peer: nobody answers and the POST queue is full → dropped and reported, once a turn (PE-36)", async (t) => {
+test("Peer: a full POST queue drops messages and reports unreachable once per iteration (PE-36)", async (t) => {
   const a = await startTestMember(t, 0xan);
   const mute = await startTestMember(t, 0xcn);
   mute.route = () => undefined;

@@ -4,16 +4,16 @@
 export const STREAM_QUEUE_MESSAGES_MAX = 4096;
 /** Bytes queued for one stream. Beyond: as above. */
 export const STREAM_QUEUE_BYTES_MAX = 64 * 1024 * 1024;
-/** A turn's frames go out together; a batch that passes this goes at once. */
+/** Frames of one event-loop iteration are batched; a batch of this size is flushed at once. */
 export const FLUSH_BYTES = 64 * 1024;
 /**
- * Written at once. More goes in parts: a connection tells of a write only when it has taken all of
- * it, and so a slow one is told from one that takes nothing.
+ * Largest single write. A socket reports progress only when a whole write completes, so larger
+ * batches are split in order to tell a slow connection from a stalled one.
  */
 export const WRITE_BYTES_MAX = 256 * 1024;
-/** Sent from a queue before everything else of the event loop has its turn. */
+/** Bytes sent from a queue before yielding to the event loop. */
 export const TURN_BYTES = 1024 * 1024;
-/** POSTs of messages to one member under way (PE-36). */
+/** Concurrent message POSTs to one member (PE-36). */
 export const PIPELINE_WORKERS = 4;
 /** Messages that wait for one of them. Beyond: dropped, and reported unreachable. */
 export const PIPELINE_QUEUE_MAX = 64;
@@ -23,49 +23,49 @@ export const PIPELINE_BYTES_MAX = STREAM_QUEUE_BYTES_MAX;
 export const FRAME_BYTES_MAX = 512 * 1024 * 1024;
 /** Entries of one append frame: an append of 1 MiB cannot hold as many. Beyond: as above. */
 export const FRAME_ENTRIES_MAX = 1024 * 1024;
-/** What is set aside on the word of a length; more is taken as it arrives. */
+/** Memory allocated up front for an untrusted length prefix; the rest grows as bytes arrive. */
 export const TRUSTED_BYTES = 1024 * 1024;
-/** The message before a snapshot's file (PE-04). Beyond: 400. */
+/** The Raft message that precedes a snapshot file (PE-04). Beyond: 400. */
 export const SNAPSHOT_MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
-/** Body of a lease question (PE-09) and of other small ones. Beyond: 400. */
+/** Body of a lease request (PE-09) and of other small peer RPCs. Beyond: 400. */
 export const FORWARDED_BYTES_MAX = 64 * 1024;
 export const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
-/** An answer with the names of all keys of a lease (PE-10). Beyond: it cannot be asked for them. */
+/** A response that lists all keys of a lease (PE-10). Beyond: the request fails. */
 export const LEASE_ANSWER_BYTES_MAX = 512 * 1024 * 1024;
 
-/** Silence on a stream that ends it (PE-34); link heartbeats come three times as often. */
+/** A stream idle for this long is closed (PE-34). Link heartbeats are sent at a third of it. */
 export const READ_TIMEOUT_MS = 5_000;
 export const WRITE_TIMEOUT_MS = 5_000;
 /** Connecting may take this much longer than an election timeout (PE-35). */
 export const DIAL_TIMEOUT_MS = 1_000;
-/** At least this long from one attempt of a stream to the next (PE-35). */
+/** Minimum interval between dials of one stream (PE-35). */
 export const REDIAL_MS = 100;
-/** A connection that its host had taken before the process ended is reset: asked once more. */
+/** Delay of one quick retry after a reset: the kernel may have accepted for a dying process. */
 export const REDIAL_AFTER_RESET_MS = 10;
-/** A member that was told it is removed asks again this seldom. */
+/** Redial interval after a peer has reported that this member was removed. */
 export const REDIAL_REMOVED_MS = 1_000;
 export const PROBE_PERIOD_MS = 4_000;
 /** Clocks further apart than this are worth a warning (PE-05). */
 export const CLOCK_DIFFERENCE_SECONDS_MAX = 1;
 
-/** Attempts for one snapshot, each going on where the last one broke off. */
+/** Attempts per snapshot. Each resumes where the previous one was interrupted. */
 export const SNAPSHOT_ATTEMPTS_MAX = 5;
 export const SNAPSHOT_RETRY_MS = 250;
-/** Silence in the file, in either direction, that breaks an attempt off. */
+/** Idle timeout of a snapshot transfer, at both sender and receiver. */
 export const SNAPSHOT_SILENCE_MS = 30_000;
-/** From the last byte to the word that it is kept: the receiver syncs it and takes it over. */
+/** Wait for the response after the last byte, while the receiver syncs and installs the file. */
 export const SNAPSHOT_KEEP_MS = 5 * 60_000;
 
-/** Members that are not in the configuration here, but have shown where they can be reached. */
+/** Remotes: senders that are not in the local membership but have advertised their peer URLs. */
 export const REMOTES_MAX = 64;
-/** What is queued when the transport closes gets this long to leave. */
+/** Time allowed for sending queued messages when the transport closes. */
 export const CLOSE_MS = 200;
-/** Added to two election timeouts, what a question may take (as etcd's requests). */
+/** The timeout of a peer RPC is this plus two election timeouts, like etcd's request timeout. */
 export const QUESTION_MS = 5_000;
 /**
- * Questions to one member under way, each on a connection of its own. Beyond: they wait, for the
- * other side takes a limited number of connections, and the consensus needs some of them.
+ * Concurrent peer RPCs to one member, each on its own connection. Beyond: they wait, because the
+ * peer accepts a limited number of connections and Raft needs some of them.
  */
 export const FORWARDED_CONCURRENCY = 8;
-/** A hash reads the whole store. */
+/** Timeout of a HashKV request, which reads the whole store. */
 export const HASH_MS = 60_000;

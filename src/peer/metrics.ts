@@ -1,4 +1,4 @@
-/** What is counted of one other member. */
+/** Transport metrics for one peer. */
 import { Counter, exponentialBounds, Histogram } from "../base/index.ts";
 import type { PeerMetrics, PeerTraffic } from "../io/index.ts";
 

@@ -1,8 +1,9 @@
 /**
- * One other member: the streams in both directions, and what stands in for them.
+ * One remote member: the streams in both directions, and the POST pipeline as a fallback.
  *
- * A message goes by the stream made for it, by the other one, or as a POST (PE-36). What cannot go
- * is dropped and reported; the consensus sends it again.
+ * Appends use the msgapp stream, else the message stream; other messages use the message stream.
+ * Without a stream they are POSTed (PE-36). A message that cannot be queued is dropped and the peer
+ * is reported unreachable; Raft retransmits.
  */
 import { formatId } from "../datadir/index.ts";
 import type { HttpHeaders, HttpStreamResponse, PeerRelease, SnapshotImage } from "../io/index.ts";
@@ -37,11 +38,11 @@ export class Peer {
   readonly measures: Measures;
   readonly processes: ProcessCheck;
   readonly questions: ForwardedRequests;
-  /** Monotonic ms since when a stream is up, in either direction. */
+  /** Monotonic time since which at least one inbound stream has been up. */
   activeSinceMs: number | undefined;
   /** Undefined until a stream has been established. */
   release: PeerRelease | undefined;
-  /** Takes a store's own file as a snapshot. */
+  /** Whether the peer accepts snapshots in the native store format. */
   takesStores = false;
   readonly #context: Context;
   readonly #events: PeerEvents;
@@ -51,12 +52,12 @@ export class Peer {
   readonly #prober: Prober;
   #msgapp: StreamWriter | undefined;
   #message: StreamWriter | undefined;
-  /** A stream of ours was up since the process was last seen gone. */
+  /** An inbound stream has been up since `processGone` was last reported. */
   #wasUp = false;
   #isReporting = false;
   #isStopped = false;
 
-  /** A remote is sent to by POST alone: it is no member here (X-PeerURLs). */
+  /** A remote is not in the local membership (see X-PeerURLs) and is reached only by POST. */
   constructor(
     context: Context,
     events: PeerEvents,
@@ -142,14 +143,14 @@ export class Peer {
     };
   }
 
-  /** Nothing listens where a stream was up: while one still is, the process is only closing. */
+  /** Reports the process gone after a refused dial, unless a stream is still up (shutting down). */
   #onRefused(): void {
     if (!this.#wasUp || this.#readers.some((reader) => reader.isUp)) return;
     this.#wasUp = false;
     this.#context.handler.processGone(this.id);
   }
 
-  /** The peer has dialled: from now on we write here, and no longer to an older one (PE-37). */
+  /** Starts writing to a stream that the peer dialed, replacing an older one (PE-37). */
   attach(kind: StreamKind, response: HttpStreamResponse): void {
     const writer = new StreamWriter({
       kind,
@@ -177,17 +178,17 @@ export class Peer {
     else return;
     this.#context.logger.info("lost a stream to a peer", this.#fields(writer.kind, reason));
     this.measures.sentFailures.add();
-    // What it had queued is lost.
+    // The stream's queued messages are lost.
     this.#reportUnreachable();
     this.#changed();
   }
 
   #changed(): void {
-    const heard = this.#readers.filter((reader) => reader.isUp).length;
+    const inbound = this.#readers.filter((reader) => reader.isUp).length;
     this.measures.streams =
-      Number(this.#msgapp !== undefined) + Number(this.#message !== undefined) + heard;
-    // What we write to a peer that is frozen, or has no power, is taken by the kernel for minutes.
-    const isActive = heard > 0;
+      Number(this.#msgapp !== undefined) + Number(this.#message !== undefined) + inbound;
+    // Only inbound streams count: the kernel accepts writes to a frozen or dead peer for minutes.
+    const isActive = inbound > 0;
     if (isActive === this.measures.isActive) return;
     this.measures.isActive = isActive;
     this.activeSinceMs = isActive ? this.#context.clock.monotonicMs() : undefined;
@@ -214,7 +215,7 @@ export class Peer {
     this.#snapshots.send(message, image);
   }
 
-  /** Later, and once for all of a turn: the consensus is at work while it sends. */
+  /** Deferred and coalesced per event-loop iteration, so that `send` does not re-enter Raft. */
   #reportUnreachable(): void {
     if (this.#isReporting || this.#isStopped) return;
     this.#isReporting = true;
@@ -237,7 +238,7 @@ export class Peer {
     return (this.#msgapp?.bufferedBytes ?? 0) + (this.#message?.bufferedBytes ?? 0);
   }
 
-  /** Lets what is queued leave; `stop` comes after it. */
+  /** Sends what is queued and ends the outbound streams. Call `stop` afterwards. */
   end(): void {
     this.#isStopped = true;
     this.#msgapp?.end();

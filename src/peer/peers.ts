@@ -1,4 +1,4 @@
-/** rafthttp: how the members of a cluster speak to each other. */
+/** The peer transport, compatible with etcd's rafthttp. */
 import { afterCallback } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
 import {
@@ -25,8 +25,8 @@ import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import type { StreamWriter } from "./stream-writer.ts";
 import type { PeerOptions, Peers } from "./types.ts";
 
-/** How often the end of what is queued is looked for at a close. */
-const CLOSE_LOOK_MS = 10;
+/** How often `close` checks whether the queues have drained. */
+const CLOSE_POLL_MS = 10;
 
 export function openPeers(options: PeerOptions): Peers {
   const context = makeContext(options);
@@ -120,7 +120,7 @@ class Network implements PeerNetwork {
     });
   }
 
-  /** Once at the end of the turn in which the first message came, for all of them. */
+  /** Schedules one flush of all writers, after the callback that sent the first message. */
   #schedule(writer: StreamWriter): void {
     writer.isScheduled = true;
     if (this.#scheduled.push(writer) === 1) afterCallback(this.#flush);
@@ -180,34 +180,34 @@ class Network implements PeerNetwork {
   }
 
   async versions(id: bigint): Promise<PeerVersions> {
-    return this.#ask(id).versions();
+    return this.#requestsTo(id).versions();
   }
 
   async keepAlive(id: bigint, leaseId: bigint): Promise<number> {
-    return this.#ask(id).keepAlive(leaseId);
+    return this.#requestsTo(id).keepAlive(leaseId);
   }
 
   async leaseTimes(id: bigint, leaseId: bigint, withKeys: boolean): Promise<LeaseAnswer> {
-    return this.#ask(id).leaseTimes(leaseId, withKeys);
+    return this.#requestsTo(id).leaseTimes(leaseId, withKeys);
   }
 
   async promote(id: bigint, learnerId: bigint, token?: string): Promise<readonly PeerMember[]> {
-    return this.#ask(id).promote(learnerId, token);
+    return this.#requestsTo(id).promote(learnerId, token);
   }
 
   async replace(id: bigint, lost: LostMember): Promise<readonly PeerMember[]> {
-    return this.#ask(id).replace(lost);
+    return this.#requestsTo(id).replace(lost);
   }
 
   async removalBlockers(id: bigint, member: PeerMember): Promise<readonly PeerMember[]> {
-    return this.#ask(id).removalBlockers(member);
+    return this.#requestsTo(id).removalBlockers(member);
   }
 
   async hashKv(id: bigint, revision: number): Promise<PeerHash> {
-    return this.#ask(id).hashKv(revision);
+    return this.#requestsTo(id).hashKv(revision);
   }
 
-  #ask(id: bigint): ForwardedRequests {
+  #requestsTo(id: bigint): ForwardedRequests {
     const peer = this.#peers.get(id);
     if (peer === undefined) throw new Error(`member ${formatId(id)} is not known`);
     return peer.questions;
@@ -223,10 +223,10 @@ class Network implements PeerNetwork {
     const { clock, http, timers } = this.#context;
     const untilMs = clock.monotonicMs() + CLOSE_MS;
     while (peers.some((peer) => peer.bufferedBytes > 0) && clock.monotonicMs() < untilMs) {
-      await new Promise<void>((resolve) => void timers.after(CLOSE_LOOK_MS, resolve));
+      await new Promise<void>((resolve) => void timers.after(CLOSE_POLL_MS, resolve));
     }
     for (const peer of peers) peer.stop();
-    // Whoever dials now is a stranger.
+    // From now on, incoming dials are rejected as coming from an unknown member.
     this.#peers.clear();
     this.#remotes.clear();
     http.close();

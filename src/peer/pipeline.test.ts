@@ -10,10 +10,10 @@ import { Pipeline } from "./pipeline.ts";
 import { UrlPicker } from "./url-picker.ts";
 
 /**
- * The leader had taken a put, and the connection broke before its answer: the client sent it again,
- * and it undid what another one had written between the two.
+ * Regression: the connection broke after the leader had accepted a put. The HTTP client resent it,
+ * which overwrote another client's write in between.
  */
-test("pipeline: the connection breaks when a proposal was taken → it is not sent again (PE-03)", async (t) => {
+test("Pipeline: does not resend a proposal when the connection breaks before the response (PE-03)", async (t) => {
   const taken: string[] = [];
   const server = createServer((request, response) => {
     const parts: Buffer[] = [];

@@ -1,4 +1,4 @@
-/** Messages as single POSTs (PE-03), for when no stream leads to the peer (PE-36). */
+/** Sends messages as single POSTs (PE-03) when there is no stream to the peer (PE-36). */
 import { formatId } from "../datadir/index.ts";
 import type { Counter } from "../base/index.ts";
 import { encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
@@ -28,7 +28,7 @@ export class Pipeline {
   #queue: Buffer[] = [];
   #bytes = 0;
   #busy = 0;
-  #told = "";
+  #lastWarning = "";
 
   constructor(context: Context, options: PipelineOptions) {
     this.#context = context;
@@ -75,13 +75,13 @@ export class Pipeline {
         connectTimeoutMs: dialTimeoutMs,
         answerTimeoutMs: readTimeoutMs,
         signal: this.#stop.signal,
-        // On a kept connection that breaks nobody knows whether it was taken, and a proposal that
-        // is sent again would be done twice.
+        // Use a new connection. A request on a reused connection that breaks would be retried, and
+        // a proposal that had already arrived would be applied twice.
         isAlone: true,
       });
       const text = await readAll(answer.body, FORWARDED_BYTES_MAX, readTimeoutMs);
       if (answer.status === 204 || answer.status === 200) {
-        this.#told = "";
+        this.#lastWarning = "";
         sentBytes.add(body.length);
         return;
       }
@@ -91,14 +91,14 @@ export class Pipeline {
       if (this.#stop.signal.aborted) return;
       sentFailures.add();
       if (url !== undefined) picker.unreachable(url);
-      this.#tell(reasonOf(error));
+      this.#warnOnce(reasonOf(error));
       onUnreachable();
     }
   }
 
-  #tell(reason: string): void {
-    if (reason === this.#told) return;
-    this.#told = reason;
+  #warnOnce(reason: string): void {
+    if (reason === this.#lastWarning) return;
+    this.#lastWarning = reason;
     this.#context.logger.warn("cannot send a message", {
       "remote-peer-id": formatId(this.#options.id),
       error: reason,
@@ -106,7 +106,10 @@ export class Pipeline {
   }
 }
 
-/** PE-20; PE-23 says the same of messages, and otherwise that the address is wrong. */
+/**
+ * Whether a response says that this member was removed: 410 (PE-20), or 403 (PE-23) with "removed".
+ * Any other 403 means that the message reached the wrong member.
+ */
 export function isRemoval(status: number, text: string): boolean {
   return status === 410 || (status === 403 && text.includes("removed"));
 }

@@ -1,4 +1,4 @@
-/** Asks a peer for its clock now and then, over connections kept for it (PE-05). */
+/** Periodically measures a peer's round-trip time and clock skew, on reused connections (PE-05). */
 import { formatId } from "../datadir/index.ts";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
@@ -17,7 +17,7 @@ export class Prober {
   readonly #options: ProberOptions;
   readonly #stop = new AbortController();
   #isBusy = false;
-  #told = "";
+  #lastWarning = "";
 
   constructor(context: Context, options: ProberOptions) {
     this.#context = context;
@@ -35,7 +35,8 @@ export class Prober {
     try {
       await this.#probe(url);
     } catch (error) {
-      if (!this.#stop.signal.aborted) this.#tell("peer probe failed", { error: reasonOf(error) });
+      if (!this.#stop.signal.aborted)
+        this.#warnOnce("peer probe failed", { error: reasonOf(error) });
     } finally {
       this.#isBusy = false;
     }
@@ -58,22 +59,22 @@ export class Prober {
     if (answer.status !== 200)
       throw new Error(`status ${answer.status}: ${text.trim().slice(0, 200)}`);
     const roundTripMs = clock.monotonicMs() - startMs;
-    const { OK: isWell, Now: now } = JSON.parse(text) as Record<string, unknown>;
+    const { OK: isOk, Now: now } = JSON.parse(text) as Record<string, unknown>;
     const theirMs = typeof now === "string" ? Date.parse(now) : Number.NaN;
-    if (isWell !== true || Number.isNaN(theirMs)) throw new Error("invalid probe response");
+    if (isOk !== true || Number.isNaN(theirMs)) throw new Error("invalid probe response");
     measures.observeRoundTrip(roundTripMs);
     const difference = (theirMs - (clock.wallMs() - roundTripMs / 2)) / 1000;
     measures.clockDifferenceSeconds = difference;
     if (Math.abs(difference) > CLOCK_DIFFERENCE_SECONDS_MAX) {
-      this.#tell("clock skew with a peer exceeds the limit", {
+      this.#warnOnce("clock skew with a peer exceeds the limit", {
         "clock-difference-seconds": difference,
       });
-    } else this.#told = "";
+    } else this.#lastWarning = "";
   }
 
-  #tell(message: string, fields: Record<string, unknown>): void {
-    if (this.#told === message) return;
-    this.#told = message;
+  #warnOnce(message: string, fields: Record<string, unknown>): void {
+    if (this.#lastWarning === message) return;
+    this.#lastWarning = message;
     const id = formatId(this.#options.id);
     this.#context.logger.warn(message, { "remote-peer-id": id, ...fields });
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { MessageType } from "../wire/index.ts";
 import { connected, messageOf, startConnectedPair, startTestMember } from "./fixture.test.ts";
 
-test("process check: a second process of a running member → refused before its first message, and told", async (t) => {
+test("ProcessCheck: a clone of a running member is rejected and notified before any message", async (t) => {
   const [peer, original] = await startConnectedPair(t);
   const heartbeat = (term: number) =>
     messageOf({ type: MessageType.HEARTBEAT, from: original.id, to: peer.id, term });
@@ -19,7 +19,7 @@ test("process check: a second process of a running member → refused before its
   assert.deepEqual(original.handler.duplicates.all, []);
 });
 
-test("process check: the member's URL no longer responds → a new process elsewhere is admitted", async (t) => {
+test("ProcessCheck: admits a new process once the member's URL stops responding", async (t) => {
   const [peer, original] = await startConnectedPair(t);
   await original.kill();
   const moved = await startTestMember(t, original.id);

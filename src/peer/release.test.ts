@@ -25,7 +25,7 @@ test("skewError: accepts etcd, two minor releases either way, and a later major 
   assert.ok(!isAccepted("1.0.0", "0.1.0"));
 });
 
-test("peer release: the 503 of a starting member leaves its announcement as it was", async (t) => {
+test("Peer: a 503 from a starting member does not change its recorded release", async (t) => {
   const [a, b] = await startConnectedPair(t, { holdfastVersion: "0.3.0" });
   const announced = a.peers.network.releaseOf(b.id);
   assert.ok(announced?.features.includes("v2"));
@@ -37,7 +37,7 @@ test("peer release: the 503 of a starting member leaves its announcement as it w
   assert.ok(a.peers.network.takesStores?.(b.id));
 });
 
-test("version skew: members three minor releases apart open no stream, and both say why", async (t) => {
+test("Peers: members three minor releases apart open no stream, and both log why", async (t) => {
   const a = await startTestMember(t, 0xan, { holdfastVersion: "0.3.0" });
   const b = await startTestMember(t, 0xbn, { holdfastVersion: "0.6.0" });
   a.peers.network.add(b.id, [b.url]);
@@ -48,7 +48,7 @@ test("version skew: members three minor releases apart open no stream, and both 
   assert.equal(streamsOf(a, b.id) + streamsOf(b, a.id), 0);
 });
 
-test("version skew: a peer that does not enforce the limit is refused all the same", async (t) => {
+test("StreamReader: rejects excessive version skew even if the peer does not", async (t) => {
   const a = await startTestMember(t, 0xan, { holdfastVersion: "0.4.0" });
   const b = await startTestMember(t, 0xbn);
   b.route = (_request, response) =>

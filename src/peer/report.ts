@@ -28,12 +28,12 @@ export async function surveyPeers(
 async function fetchReport(options: FetchOptions, url: string): Promise<PeerReport> {
   const { clusterId, members, headers } = await fetchCluster(options, [url]);
   const id = parseId(headers[HEADER.memberId]);
-  const told = headers[HEADER.leader];
+  const leaderHeader = headers[HEADER.leader];
   // etcd does not respond to the question while it has no leader.
   const isLeader =
-    told === undefined
+    leaderHeader === undefined
       ? await fetchIsLeader(options, url).catch(() => false)
-      : parseId(told) === id;
+      : parseId(leaderHeader) === id;
   const listedId = members.find(({ peerUrls }) => peerUrls.includes(url))?.id ?? id;
   const [keys, revision] = [Number(headers[HEADER.keys]), Number(headers[HEADER.revision])];
   return {
@@ -41,7 +41,7 @@ async function fetchReport(options: FetchOptions, url: string): Promise<PeerRepo
     id,
     members,
     isHoldfast: headers[HEADER.holdfastVersion] !== undefined,
-    leader: told === undefined && isLeader ? listedId : parseId(told),
+    leader: leaderHeader === undefined && isLeader ? listedId : parseId(leaderHeader),
     isLeader,
     incarnation: incarnationOf(headers),
     data: Number.isSafeInteger(keys + revision) ? { keys, revision } : undefined,

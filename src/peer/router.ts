@@ -1,4 +1,4 @@
-/** Requests on the peer URLs, and why they are rejected. */
+/** Routes requests on the peer URLs, and maps errors to HTTP responses. */
 import { errors, EtcdError } from "../errors/index.ts";
 import type {
   HttpHeaders,
@@ -34,13 +34,13 @@ export interface RouterOptions {
   readonly context: Context;
   readonly snapshots: SnapshotReceiver;
   readonly peerOf: (id: bigint) => Peer | undefined;
-  /** A sender that is no member here says where it can be reached. */
+  /** Records the peer URLs advertised by a sender that is not in the local membership. */
   readonly addRemote: (id: bigint, urls: readonly string[]) => void;
 }
 
 type Route = (request: HttpStreamRequest, response: HttpStreamResponse) => void | Promise<void>;
 
-/** What ends a request with a status and a text. */
+/** Thrown to reject a request with an HTTP status and message. */
 class Refused extends Error {
   readonly status: number;
   readonly headers: HttpHeaders;
@@ -112,7 +112,7 @@ export class Router {
     return { ...answerHeaders(this.#context), ...more };
   }
 
-  /** PE-22: what any word between members must show. */
+  /** Rejects a sender with an incompatible version or a different cluster ID (PE-22). */
   #checkSender({ headers }: HttpStreamRequest): void {
     if (!areCompatible(headers, this.#context.serverVersion)) {
       throw new Refused(412, "incompatible version");
@@ -122,7 +122,7 @@ export class Router {
     this.#checkCluster(headers[HEADER.clusterId] ?? "");
   }
 
-  /** Before all else: not even a removal is told to a member of another incarnation. */
+  /** Runs first: a member of another incarnation must not even be told that it was removed. */
   #checkIncarnation({ headers }: HttpStreamRequest): void {
     const { handler } = this.#context;
     const caller = callerOf(headers);
@@ -145,13 +145,13 @@ export class Router {
     }
   }
 
-  #learn({ headers }: HttpStreamRequest): void {
+  #recordRemote({ headers }: HttpStreamRequest): void {
     const from = parseId(headers[HEADER.from]);
     const urls = (headers[HEADER.peerUrls] ?? "").split(",").filter((url) => url !== "");
     if (from !== 0n && urls.length > 0) this.#options.addRemote(from, urls);
   }
 
-  /** PE-01, PE-02, PE-38: removal is told before membership, membership before the address. */
+  /** PE-01, PE-02, PE-38. Checks in order: removed sender, unknown sender, wrong recipient. */
   #stream(request: HttpStreamRequest, response: HttpStreamResponse): void {
     allow(request, "GET");
     this.#checkSender(request);
@@ -165,7 +165,7 @@ export class Router {
     if (handler.isRemoved(from)) throw new Refused(410, "the member was removed");
     const peer = this.#options.peerOf(from);
     if (peer === undefined) {
-      this.#learn(request);
+      this.#recordRemote(request);
       throw new Refused(404, "error sender not found");
     }
     if (parseId(request.headers[HEADER.raftTo]) !== handler.id) {
@@ -180,7 +180,7 @@ export class Router {
   async #message(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
     allow(request, "POST");
     this.#checkSender(request);
-    this.#learn(request);
+    this.#recordRemote(request);
     const { handler, readTimeoutMs } = this.#context;
     const body = await readAll(request.body, FRAME_BYTES_MAX, readTimeoutMs);
     let message: Message;
@@ -200,7 +200,7 @@ export class Router {
   async #snapshot(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
     allow(request, "POST");
     this.#checkSender(request);
-    this.#learn(request);
+    this.#recordRemote(request);
     await this.#options.snapshots.receive(request, response);
   }
 
@@ -228,7 +228,7 @@ export class Router {
 
   async #memberIn(request: HttpStreamRequest): Promise<PeerMember> {
     this.#checkSender(request);
-    const body = await this.#question(request);
+    const body = await this.#readPostBody(request);
     const [member] = listed(body.toString("utf8"));
     if (member === undefined) throw new Refused(400, "the request lists no member");
     return member;
@@ -250,7 +250,7 @@ export class Router {
   async #hashKv(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
     allow(request, "GET");
     const given = request.headers[HEADER.clusterId];
-    // Members before 3.5 do not say theirs here.
+    // etcd before 3.5 sends no cluster ID with this request.
     if (given !== undefined) this.#checkCluster(given);
     const { handler, readTimeoutMs } = this.#context;
     const body = await readAll(request.body, FORWARDED_BYTES_MAX, readTimeoutMs);
@@ -263,7 +263,7 @@ export class Router {
   }
 
   async #keepAlive(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
-    const body = await this.#question(request);
+    const body = await this.#readPostBody(request);
     const { id } = decodeLeaseKeepAliveRequest(body);
     const ttlSeconds = await this.#context.handler.renewForPeer(id);
     const answer = encodeMessage(LeaseKeepAliveResponseSchema, {
@@ -274,7 +274,7 @@ export class Router {
   }
 
   async #leaseTimes(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
-    const body = await this.#question(request);
+    const body = await this.#readPostBody(request);
     const asked = decodeMessage(LeaseInternalRequestSchema, body).LeaseTimeToLiveRequest;
     const id = asked?.ID ?? 0n;
     const { handler } = this.#context;
@@ -292,7 +292,7 @@ export class Router {
     response.send(200, this.#headers(PROTOBUF), answer);
   }
 
-  async #question(request: HttpStreamRequest): Promise<Buffer> {
+  async #readPostBody(request: HttpStreamRequest): Promise<Buffer> {
     allow(request, "POST");
     try {
       return await readAll(request.body, FORWARDED_BYTES_MAX, this.#context.readTimeoutMs);
@@ -346,7 +346,7 @@ function parseRevision(text: string): number {
   throw new Refused(400, "the revision is not a number");
 }
 
-/** The status that members of etcd give each refusal, with the text they look for. */
+/** Maps an error to the HTTP status and text that etcd peers expect. */
 function refusalOf(error: unknown): Refused {
   switch (error) {
     case errors.LeaseNotFound:

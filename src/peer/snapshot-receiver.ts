@@ -1,4 +1,4 @@
-/** Snapshots that come in: one at a time from each member, a newer one ends the older (PE-04). */
+/** Receives snapshots, one at a time per member. A new transfer aborts the previous one (PE-04). */
 import { MalformedError } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
 import type {
@@ -21,12 +21,12 @@ interface Arriving {
 
 export class SnapshotReceiver {
   readonly #context: Context;
-  readonly #measuresOf: (id: bigint) => Measures | undefined;
+  readonly #metricsOf: (id: bigint) => Measures | undefined;
   readonly #arriving = new Map<bigint, Arriving>();
 
-  constructor(context: Context, measuresOf: (id: bigint) => Measures | undefined) {
+  constructor(context: Context, metricsOf: (id: bigint) => Measures | undefined) {
     this.#context = context;
-    this.#measuresOf = measuresOf;
+    this.#metricsOf = metricsOf;
   }
 
   async receive(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
@@ -43,7 +43,7 @@ export class SnapshotReceiver {
     }
   }
 
-  /** The sender has given it up, even where the connection does not know yet. */
+  /** The sender has abandoned the older transfer, even if its connection still looks open. */
   async #endOlder(from: bigint): Promise<void> {
     const older = this.#arriving.get(from);
     if (older === undefined) return;
@@ -95,7 +95,7 @@ export class SnapshotReceiver {
   ): Promise<void> {
     const { clock, handler, logger } = this.#context;
     const { message, format, isCold, offset, stream } = arrival;
-    const measures = this.#measuresOf(from);
+    const metrics = this.#metricsOf(from);
     const fields = {
       "remote-peer-id": formatId(from),
       "snapshot-index": message.snapshot?.metadata.index,
@@ -104,30 +104,32 @@ export class SnapshotReceiver {
     };
     logger.info("receiving a snapshot", fields);
     const startMs = clock.monotonicMs();
-    if (measures) measures.snapshotsBeingReceived += 1;
+    if (metrics) metrics.snapshotsBeingReceived += 1;
     try {
       await handler.receiveSnapshot({
         message,
         format,
         isCold,
         offset,
-        chunks: countedChunks(stream, measures),
+        chunks: countedChunks(stream, metrics),
         checksum: () => parseChecksum(stream.trailers?.[HEADER.snapshotChecksum]),
       });
-      measures?.snapshotsReceived.add();
-      measures?.snapshotReceiveSeconds.observe((clock.monotonicMs() - startMs) / 1000);
+      metrics?.snapshotsReceived.add();
+      metrics?.snapshotReceiveSeconds.observe((clock.monotonicMs() - startMs) / 1000);
       logger.info("received a snapshot", fields);
       answer.response.send(204, answerHeaders(this.#context));
     } catch (error) {
-      measures?.snapshotReceiveFailures.add();
+      metrics?.snapshotReceiveFailures.add();
       logger.warn("cannot receive a snapshot", { ...fields, error: reasonOf(error) });
       answer.refuse(500, reasonOf(error));
     } finally {
-      if (measures) measures.snapshotsBeingReceived -= 1;
+      if (metrics) metrics.snapshotsBeingReceived -= 1;
     }
   }
 
-  /** Decimal bytes of a file that broke off: `?from=&index=&term=&format=`. */
+  /**
+   * Serves `?from=&index=&term=&format=`: the bytes kept of an interrupted transfer, in decimal.
+   */
   async offset(request: HttpStreamRequest, response: HttpStreamResponse): Promise<void> {
     const { query } = request;
     const from = parseId(query.get("from") ?? undefined);
@@ -158,21 +160,21 @@ async function readMessage(stream: BodyStream): Promise<Message> {
 
 async function* countedChunks(
   stream: BodyStream,
-  measures: Measures | undefined,
+  metrics: Measures | undefined,
 ): AsyncGenerator<Buffer> {
   for await (const chunk of stream.chunks()) {
-    measures?.receivedBytes.add(chunk.length);
+    metrics?.receivedBytes.add(chunk.length);
     yield chunk;
   }
 }
 
-/** 0 when there is none, undefined when it is no number. */
+/** Returns 0 if `text` is absent, and undefined if it is not a number. */
 function parseOffset(text: string | undefined): number | undefined {
   if (text === undefined) return 0;
   return /^\d{1,15}$/.test(text) ? Number(text) : undefined;
 }
 
-/** Undefined when it is one that this version does not know. */
+/** Returns undefined for a format that this version does not know. */
 function parseFormat(text: string | undefined): SnapshotFormat | undefined {
   if (text === undefined) return "bbolt";
   return text === STORE_FORMAT ? "store" : undefined;

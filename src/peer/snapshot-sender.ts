@@ -1,9 +1,9 @@
 /**
- * A snapshot to one peer (PE-04): length, message, file, in one POST whose body is made while it is
- * sent, so that memory stays bounded by what the connection takes.
+ * Sends a snapshot to one peer (PE-04) as one POST: length, Raft message, file. The body is
+ * streamed with backpressure, so memory stays bounded.
  *
- * To a peer of our own kind it goes on where an attempt broke off, and ends with the checksum of
- * the whole file as a trailer; a peer that does not know either does not see them.
+ * Transfers to Holdfast peers resume after an interruption. A trailer carries the checksum of the
+ * whole file; etcd ignores it.
  */
 import { type Counter, TransferChecksum } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
@@ -27,15 +27,15 @@ export interface SnapshotSenderOptions {
   readonly id: bigint;
   readonly picker: UrlPicker;
   readonly measures: Measures;
-  /** The peer has shown our header: it knows offsets. */
+  /** Whether the peer is Holdfast, and so supports resuming at an offset. */
   readonly isHoldfast: () => boolean;
   readonly onRemoved: () => void;
 }
 
-/** The peer does not want it: sending it again would change nothing. */
-class Unwanted extends Error {}
+/** The peer rejected the snapshot; a retry would not help. */
+class SnapshotRejected extends Error {}
 
-/** An image with the checksum of what was sent of it, over all attempts. */
+/** A snapshot and the running checksum of the bytes sent, across all attempts. */
 interface Transfer {
   readonly image: SnapshotImage;
   checksum: TransferChecksum;
@@ -53,7 +53,7 @@ export class SnapshotSender {
     this.#options = options;
   }
 
-  /** Takes over the image. One at a time: another one meanwhile has failed. */
+  /** Takes ownership of `image`. A send while another is in progress is reported as failed. */
   send(message: Message, image: SnapshotImage): void {
     if (this.#isBusy || this.#stop.signal.aborted) {
       image.close();
@@ -113,7 +113,7 @@ export class SnapshotSender {
       } catch (error) {
         this.#options.picker.unreachable(url);
         const isLast = attempt === SNAPSHOT_ATTEMPTS_MAX || !this.#options.isHoldfast();
-        if (isLast || error instanceof Unwanted || this.#stop.signal.aborted) throw error;
+        if (isLast || error instanceof SnapshotRejected || this.#stop.signal.aborted) throw error;
         this.#context.logger.warn("snapshot transfer interrupted; retrying", {
           "remote-peer-id": formatId(this.#options.id),
           error: reasonOf(error),
@@ -137,7 +137,8 @@ export class SnapshotSender {
     const kept = asked <= image.sizeBytes ? asked : 0;
     const checksum = transfer.checksum.rewound(kept);
     transfer.checksum = checksum;
-    // What is read again of a store's own file may differ from what was kept: it is sent again.
+    // A native store file may change between reads, so resend everything after the checksum's
+    // offset.
     const offset = image.format === "store" ? checksum.offset : kept;
     const headers: HttpHeaders = {
       ...requestHeaders(this.#context),
@@ -169,10 +170,10 @@ export class SnapshotSender {
     if (answer.status === 204 || answer.status === 200) return;
     if (isRemoval(answer.status, text)) onRemoved();
     const reason = `status ${answer.status}: ${text.trim().slice(0, 200)}`;
-    throw answer.status < 500 ? new Unwanted(reason) : new Error(reason);
+    throw answer.status < 500 ? new SnapshotRejected(reason) : new Error(reason);
   }
 
-  /** A reading that never ends is its image's fault, and must not keep the outcome back. */
+  /** Waits at most `limitMs`, so that a hung snapshot read cannot delay the result forever. */
   async #within(limitMs: number, settled: Promise<void>): Promise<void> {
     const { promise: late, resolve } = Promise.withResolvers<void>();
     const limit = this.#context.timers.after(limitMs, resolve);
@@ -180,7 +181,7 @@ export class SnapshotSender {
     limit.cancel();
   }
 
-  /** Bytes that the peer has kept of an attempt that broke off. */
+  /** Asks the peer how many bytes it has kept from an interrupted attempt. */
   async #offset(
     url: string,
     { from, snapshot }: Message,
@@ -206,7 +207,7 @@ export class SnapshotSender {
   }
 }
 
-/** With the bytes from `offset` on. What the checksum lacks before it is read for that alone. */
+/** The body, with the file from `offset` on. Earlier bytes are read only if not yet hashed. */
 async function* bodyOf(
   message: Message,
   { image, checksum }: Transfer,
@@ -226,7 +227,7 @@ async function* bodyOf(
   }
 }
 
-/** One reading of the image: the next one, or its end, waits for this one's. */
+/** One pass over the snapshot file. It must finish before the file is reread or closed. */
 class Reading {
   readonly #source: AsyncIterable<Buffer>;
   readonly #count: Counter;

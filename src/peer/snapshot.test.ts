@@ -1,4 +1,4 @@
-/** Snapshots between members: whole, broken off and gone on with, refused. */
+/** Snapshot transfers between members: complete, resumed and rejected. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng, TransferChecksum } from "../base/index.ts";
@@ -20,10 +20,10 @@ class TestImage implements SnapshotImage {
   readonly sizeBytes: number;
   readonly bytes: Buffer;
   readBytes = 0;
-  /** Where each reading began. */
+  /** The start offset of each read. */
   readonly reads: number[] = [];
   closed = 0;
-  /** Readings under way; and the most there ever were. */
+  /** Current and peak number of reads in progress. */
   open = 0;
   openMax = 0;
 
@@ -44,7 +44,7 @@ class TestImage implements SnapshotImage {
     try {
       for (let at = offset; at < this.sizeBytes; at += CHUNK_BYTES) {
         const end = Math.min(at + CHUNK_BYTES, this.sizeBytes);
-        // As from a thread: a chunk takes its turn to come.
+        // Deliver each chunk asynchronously, as a worker thread would.
         await new Promise((resolve) => setImmediate(resolve));
         this.readBytes += end - at;
         yield Buffer.from(this.bytes.subarray(at, end));
@@ -77,7 +77,7 @@ async function collect(arrival: SnapshotArrival): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-test("snapshot: a file of some MiB → the same bytes, its hash behind them, told as sent (PE-04, PE-36)", async (t) => {
+test("SnapshotSender: delivers the file and its checksum, and reports success (PE-04, PE-36)", async (t) => {
   const [a, b] = await startConnectedPair(t);
   const image = new TestImage(5_000_001);
   const message = snapshotMessage(a, b);
@@ -99,7 +99,7 @@ test("snapshot: a file of some MiB → the same bytes, its hash behind them, tol
   assert.equal(b.peers.measures()[0]?.snapshotsReceived.value, 1);
 });
 
-test("snapshot: a store that is cold at its sender → the receiver is told", async (t) => {
+test("SnapshotSender: tells the receiver that the store is cold", async (t) => {
   const [a, b] = await startConnectedPair(t);
   const image = Object.assign(new TestImage(100), { isCold: true });
   b.handler.onSnapshot = async (arrival) => {
@@ -110,7 +110,7 @@ test("snapshot: a store that is cold at its sender → the receiver is told", as
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
 });
 
-test("snapshot: the connection breaks twice → it goes on where the receiver stood, the hash is of the whole file (PE-04)", async (t) => {
+test("SnapshotSender: resumes after two interruptions; the checksum covers the whole file (PE-04)", async (t) => {
   const [a, b] = await startConnectedPair(t);
   const image = new TestImage(6_000_000);
   let kept = Buffer.alloc(0);
@@ -126,7 +126,7 @@ test("snapshot: the connection breaks twice → it goes on where the receiver st
     const until = offsets.length * 2_000_000;
     for await (const chunk of arrival.chunks) {
       kept = Buffer.concat([kept, chunk]);
-      // Giving the iteration up breaks the connection off.
+      // Abandoning the iteration breaks the connection.
       if (offsets.length < 3 && kept.length > until) throw new Error("broken off");
     }
     whole.resolve(arrival);
@@ -145,11 +145,11 @@ test("snapshot: the connection breaks twice → it goes on where the receiver st
 });
 
 /**
- * After a broken connection the sender read the file from its start for the hash, at the pace of
- * sending and without a byte on the wire. Free pages had changed by then, so that the receiver
- * refused the file at its end.
+ * Regression: after an interruption, the sender reread the file from the start to hash it,
+ * rate-limited and while sending nothing. Free pages had changed by then, so the receiver rejected
+ * the checksum.
  */
-test("snapshot: a store's own file breaks off, and changes → it goes on, with the hash of what arrived (PE-04)", async (t) => {
+test("SnapshotSender: resumes a store file that changed; the checksum matches the received bytes (PE-04)", async (t) => {
   const [a, b] = await startConnectedPair(t);
   assert.equal(a.peers.network.takesStores?.(b.id), true);
   assert.equal(a.peers.network.takesStores?.(0xcn), false);
@@ -164,7 +164,7 @@ test("snapshot: a store's own file breaks off, and changes → it goes on, with 
     for await (const chunk of arrival.chunks) {
       kept = Buffer.concat([kept, chunk]);
       if (!isFirst || kept.length < 1_500_000) continue;
-      // In the next reading pages that the store does not use are others.
+      // Free pages differ on the next read.
       image.bytes.fill(7, 4096, 8192).fill(7, 1_400_000, 1_410_000);
       throw new Error("broken off");
     }
@@ -178,7 +178,7 @@ test("snapshot: a store's own file breaks off, and changes → it goes on, with 
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
 });
 
-test("snapshot: the receiver already has more than was ever sent → the rest alone goes, hashed in full", async (t) => {
+test("SnapshotSender: skips bytes that the receiver already has, but hashes the whole file", async (t) => {
   const [a, b] = await startConnectedPair(t);
   const image = new TestImage(1_000_000);
   b.handler.offset = () => Promise.resolve(700_000);
@@ -192,7 +192,7 @@ test("snapshot: the receiver already has more than was ever sent → the rest al
   assert.equal(arrival.checksum()?.toString("hex"), image.checksum());
 });
 
-test("snapshot: a receiver that reads slowly → the image is read no faster (bounded memory)", async (t) => {
+test("SnapshotSender: a slow receiver limits how far the file is read ahead", async (t) => {
   const [a, b] = await startConnectedPair(t);
   const image = new TestImage(40 * 1024 * 1024);
   const begun = Promise.withResolvers<void>();
@@ -204,7 +204,7 @@ test("snapshot: a receiver that reads slowly → the image is read no faster (bo
   };
   a.peers.network.sendSnapshot(snapshotMessage(a, b), image);
   await begun.promise;
-  // Meanwhile other messages pass, until the file has come to a standstill.
+  // Other messages still get through. Exchange them until the file read has stalled.
   let before = -1;
   for (let still = 0; still < 100; still = before === image.readBytes ? still + 1 : 0) {
     before = image.readBytes;
@@ -216,7 +216,7 @@ test("snapshot: a receiver that reads slowly → the image is read no faster (bo
   assert.equal((await a.handler.sent.next()).isFailure, false);
 });
 
-test("snapshot: refused by the receiver, or a second one at the same time → told as failed, images closed", async (t) => {
+test("SnapshotSender: rejected or concurrent snapshots are reported as failed and closed", async (t) => {
   const [a, b] = await startConnectedPair(t);
   b.handler.removed.add(0xcn);
   const wrong = new TestImage(20_000_000);
@@ -232,7 +232,7 @@ test("snapshot: refused by the receiver, or a second one at the same time → to
   assert.deepEqual([wrong.closed, second.closed, unknown.closed], [1, 1, 1]);
 });
 
-test("snapshot: a receiver that is not of our kind → one attempt, no question for an offset", async (t) => {
+test("SnapshotSender: a non-Holdfast receiver gets one attempt and no offset request", async (t) => {
   const a = await startTestMember(t, 0xan);
   const b = await startTestMember(t, 0xbn);
   const paths: string[] = [];
@@ -247,7 +247,7 @@ test("snapshot: a receiver that is not of our kind → one attempt, no question 
   assert.equal(paths.filter((path) => path.startsWith("/raft/snapshot")).length, 1);
 });
 
-test("snapshot POST: bad lengths, a message of another kind, a body cut short → 400, never kept (PE-04)", async (t) => {
+test("SnapshotReceiver: a bad length, wrong message type or truncated body gets 400 (PE-04)", async (t) => {
   const b = await startTestMember(t, 0xbn);
   b.handler.onSnapshot = () => assert.fail("reached the member");
   const http = openHttpClient();

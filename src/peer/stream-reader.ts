@@ -1,9 +1,9 @@
 /**
- * The end of a stream that we have dialled: the peer writes, we receive (PE-30).
+ * The receiving end of a stream: this member dials and the peer writes (PE-30).
  *
- * It dials as long as it lives: at once when an established stream ends, otherwise with REDIAL_MS
- * between attempts (PE-35). What a peer says no with decides nothing but what is logged, except
- * that it has removed this member (PE-20).
+ * Redials until stopped: immediately when an established stream ends, but with at least REDIAL_MS
+ * between attempts (PE-35). Rejections are only logged, unless they say that this member was
+ * removed (PE-20) or is a duplicate process.
  */
 import { MalformedError } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
@@ -45,7 +45,7 @@ export interface StreamReaderOptions {
   readonly events: StreamReaderEvents;
 }
 
-/** Why a dial that was answered led to nothing. */
+/** The peer responded to a dial, but no stream was established. */
 class Refusal extends Error {
   readonly isRemoval: boolean;
 
@@ -63,9 +63,9 @@ export class StreamReader {
   #body: HttpBody | undefined;
   #timer: Timer | undefined;
   #dialledAtMs = Number.NEGATIVE_INFINITY;
-  /** The last stream was up, and no dial since then has been answered or refused. */
+  /** A stream was just lost, and no dial has completed since. */
   #isFreshlyLost = false;
-  #told = "";
+  #lastWarning = "";
 
   constructor(context: Context, options: StreamReaderOptions) {
     this.#context = context;
@@ -132,7 +132,7 @@ export class StreamReader {
       throw new Refusal(mismatch);
     }
     this.#options.events.onKnown(headers);
-    this.#told = "";
+    this.#lastWarning = "";
     this.#body = body;
     this.#isFreshlyLost = false;
     this.#options.events.onUp(this);
@@ -154,7 +154,7 @@ export class StreamReader {
       try {
         decoder.push(chunk);
       } catch (error) {
-        // Anything else is a fault of our own, and not the peer's.
+        // Any other error is a local bug, not bad input from the peer.
         if (!(error instanceof MalformedError)) throw error;
         malformed = error.message;
         body.destroy();
@@ -178,8 +178,8 @@ export class StreamReader {
   #onFailure(url: string, error: unknown): void {
     const { events, id, picker } = this.#options;
     const reason = reasonOf(error);
-    if (reason !== this.#told) {
-      this.#told = reason;
+    if (reason !== this.#lastWarning) {
+      this.#lastWarning = reason;
       this.#context.logger.warn("cannot open a stream", {
         "remote-peer-id": formatId(id),
         "stream-type": this.kind,

@@ -1,9 +1,9 @@
 /**
- * The end of a stream that a peer has dialled: we write, it receives (PE-30).
+ * The sending end of a stream: the peer dials and this member writes (PE-30).
  *
- * Messages are encoded as they come, side by side into one buffer; all of one turn leave in one
- * write. While the connection takes nothing more they wait in a queue bounded in messages and
- * bytes, so a slow peer costs what its queue holds and delays nobody.
+ * Messages are encoded into one buffer as they are sent, and flushed in one write per batch. While
+ * the connection is blocked they wait in a queue that is bounded in messages and bytes, so a slow
+ * peer uses bounded memory and does not delay other peers.
  */
 import { ByteWriter, type Counter } from "../base/index.ts";
 import type { HttpStreamResponse } from "../io/index.ts";
@@ -23,11 +23,11 @@ export interface StreamWriterOptions {
   readonly response: HttpStreamResponse;
   readonly sentBytes: Counter;
   readonly writeTimeoutMs?: number;
-  /** Asks for a call of `flush` at the end of this turn. */
+  /** Requests a call of `flush` after the current callback. */
   readonly schedule: (writer: StreamWriter) => void;
-  /** Runs something in the next turn. */
+  /** Runs a function in the next event-loop iteration. */
   readonly soon: (run: () => void) => void;
-  /** Once, unless `close` was called before. */
+  /** Called once when the stream fails, unless `close` was called first. */
   readonly onGone: (writer: StreamWriter, reason: string) => void;
 }
 
@@ -47,10 +47,10 @@ export class StreamWriter {
   #queueBytes = 0;
   #queueMessages = 0;
   #isBlocked = false;
-  /** Sent from the queue without a turn for anything else. */
+  /** Bytes sent from the queue since last yielding to the event loop. */
   #turnBytes = 0;
   #isClosed = false;
-  /** What the connection held when it was last looked at, and since when that has not changed. */
+  /** The connection's buffered bytes at the last check, and since when they are unchanged. */
   #stuckBytes = 0;
   #stuckSinceMs: number | undefined;
 
@@ -97,7 +97,7 @@ export class StreamWriter {
     this.#queueMessages += messages;
   }
 
-  /** A large batch is given away with its buffer, a small one copied out of it. */
+  /** Hands off the buffer of a large batch; copies a small batch so as to reuse the buffer. */
   #takeBytes(): Buffer {
     if (this.#writer.length < FLUSH_BYTES) return this.#writer.take();
     const bytes = this.#writer.view();
@@ -110,7 +110,7 @@ export class StreamWriter {
     if (!this.#options.response.write(bytes)) this.#isBlocked = true;
   }
 
-  /** A connection that drains as fast as it is filled must not have the event loop to itself. */
+  /** Yields after TURN_BYTES, so that a fast connection cannot starve the event loop. */
   #onDrain(): void {
     this.#stuckSinceMs = undefined;
     if (this.#turnBytes < TURN_BYTES) return this.#writeQueued();
@@ -135,7 +135,7 @@ export class StreamWriter {
     else this.#turnBytes = 0;
   }
 
-  /** Called a few times per timeout: keeps the link warm, and ends one that takes nothing. */
+  /** Called a few times per timeout. Sends a link heartbeat, or closes a stalled stream. */
   pulse(nowMs: number): void {
     if (this.#isClosed) return;
     if (this.#isBlocked) return this.#checkProgress(nowMs);

@@ -1,4 +1,4 @@
-/** Two members on real sockets: what goes by which way, and what happens when it breaks. */
+/** Two members on real sockets: how messages are routed, and how failures are handled. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openHttpClient, systemClock } from "../host/index.ts";
@@ -21,7 +21,7 @@ function appendOf(from: TestMember, to: TestMember, parts: Partial<Message>): Me
   return messageOf({ type: MessageType.APP, from: from.id, to: to.id, ...parts });
 }
 
-test("streams: both sides dial both kinds → four streams, each received on the dialled end (PE-01, PE-02, PE-30)", async (t) => {
+test("Peers: two members open four streams and exchange messages in both directions (PE-01, PE-02, PE-30)", async (t) => {
   const [a, b] = await startConnectedPair(t);
   assert.equal(streamsOf(a, b.id), 4);
   assert.ok(a.peers.network.connectedSinceMs(b.id) !== undefined);
@@ -37,7 +37,7 @@ test("streams: both sides dial both kinds → four streams, each received on the
   assert.equal((await a.handler.messages.next()).type, MessageType.VOTE);
 });
 
-test("msgapp stream: appends that go on from each other → the same messages, the second short (PE-32, PE-33)", async (t) => {
+test("Peers: consecutive appends arrive intact on the msgapp stream, in compact form (PE-32, PE-33)", async (t) => {
   const [a, b] = await startConnectedPair(t);
   const sentBefore = a.peers.measures()[0]?.sentBytes.value ?? 0;
   const first = appendOf(a, b, {
@@ -59,12 +59,12 @@ test("msgapp stream: appends that go on from each other → the same messages, t
   assert.deepEqual(await b.handler.messages.next(), first);
   assert.deepEqual(await b.handler.messages.next(), second);
   assert.deepEqual(await b.handler.messages.next(), third);
-  // The third: kind, count and commit, nothing else.
+  // The third frame holds only its kind, entry count and commit index.
   const sent = (a.peers.measures()[0]?.sentBytes.value ?? 0) - sentBefore;
   assert.ok(sent < 100_000 + 250, `${sent} bytes`);
 });
 
-test("send: no stream yet → POST, in whatever order; a snapshot message without a file too (PE-03, PE-36)", async (t) => {
+test("Peers: without a stream, messages are sent by POST, and the receiver can reply (PE-03, PE-36)", async (t) => {
   const a = await startTestMember(t, 0xan);
   const b = await startTestMember(t, 0xbn);
   // b does not know a, so a's dials get 404 and b never dials.
@@ -73,16 +73,16 @@ test("send: no stream yet → POST, in whatever order; a snapshot message withou
   const vote = await b.handler.messages.next();
   assert.equal(vote.type, MessageType.VOTE);
   assert.equal(vote.from, a.id);
-  // a showed its URLs, so b can answer it although it is no member there.
+  // a advertised its URLs, so b can reply although a is not in its membership.
   b.peers.network.send(messageOf({ type: MessageType.VOTE_RESP, from: b.id, to: a.id, term: 4 }));
   assert.equal((await a.handler.messages.next()).type, MessageType.VOTE_RESP);
 });
 
-test("peer gone: its process ends → told within a moment, and again only after it came back (PE-35)", async (t) => {
+test("Peers: the end of a peer's process is reported promptly and only once (PE-35)", async (t) => {
   let aheadMs = 0;
   const clock = { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + aheadMs };
   const [a, b] = await startConnectedPair(t, { clock });
-  // The streams have been up for longer than dials must lie apart.
+  // Pretend that the streams have been up for longer than the redial interval.
   aheadMs = 1000;
   const startMs = performance.now();
   await b.kill();
@@ -131,7 +131,7 @@ function ended(body: HttpBody): Promise<void> {
   });
 }
 
-test("streams: a newer one of the same kind and member → replaces the older (PE-37)", async (t) => {
+test("Router: a new stream replaces the older one of the same kind and member (PE-37)", async (t) => {
   const b = await startTestMember(t, 0xbn);
   b.peers.network.add(0xcn, ["http://127.0.0.1:1"]);
   const older = await dial(t, b, { target: "/raft/stream/message/c" });
@@ -149,7 +149,7 @@ test("streams: a newer one of the same kind and member → replaces the older (P
   assert.ok((await chunk).length > 8);
 });
 
-test("stream dial: a stranger that shows its URLs → 404, and from then on can be sent to (PE-21)", async (t) => {
+test("Router: an unknown member's dial gets 404, but its advertised URLs become usable (PE-21)", async (t) => {
   const b = await startTestMember(t, 0xbn);
   const c = await startTestMember(t, 0xcn);
   const headers = { "x-peerurls": c.url };
@@ -178,7 +178,7 @@ const REFUSALS: readonly {
   { what: "the wrong method", method: "POST", status: 405 },
 ];
 
-test("stream dial: what does not fit → 410 before 404 before 412, as members expect (PE-20, PE-21, PE-22, PE-38, PE-39)", async (t) => {
+test("Router: invalid stream dials get the status codes that etcd expects (PE-20, PE-21, PE-22, PE-38, PE-39)", async (t) => {
   const b = await startTestMember(t, 0xbn);
   b.peers.network.add(0xcn, ["http://127.0.0.1:1"]);
   b.handler.removed.add(0xen);
@@ -189,7 +189,7 @@ test("stream dial: what does not fit → 410 before 404 before 412, as members e
   }
 });
 
-test("stream dial: answered 410 → this member hears that it was removed, once (PE-20)", async (t) => {
+test("StreamReader: a 410 response reports this member's removal exactly once (PE-20)", async (t) => {
   const [a, b] = await startPair(t);
   b.handler.removed.add(a.id);
   b.peers.network.remove(a.id);
@@ -198,7 +198,7 @@ test("stream dial: answered 410 → this member hears that it was removed, once 
   assert.equal(a.handler.removals.all.length, 1);
 });
 
-test("stream dial: refused again and again → ten attempts a second at most (PE-35)", async (t) => {
+test("StreamReader: a rejected dial is retried at most ten times a second (PE-35)", async (t) => {
   const a = await startTestMember(t, 0xan);
   const b = await startTestMember(t, 0xbn);
   const dialledMs = new Arrivals<number>();
@@ -215,7 +215,7 @@ test("stream dial: refused again and again → ten attempts a second at most (PE
   assert.ok(tookMs >= 3 * 99, `four dials in ${tookMs} ms`);
 });
 
-test("stream dial: an older member of a version without streams → not used (PE-39)", async (t) => {
+test("StreamReader: rejects a peer whose version does not support streams (PE-39)", async (t) => {
   const a = await startTestMember(t, 0xan);
   const b = await startTestMember(t, 0xbn, { serverVersion: "2.0.0" });
   b.peers.network.add(a.id, [a.url]);
@@ -225,7 +225,7 @@ test("stream dial: an older member of a version without streams → not used (PE
   assert.equal(streamsOf(a, b.id), 0);
 });
 
-test("received frames: a hostile length → the stream is closed and dialled again (PE-31)", async (t) => {
+test("StreamReader: an excessive frame length closes the stream, which is redialed (PE-31)", async (t) => {
   const a = await startTestMember(t, 0xan);
   const b = await startTestMember(t, 0xbn);
   b.route = (_request, response) => {
@@ -239,7 +239,7 @@ test("received frames: a hostile length → the stream is closed and dialled aga
   await connected(a, b);
 });
 
-test("silent stream: nothing within the read timeout → dropped; link heartbeats keep a good one (PE-34)", async (t) => {
+test("StreamReader: an idle stream times out, and link heartbeats keep a healthy one open (PE-34)", async (t) => {
   const [a, b] = await startConnectedPair(t, { readTimeoutMs: 600 });
   const mute = await startTestMember(t, 0xcn);
   mute.route = (_request, response) => response.writeHead(200, { "x-server-version": "3.7.1" });
@@ -251,10 +251,10 @@ test("silent stream: nothing within the read timeout → dropped; link heartbeat
 });
 
 /**
- * A follower was frozen, and what was written to it stayed with the kernel: so it counted as
- * connected, a fourth member was let in, and two of four could write nothing.
+ * Regression: a frozen follower counted as connected because the kernel accepted writes to it. A
+ * fourth member was admitted, and the two live members of four had no quorum.
  */
-test("connected: a peer that takes what is sent and says nothing → it is not (PE-34, CL-04)", async (t) => {
+test("Peer: outbound streams alone do not count as connected (PE-34, CL-04)", async (t) => {
   const a = await startTestMember(t, 0xan);
   const b = await startTestMember(t, 0xbn);
   b.route = (_request, response) => response.writeHead(503, {});
@@ -269,7 +269,7 @@ function rowOf(member: TestMember, other: TestMember) {
   return member.peers.measures().find((row) => row.id === other.id);
 }
 
-test("close: what was sent just before → still arrives; then nobody is taken in", async (t) => {
+test("Peers: close delivers queued messages, then rejects new streams", async (t) => {
   const [a, b] = await startConnectedPair(t);
   for (let at = 1; at <= 50; at += 1) {
     const parts = { type: MessageType.TIMEOUT_NOW, from: a.id, to: b.id, term: at };
@@ -284,7 +284,7 @@ test("close: what was sent just before → still arrives; then nobody is taken i
   a.peers.network.send(messageOf({ type: MessageType.VOTE, from: a.id, to: b.id, term: 99 }));
 });
 
-test("message by POST: from a removed member or to another one → 403 (PE-23)", async (t) => {
+test("Router: a POST from a removed member or for another member gets 403 (PE-23)", async (t) => {
   const a = await startTestMember(t, 0xan);
   const b = await startTestMember(t, 0xbn);
   b.handler.receipt = "notForMe";

@@ -1,4 +1,4 @@
-/** Members over TLS, each showing its certificate to the other. */
+/** Peer connections over mutual TLS. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
@@ -81,7 +81,7 @@ function join2(a: TestMember, b: TestMember): void {
   b.peers.network.add(a.id, [a.url]);
 }
 
-test("TLS peers: one authority, each shows its certificate → connected, messages pass (TL-01)", async (t) => {
+test("peer TLS: members with certificates from one CA connect and exchange messages (TL-01)", async (t) => {
   const a = await secure(t, 0xan, files("one"));
   const b = await secure(t, 0xbn, files("two"));
   join2(a, b);
@@ -91,9 +91,9 @@ test("TLS peers: one authority, each shows its certificate → connected, messag
   assert.deepEqual(await a.peers.network.versions(b.id), { server: "3.7.1", cluster: "3.7.0" });
 });
 
-// What a TLS connection reads is handed on as it is, and the memory of a chunk is given back while
-// the connection goes on reading.
-test("TLS peers: a snapshot → arrives as it was sent (PE-04)", async (t) => {
+// Chunks read from a TLS connection are not copied, and their memory is freed while the connection
+// is still reading.
+test("peer TLS: a snapshot arrives intact (PE-04)", async (t) => {
   const a = await secure(t, 0xan, files("one"));
   const b = await secure(t, 0xbn, files("two"));
   join2(a, b);
@@ -124,7 +124,7 @@ test("TLS peers: a snapshot → arrives as it was sent (PE-04)", async (t) => {
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
 });
 
-test("TLS peers: a certificate of another authority → neither side takes the other", async (t) => {
+test("peer TLS: members with different CAs reject each other", async (t) => {
   const a = await secure(t, 0xan, files("one"));
   const b = await secure(t, 0xbn, files("foreign", { trustedCaFile: path("ca2.pem") }));
   join2(a, b);
@@ -133,7 +133,7 @@ test("TLS peers: a certificate of another authority → neither side takes the o
   assert.equal(streamsOf(b, a.id), 0);
 });
 
-test("TLS peers: a common name that is not allowed → neither let in nor believed when dialled (TL-04)", async (t) => {
+test("peer TLS: a disallowed common name is rejected on inbound and outbound connections (TL-04)", async (t) => {
   const a = await secure(t, 0xan, files("one", { allowedCommonNames: ["one"] }));
   const b = await secure(t, 0xbn, files("two", { allowedCommonNames: ["one", "other"] }));
   join2(a, b);
@@ -143,7 +143,7 @@ test("TLS peers: a common name that is not allowed → neither let in nor believ
   assert.equal(streamsOf(a, b.id), 0);
 });
 
-test("TLS peers: the certificate on disk changes → the next dial shows the new one (TL-01)", async (t) => {
+test("peer TLS: the next dial uses a certificate that was replaced on disk (TL-01)", async (t) => {
   for (const end of ["pem", "key"]) copyFileSync(path(`foreign.${end}`), path(`rotated.${end}`));
   const a = await secure(t, 0xan, files("one"));
   const b = await secure(t, 0xbn, files("rotated"));
@@ -153,7 +153,7 @@ test("TLS peers: the certificate on disk changes → the next dial shows the new
   await Promise.all([connected(a, b), connected(b, a)]);
 });
 
-test("TLS peers: dialled by a host name → the name is in the handshake, as Go's is (RFC 6066)", async (t) => {
+test("peer TLS: dialing a host name sends it as SNI, as Go does (RFC 6066)", async (t) => {
   const { cert, key } = makeSelfSigned({ hosts: ["localhost"], validYears: 1, now: new Date() });
   const proxy = createServer({ cert, key }).listen(0, "127.0.0.1");
   await once(proxy, "listening");
@@ -168,7 +168,7 @@ test("TLS peers: dialled by a host name → the name is in the handshake, as Go'
   assert.equal(servername, "localhost");
 });
 
-test("TLS peers: certificates that they made themselves → taken unchecked (TL-05)", async (t) => {
+test("peer TLS: self-signed certificates are accepted without verification (TL-05)", async (t) => {
   const members: TestMember[] = [];
   for (const id of [0xan, 0xbn]) {
     const { cert, key } = makeSelfSigned({ hosts: ["x"], validYears: 1, now: new Date() });
@@ -189,7 +189,7 @@ test("TLS peers: certificates that they made themselves → taken unchecked (TL-
   await Promise.all([connected(a, b), connected(b, a)]);
 });
 
-test("unix peers: sockets instead of ports → the same, and a process that ends is noticed (PE-35)", async (t) => {
+test("Peers: connect over Unix sockets and detect the end of a process (PE-35)", async (t) => {
   const a = await startTestMember(t, 0xan, { listenUrl: `unix://${path("a.sock")}` });
   const b = await startTestMember(t, 0xbn, { listenUrl: `unix://${path("b.sock")}` });
   join2(a, b);

@@ -1,4 +1,4 @@
-/** What the room is made with, and what it hands out. */
+/** Options and public interface of the peer transport. */
 import type {
   Clock,
   Digests,
@@ -21,24 +21,24 @@ export interface PeerOptions {
   readonly digests: Digests;
   readonly entropy: Entropy;
   readonly logger: Logger;
-  /** What members of etcd take us for: "3.7.1". */
+  /** The etcd version announced to peers, such as "3.7.1". */
   readonly serverVersion: string;
-  /** What members of our own kind know us by. */
+  /** The Holdfast version announced to peers. */
   readonly holdfastVersion: string;
-  /** Those that this member advertises. */
+  /** This member's advertised peer URLs. */
   readonly peerUrls: readonly string[];
   /** Connecting may take 1 s longer than this (PE-35). */
   readonly electionTimeoutMs: number;
-  /** Silence on a stream that ends it; a third of it is the period of link heartbeats (PE-34). */
+  /** Idle timeout of a stream. Link heartbeats are sent at a third of it (PE-34). */
   readonly readTimeoutMs?: number;
-  /** A stream that takes no byte for this long is ended. */
+  /** A stream whose writes make no progress for this long is closed. */
   readonly writeTimeoutMs?: number;
 }
 
 export interface Peers {
   readonly network: PeerNetwork;
-  /** For all requests on the peer URLs. */
+  /** Handles all requests on the peer URLs. */
   readonly handle: HttpStreamHandler;
-  /** Of all members that are known now. */
+  /** Metrics of all current peers. */
   measures(): (PeerMetrics & PeerTraffic)[];
 }

@@ -1,4 +1,4 @@
-/** Which of a member's URLs is used: one that worked stays in use, one that did not is left. */
+/** Picks one of a member's URLs and keeps it until it fails, then moves to the next. */
 export class UrlPicker {
   #urls: readonly string[];
   #picked = 0;
@@ -16,7 +16,7 @@ export class UrlPicker {
     return this.#urls;
   }
 
-  /** Moves on, unless somebody else has done so. */
+  /** Advances to the next URL, unless another caller has already moved past `url`. */
   unreachable(url: string): void {
     if (this.#urls[this.#picked] !== url) return;
     this.#picked = (this.#picked + 1) % this.#urls.length;

@@ -1,14 +1,14 @@
-/** Whom a member may speak to: versions, cluster and names in the headers (PE-39). */
+/** Peer header names and version compatibility checks (PE-39). */
 import type { HttpHeaders } from "../io/index.ts";
 
-/** Members before it are not understood, and do not understand us. */
+/** The oldest etcd version that this member can talk to. */
 export const MIN_CLUSTER_VERSION = "3.0.0";
-/** What a member that does not say is taken for. */
-const UNSAID_VERSION = "2.0.0";
+/** Assumed for a peer that sends no version header. */
+const DEFAULT_VERSION = "2.0.0";
 
 /** Newest minor version that is known to speak both kinds of stream, by major version. */
 const STREAMS_MINOR_MAX: Readonly<Record<number, number>> = { 2: 3, 3: 7 };
-/** The first one: 2.1. */
+/** The first version that supports both stream types. */
 const STREAMS_FROM = [2, 1] as const;
 
 export const HEADER = {
@@ -18,11 +18,11 @@ export const HEADER = {
   minClusterVersion: "x-min-cluster-version",
   raftTo: "x-raft-to",
   peerUrls: "x-peerurls",
-  /** Ours: shown by members that can go on with a snapshot that broke off. */
+  /** Sent only by Holdfast. Implies support for resuming snapshot transfers. */
   holdfastVersion: "x-holdfast-version",
-  /** Ours: a comma-separated list of `PEER_FEATURES`. */
+  /** A comma-separated list of `PEER_FEATURES`. */
   features: "x-holdfast-features",
-  /** Who answers. */
+  /** The ID of the responding member. */
   memberId: "x-holdfast-member-id",
   /** Random for each process, in requests and responses (process-check.ts). */
   process: "x-holdfast-process",
@@ -43,19 +43,19 @@ export const HEADER = {
   snapshotCold: "x-holdfast-cold",
   snapshotOffset: "x-holdfast-offset",
   snapshotChecksum: "x-holdfast-checksum",
-  /** What a member takes beside a bbolt file; what a snapshot is when it is none. */
+  /** The snapshot format that a member accepts besides bbolt, and the format of a transfer. */
   snapshotsTaken: "x-holdfast-snapshots",
   snapshotFormat: "x-holdfast-format",
 } as const;
 
-/** A store's own file (datadir/store-image.ts). Another number when it or the records change. */
+/** The native store file (datadir/store-image.ts). Bump when the file or record format changes. */
 export const STORE_FORMAT = "store-1";
 
 export function takesStores(headers: HttpHeaders): boolean {
   return headers[HEADER.snapshotsTaken] === STORE_FORMAT;
 }
 
-/** `[major, minor, patch]`; undefined when it is no version. */
+/** Returns `[major, minor, patch]`, or undefined if `text` is not a version. */
 export function parseVersion(text: string): readonly [number, number, number] | undefined {
   const match = /^(\d{1,6})\.(\d{1,6})\.(\d{1,6})(?:[-+].*)?$/.exec(text);
   return match === null ? undefined : [Number(match[1]), Number(match[2]), Number(match[3])];
@@ -69,19 +69,19 @@ function compare(a: readonly number[], b: readonly number[]): number {
   return 0;
 }
 
-/** Whether the two ends fit each other: each server is at least what the other one asks for. */
+/** Whether each side's server version is at least the other side's minimum cluster version. */
 export function areCompatible(headers: HttpHeaders, serverVersion: string): boolean {
-  const theirs = parseVersion(headers[HEADER.serverVersion] ?? UNSAID_VERSION);
-  const theirMin = parseVersion(headers[HEADER.minClusterVersion] ?? UNSAID_VERSION);
+  const theirs = parseVersion(headers[HEADER.serverVersion] ?? DEFAULT_VERSION);
+  const theirMin = parseVersion(headers[HEADER.minClusterVersion] ?? DEFAULT_VERSION);
   const ours = parseVersion(serverVersion);
   const ourMin = parseVersion(MIN_CLUSTER_VERSION);
   if (!theirs || !theirMin || !ours || !ourMin) return false;
   return compare(theirs, ourMin) >= 0 && compare(ours, theirMin) >= 0;
 }
 
-/** Whether a member that answered a dial speaks our streams: older ones must be known to. */
+/** Whether a dialed peer supports Raft streams. Older versions must be known to support them. */
 export function speaksStreams(headers: HttpHeaders, serverVersion: string): boolean {
-  const theirs = parseVersion(headers[HEADER.serverVersion] ?? UNSAID_VERSION);
+  const theirs = parseVersion(headers[HEADER.serverVersion] ?? DEFAULT_VERSION);
   const ours = parseVersion(serverVersion);
   if (!theirs || !ours) return false;
   if (compare(theirs, ours.slice(0, 2)) >= 0) return true;
@@ -89,7 +89,7 @@ export function speaksStreams(headers: HttpHeaders, serverVersion: string): bool
   return compare(theirs, STREAMS_FROM) >= 0 && minorMax !== undefined && theirs[1] <= minorMax;
 }
 
-/** An id in a header or a path: lowercase hex in practice; 0n when it is none. */
+/** Parses a hexadecimal ID from a header or path. Returns 0n if it is missing or invalid. */
 export function parseId(text: string | undefined): bigint {
   return text !== undefined && /^[0-9a-fA-F]{1,16}$/.test(text) ? BigInt(`0x${text}`) : 0n;
 }
