@@ -166,6 +166,7 @@ export const UNTESTED: Readonly<Record<string, string>> = {
     "test/e2e/time-travel.test.ts has it start a member again",
   "src/server/process/print.ts": "src/server/program.test.ts reads what it writes",
   "src/backup/reader-thread.ts": "src/backup/thread-reader.test.ts runs it",
+  "src/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
   "src/server/startup/start-member.ts": "every suite under test/e2e/ starts it",
   "src/server/startup/early-callers.ts": "test/e2e/incarnations.test.ts wipes a first member",
   "src/server/startup/member-options.ts": "every suite under test/e2e/ opens a member with them",

@@ -39,7 +39,7 @@ export interface EntryApplierOptions {
 }
 
 /** Is told how long applies take. Times are monotonic milliseconds. */
-interface ApplyTimer {
+export interface ApplyTimer {
   applied(kind: string, isSuccess: boolean, startMs: number): void;
   /** The revisions that a compaction applied at `startMs` made obsolete are deleted. */
   compacted(startMs: number): void;

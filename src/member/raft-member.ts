@@ -17,6 +17,7 @@ import { collectMetrics } from "./metrics.ts";
 import type { MemberParts } from "./parts.ts";
 import type { Proposal } from "./replication/proposals.ts";
 import { requestTimeoutMsOf } from "./settings.ts";
+import type { ApplyTimer } from "./entry-applier.ts";
 import { publish } from "./startup/publish.ts";
 import type { Maintenance } from "./state/maintenance.ts";
 import type {
@@ -205,6 +206,10 @@ export class RaftMember implements Member {
   /** Calls `listener` after each applied batch, so that its responses leave in one write. */
   onBatchApplied(listener: () => void): void {
     this.parts.applier.onBatchApplied(listener);
+  }
+
+  timeApplies(timer: ApplyTimer): void {
+    this.parts.applier.timer = timer;
   }
 
   /* Timers */

@@ -1,0 +1,195 @@
+/** Connects a member's client ports to gRPC, the gateway, the v2 API, health and metrics. */
+import { BackupService } from "../../backup/index.ts";
+import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
+import type { Finding } from "../../diagnosis/index.ts";
+import { openGateway, peerMetrics } from "../../monitoring/index.ts";
+import { type MethodTable, GrpcServer } from "../../grpc/index.ts";
+import { HTTP2_LIMITS_DEFAULT } from "../../http2/index.ts";
+import { systemClock, systemTimers } from "../../host/index.ts";
+import type { RaftMember } from "../../member/index.ts";
+import type { Peers } from "../../peer/index.ts";
+import { openRpc, type Rpc } from "../../rpc/index.ts";
+import type { HttpHandler, Logger } from "../../io/index.ts";
+import { openV2Api, type V2Api } from "../../v2http/index.ts";
+import { gunzip } from "../listeners/gunzip.ts";
+import { ApplyObserver } from "../metrics/apply-observer.ts";
+import { CallObserver } from "../metrics/call-observer.ts";
+import { v2Metrics } from "../metrics/v2-metrics.ts";
+import { backupMetrics } from "../metrics/backup-metrics.ts";
+import type { ClientPorts } from "../listeners/client-ports.ts";
+import type { ServerConfig } from "../config/config.ts";
+import type { ClientListener } from "../listeners/client-listener.ts";
+import {
+  connectionMetrics,
+  debugVariables,
+  hostMetrics,
+  requestMetrics,
+  tlsMetrics,
+  transportMetrics,
+} from "../metrics/host-metrics.ts";
+import { clientHttpHandler, httpBodyBytesMax } from "../listeners/http-routes.ts";
+import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
+import type { MetricSource } from "../../monitoring/exposition.ts";
+
+/** Open calls get this long at a stop (FR-13), so that the whole stop stays under 5 s. */
+const DRAIN_MS = 3_000;
+
+/** What a fleet agent adds to its member's API. */
+export interface ApiExtension {
+  readonly routes: (next: HttpHandler) => HttpHandler;
+  readonly methods: MethodTable;
+  readonly metrics: readonly MetricSource[];
+}
+
+export interface ClientApi {
+  /** Starts to accept gRPC connections, which wait until then. */
+  open(): void;
+  /** Ends open calls, after at most `DRAIN_MS`. */
+  close(): Promise<void>;
+}
+
+interface ServedParts {
+  readonly peers: Peers | undefined;
+  readonly warnings: () => Finding[];
+  readonly backups: BackupService | undefined;
+  readonly extension: ApiExtension | undefined;
+}
+
+/** The health and metrics routes respond from here on. */
+export function serveClientApi(
+  config: ServerConfig,
+  logger: Logger,
+  member: RaftMember,
+  ports: ClientPorts,
+  parts: ServedParts,
+): ClientApi {
+  const { door: listener, metricsDoor: metricsListener } = ports;
+  const { peers, warnings, extension } = parts;
+  const { minorVersion, flags } = config;
+  const serverVersion = serverVersionOf(minorVersion);
+  const rpc = openRpc({
+    moreMethods: extension?.methods,
+    trustsCertificates: config.flags["client-cert-auth"],
+    member,
+    timers: systemTimers,
+    logger: logger.child("rpc"),
+    txnOpsMax: flags["max-txn-ops"],
+    requestBytesMax: flags["max-request-bytes"],
+    serverVersion,
+    keysOnlyWithLease: minorVersion < 7,
+    electionTimeoutMs: flags["election-timeout"],
+  });
+  const hasOwnHttp = config.listenClientHttpUrls.length > 0;
+  const calls = new CallObserver(flags, systemClock, logger.child("rpc"));
+  const applies = new ApplyObserver(flags["warning-apply-duration"], systemClock, logger);
+  member.timeApplies(applies);
+  const grpc = serveGrpc(config, logger, rpc, calls, hasOwnHttp ? undefined : listener.http);
+  const v2 = startV2Api(config, logger, member, peers);
+  const monitoring = openGateway({
+    member,
+    timers: systemTimers,
+    serverVersion,
+    minorVersion,
+    holdfastVersion: HOLDFAST_VERSION,
+    metrics: [
+      ...transportMetrics(grpc.stats),
+      ...requestMetrics(rpc),
+      ...calls.metrics(),
+      ...applies.metrics(),
+      ...v2Metrics(v2),
+      ...processMetrics(member, ports, parts),
+    ],
+    variables: debugVariables,
+    trustsCertificates: flags["client-cert-auth"],
+    warnings,
+  });
+  const withFleet = extension?.routes ?? ((handler: HttpHandler) => handler);
+  const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
+  const routes = { v2, isAuthEnabled, methods: rpc.methods, stats: grpc.stats.methods };
+  listener.answer(
+    clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }),
+  );
+  metricsListener.answer(withFleet(monitoring.metricsHandler));
+  metricsListener.open((connection) => connection.destroy());
+  member.onBatchApplied(() => grpc.flush());
+  return {
+    open: () => listener.open((connection) => grpc.serve(connection)),
+    close: () => closeCalls(rpc, v2, grpc),
+  };
+}
+
+function processMetrics(
+  member: RaftMember,
+  { gate, tls }: ClientPorts,
+  { peers, backups, extension }: ServedParts,
+): MetricSource[] {
+  return [
+    ...hostMetrics(),
+    ...connectionMetrics(gate),
+    ...tlsMetrics(tls),
+    ...peerMetrics(member.id, () => peers?.measures() ?? []),
+    ...backupMetrics(backups?.measures),
+    ...(extension?.metrics ?? []),
+  ];
+}
+
+function startV2Api(
+  { flags }: ServerConfig,
+  logger: Logger,
+  member: RaftMember,
+  peers: Peers | undefined,
+): V2Api {
+  const options = {
+    member,
+    traffic: () => peers?.measures() ?? [],
+    trustsCertificates: flags["client-cert-auth"],
+    clock: systemClock,
+    timers: systemTimers,
+    logger: logger.child("v2"),
+  };
+  return openV2Api(options, flags["enable-v2"]);
+}
+
+async function closeCalls(rpc: Rpc, v2: V2Api, grpc: GrpcServer): Promise<void> {
+  // Watches and other streams would otherwise last until their clients end them.
+  rpc.drain();
+  v2.close();
+  await new Promise<void>((resolve) => {
+    const timer = systemTimers.after(DRAIN_MS, resolve);
+    grpc.drain(() => {
+      timer.cancel();
+      resolve();
+    });
+  });
+  grpc.close();
+}
+
+function serveGrpc(
+  config: ServerConfig,
+  logger: Logger,
+  rpc: Rpc,
+  { onCallEnded }: CallObserver,
+  http: ClientListener["http"] | undefined,
+): GrpcServer {
+  return new GrpcServer({
+    methods: rpc.methods,
+    clock: systemClock,
+    timers: systemTimers,
+    logger: logger.child("grpc"),
+    ...(http === undefined ? {} : { onHttpRequest: http }),
+    limits: {
+      receiveMessageBytesMax: config.flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES,
+      httpBodyBytesMax: httpBodyBytesMax(config),
+      http2: {
+        ...HTTP2_LIMITS_DEFAULT,
+        concurrentStreamsMax: Math.min(
+          config.flags["max-concurrent-streams"],
+          HTTP2_LIMITS_DEFAULT.concurrentStreamsMax,
+        ),
+      },
+    },
+    keepalive: config.keepalive,
+    gunzip,
+    onCallEnded,
+  });
+}
