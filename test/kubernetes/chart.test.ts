@@ -23,6 +23,7 @@ interface StatefulSet {
   readonly selector: unknown;
   readonly serviceName: string;
   readonly podManagementPolicy: string;
+  readonly updateStrategy: { rollingUpdate?: { partition?: number } };
   readonly volumeClaimTemplates: unknown;
   readonly template: { spec: { containers: { args: string[] }[] } };
 }
@@ -71,6 +72,11 @@ test("chart: the StatefulSet's immutable fields are those of 0.2.0", () => {
     return [set.selector, set.serviceName, set.podManagementPolicy, set.volumeClaimTemplates];
   });
   assert.deepEqual(current, released);
+});
+
+test("chart: the partition is set, so a deleted pod comes back with the newest template", () => {
+  const { updateStrategy } = specOf<StatefulSet>(read(MANIFEST), "StatefulSet");
+  assert.equal(updateStrategy.rollingUpdate?.partition, 0);
 });
 
 test("chart: helm lint has no complaint", { skip }, async () => {

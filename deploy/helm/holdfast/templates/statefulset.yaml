@@ -22,6 +22,9 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
+    # Without this, a pod that is deleted during a stuck update can come back with the old template.
+    rollingUpdate:
+      partition: 0
   selector:
     matchLabels:
       {{- include "holdfast.labels" . | nindent 6 }}
