@@ -1,5 +1,5 @@
 /** Connects a member's client ports to gRPC, the gateway, the v2 API, health and metrics. */
-import { BackupService } from "../../backup/index.ts";
+import type { BackupService } from "../../backup/index.ts";
 import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
 import type { Finding } from "../../diagnosis/index.ts";
 import { openGateway, peerMetrics } from "../../monitoring/index.ts";
