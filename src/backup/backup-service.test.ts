@@ -7,7 +7,7 @@ import { emptyPutRequest } from "../wire/index.ts";
 import { readMeta } from "./image-reader.ts";
 import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "./fixture.test.ts";
 
-/** More in the long suite. */
+/** The long suite runs more seeds. */
 const IS_LONG = process.env["LONG_SUITE"] === "1";
 const SEEDS = Number(process.env["BACKUP_SEEDS"] ?? (IS_LONG ? "20" : "1"));
 
@@ -18,7 +18,7 @@ async function hashOf(fixture: Fixture, path: string) {
   return hashRows({ open: () => db.rows("key"), revision: 0, compactRevision });
 }
 
-test("backups: started → an image at once, checked, and then the log in pieces", async () => {
+test("BackupService: takes and verifies a snapshot at start, then archives the WAL", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(40);
   await fixture.pass(2_000);
@@ -38,7 +38,7 @@ test("backups: started → an image at once, checked, and then the log in pieces
   assert.ok((await fixture.disk.list(DIRECTORY)).every((name) => !name.endsWith(".part")));
 });
 
-test("backups: every revision of a chain → the HashKV that the cluster had at it", async () => {
+test("BackupService: every backed-up revision restores to the HashKV that the cluster had", async () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const fixture = await Fixture.open({ periodMs: 60_000 }, seed);
     for (let round = 0; round < 12; round += 1) {
@@ -56,7 +56,7 @@ test("backups: every revision of a chain → the HashKV that the cluster had at 
       const wanted = fixture.member.hashes.get(revision);
       assert.ok(typeof found !== "string");
       assert.equal(found.hashRevision, revision);
-      // Of entries that left the revision as it is, a compaction may have come later.
+      // The hash depends on the compaction revision, which can change without a new revision.
       if (found.compactRevision === wanted?.compactRevision) assert.equal(found.hash, wanted.hash);
     }
     const { path } = await fixture.restore({});
@@ -64,7 +64,7 @@ test("backups: every revision of a chain → the HashKV that the cluster had at 
   }
 });
 
-test("backups: the newest image is damaged, and moved away → the one before it leads as far", async () => {
+test("BackupService: after a corrupt newest snapshot is removed, the previous one restores the latest state", async () => {
   const fixture = await Fixture.open();
   for (let round = 0; round < 3; round += 1) {
     await fixture.member.write(20);
@@ -78,7 +78,7 @@ test("backups: the newest image is damaged, and moved away → the one before it
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
-test("backups: a time → the state as of the last file that is not later", async () => {
+test("BackupService: a restore to a time gives the state of the last file up to that time", async () => {
   const fixture = await Fixture.open();
   await fixture.pass(1_000);
   const revisions: [number, number][] = [];
@@ -92,8 +92,8 @@ test("backups: a time → the state as of the last file that is not later", asyn
   }
 });
 
-/** Images had the time at which they were asked for, and held what came until they were opened. */
-test("backups: written to while an image is opened → not in a restore of the time before", async () => {
+/** Regression: a snapshot was named by its request time, but held writes up to its opening. */
+test("BackupService: writes made while a snapshot opens are not in a restore to an earlier time", async () => {
   const fixture = await Fixture.open({ periodMs: 60_000 });
   await fixture.member.write(20);
   await fixture.pass(15_000);
@@ -111,7 +111,7 @@ test("backups: written to while an image is opened → not in a restore of the t
   assert.equal((await fixture.restore({ timeMs: before.timeMs })).revision, before.revision);
 });
 
-test("backups: the member is started again → the chain goes on without a hole, no image before its time", async () => {
+test("BackupService: a restart continues the chain without a gap or an early snapshot", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -130,7 +130,7 @@ test("backups: the member is started again → the chain goes on without a hole,
   assert.equal((await fixture.chain()).images.length, 2);
 });
 
-test("backups: the log has let go of entries → a new image closes the gap", async () => {
+test("BackupService: a new snapshot closes the gap when the log released unarchived entries", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -149,7 +149,7 @@ test("backups: the log has let go of entries → a new image closes the gap", as
   await assert.rejects(fixture.restore({ revision: lost }), /reach revision|are missing from/);
 });
 
-test("backups: killed after an image and before a piece → the log goes on from the image", async () => {
+test("BackupService: after a kill before the first WAL file, archiving resumes from the snapshot", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(2_000);
@@ -163,7 +163,7 @@ test("backups: killed after an image and before a piece → the log goes on from
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
-test("backups: killed before the image that was to close a gap → an image soon after the start", async () => {
+test("BackupService: after a kill with a gap still open, a snapshot is taken soon after the restart", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -187,7 +187,7 @@ test("backups: killed before the image that was to close a gap → an image soon
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
-test("backups: killed while an image is written → what is there of it goes with the next start", async () => {
+test("BackupService: partial files left by a kill are removed at the next start", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(2_000);
@@ -201,7 +201,7 @@ test("backups: killed while an image is written → what is there of it goes wit
   assert.equal((await fixture.chain()).images.length, 1);
 });
 
-test("backups: older than the retention → removed, with the log that only they need; never the newest", async () => {
+test("BackupService: expired snapshots and their WAL files are removed, but never the newest snapshot", async () => {
   const fixture = await Fixture.open({ periodMs: 60_000, retentionMs: 150_000 });
   for (let round = 0; round < 10; round += 1) {
     await fixture.member.write(5);
@@ -215,7 +215,7 @@ test("backups: older than the retention → removed, with the log that only they
   assert.equal((await fixture.chain()).images.length, 1);
 });
 
-test("backups: the location is full → nothing half has a name, told, and made up for when there is room", async () => {
+test("BackupService: a full location is reported, leaves no partial file, and is caught up once it has space", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -237,7 +237,7 @@ test("backups: the location is full → nothing half has a name, told, and made 
   assert.equal((await fixture.restore(target)).revision, revision - 4);
 });
 
-test("backups: the store says something else than the image → the image gets no name, and is told", async () => {
+test("BackupService: a snapshot whose HashKV differs from the store's is discarded and reported", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   const { hashKv } = fixture.member;
@@ -251,7 +251,7 @@ test("backups: the store says something else than the image → the image gets n
   assert.equal((await fixture.chain()).images.length, 1);
 });
 
-test("backups: the member is quarantined → nothing of it is kept, and the chain goes on afterwards", async () => {
+test("BackupService: a quarantined member is not backed up, and the chain continues afterwards", async () => {
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
@@ -266,7 +266,7 @@ test("backups: the member is quarantined → nothing of it is kept, and the chai
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
-test("backups: no incarnation yet → waited for; none at all → the cluster's id stands in", async () => {
+test("BackupService: waits for the incarnation, then falls back to the cluster ID", async () => {
   const fixture = await Fixture.open();
   fixture.member.incarnation = undefined;
   await fixture.pass(5_000);
@@ -276,10 +276,10 @@ test("backups: no incarnation yet → waited for; none at all → the cluster's 
 });
 
 /**
- * The location was a file system whose server had gone. The image of the store stayed open, no page
- * of it was used again, and its file grew until the disk of the data was full.
+ * Regression: the location was a network file system whose server was down. The snapshot stayed
+ * open, so the store reused no pages and grew until the data disk was full.
  */
-test("backups: the location takes nothing any more → the store is let go of after a minute", async () => {
+test("BackupService: closes the snapshot after writes to the location stall for a minute", async () => {
   let isHanging = false;
   const back = Promise.withResolvers<void>();
   const disk = new SimulatedDisk({ delay: () => (isHanging ? back.promise : Promise.resolve()) });
@@ -319,11 +319,10 @@ test("backups: the location takes nothing any more → the store is let go of af
 });
 
 /**
- * The member was asked for its hash when the file was written and read back. With 8 GiB that takes
- * minutes, and where somebody compacts every few minutes not one image was taken: each time the
- * revision was compacted by then.
+ * Regression: HashKV was requested only after the file was written and read back, which takes
+ * minutes for 8 GiB. With frequent compaction the revision was always gone, so no snapshot passed.
  */
-test("backups: compacted all the time, with a large store → images are taken all the same", async () => {
+test("BackupService: takes snapshots of a large store that is compacted constantly", async () => {
   const fixture = await Fixture.open({ periodMs: 60_000 });
   const { member, time } = fixture;
   const put = (key: string, bytes: number): Promise<void> =>
@@ -339,8 +338,8 @@ test("backups: compacted all the time, with a large store → images are taken a
   assert.equal(fixture.service.measures.images, 1);
 });
 
-/** Its directory was made once, at the start: nothing was backed up until the next. */
-test("backups: the disk is replaced by an empty one → backups go on", async () => {
+/** Regression: the directory was created only at startup, so backups stopped until a restart. */
+test("BackupService: backups continue after the disk is replaced by an empty one", async () => {
   for (const isWritten of [true, false]) {
     const fixture = await Fixture.open();
     await fixture.member.write(20);
@@ -359,7 +358,7 @@ test("backups: the disk is replaced by an empty one → backups go on", async ()
   }
 });
 
-test("backups: the disk is gone for a while → the chain goes on where it was", async () => {
+test("BackupService: the chain continues after the disk was unmounted for a while", async () => {
   const fixture = await Fixture.open();
   const { disk, member } = fixture;
   await member.write(20);
@@ -376,8 +375,8 @@ test("backups: the disk is gone for a while → the chain goes on where it was",
   assert.equal((await fixture.restore({})).revision, member.position.revision);
 });
 
-/** Somebody had made it immutable: it was tried before each new image, and none was made. */
-test("backups: an old one cannot be removed → told, and new ones are made", async () => {
+/** Regression: removing an immutable file failed before each snapshot, so none was taken. */
+test("BackupService: an expired file that cannot be removed is logged and does not stop new snapshots", async () => {
   const fixture = await Fixture.open({ periodMs: 60_000, retentionMs: 100_000 });
   const { disk } = fixture;
   await fixture.member.write(20);
@@ -392,8 +391,10 @@ test("backups: an old one cannot be removed → told, and new ones are made", as
   assert.equal((await fixture.chain()).images.length, 4);
 });
 
-/** An image was to close it a period later, since the next one was planned before it was found. */
-test("backups: a gap is found while old files are removed → an image within a minute", async () => {
+/**
+ * Regression: the gap stayed open for a whole period, as the next snapshot was already scheduled.
+ */
+test("BackupService: a gap found during pruning triggers a snapshot within a minute", async () => {
   const fixture = await Fixture.open();
   const { member, disk } = fixture;
   const list = disk.list.bind(disk);

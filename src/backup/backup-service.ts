@@ -1,10 +1,10 @@
 /**
- * Scheduled backups of one member: an image of the store every period, the log in between, old
- * files removed. Every member that is given a location does this by itself, in a directory of its
- * own, so that one disk or one member less costs no backup.
+ * Scheduled backups of one member: takes a snapshot ("image") of the store every period, archives
+ * the WAL in between (in files called "pieces"), and removes expired files. Each member backs up to
+ * its own directory, so losing one disk or member does not stop backups.
  *
- * All of it is reading, from the side: nothing in the member waits for a backup, and no failure
- * here is the member's. What fails is told in the log and in the measures, and tried again.
+ * Backups only read from the member, which never waits for them. A failed backup is logged, counted
+ * in the metrics and retried; it does not affect the member.
  */
 import { errorText } from "../base/index.ts";
 import { parentOf } from "../datadir/index.ts";
@@ -47,12 +47,12 @@ export class BackupService {
     archivedTimeMs: 0,
   };
   readonly #parts: BackupParts;
-  /** Images and the log, each at its own rate: the log must not wait for an image. */
+  /** Separate rate limiters, so that WAL archiving never waits for a snapshot. */
   readonly #imagePace: Pace;
   readonly #logPace: Pace;
   readonly #collector: Timer;
-  /** What the member had applied when it was introduced, and when that was; undefined = not yet. */
-  #introduced:
+  /** The member's position when it published its attributes, and the time; undefined until then. */
+  #published:
     | { readonly index: number; readonly revision: number; readonly atMs: number }
     | undefined;
   #directory: string | undefined;
@@ -63,8 +63,8 @@ export class BackupService {
   #imageDueMs = 0;
   #imageStartedMs = Number.NEGATIVE_INFINITY;
   #isGapOpen = false;
-  #restedMs = 0;
-  /** The log is left alone until then, after a failure. */
+  #lastPauseMs = 0;
+  /** After a failure, WAL archiving is suspended until this time. */
   #collectFromMs = 0;
   #isCollectFailing = false;
   #collecting: Promise<void> | undefined;
@@ -76,15 +76,15 @@ export class BackupService {
     this.#imagePace = new Pace(parts);
     this.#logPace = new Pace(parts);
     this.#collector = parts.timers.every(COLLECT_MS, () => this.#tick());
-    void parts.source.published.then((isIntroduced) => {
+    void parts.source.published.then((isPublished) => {
       const { applied, revision } = parts.source.position;
       const atMs = parts.clock.monotonicMs();
-      if (isIntroduced) this.#introduced = { index: applied.index, revision, atMs };
+      if (isPublished) this.#published = { index: applied.index, revision, atMs };
       this.#tick();
     });
   }
 
-  /** Settles when nothing is under way; for tests. */
+  /** Resolves when no snapshot or archiving is in progress. For tests. */
   async idle(): Promise<void> {
     while (this.#collecting !== undefined || this.#imaging !== undefined) {
       await this.#collecting;
@@ -92,7 +92,7 @@ export class BackupService {
     }
   }
 
-  /** Closes the open piece if that is done soon; gives up the rest. */
+  /** Waits up to CLOSE_MS to complete the open WAL file, and abandons any other work. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -101,14 +101,14 @@ export class BackupService {
     this.#imagePace.stop();
     const timer = Promise.withResolvers<void>();
     const deadline = this.#parts.timers.after(CLOSE_MS, timer.resolve);
-    await Promise.race([this.#lastWords(), timer.promise]);
+    await Promise.race([this.#finishPendingWork(), timer.promise]);
     deadline.cancel();
     this.#logPace.stop();
     await this.#unlock();
   }
 
-  /** A location that hangs must not hold up the end of the process. */
-  async #lastWords(): Promise<void> {
+  /** May hang with the backup location, so `close` races it against a timeout. */
+  async #finishPendingWork(): Promise<void> {
     await this.#collecting;
     if (this.#archiver !== undefined && !this.#isCollectFailing) {
       await this.#archiver.collect().catch(() => undefined);
@@ -143,7 +143,7 @@ export class BackupService {
   #collectFailed(error: unknown): void {
     if (error instanceof BackupStopped) return;
     const { clock, logger, settings } = this.#parts;
-    // Another disk may be there now: begun anew.
+    // The disk may have been replaced: start over with a new archiver.
     if ((error as { code?: string }).code === "ENOENT") this.#archiver = undefined;
     this.measures.pieceFailures += 1;
     this.#collectFromMs = clock.monotonicMs() + RETRY_MS;
@@ -155,15 +155,15 @@ export class BackupService {
     });
   }
 
-  /** Undefined: later. */
+  /** Starts archiving and schedules the first snapshot. Returns undefined if it is too early. */
   async #begin(): Promise<LogArchiver | undefined> {
-    const introduced = this.#introduced;
-    // Until then nothing new is applied, and nobody knows whose history this is.
-    if (this.#imaging !== undefined || introduced === undefined) return undefined;
+    const published = this.#published;
+    // Until the member has published, it may not have replayed its log or know its incarnation.
+    if (this.#imaging !== undefined || published === undefined) return undefined;
     const { source, clock, disk, settings, logger } = this.#parts;
-    const isWaiting = clock.monotonicMs() - introduced.atMs < INCARNATION_WAIT_MS;
+    const isWaiting = clock.monotonicMs() - published.atMs < INCARNATION_WAIT_MS;
     if (source.incarnation === undefined && isWaiting) return undefined;
-    const directory = await this.#chooseDirectory(introduced.index, introduced.revision);
+    const directory = await this.#chooseDirectory(published.index, published.revision);
     await this.#makeDirectory(directory);
     await this.#removeLeftovers(directory);
     const chain = await readChain(disk, directory);
@@ -178,7 +178,7 @@ export class BackupService {
     const newest = chain.images.at(-1);
     if (newest !== undefined) this.measures.lastImage = newest;
     const dueMs = newest === undefined ? 0 : newest.timeMs + settings.periodMs - clock.wallMs();
-    this.#planImage(directory, Math.min(Math.max(0, dueMs), settings.periodMs));
+    this.#scheduleImage(directory, Math.min(Math.max(0, dueMs), settings.periodMs));
     logger.info("scheduled backups started", {
       directory,
       "period-ms": settings.periodMs,
@@ -190,7 +190,7 @@ export class BackupService {
     return archiver;
   }
 
-  /** Once a start: what is archived since is of this member's history. */
+  /** Decided once per process: all that is archived afterwards belongs to the same history. */
   async #chooseDirectory(knownIndex: number, revision: number): Promise<string> {
     if (this.#directory !== undefined) return this.#directory;
     const { source, disk, settings } = this.#parts;
@@ -223,7 +223,9 @@ export class BackupService {
     await lock?.release();
   }
 
-  /** Of a life that was killed: the next image may be far off, and what it left takes its room. */
+  /**
+   * Removes partial files that a killed process left, since the next snapshot may be hours away.
+   */
   async #removeLeftovers(directory: string): Promise<void> {
     const { disk, logger } = this.#parts;
     for (const name of await disk.list(directory)) {
@@ -233,9 +235,9 @@ export class BackupService {
     }
   }
 
-  /* Images */
+  /* Snapshots */
 
-  #planImage(directory: string, delayMs: number): void {
+  #scheduleImage(directory: string, delayMs: number): void {
     if (this.#isClosed) return;
     this.#imageTimer?.cancel();
     this.#imageDueMs = this.#parts.clock.monotonicMs() + delayMs;
@@ -247,25 +249,25 @@ export class BackupService {
     });
   }
 
-  /** Only an image that begins from now on closes it. */
+  /** Schedules an early snapshot: only one that starts after a gap in the archive closes it. */
   #gapFound(directory: string): void {
     if (this.#isGapOpen) return;
     this.#isGapOpen = true;
-    // The one under way plans the next when it is done.
+    // A running snapshot schedules the next one when it finishes.
     if (this.#imaging !== undefined) return;
     const nowMs = this.#parts.clock.monotonicMs();
     const soonMs = Math.max(0, this.#imageStartedMs + GAP_IMAGE_MS - nowMs);
-    this.#planImage(directory, Math.min(soonMs, this.#imageDueMs - nowMs));
+    this.#scheduleImage(directory, Math.min(soonMs, this.#imageDueMs - nowMs));
   }
 
-  /** Never rejects; plans the next one. */
+  /** Takes a snapshot and schedules the next one. Never rejects. */
   async #image(directory: string): Promise<void> {
     const { settings, logger } = this.#parts;
     let nextMs = settings.periodMs;
     try {
       // The disk may have been replaced by an empty one.
       await this.#makeDirectory(directory);
-      // What has expired may be the room that the new one needs.
+      // Prune first: the new snapshot may need the space of expired files.
       await this.#prune(directory);
       await this.#takeImage(directory);
       this.#retries = 0;
@@ -282,7 +284,7 @@ export class BackupService {
         "next-attempt-ms": nextMs,
       });
     } finally {
-      this.#planImage(directory, this.#isGapOpen ? Math.min(nextMs, GAP_IMAGE_MS) : nextMs);
+      this.#scheduleImage(directory, this.#isGapOpen ? Math.min(nextMs, GAP_IMAGE_MS) : nextMs);
     }
   }
 
@@ -295,13 +297,13 @@ export class BackupService {
       if (source.isQuarantined) throw new MemberQuarantined();
       const { revision: revisionBefore } = source.position;
       const { image, applied } = await source.maintenance.openImage();
-      // Now, when the content is fixed: nothing in it came later than its name says.
+      // Read the clock after the content is fixed, so no write is later than the name's time.
       const timeMs = clock.wallMs();
-      // Asked now: when the file is written and read back, the revision may be compacted.
+      // Start hashing now: by the time the file is verified, the revision may be compacted.
       const hashing = source.maintenance
-        .hashKv(revisionBefore, () => this.#rest())
+        .hashKv(revisionBefore, () => this.#throttleHashing())
         .catch((error: Error) => error);
-      const progress = this.#watched(image);
+      const progress = this.#withStallTimeout(image);
       let bytes: number;
       try {
         bytes = await writeImage(image, { disk, digests, pace: progress, path });
@@ -317,7 +319,7 @@ export class BackupService {
       } finally {
         await reader.close();
       }
-      // It may have come out while the image was on its way.
+      // The member may have been quarantined while the snapshot was being written.
       if (source.isQuarantined) throw new MemberQuarantined();
       const named = nameImage({ timeMs, revision, index: applied.index });
       await disk.rename(path, `${directory}/${named.name}`);
@@ -340,10 +342,10 @@ export class BackupService {
   }
 
   /**
-   * The pace of an image, which is let go of when the location takes no more of it: while it is
-   * open the store reuses no page, and grows with each write.
+   * Rate-limits writing `image`, and closes it if writes stall for STALLED_MS. While a snapshot is
+   * open the store cannot reuse pages, so it grows with every write.
    */
-  #watched(image: SnapshotImage): Pick<Pace, "spend"> & { end(): void } {
+  #withStallTimeout(image: SnapshotImage): Pick<Pace, "spend"> & { end(): void } {
     const { timers } = this.#parts;
     let isStalled = false;
     const wait = (): Timer =>
@@ -365,19 +367,19 @@ export class BackupService {
   }
 
   /**
-   * Puts are never to feel that the store is asked about itself: after so much of that, it rests;
-   * in between, other work has its turn.
+   * Keeps HashKV from delaying client requests: yields to the event loop after each step, and
+   * pauses for REST_MS after every WORK_MS of work.
    */
-  #rest(): Promise<void> {
+  #throttleHashing(): Promise<void> {
     if (this.#isClosed) return Promise.reject(new BackupStopped());
     const { clock, timers } = this.#parts;
     const { promise, resolve } = Promise.withResolvers<void>();
-    if (clock.monotonicMs() - this.#restedMs < WORK_MS) {
+    if (clock.monotonicMs() - this.#lastPauseMs < WORK_MS) {
       timers.soon(resolve);
       return promise;
     }
     timers.after(REST_MS, () => {
-      this.#restedMs = clock.monotonicMs();
+      this.#lastPauseMs = clock.monotonicMs();
       resolve();
     });
     return promise;

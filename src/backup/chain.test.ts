@@ -5,7 +5,7 @@ import { PIECES_KEPT_MAX } from "./limits.ts";
 import { nameImage, namePiece } from "./names.ts";
 import { expiredFiles } from "./retention.ts";
 
-/** Revisions are indices less ten; a file is of the second that its index says. */
+/** In these files the revision is the index minus 10, and the time in seconds equals the index. */
 function image(index: number) {
   return nameImage({ timeMs: index * 1000, revision: index - 10, index });
 }
@@ -25,7 +25,7 @@ function plan(target: RestoreTarget, chain = CHAIN): unknown {
   return [chosen.index, ...pieces.map(({ first, last }) => [first, last])];
 }
 
-test("plan: the newest image at or before the target, and the pieces up to it", () => {
+test("planRestore: picks the newest snapshot at or before the target, and the WAL files up to it", () => {
   assert.deepEqual(plan({}), [200, [191, 230]]);
   assert.deepEqual(plan({ revision: 190 }), [200]);
   assert.deepEqual(plan({ revision: 191 }), [200, [191, 230]]);
@@ -35,18 +35,18 @@ test("plan: the newest image at or before the target, and the pieces up to it", 
   assert.equal(planRestore(CHAIN, { revision: 95 }).newestRevision, 220);
 });
 
-/** With an image a day and ten days of retention each start held the member up for seconds. */
-test("chain: as many pieces as are kept, after one image → followed at once", () => {
+/** Regression: with daily snapshots and ten days of retention, each start blocked for seconds. */
+test("reachOf and planRestore: follow a chain of the maximum length quickly", () => {
   const pieces = Array.from({ length: PIECES_KEPT_MAX }, (_, at) => piece(at + 101, at + 101));
   const chain = { directory: "/b", images: [image(100)], pieces };
   const before = process.cpuUsage();
   assert.equal(reachOf(chain), pieces.at(-1));
   assert.equal(planRestore(chain, {}).pieces.length, PIECES_KEPT_MAX);
-  // Of processor time, whatever else the machine does: 10 ms, and 10 s with each piece looked for.
+  // CPU time, so load does not matter: about 10 ms, against 10 s with a search for each file.
   assert.ok(process.cpuUsage(before).user < 1_000_000);
 });
 
-test("plan: before the oldest image, beyond the newest piece → refused, with how far the files go", () => {
+test("planRestore: a target outside the backups is refused, with the range that they cover", () => {
   assert.throws(
     () => plan({ revision: 89 }),
     /oldest backup .*_r90_i100\.db.* later than revision 89/,
@@ -57,7 +57,7 @@ test("plan: before the oldest image, beyond the newest piece → refused, with h
   assert.throws(() => plan({}, empty), /\/backups\/b holds no snapshot/);
 });
 
-test("plan: a piece is missing → refused by name, unless the target lies before it", () => {
+test("planRestore: a missing WAL file is reported, unless the target is before the gap", () => {
   const holed = { ...CHAIN, images: [image(100)], pieces: CHAIN.pieces.toSpliced(3, 1) };
   const message =
     /entries 151 to 190 are missing from \/backups\/a: .*_i191-230\.wal .*--to-revision 140/;
@@ -67,10 +67,10 @@ test("plan: a piece is missing → refused by name, unless the target lies befor
   assert.deepEqual(plan({ timeMs: 200_000 }, holed), [100, [90, 120], [121, 150]]);
 });
 
-/** With a retention as long as the period, each new image took away all that was before it. */
-test("retention: the newest image that is as old stays, what is before it goes, and its pieces", () => {
+/** Regression: with retention equal to the period, each new snapshot removed all earlier files. */
+test("expiredFiles: keeps the newest snapshot as old as the retention, and expires all before it", () => {
   const names = (nowMs: number): string[] => expiredFiles(CHAIN, { nowMs, retentionMs: 60_000 });
-  // Second 199 is 60 s ago, and only the first image leads there.
+  // Second 199 is within the retention, and can be restored only from the first snapshot.
   assert.deepEqual(names(259_999), []);
   const first = [CHAIN.images[0]?.name, ...CHAIN.pieces.slice(0, 4).map(({ name }) => name)];
   assert.deepEqual(names(260_000), first);
@@ -79,10 +79,10 @@ test("retention: the newest image that is as old stays, what is before it goes, 
 
 const DAY_MS = 86_400_000;
 
-/** An image and a piece each 15 minutes for ten days, then the indices of what is kept for one. */
-function keptOf(stampMs: (at: number) => number): number[] {
+/** The snapshot indices that one day of retention keeps, of ten days of 15-minute backups. */
+function keptOf(timeMsOf: (at: number) => number): number[] {
   const images = Array.from({ length: 960 }, (_, at) =>
-    nameImage({ timeMs: stampMs(at), revision: at, index: at + 1 }),
+    nameImage({ timeMs: timeMsOf(at), revision: at, index: at + 1 }),
   );
   const pieces = images.map(({ index }) => piece(index, index));
   const chain = { directory: "/b", images, pieces };
@@ -92,8 +92,8 @@ function keptOf(stampMs: (at: number) => number): number[] {
   return images.filter((file) => !isGone(file)).map(({ index }) => index);
 }
 
-/** One image that was stamped a year ahead kept all of the log that came after it. */
-test("retention: a clock was ahead or behind for one image → the others go and stay as ever", () => {
+/** Regression: one snapshot dated a year ahead kept all later WAL files from expiring. */
+test("expiredFiles: one snapshot with a wrong time does not affect the others", () => {
   const wanted = Array.from({ length: 96 }, (_, at) => 865 + at);
   const right = (at: number): number => at * 900_000;
   assert.deepEqual(keptOf(right), wanted);
@@ -107,8 +107,8 @@ test("retention: a clock was ahead or behind for one image → the others go and
   );
 });
 
-/** With 30 days of retention nothing was archived any more from the twelfth day on. */
-test("retention: more pieces than are kept → the oldest image goes, and its pieces", () => {
+/** Regression: with 30 days of retention, archiving stopped on the twelfth day. */
+test("expiredFiles: above the WAL file limit, the oldest snapshot and its WAL files expire", () => {
   const pieces = Array.from({ length: PIECES_KEPT_MAX + 2 }, (_, at) => piece(at + 2, at + 2));
   const images = [image(1), image(11), image(21)];
   const chain = { directory: "/b", images, pieces };

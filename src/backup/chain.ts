@@ -1,8 +1,8 @@
 /**
- * The files of one member's backups, and which of them lead to a state.
+ * Lists one member's backup files and plans which of them a restore needs.
  *
- * Images and pieces are one chain: an image holds the log up to its index, and the pieces go on
- * from there. A chain that has a hole is followed to the hole and no further.
+ * Snapshots (images) and archived WAL files (pieces) form a chain: a snapshot covers the log up to
+ * its index, and the WAL files continue from there. A chain is never followed past a gap.
  */
 import type { Disk } from "../io/index.ts";
 import { BackupRefused } from "./errors.ts";
@@ -10,15 +10,15 @@ import { type ImageName, type PieceName, readCompressedName, readName } from "./
 
 export interface Chain {
   readonly directory: string;
-  /** By index. */
+  /** Sorted by index. */
   readonly images: readonly ImageName[];
-  /** By first index, and then the longest first. */
+  /** Sorted by first index, then longest first. */
   readonly pieces: readonly PieceName[];
   /** Backups that someone has compressed, and that a restore cannot read. */
   readonly compressed?: readonly (ImageName | PieceName)[];
 }
 
-/** What a restore is to come to; without either, the newest that there is. */
+/** The state to restore. Without a revision or a time, the latest one available. */
 export interface RestoreTarget {
   /** Needed where a location holds unrelated incarnations. */
   readonly incarnation?: string;
@@ -29,13 +29,13 @@ export interface RestoreTarget {
 export interface RestorePlan {
   readonly directory: string;
   readonly image: ImageName;
-  /** In order. The first may begin before the image ends. */
+  /** In log order. The first may overlap the snapshot. */
   readonly pieces: readonly PieceName[];
-  /** The newest revision that is known of: in this chain, or in any at its location. */
+  /** The highest revision in this chain; `locatePlan` widens it to the whole location. */
   readonly newestRevision: number;
 }
 
-/** Rejects with what the disk says. */
+/** Rejects on disk errors. */
 export async function readChain(disk: Disk, directory: string): Promise<Chain> {
   const names = await disk.list(directory);
   const found = names.map(readName);
@@ -47,7 +47,7 @@ export async function readChain(disk: Disk, directory: string): Promise<Chain> {
   return { directory, images, pieces, ...(compressed.length > 0 && { compressed }) };
 }
 
-/** Throws BackupRefused: names what is missing, and how far the files go. */
+/** Throws BackupRefused if the target is unreachable, saying what is missing and what is not. */
 export function planRestore(chain: Chain, target: RestoreTarget): RestorePlan {
   const image = chooseImage(chain, target);
   const isEnough = (revision: number): boolean =>
@@ -96,7 +96,7 @@ function chooseImage(chain: Chain, { revision, timeMs }: RestoreTarget): ImageNa
   );
 }
 
-/** Where the newest image and the pieces after it lead without a hole; undefined = no image. */
+/** The last file reachable from the newest snapshot without a gap; undefined without a snapshot. */
 export function reachOf(chain: Chain): ImageName | PieceName | undefined {
   let reach: ImageName | PieceName | undefined = chain.images.at(-1);
   if (reach === undefined) return undefined;
@@ -104,12 +104,12 @@ export function reachOf(chain: Chain): ImageName | PieceName | undefined {
   return reach;
 }
 
-/** The last entry that a file holds. */
+/** The index of the last entry that a file covers. */
 export function endOf(file: ImageName | PieceName): number {
   return file.kind === "image" ? file.index : file.last;
 }
 
-/** Pieces that go on from entry `index` without a hole; of several, the one that leads furthest. */
+/** Yields the WAL files that follow `index` without a gap; of overlapping ones, the furthest. */
 function* piecesAfter({ pieces }: Chain, index: number): Generator<PieceName, undefined> {
   let end = index;
   let best: PieceName | undefined;
@@ -126,7 +126,7 @@ function* piecesAfter({ pieces }: Chain, index: number): Generator<PieceName, un
   if (best !== undefined) yield best;
 }
 
-/** Files behind a hole: something is lost, and that must be known before it is done without. */
+/** Throws if there are files after a gap, so that a restore never drops them silently. */
 function checkNoHole(
   chain: Chain,
   at: { readonly index: number; readonly revision: number },

@@ -1,4 +1,4 @@
-/** What is there cannot be restored as asked; the message names the file or the place. */
+/** The backups cannot be restored as requested. The message names the file or directory. */
 export class BackupRefused extends Error {
   constructor(message: string, options?: { cause: unknown }) {
     super(message, options);
@@ -6,7 +6,7 @@ export class BackupRefused extends Error {
   }
 }
 
-/** The state of this member is not the cluster's: another member has the backups that count. */
+/** This member's state differs from the cluster's, so it must not be backed up. */
 export class MemberQuarantined extends Error {
   constructor() {
     super("the member is quarantined: its data differs from the cluster's");
@@ -14,7 +14,7 @@ export class MemberQuarantined extends Error {
   }
 }
 
-/** The member is closing: what was under way is given up, and no failure. */
+/** The member is shutting down and the backup in progress was abandoned. Not a failure. */
 export class BackupStopped extends Error {
   constructor() {
     super("backup canceled: the member is shutting down");

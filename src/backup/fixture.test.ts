@@ -1,4 +1,4 @@
-/** A member without consensus, whose log the test writes; and its backups on a simulated disk. */
+/** A fake member without Raft, whose log the test writes, and its backups on a simulated disk. */
 import { MemoryBackend, MemoryMedium } from "../backend/index.ts";
 import { DigestingBackend } from "../integrity/index.ts";
 import { Prng } from "../base/index.ts";
@@ -28,13 +28,13 @@ export class FakeMember implements BackupSource {
   readonly id = 0x8e9en;
   readonly clusterId = 0xcdf8n;
   incarnation: string | undefined = INCARNATION;
-  /** Entries before it are gone. */
+  /** Entries before this index have been released. */
   firstIndex = 1;
   term = 2;
   published = Promise.resolve(true);
   readonly maintenance = this;
   isQuarantined = false;
-  /** Its entries tell of a state that it does not have. */
+  /** Makes its entries carry wrong state digests. */
   isLying = false;
   readonly entries: Entry[] = [];
   /** HashKV at each revision, when it was the newest. */
@@ -149,14 +149,14 @@ export const SETTINGS: BackupSettings = {
   logPeriodMs: 10_000,
 };
 
-/** A member, its backups, and the time between them. */
+/** A member, its backup service and a manual clock. */
 export class Fixture {
   readonly member: FakeMember;
   readonly disk: SimulatedDisk;
   readonly time = new ManualTime(Date.parse("2026-11-21T15:00:00Z"));
   readonly lines: Line[] = [];
   readonly settings: BackupSettings;
-  /** Started with the first time that passes. */
+  /** Started on first use. */
   #service: BackupService | undefined;
 
   static async open(settings: Partial<BackupSettings> = {}, seed = 1): Promise<Fixture> {
@@ -188,13 +188,13 @@ export class Fixture {
     return this.#service;
   }
 
-  /** As a process ends that is killed: nothing is closed, and no timer of it fires any more. */
+  /** Simulates a kill: nothing is closed, and none of the service's timers fires again. */
   killService(): void {
     this.time.crash();
     this.#service = undefined;
   }
 
-  /** Time passes a second at a time; what it starts is waited for. */
+  /** Advances time in steps of one second, waiting for the work that each step starts. */
   async pass(ms: number): Promise<void> {
     this.#service ??= this.start();
     await this.member.published;
@@ -204,7 +204,7 @@ export class Fixture {
     }
   }
 
-  /** What is under way is brought to its end, with the time that its pace asks for. */
+  /** Waits for running work to finish, advancing time as its rate limit requires. */
   async settle(): Promise<void> {
     let isIdle = false;
     const idle = this.service.idle().then(() => {

@@ -1,13 +1,12 @@
 /**
- * An image of the store as a file: written with its SHA-256 behind it, as etcd's tools take it, and
- * read back from the disk before it counts.
+ * Writes a snapshot file with a trailing SHA-256, as etcd's tools expect, and verifies it by
+ * reading it back from disk.
  *
- * What the reading back shows: every byte is the one that was written (SHA-256); every page and row
- * can be read; the file stands at the index it was made for; and all keys, values, leases of keys
- * and their history are those of the running store (HashKV, asked of the member itself at the
- * revision at which the image was begun). Rows of the other tables (leases, users, members) were
- * checked against their own checksums when the image was made, and are covered by the SHA-256
- * since.
+ * Verification shows that the bytes are those written (SHA-256), that every page and row is
+ * readable, that the file is at the expected Raft index, and that keys, values, attached leases and
+ * history match the running store (HashKV at the revision where the snapshot began). Rows of the
+ * other tables (leases, users, members) were checked against their own checksums when the snapshot
+ * was made, and are covered by the SHA-256 from then on.
  */
 import type { AppliedPoint } from "../backend/index.ts";
 import type { HashOutcome } from "../mvcc/index.ts";
@@ -15,7 +14,7 @@ import type { Digests, Disk, SnapshotImage } from "../io/index.ts";
 import type { ImageReader } from "./image-reader.ts";
 import type { Pace } from "./pace.ts";
 
-/** The file does not say what the member says. */
+/** The snapshot file's content does not match the running member. */
 export class ImageMismatch extends Error {
   constructor(path: string, found: string, wanted: string) {
     super(`backup ${path} has ${found}, but the member has ${wanted}`);
@@ -31,7 +30,7 @@ export interface WriteImageOptions {
   readonly path: string;
 }
 
-/** Settles when all of it is on the medium; the bytes written. The image stays the caller's. */
+/** Resolves with the byte count once the file is synced. The caller still has to close `image`. */
 export async function writeImage(
   image: SnapshotImage,
   options: WriteImageOptions,
@@ -60,15 +59,15 @@ export async function writeImage(
 export interface CheckImageOptions {
   readonly path: string;
   readonly reader: ImageReader;
-  /** What the image was made of. */
+  /** The applied index and term at which the snapshot was taken. */
   readonly applied: AppliedPoint;
-  /** What the member says of a revision that is in the image, or why it says nothing. */
+  /** The member's HashKV at a revision that the snapshot contains, or the error from hashing. */
   readonly wanted: HashOutcome | Error;
 }
 
 /**
- * The revision of the file. Throws what the reader does and ImageMismatch for a file that is not
- * what it should be, and what the member threw.
+ * Verifies a snapshot file and returns its revision. Throws ImageMismatch if it does not match the
+ * member, and rethrows errors from the reader and from the member's HashKV.
  */
 export async function checkImage(options: CheckImageOptions): Promise<number> {
   const { path, reader, applied, wanted } = options;

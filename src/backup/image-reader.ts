@@ -1,8 +1,8 @@
 /**
- * Reads an image of the store back: what it says, and what its records come to.
+ * Reads a snapshot file back to get its position and its HashKV.
  *
- * A member does it in a thread (thread-reader.ts): a large store is seconds of work, and an index
- * of its keys where something was compacted. What is here is the work itself.
+ * A member runs this in a worker thread (thread-reader.ts): a large store takes seconds, and needs
+ * a key index if it has been compacted.
  */
 import type { AppliedPoint } from "../backend/index.ts";
 import { hashRows } from "../mvcc/index.ts";
@@ -16,24 +16,24 @@ import {
 
 export interface ImageFacts {
   readonly applied: AppliedPoint;
-  /** Of its newest record. */
+  /** The revision of its newest record, or the compaction revision if that is higher. */
   readonly revision: number;
 }
 
 export interface ImageReader {
-  /** Reads the whole file for its checksum. Rejects when the file is not whole. */
+  /** Reads the whole file to verify its checksum. Rejects if it is truncated or corrupt. */
   facts(): Promise<ImageFacts>;
-  /** HashKV at a revision, as a store would say it that was compacted up to another. */
+  /** HashKV at `revision`, as computed by a store that is compacted at `compactRevision`. */
   hash(revision: number, compactRevision: number): Promise<number>;
   close(): Promise<void>;
 }
 
-/** Errors: SnapshotCorrupt; MalformedError for a record that is no pair. */
+/** Throws SnapshotCorrupt, or MalformedError for a record that is not a valid KeyValue. */
 export class FileImageReader implements ImageReader {
   readonly #file: OpenFile;
   readonly #sha256: Digest;
 
-  /** Takes over the file. */
+  /** Takes ownership of `file`. */
   constructor(file: OpenFile, sha256: Digest) {
     this.#file = file;
     this.#sha256 = sha256;
@@ -70,7 +70,7 @@ export interface ImageMeta extends AppliedPoint {
   readonly compactRevision: number;
 }
 
-/** What table `meta` of an image says. Throws SnapshotCorrupt. */
+/** Reads a snapshot's `meta` bucket. Throws SnapshotCorrupt. */
 export async function readMeta(db: BboltFile): Promise<ImageMeta> {
   const meta = { index: 0, term: 0, compactRevision: -1 };
   for await (const rows of db.rows("meta")) for (const row of rows) takeMeta(meta, row);

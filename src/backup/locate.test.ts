@@ -9,7 +9,7 @@ import { hasBackups, locatePlan } from "./locate.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { nameImage, namePiece } from "./names.ts";
 
-/** Files with nothing in them: a plan needs names alone. */
+/** Creates empty files: planning uses only their names. */
 async function locationWith(files: Readonly<Record<string, readonly string[]>>) {
   const disk = new SimulatedDisk();
   await disk.makeDirectory("/b");
@@ -34,7 +34,7 @@ const MEMBERS = {
   "/b/life-3": [],
 };
 
-test("locate: several members → the one whose backups lead furthest, or that has the target", async () => {
+test("locatePlan: picks the member whose backups reach furthest, or contain the target", async () => {
   const disk = await locationWith(MEMBERS);
   const chosen = async (target: object): Promise<string> =>
     (await locatePlan(disk, "/b", target)).directory;
@@ -45,8 +45,8 @@ test("locate: several members → the one whose backups lead furthest, or that h
   assert.equal((await locatePlan(disk, "/b/life-2", {})).directory, "/b/life-2");
 });
 
-test("locate: a clock that is ahead, in a member that ended sooner → the other leads further", async () => {
-  // The newest stamp was chosen, also among members of one life: what only the other had was lost.
+test("locatePlan: picks by log index, even if a member that is behind has a later clock", async () => {
+  // Regression: the latest time won even within one incarnation, losing the other member's entries.
   const disk = await locationWith({
     "/b/life-1": [image(100), piece(101, 900, 500_000)],
     "/b/life-3": [image(100), piece(101, 500, 510_000)],
@@ -55,7 +55,7 @@ test("locate: a clock that is ahead, in a member that ended sooner → the other
   assert.deepEqual([directory, pieces.at(-1)?.last], ["/b/life-1", 900]);
 });
 
-test("locate: unrelated incarnations → listed, and the operator chooses", async () => {
+test("locatePlan: lists unrelated incarnations for the operator to choose from", async () => {
   const disk = await locationWith({
     "/b/old-1": [image(100), piece(101, 900, 500_000)],
     "/b/new-1": [image(10, 600_000), piece(11, 40, 610_000)],
@@ -71,17 +71,17 @@ test("locate: unrelated incarnations → listed, and the operator chooses", asyn
   await assert.rejects(locatePlan(disk, "/b", { incarnation: "x" }), /no backups of incarnation/);
 });
 
-test("locate: a restored cluster that was wiped later → not mistaken for one history", async () => {
+test("locatePlan: a restored cluster and its later empty restart are not one history", async () => {
   const restored = nameImage({ timeMs: 1_000, revision: SAFE_BUMP + 9, index: 1 }).name;
   const disk = await locationWith({ "/b/old-1": [restored], "/b/new-1": [image(1, 600_000)] });
   await assert.rejects(locatePlan(disk, "/b", {}), /unrelated cluster incarnations/);
 });
 
 /**
- * A member of the old cluster went on without a majority, and made an image of its old state each
- * period. The next restore took that one, and what the new cluster had acknowledged was gone.
+ * Regression: a member of the old cluster ran on without quorum and kept taking snapshots of its
+ * old state. The next restore chose those, and lost the new cluster's acknowledged writes.
  */
-test("locate: a member of the old life runs on without a majority → never chosen over the newer one", async () => {
+test("locatePlan: never prefers an old incarnation that runs on without quorum to a newer one", async () => {
   const raised = SAFE_BUMP + 900;
   const idle = [900_000, 1_800_000].map((timeMs) => image(130, timeMs));
   const files = {
@@ -92,13 +92,13 @@ test("locate: a member of the old life runs on without a majority → never chos
   // Without the old incarnation's early files, it looks like a cluster that started empty later.
   const pruned = { ...files, "/b/old-1": idle };
   await assert.rejects(locatePlan(await locationWith(pruned), "/b", {}), /unrelated/);
-  // Restored without a revision bump, the new one looks like that.
+  // So does a new incarnation that was restored without a revision bump.
   const same = { ...files, "/b/new-1": [image(10, 600_000), piece(11, 40, 610_000)] };
   await assert.rejects(locatePlan(await locationWith(same), "/b", {}), /unrelated/);
 });
 
-/** Everything was deleted at second 155, and a restore of second 150 had the deletion in it. */
-test("locate: a time, and a member whose clock is behind → nothing that others archived later", async () => {
+/** Regression: all keys were deleted at second 155, and a restore to second 150 had no keys. */
+test("locatePlan: a slow clock on one member does not admit entries from after the target time", async () => {
   const archived = (behindMs: number): string[] => {
     const ends = [110, 120, 130, 140, 150, 160, 170, 180];
     const pieces = ends.map((last) => piece(last - 9, last, last * 1000 - behindMs));
@@ -111,8 +111,8 @@ test("locate: a time, and a member whose clock is behind → nothing that others
   assert.equal(await at(900_000), 180);
 });
 
-/** Three members with a week of backups: "Maximum call stack size exceeded", and no restore. */
-test("locate: a time from before most of what several members archived → found", async () => {
+/** Regression: a week of backups from three members gave "Maximum call stack size exceeded". */
+test("locatePlan: finds an early target time among very many WAL files", async () => {
   const later = Array.from({ length: 50_000 }, (_, at) => piece(101 + at, 101 + at));
   const names = [image(100), ...later];
   const disk = await locationWith({ "/b/life-1": [], "/b/life-2": [], "/b/life-3": [] });
@@ -122,13 +122,13 @@ test("locate: a time from before most of what several members archived → found
   assert.equal(pieces.at(-1)?.last, 103);
 });
 
-test("locate: the newest revision of all is known, whichever is restored", async () => {
+test("locatePlan: reports the highest revision of all backups, whichever one is restored", async () => {
   const disk = await locationWith(MEMBERS);
   assert.equal((await locatePlan(disk, "/b", { revision: 110 })).newestRevision, 130);
   assert.equal((await locatePlan(disk, "/b", { timeMs: 127_000 })).newestRevision, 130);
 });
 
-test("locate: none leads there, nothing is there → refused with the reason", async () => {
+test("locatePlan: an unreachable target or an empty location is refused with the reason", async () => {
   const disk = await locationWith(MEMBERS);
   await assert.rejects(locatePlan(disk, "/b", { revision: 131 }), /life-1 reach revision 130/);
   await assert.rejects(locatePlan(disk, "/b", { revision: 99 }), /oldest backup in \/b\/life-1/);
@@ -140,10 +140,10 @@ test("locate: none leads there, nothing is there → refused with the reason", a
 });
 
 /**
- * Directories of members can be read by their user alone. For another user there seemed to be no
- * backups, and a member with --initial-restore-from began an empty cluster in place of a lost one.
+ * Regression: a member's directory is readable only by its owner. Another user saw no backups, so
+ * --initial-restore-from started an empty cluster in place of the lost one.
  */
-test("locate: a directory that cannot be read → refused with its path, not passed over", async () => {
+test("locatePlan: an unreadable directory is refused with its path, not skipped", async () => {
   const disk = await locationWith({ ...MEMBERS, "/b/lost+found": [] });
   const unreadable = new Set(["/b/lost+found"]);
   const list = disk.list.bind(disk);
@@ -171,7 +171,7 @@ function afterListing(disk: SimulatedDisk, directory: string, change: () => Prom
   };
 }
 
-test("locate: a running member renames or expires a file after the listing → no error", async () => {
+test("locatePlan: tolerates a file that is renamed or removed after the listing", async () => {
   const own = "/b/life-2";
   const changes = [
     (disk) => disk.rename(`${own}/image.part`, `${own}/${image(125)}`),
@@ -185,13 +185,13 @@ test("locate: a running member renames or expires a file after the listing → n
   }
 });
 
-test("locate: a member's directory is removed after the listing → the others are used", async () => {
+test("locatePlan: uses the other members if a directory is removed after the listing", async () => {
   const disk = await locationWith(MEMBERS);
   afterListing(disk, "/b", () => disk.remove("/b/life-1"));
   assert.equal((await locatePlan(disk, "/b", {})).directory, "/b/life-2");
 });
 
-test("locate: a link to a volume that is not mounted → refused, not passed over", async (t) => {
+test("locatePlan: a link to an unmounted volume is refused, not skipped", async (t) => {
   const location = mkdtempSync(join(tmpdir(), "holdfast-locate-"));
   t.after(() => rmSync(location, { recursive: true }));
   symlinkSync(join(location, "volume", "life-1"), join(location, "life-1"));

@@ -30,9 +30,9 @@ interface Candidate {
 }
 
 /**
- * In the newest life of the cluster that has the target, the plan that leads furthest. `location`
- * is a directory of backups, or one that holds such directories. Rejects with BackupRefused when
- * none leads to the target: with the reason of the newest, which is the one that is asked about.
+ * Returns the plan that reaches furthest within the newest incarnation that contains the target.
+ * `location` is a member's backup directory or a parent of such directories. If no chain reaches
+ * the target, rejects with the BackupRefused of the most recently written chain.
  */
 export async function locatePlan(
   disk: Disk,
@@ -51,7 +51,7 @@ export async function locatePlan(
     }
   }
   if (candidates.length === 0) throw refusal;
-  const best = furthest(newestLife(candidates), target);
+  const best = furthest(ofNewestHistory(candidates), target);
   const newestRevision = Math.max(...chains.map(lastRevisionOf));
   return { ...best, newestRevision };
 }
@@ -82,18 +82,18 @@ async function eligibleChains(
 /** The incarnations that have backups in `location`, oldest first. */
 export async function listIncarnations(disk: Disk, location: string): Promise<Incarnation[]> {
   return (await disk.exists(location))
-    ? groupByIncarnation((await allChains(disk, location)).filter(isFilled))
+    ? groupByIncarnation((await allChains(disk, location)).filter(hasFiles))
     : [];
 }
 
-/** Whether anything was ever backed up there. Rejects when that cannot be told. */
+/** Whether `location` holds any backups. Rejects if that cannot be determined. */
 export async function hasBackups(disk: Disk, location: string): Promise<boolean> {
   if (!(await disk.exists(location))) return false;
   const chains = await allChains(disk, location);
-  return chains.some((chain) => isFilled(chain) || chain.compressed !== undefined);
+  return chains.some((chain) => hasFiles(chain) || chain.compressed !== undefined);
 }
 
-function isFilled({ images, pieces }: Chain): boolean {
+function hasFiles({ images, pieces }: Chain): boolean {
   return images.length + pieces.length > 0;
 }
 
@@ -110,13 +110,13 @@ async function allChains(disk: Disk, location: string): Promise<Chain[]> {
   return chains;
 }
 
-/** With files, the one of the newest first. */
+/** The non-empty chains, most recently written first. */
 async function chainsIn(disk: Disk, location: string, target: RestoreTarget): Promise<Chain[]> {
   if (!(await disk.exists(location))) {
     throw new BackupRefused(`backup location ${location} does not exist`);
   }
   const all = await allChains(disk, location);
-  const chains = all.filter(isFilled);
+  const chains = all.filter(hasFiles);
   refuseCompressed(all, Math.max(...chains.map(newestMs)), target);
   if (chains.length === 0) {
     throw new BackupRefused(
@@ -172,30 +172,33 @@ function newestMs({ images, pieces }: Chain): number {
 }
 
 /**
- * A restore and a recovery raise the revision so far that none is given twice: the life that was
- * raised last is the newest. Without that there is only time to go by: when the last entry came,
- * since a member without a majority goes on making images of the same state.
+ * Keeps the candidates of the newest history. Restore and recovery bump the revision, so the
+ * highest revision wins. Without a bump, the time at which the last entry was first archived
+ * decides; the newest file's time would not do, as a member without quorum keeps taking snapshots.
  */
-function newestLife(candidates: readonly Candidate[]): Candidate[] {
+function ofNewestHistory(candidates: readonly Candidate[]): Candidate[] {
   const highest = Math.max(...candidates.map(({ plan }) => plan.newestRevision));
-  const raised = candidates.filter(({ plan }) => plan.newestRevision > highest - SAFE_BUMP / 2);
-  const [newest] = raised.toSorted((a, b) => endMs(b) - endMs(a)) as [Candidate];
-  return raised.filter(({ chain }) => lifeOf(chain) === lifeOf(newest.chain));
+  const bumped = candidates.filter(({ plan }) => plan.newestRevision > highest - SAFE_BUMP / 2);
+  const [newest] = bumped.toSorted((a, b) => endMs(b) - endMs(a)) as [Candidate];
+  return bumped.filter(({ chain }) => historyOf(chain) === historyOf(newest.chain));
 }
 
 /**
- * Members of one life share a log, so its index says who leads further. Times do not: clocks
- * differ, and a member that catches up stamps old entries with the present. So what one of them
- * archived after the time that is asked for came after it, whatever the clock of another says.
+ * Picks the plan with the highest last index, since members of one history share a log. File times
+ * are unreliable: clocks differ, and a member that catches up archives old entries under the
+ * current time. So an entry that any member archived after the target time counts as too late.
  */
-function furthest(ofLife: readonly Candidate[], { timeMs = Infinity }: RestoreTarget): RestorePlan {
+function furthest(
+  candidates: readonly Candidate[],
+  { timeMs = Infinity }: RestoreTarget,
+): RestorePlan {
   let firstLater = Infinity;
-  for (const { chain } of ofLife) {
+  for (const { chain } of candidates) {
     for (const piece of chain.pieces) {
       if (piece.timeMs > timeMs) firstLater = Math.min(firstLater, piece.last);
     }
   }
-  const plans = ofLife.map(({ plan }) => plan);
+  const plans = candidates.map(({ plan }) => plan);
   plans.sort((a, b) => endOf(lastOf(b)) - endOf(lastOf(a)));
   const isEarlier = (plan: RestorePlan): boolean => endOf(lastOf(plan)) < firstLater;
   return plans.find(isEarlier) ?? (plans.at(-1) as RestorePlan);
@@ -205,14 +208,14 @@ function lastOf({ image, pieces }: RestorePlan): ImageName | PieceName {
   return pieces.at(-1) ?? image;
 }
 
-/** When the last entry of the plan was archived first. */
+/** When the plan's last entry was first backed up. */
 function endMs({ chain, plan }: Candidate): number {
   const end = endOf(lastOf(plan));
   const files = [...chain.images, ...chain.pieces].filter((file) => endOf(file) === end);
   return Math.min(...files.map(({ timeMs }) => timeMs));
 }
 
-/** Directories are named `<incarnation>-<member>`. */
-function lifeOf({ directory }: Chain): string {
+/** The directory's path without the `-<member>` suffix: `<incarnation>` or `<incarnation>.<n>`. */
+function historyOf({ directory }: Chain): string {
   return directory.replace(/-[^-/]*$/, "");
 }

@@ -1,12 +1,12 @@
 /**
- * Copies the applied log to the backup's directory, piece after piece.
+ * Copies applied log entries to the backup directory, as a series of WAL files (pieces).
  *
- * It pulls: the log keeps what is new for a while anyway, so nothing is queued here, and a location
- * that is slow, full or gone costs the member nothing. When it takes so long that the log has let
- * go of entries, there is a gap, which only a new image of the store closes.
+ * The archiver pulls from the log, which retains recent entries anyway. Nothing is queued, so a
+ * slow, full or missing location costs the member nothing. If the log releases entries before they
+ * are archived, the archive has a gap that only a new snapshot closes.
  *
- * A piece is written under a name that no restore looks at; it gets its own when all of it is on
- * the medium and was read back.
+ * A file is written under a temporary name that restores ignore, and is renamed once it has been
+ * synced and read back.
  */
 import type { AppliedPoint } from "../backend/index.ts";
 import type { Clock, Disk, Logger, OpenFile } from "../io/index.ts";
@@ -28,11 +28,11 @@ export interface LogArchiverOptions {
   readonly directory: string;
   readonly pieceMs: number;
   readonly measures: BackupMetrics;
-  /** Entries are lost to the archive: an image is wanted. */
+  /** Called when entries were released before they were archived, so a snapshot is needed. */
   readonly onGap: () => void;
 }
 
-/** Up to where the archive goes, and the revision there. */
+/** The last archived entry, and the revision after it. */
 interface Archived extends LogPoint {
   readonly revision: number;
 }
@@ -43,7 +43,7 @@ interface OpenPiece {
   readonly first: number;
   readonly startedMs: number;
   offset: number;
-  /** When `writer.last` was the newest that was applied, and the revision then. */
+  /** The time and revision at which `writer.last` was the last applied entry. */
   timeMs: number;
   revision: number;
 }
@@ -51,7 +51,7 @@ interface OpenPiece {
 export class LogArchiver {
   readonly #options: LogArchiverOptions;
   readonly #partPath: string;
-  /** Pieces with a name. */
+  /** The number of completed WAL files in the directory. */
   #count = 0;
   #archived: Archived | undefined;
   #open: OpenPiece | undefined;
@@ -62,16 +62,16 @@ export class LogArchiver {
   }
 
   /**
-   * Goes on where the files that are there end. When the log has let go of what comes after them
-   * (the member was away for long, or was killed before the image that was to close a gap), only a
-   * new image does: rejects with what the disk says.
+   * Continues where the existing files end. Reports a gap if the log no longer has the entries
+   * after them: the member was down for long, or was killed before the snapshot that would have
+   * closed an earlier gap. Rejects on disk errors.
    */
   async resume(chain: Chain): Promise<void> {
     this.#count = chain.pieces.length;
     const { source } = this.#options;
     const reach = reachOf(chain);
     for (const file of [lastPiece(chain), reach]) {
-      // Behind a hole: what the hole needs comes first.
+      // Do not resume from a file beyond a gap: the gap must be filled or reported first.
       if (file === undefined || (reach !== undefined && endOf(file) > endOf(reach))) continue;
       const index = endOf(file);
       const term = source.appliedLog.term(index);
@@ -82,14 +82,14 @@ export class LogArchiver {
     if (reach !== undefined && endOf(reach) < source.position.applied.index) await this.#gap();
   }
 
-  /** Some were removed. */
+  /** Updates the count after expired files were removed. */
   set pieceCount(count: number) {
     this.#count = count;
   }
 
   /**
-   * Takes what was applied since, and closes the piece when it is due. After a rejection the
-   * entries of the open piece are read again.
+   * Archives newly applied entries, and completes the open file if it is due. On failure the open
+   * file is discarded, and the next call reads its entries again.
    */
   async collect(): Promise<void> {
     try {
@@ -101,12 +101,12 @@ export class LogArchiver {
     }
   }
 
-  /** Closes the open piece as it is. */
+  /** Completes the open file, even if it is not due. */
   async finish(): Promise<void> {
     if (this.#open !== undefined) await this.#seal();
   }
 
-  /** Gives the open piece up. */
+  /** Discards the open file. */
   async close(): Promise<void> {
     await this.#drop();
   }
@@ -115,9 +115,9 @@ export class LogArchiver {
     const { source, clock } = this.#options;
     const { applied, revision } = source.position;
     const timeMs = clock.wallMs();
-    if (this.#archived === undefined) return this.#beginAnew();
+    if (this.#archived === undefined) return this.#restartAtApplied();
     let last: LogPoint = this.#open?.writer.last ?? this.#archived;
-    // A member that was put back from a copy has to come so far again.
+    // A member restored from a disk copy may be behind the archive; then this loop does not run.
     while (last.index < applied.index) {
       const entries = await source.appliedLog.read(
         last.index + 1,
@@ -133,8 +133,8 @@ export class LogArchiver {
     this.#open.revision = revision;
   }
 
-  /** The log from here on: what is before is in the next image. */
-  #beginAnew(): void {
+  /** Archives from the current applied index on. The next snapshot covers earlier entries. */
+  #restartAtApplied(): void {
     const { position } = this.#options.source;
     const { applied, revision } = position;
     if (applied.index === 0) return;
@@ -145,7 +145,7 @@ export class LogArchiver {
     const { logger, measures, onGap } = this.#options;
     const after = this.#archived?.index;
     await this.#drop();
-    this.#beginAnew();
+    this.#restartAtApplied();
     measures.gaps += 1;
     logger.warn(
       "WAL entries were released before they were archived; a new snapshot will close the gap",
@@ -239,7 +239,7 @@ function lastPiece({ pieces }: Chain): PieceName | undefined {
   return last;
 }
 
-/** Reads a piece back from its file. Throws WalCorrupt. */
+/** Verifies an archived WAL file by reading it back. Throws WalCorrupt. */
 async function checkPiece(file: OpenFile, last: AppliedPoint): Promise<void> {
   const reader = await PieceReader.open(file);
   let { index } = reader.head.after;

@@ -35,7 +35,7 @@ function named(path: string): (error: Error) => boolean {
   };
 }
 
-test("materialize: any file of the chain cut or flipped → refused, that file named", async () => {
+test("materialize: any truncated or bit-flipped file is refused by name", async () => {
   const fixture = await backedUp();
   const prng = new Prng(5);
   const paths = await pathsOf(fixture);
@@ -56,7 +56,7 @@ test("materialize: any file of the chain cut or flipped → refused, that file n
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
-test("materialize: a file under another's name → refused, that file named", async () => {
+test("materialize: a file with the content of another is refused by name", async () => {
   const fixture = await backedUp();
   const { pieces } = await fixture.chain();
   const path = ({ name }: PieceName): string => `${DIRECTORY}/${name}`;
@@ -66,7 +66,7 @@ test("materialize: a file under another's name → refused, that file named", as
   await assert.rejects(fixture.restore({}), named(path(second)));
 });
 
-test("materialize: a piece of another cluster, another life or another log → refused, that file named", async () => {
+test("materialize: a WAL file from another incarnation or another log is refused by name", async () => {
   const changes: ((member: FakeMember) => void)[] = [
     (member) => {
       member.incarnation = "ffffffffffffffff";
@@ -93,7 +93,7 @@ test("materialize: a piece of another cluster, another life or another log → r
   }
 });
 
-/** The last piece, written anew with another head or without its last entry; its path. */
+/** Rewrites the last WAL file with a changed header or fewer entries, and returns its path. */
 async function rewriteLast(
   fixture: Fixture,
   change: (head: PieceHead) => PieceHead,
@@ -112,7 +112,7 @@ async function rewriteLast(
   return path;
 }
 
-test("materialize: whole files that do not go together → refused, that file named", async () => {
+test("materialize: intact files that do not follow each other are refused by name", async () => {
   const otherTerm = await backedUp();
   const older = await rewriteLast(otherTerm, (head) => ({
     ...head,
@@ -120,13 +120,13 @@ test("materialize: whole files that do not go together → refused, that file na
   }));
   await assert.rejects(otherTerm.restore({}), named(older));
   await assert.rejects(otherTerm.restore({}), /they belong to different logs/);
-  const otherLife = await backedUp();
-  const strange = await rewriteLast(otherLife, (head) => ({
+  const otherIncarnation = await backedUp();
+  const strange = await rewriteLast(otherIncarnation, (head) => ({
     ...head,
     note: head.note.replace("00112233445566aa", "ffffffffffffffff"),
   }));
-  await assert.rejects(otherLife.restore({}), named(strange));
-  await assert.rejects(otherLife.restore({}), /incarnation/);
+  await assert.rejects(otherIncarnation.restore({}), named(strange));
+  await assert.rejects(otherIncarnation.restore({}), /incarnation/);
   const shorter = await Fixture.open();
   await shorter.member.write(5);
   await shorter.pass(2_000);
@@ -138,7 +138,7 @@ test("materialize: whole files that do not go together → refused, that file na
   await assert.rejects(shorter.restore({}), /ends at entry \d+, its name says \d+/);
 });
 
-test("materialize: the digests in the log → compared on the way, one that differs names the file", async () => {
+test("materialize: checks the digests in the log, and names the file with a mismatch", async () => {
   const fixture = await backedUp();
   const { digestsCompared, entries } = await fixture.restore({});
   assert.ok(digestsCompared >= Math.floor(entries / 3) - 1, `${digestsCompared} of ${entries}`);
@@ -149,7 +149,7 @@ test("materialize: the digests in the log → compared on the way, one that diff
   await assert.rejects(fixture.restore({}), named(`${DIRECTORY}/${pieces.at(-1)?.name}`));
 });
 
-test("materialize: the power goes at any step of a backup → every named file is whole", async () => {
+test("materialize: after a power loss at any step of a backup, every named file restores", async () => {
   const prng = new Prng(9);
   for (let run = 0; run < 25; run += 1) {
     const fixture = await Fixture.open({ periodMs: 20_000 });

@@ -1,13 +1,13 @@
 /**
- * From the files of a backup to one snapshot file of the wanted state: the newest image before it,
- * and the archived log applied to that, entry by entry, as a member would.
+ * Builds one snapshot file of the target state: takes the newest snapshot before the target, and
+ * applies the archived WAL to it entry by entry, as a member would.
  *
- * Every file is checked for what it is and that it follows the one before: an image by its SHA-256,
- * a piece by its checksums and its end, both by the point in the log where they meet, by revision
- * and by the incarnation of the cluster. What does not fit is refused, the file named.
+ * Each file is verified: a snapshot by its SHA-256, a WAL file by its checksums and its end marker.
+ * Each must also follow its predecessor in index, term, revision and cluster incarnation. A file
+ * that fails is refused by name.
  *
- * The log itself says what the state came to on the way: members stamp entries with the digest that
- * they compare among each other. The state that is made here is held against each of these.
+ * Log entries also carry the state digests that members compare with each other. The rebuilt state
+ * is checked against each of them.
  */
 import { CLUSTER_INCARNATION } from "../apply/index.ts";
 import type { Backend } from "../backend/index.ts";
@@ -30,25 +30,25 @@ export interface MaterializeOptions {
   readonly openBackend: (directory: string) => Promise<Backend>;
   readonly plan: RestorePlan;
   readonly target: RestoreTarget;
-  /** Goes on where the state is not the one that the log tells of. */
+  /** Skips checking the rebuilt state against the digests in the log. */
   readonly skipDigests?: boolean;
-  /** A directory for a store and a file as large as it; emptied first, the caller's to remove. */
+  /** Working directory for a store and a snapshot of it. Emptied first; the caller removes it. */
   readonly scratch: string;
 }
 
 export interface Materialized {
-  /** A snapshot file with its checksum: the image itself, or one in the scratch directory. */
+  /** A snapshot file with checksum: the original one, or one in the scratch directory. */
   readonly path: string;
   readonly revision: number;
-  /** Entries of the log that were applied to the image. */
+  /** The number of log entries applied on top of the snapshot. */
   readonly entries: number;
-  /** How often the state on the way was found to be the one that the cluster had. */
+  /** The number of digests in the log that matched the rebuilt state. */
   readonly digestsCompared: number;
 }
 
 /**
- * Rejects with BackupRefused, SnapshotCorrupt, SnapshotRefused and WalCorrupt, which name a file,
- * and with what the disk throws.
+ * Rejects with BackupRefused, SnapshotCorrupt, SnapshotRefused or WalCorrupt, each of which names a
+ * file, or with a disk error.
  */
 export async function materialize(options: MaterializeOptions): Promise<Materialized> {
   const { disk, plan, scratch } = options;
@@ -90,8 +90,8 @@ class Rebuild {
   readonly #backend: DigestingBackend;
   #entries = 0;
   #digestsCompared = 0;
-  /** Changes of members are not made here in every detail: not comparable from there. */
-  #blindFrom = Number.POSITIVE_INFINITY;
+  /** Replay does not reproduce membership changes exactly, so digests differ from this index. */
+  #uncheckedFrom = Number.POSITIVE_INFINITY;
   #hasMemberChange = false;
 
   constructor(options: MaterializeOptions, backend: DigestingBackend) {
@@ -139,14 +139,14 @@ class Rebuild {
       const reader = await PieceReader.open(file);
       this.#checkHead(file, reader, piece, revisionBefore);
       let last: LogPoint = reader.head.after;
-      this.#checkMeets(file, last);
+      this.#checkSameTerm(file, last);
       for await (const entries of reader.batches()) {
-        for (const entry of entries) this.#checkMeets(file, entry);
+        for (const entry of entries) this.#checkSameTerm(file, entry);
         last = entries.at(-1) ?? last;
         const before = this.#backend.applied.index;
         await replay.apply(entries, target.revision);
         this.#entries += this.#backend.applied.index - before;
-        for (const entry of entries) this.#compare(file, entry);
+        for (const entry of entries) this.#checkDigest(file, entry);
       }
       if (last.index !== piece.last) {
         throw new BackupRefused(
@@ -185,9 +185,9 @@ class Rebuild {
         `backup ${file.path} begins with entry ${head.after.index + 1}, its name says ${piece.first}`,
       );
     }
-    // Where a piece begins before the image ends, the image has come further.
-    const isFurther = head.after.index < this.#backend.applied.index;
-    if (isFurther ? note.revision > revisionBefore : note.revision !== revisionBefore) {
+    // If the file overlaps what is already applied, it may start at a lower revision.
+    const overlaps = head.after.index < this.#backend.applied.index;
+    if (overlaps ? note.revision > revisionBefore : note.revision !== revisionBefore) {
       throw new BackupRefused(
         `backup ${file.path} starts at revision ${note.revision}, but the preceding files end at ` +
           `${revisionBefore}`,
@@ -195,17 +195,17 @@ class Rebuild {
     }
   }
 
-  /** What the entry says that the state had come to, before it or at an earlier one. */
-  #compare(file: OpenFile, entry: Entry): void {
+  /** Checks the state digest that `entry` carries, if any. It refers to an earlier index. */
+  #checkDigest(file: OpenFile, entry: Entry): void {
     const { chain, applied } = this.#backend;
     const { index, data } = entry;
     if (index > applied.index || this.#options.skipDigests === true) return;
-    if (this.#changesMembers(entry)) this.#blindFrom = Math.min(this.#blindFrom, index);
+    if (this.#changesMembers(entry)) this.#uncheckedFrom = Math.min(this.#uncheckedFrom, index);
     const stamp = entry.type === EntryType.NORMAL ? readStamp(data) : undefined;
     if (stamp === undefined) return;
-    if (stamp.index >= this.#blindFrom) {
-      // The cluster's word is taken for the change, and held against what follows it.
-      if (chain.adopt(stamp)) this.#blindFrom = Number.POSITIVE_INFINITY;
+    if (stamp.index >= this.#uncheckedFrom) {
+      // Adopt the cluster's digest after a membership change, and resume checking from there.
+      if (chain.adopt(stamp)) this.#uncheckedFrom = Number.POSITIVE_INFINITY;
       return;
     }
     const agrees = chain.agrees(stamp);
@@ -227,7 +227,7 @@ class Rebuild {
   }
 
   /** Two logs that agree on the term of an entry agree on all before it. */
-  #checkMeets(file: OpenFile, { index, term }: LogPoint): void {
+  #checkSameTerm(file: OpenFile, { index, term }: LogPoint): void {
     const { applied } = this.#backend;
     if (index !== applied.index || term === applied.term) return;
     throw new BackupRefused(

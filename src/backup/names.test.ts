@@ -4,7 +4,7 @@ import { nameImage, namePiece, readName } from "./names.ts";
 
 const TIME_MS = Date.parse("2026-11-21T15:04:05.123Z");
 
-test("names: made and read again → the same", () => {
+test("readName: parses what nameImage and namePiece produce", () => {
   const image = nameImage({ timeMs: TIME_MS, revision: 300_001, index: 300_017 });
   assert.equal(image.name, "2026-11-21T15:04:05.123Z_etcd_r300001_i300017.db");
   assert.deepEqual(readName(image.name), image);
@@ -13,7 +13,7 @@ test("names: made and read again → the same", () => {
   assert.deepEqual(readName(piece.name), piece);
 });
 
-test("names: anything else in the directory → no file of a backup", () => {
+test("readName: returns undefined for any other file name", () => {
   for (const name of [
     "image.part",
     "log.part",

@@ -1,12 +1,12 @@
 /**
- * What the files of a backup are called. A name says all that is needed to choose files for a
- * restore, and is given only to a file that is complete, durable and checked.
+ * File names of backups. A name holds all that is needed to plan a restore, and a file gets its
+ * name only when it is complete, synced and verified.
  *
- *   2026-11-21T15:04:05.123Z_etcd_r300001_i300017.db          the store at a revision
- *   2026-11-21T15:04:15.482Z_log_r300451_i300018-300468.wal   what came after it
+ *   2026-11-21T15:04:05.123Z_etcd_r300001_i300017.db          a snapshot (image)
+ *   2026-11-21T15:04:15.482Z_log_r300451_i300018-300468.wal   an archived WAL file (piece)
  *
- * The time is when the state was as the file leaves it; r is the revision then; i are indices of
- * the log: the last that an image holds, the first and the last of a piece.
+ * The time and revision (r) are those of the state at the end of the file. The log indices (i) are
+ * the last one in a snapshot, or the first and last in a WAL file.
  */
 export interface ImageName {
   readonly kind: "image";
@@ -20,7 +20,7 @@ export interface PieceName {
   readonly kind: "piece";
   readonly name: string;
   readonly timeMs: number;
-  /** After its last entry. */
+  /** The revision after its last entry. */
   readonly revision: number;
   readonly first: number;
   readonly last: number;
@@ -34,17 +34,17 @@ const IMAGE = /^_etcd_r(\d{1,16})_i(\d{1,16})\.db$/;
 const PIECE = /^_log_r(\d{1,16})_i(\d{1,16})-(\d{1,16})\.wal$/;
 
 export function nameImage(given: Omit<ImageName, "kind" | "name">): ImageName {
-  const name = `${stamp(given.timeMs)}_etcd_r${given.revision}_i${given.index}.db`;
+  const name = `${formatTime(given.timeMs)}_etcd_r${given.revision}_i${given.index}.db`;
   return { kind: "image", name, ...given };
 }
 
 export function namePiece(given: Omit<PieceName, "kind" | "name">): PieceName {
   const { timeMs, revision, first, last } = given;
-  const name = `${stamp(timeMs)}_log_r${revision}_i${first}-${last}.wal`;
+  const name = `${formatTime(timeMs)}_log_r${revision}_i${first}-${last}.wal`;
   return { kind: "piece", name, ...given };
 }
 
-/** Undefined for the name of anything else. */
+/** Parses a backup's file name. Returns undefined for any other name. */
 export function readName(name: string): ImageName | PieceName | undefined {
   const time = TIME.exec(name)?.[1];
   const timeMs = time === undefined ? Number.NaN : Date.parse(time);
@@ -59,7 +59,7 @@ export function readName(name: string): ImageName | PieceName | undefined {
   return first <= last ? { kind: "piece", name, timeMs, revision, first, last } : undefined;
 }
 
-function stamp(timeMs: number): string {
+function formatTime(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
 

@@ -8,7 +8,7 @@ import { ownDirectory } from "./own-directory.ts";
 
 const SECOND = "/backups/00112233445566aa.2-8e9e";
 
-/** A member whose data was copied, with `count` entries that it has since. */
+/** A member started from a common copy, plus `count` entries that depend on `seed`. */
 async function grown(seed: number, count: number): Promise<FakeMember> {
   const member = await FakeMember.open(1);
   await member.write(20);
@@ -22,11 +22,11 @@ async function grown(seed: number, count: number): Promise<FakeMember> {
 }
 
 /**
- * A member was put back from a copy of its data, to undo what somebody had done. Its new history
- * went into the directory of the old one, whose log was longer: the next restore brought back what
- * had been undone, and not what was written since.
+ * Regression: a member was restored from a disk copy to undo a change. Its new history went into
+ * the old directory, whose log was longer, so the next restore brought the change back and lost the
+ * later writes.
  */
-test("own directory: put back from a copy → the new history has one of its own, and is the newest", async () => {
+test("ownDirectory: a member restored from a disk copy gets a new directory, which restores prefer", async () => {
   for (const countSince of [5, 40]) {
     const undone = new Fixture(await grown(1, 20), SETTINGS);
     await undone.pass(2_000);
@@ -48,10 +48,10 @@ test("own directory: put back from a copy → the new history has one of its own
 });
 
 /**
- * All members were put back from copies, one host after the other. The first had waited long for
- * the others, and its new history went into the directory of what was to be undone.
+ * Regression: all members were restored from disk copies, one by one. The first waited long for
+ * quorum, and then archived its new history into the old directory.
  */
-test("own directory: put back, and the others come minutes later → the new history has one of its own all the same", async () => {
+test("ownDirectory: a restored member gets a new directory even if quorum returns much later", async () => {
   const undone = new Fixture(await grown(1, 20), SETTINGS);
   await undone.pass(2_000);
   await undone.member.apply({ kind: "leaseCheckpoint", checkpoints: [] });
@@ -75,8 +75,8 @@ test("own directory: put back, and the others come minutes later → the new his
   assert.equal(plan.pieces.at(-1)?.last ?? plan.image.index, member.position.applied.index);
 });
 
-/** One of the copies was bad, and another host took that member's place: the same again. */
-test("own directory: a member that joins those that were put back → goes on in their life", async () => {
+/** Regression: the same happened when one copy was bad and a new host replaced that member. */
+test("ownDirectory: a member that joins restored members uses their new history", async () => {
   const disk = new SimulatedDisk();
   const put = async (directory: string, names: readonly { readonly name: string }[]) => {
     await disk.makeDirectory(directory);

@@ -1,9 +1,9 @@
 /**
- * The directory of one member's backups, in one life of its cluster: `<incarnation>-<member>`.
+ * Chooses a member's backup directory: `<incarnation>-<member>`.
  *
- * A member that was put back from a copy of its data goes on with another history than the one that
- * is archived. The two must never be one chain, so it goes on in `<incarnation>.2-<member>`, which
- * counts as a later life.
+ * A member restored from a copy of its data directory diverges from the archived history. The two
+ * histories must never form one chain, so it continues in `<incarnation>.2-<member>` (then `.3`,
+ * and so on), which a restore treats as a separate, later history.
  */
 import { formatId } from "../datadir/index.ts";
 import type { Disk } from "../io/index.ts";
@@ -16,29 +16,29 @@ export interface OwnDirectoryOptions {
   readonly disk: Disk;
   readonly source: Pick<BackupSource, "id" | "clusterId" | "incarnation" | "appliedLog">;
   readonly location: string;
-  /** The member has applied all up to here that it ever had. */
+  /** The applied index after startup, which covers all that the member's data ever applied. */
   readonly knownIndex: number;
 }
 
-/** It may have to be made. Rejects with what the disk says. */
+/** Returns the path, which may not exist yet. Rejects on disk errors. */
 export async function ownDirectory(options: OwnDirectoryOptions): Promise<string> {
   const { disk, source, location, knownIndex } = options;
-  const life = source.incarnation ?? formatId(source.clusterId);
+  const incarnation = source.incarnation ?? formatId(source.clusterId);
   const nth = (n: number): string =>
-    `${location}/${life}${n === 1 ? "" : `.${n}`}-${formatId(source.id)}`;
-  const newest = await newestNth(disk, location, life);
+    `${location}/${incarnation}${n === 1 ? "" : `.${n}`}-${formatId(source.id)}`;
+  const newest = await newestNth(disk, location, incarnation);
   if (!(await disk.exists(nth(newest)))) return nth(newest);
   const chain = await readChain(disk, nth(newest));
   return nth((await isOwnHistory(chain, options, knownIndex)) ? newest : newest + 1);
 }
 
-/** Of any member's: who has none yet goes on with the history that the others have now. */
-async function newestNth(disk: Disk, location: string, life: string): Promise<number> {
+/** The highest `<n>` of any member, so that a new member joins the others' current history. */
+async function newestNth(disk: Disk, location: string, incarnation: string): Promise<number> {
   const names = (await disk.exists(location)) ? await disk.list(location) : [];
   let newest = 1;
   for (const name of names) {
     const [, found, number] = /^(\w+)\.(\d+)-/.exec(name) ?? [];
-    if (found === life) newest = Math.max(newest, Number(number));
+    if (found === incarnation) newest = Math.max(newest, Number(number));
   }
   return newest;
 }
@@ -62,7 +62,7 @@ async function isOwnHistory(
   return archived.term === entry.term && archived.data.equals(entry.data);
 }
 
-/** Undefined when the file is damaged: a restore will say so. */
+/** Undefined if the file is corrupt; a restore will report that. */
 async function lastEntry(disk: Disk, path: string): Promise<Entry | undefined> {
   const file = await disk.open(path, "read");
   try {

@@ -4,7 +4,7 @@ import { ManualTime } from "../testing/index.ts";
 import { BackupStopped } from "./errors.ts";
 import { Pace } from "./pace.ts";
 
-test("pace: more bytes than a second may have → waits for the next", async () => {
+test("Pace: spend waits as long as the bytes take at the configured rate", async () => {
   const time = new ManualTime();
   const pace = new Pace({ clock: time, timers: time }, 1_000);
   let isDone = false;
@@ -22,7 +22,7 @@ test("pace: more bytes than a second may have → waits for the next", async () 
   await spent;
 });
 
-test("pace: stopped → whoever goes on is told", async () => {
+test("Pace: after stop, pending and later calls reject with BackupStopped", async () => {
   const time = new ManualTime();
   const pace = new Pace({ clock: time, timers: time }, 1_000);
   const waiting = pace.spend(500);

@@ -1,4 +1,4 @@
-/** Slows a long piece of work down to a rate, and ends it when the member closes. */
+/** Limits long-running I/O to a byte rate, and cancels it when the member shuts down. */
 import type { Clock, Timers } from "../io/index.ts";
 import { BackupStopped } from "./errors.ts";
 import { BYTES_PER_SECOND_MAX } from "./limits.ts";
@@ -7,7 +7,7 @@ export class Pace {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #bytesPerSecond: number;
-  /** Until then what was done so far has used up its time. */
+  /** When the bytes spent so far are paid for at the configured rate. */
   #busyUntilMs = 0;
   #isStopped = false;
 

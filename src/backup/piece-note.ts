@@ -1,9 +1,9 @@
-/** What a piece of the log says about itself beside etcd's fields, as JSON. */
+/** Holdfast's own metadata in the header of an archived WAL file, stored as JSON. */
 
 export interface PieceNote {
-  /** Of the cluster; "" = it had none. */
+  /** The cluster's incarnation, or "" if it had none. */
   readonly incarnation: string;
-  /** Before the first entry. */
+  /** The revision before the file's first entry. */
   readonly revision: number;
 }
 
@@ -11,7 +11,7 @@ export function encodeNote({ incarnation, revision }: PieceNote): string {
   return JSON.stringify({ format: 1, incarnation, revision });
 }
 
-/** Undefined when it is none that this version knows. */
+/** Undefined if the text is malformed or in a format that this version does not know. */
 export function decodeNote(text: string): PieceNote | undefined {
   let value: unknown;
   try {

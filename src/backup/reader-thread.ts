@@ -1,4 +1,4 @@
-/** The thread behind thread-reader.ts: reads a file by itself, at a rate that leaves room. */
+/** The worker thread of thread-reader.ts. Reads a snapshot file at a limited rate. */
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";

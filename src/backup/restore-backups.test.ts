@@ -17,7 +17,7 @@ async function backedUp(): Promise<Fixture> {
   return fixture;
 }
 
-/** The directory that is made on the fixture's disk, with its store in memory. */
+/** Restores into /new on the fixture's disk, with the store in memory. */
 async function restore(fixture: Fixture, target: RestoreTarget, revisionBump?: number) {
   const media = new Map<string, MemoryMedium>();
   const openBackend = (directory: string) => {
@@ -50,7 +50,7 @@ async function restore(fixture: Fixture, target: RestoreTarget, revisionBump?: n
   return { restored, told, store };
 }
 
-test("restore of backups: no bump given → beyond all that the backups know of, and compacted", async () => {
+test("restoreBackups: by default bumps the revision beyond all backups and marks it compacted", async () => {
   const fixture = await backedUp();
   const newest = fixture.member.position.revision;
   const { restored, told, store } = await restore(fixture, { revision: newest - 7 });
@@ -62,14 +62,14 @@ test("restore of backups: no bump given → beyond all that the backups know of,
   assert.equal(await fixture.disk.exists("/new/member/wal"), true);
 });
 
-test("restore of backups: a bump of none → the state as it was, HashKV and all", async () => {
+test("restoreBackups: a bump of 0 restores the exact state, with the same HashKV", async () => {
   const fixture = await backedUp();
   const { store } = await restore(fixture, {}, 0);
   assert.deepEqual(await store.hashKv(0), await fixture.member.maintenance.hashKv(0));
 });
 
-/** The user of the service may write in its data directory, and not beside it. */
-test("restore of backups: works within the data directory; one that is in use → refused at once", async () => {
+/** The service's user may be able to write only inside its data directory. */
+test("restoreBackups: writes only inside the data directory, and refuses a non-empty one at once", async () => {
   const fixture = await backedUp();
   const { disk } = fixture;
   await disk.makeDirectory("/new");
@@ -83,7 +83,7 @@ test("restore of backups: works within the data directory; one that is in use �
   await assert.rejects(restore(fixture, {}), /data-dir "\/new\/" not empty/);
 });
 
-test("restore of backups: refused → nothing is left behind", async () => {
+test("restoreBackups: a refused restore leaves nothing behind", async () => {
   const fixture = await backedUp();
   await assert.rejects(restore(fixture, { revision: 100_000 }), /reach revision/);
   const { pieces } = await fixture.chain();
@@ -94,7 +94,7 @@ test("restore of backups: refused → nothing is left behind", async () => {
   assert.equal(await fixture.disk.exists("/new/member"), false);
 });
 
-test("restore of backups: retention removes the chosen files meanwhile → the newer ones are used", async () => {
+test("restoreBackups: uses newer files if retention removes the chosen ones meanwhile", async () => {
   const fixture = await backedUp();
   const { disk } = fixture;
   const { directory, images } = await fixture.chain();

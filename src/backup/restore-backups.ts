@@ -1,9 +1,9 @@
 /**
- * From the backups at a location to the data directory of a member of a new cluster.
+ * Restores the backups in a location into the data directory of a member of a new cluster.
  *
- * Clients of the old cluster may have seen revisions that no backup knows of. So unless the caller
- * says otherwise the new cluster begins beyond any of them, and everything before counts as
- * compacted: a watch that goes on where it was is told so, and never misses a change unknowingly.
+ * Clients of the old cluster may have seen revisions that no backup has. So by default the new
+ * cluster starts at a much higher revision and marks all earlier ones as compacted: a resumed watch
+ * gets a compaction error instead of silently missing changes.
  */
 import type { RestoredMember, RestoreOptions } from "../datadir/index.ts";
 import { checkRestorePlace, RESTORE_SCRATCH, restoreSnapshot } from "../datadir/index.ts";
@@ -18,7 +18,7 @@ export interface RestoreBackupsOptions
   extends Omit<RestoreOptions, "snapshotPath" | "skipHashCheck" | "revisionBump"> {
   readonly location: string;
   readonly target: RestoreTarget;
-  /** Undefined = a safe one. */
+  /** Undefined = bump to SAFE_BUMP above the highest revision in the backups. */
   readonly revisionBump: number | undefined;
   readonly skipDigests?: boolean;
   readonly onPlan: (plan: RestorePlan) => void;
@@ -26,9 +26,9 @@ export interface RestoreBackupsOptions
 }
 
 /**
- * Rejects as locatePlan, materialize and restoreSnapshot do; then nothing is left behind. Needs
- * room for two more stores in the data directory while it works: what is above may be closed to
- * the service's user.
+ * Rejects like locatePlan, materialize and restoreSnapshot, leaving nothing behind. Temporarily
+ * needs space for two more copies of the store inside the data directory, because the service's
+ * user may not be allowed to write to its parent.
  */
 export async function restoreBackups(options: RestoreBackupsOptions): Promise<RestoredMember> {
   const { disk, location, target } = options;
@@ -39,7 +39,7 @@ export async function restoreBackups(options: RestoreBackupsOptions): Promise<Re
     try {
       return await restorePlan(options, plan);
     } catch (error) {
-      // A member that still runs may have expired the snapshot, which it does before its WAL files.
+      // A running member may have pruned these files (snapshot first). If so, plan again.
       const isMissing = (error as { readonly code?: string }).code === "ENOENT";
       if (!isMissing || attempt === ATTEMPTS_MAX) throw error;
       if (await disk.exists(`${plan.directory}/${plan.image.name}`)) throw error;

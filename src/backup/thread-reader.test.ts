@@ -16,7 +16,7 @@ async function imageOf(member: FakeMember): Promise<Buffer> {
   return Buffer.concat([bytes, createHash("sha256").update(bytes).digest()]);
 }
 
-test("thread reader: an image on disk → what it holds, and the HashKV of the member; a damaged one is refused", async (t) => {
+test("ThreadImageReader: returns a snapshot's position and HashKV, and rejects a corrupt or missing file", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-image-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const member = await FakeMember.open();

@@ -1,4 +1,4 @@
-/** Reads an image back in a thread of its own (reader-thread.ts): the member goes on meanwhile. */
+/** Reads a snapshot back in a worker thread (reader-thread.ts), so the member is not blocked. */
 import { Worker } from "node:worker_threads";
 import type { ImageFacts, ImageReader } from "./image-reader.ts";
 import type { ReaderReply, ReaderRequest } from "./reader-thread.ts";
@@ -36,7 +36,7 @@ export class ThreadImageReader implements ImageReader {
     await this.#worker.terminate();
   }
 
-  /** One at a time. */
+  /** Only one request may be outstanding. */
   async #ask(request: ReaderRequest): Promise<ReaderReply> {
     if (this.#failure !== undefined) throw this.#failure;
     this.#waiting = Promise.withResolvers();

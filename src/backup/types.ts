@@ -1,4 +1,4 @@
-/** What a backup needs of the member, and what it tells. */
+/** The inputs, settings and metrics of the backup service. */
 import type { AppliedPoint } from "../backend/index.ts";
 import type { EtcdError } from "../errors/index.ts";
 import type { HashOutcome } from "../mvcc/index.ts";
@@ -12,13 +12,13 @@ export interface BackupSource {
   readonly clusterId: bigint;
   readonly incarnation: string | undefined;
   /**
-   * Settles with true when an entry of this start is applied, and with it all that the member had
-   * ever applied before.
+   * Resolves with true once an entry proposed since this start has been applied, which implies that
+   * all entries applied before the restart have been too.
    */
   readonly published: Promise<boolean>;
-  /** The others say that its state is not theirs: nothing to keep. */
+  /** The member's state differs from the cluster's, so it must not be backed up. */
   readonly isQuarantined: boolean;
-  /** One moment of the state. */
+  /** The applied index and the revision, read at the same moment. */
   readonly position: { readonly applied: AppliedPoint; readonly revision: number };
   readonly appliedLog: {
     term(index: number): number | undefined;
@@ -36,13 +36,13 @@ export interface BackupSource {
 }
 
 export interface BackupSettings {
-  /** A directory; each member keeps one of its own in it. */
+  /** The directory in which each member creates its own subdirectory. */
   readonly location: string;
-  /** Between two images of the store. */
+  /** The interval between snapshots. */
   readonly periodMs: number;
-  /** How far back a restore can go; what only older states need is removed. */
+  /** How far back a restore can go. Files needed only for older states are removed. */
   readonly retentionMs: number;
-  /** A piece of the log is closed after this long: what a loss of all members costs at most. */
+  /** A WAL file is completed after this long, which bounds the loss if all members are lost. */
   readonly logPeriodMs: number;
 }
 
@@ -60,22 +60,22 @@ export interface BackupParts {
   readonly openReader: (path: string) => Promise<ImageReader>;
 }
 
-/** Since the start; times are wall clock. */
+/** Counters since the process started. Timestamps are wall-clock times. */
 export interface BackupMetrics {
   images: number;
   imageFailures: number;
-  /** Images that were written and did not say what the member says. */
+  /** Snapshots that failed verification against the running member. */
   imageMismatches: number;
   pieces: number;
   pieceFailures: number;
-  /** Times that the log had let go of entries before they were archived. */
+  /** How often the log released entries before they were archived. */
   gaps: number;
   bytesWritten: number;
-  /** Of the newest image in the directory, checked when it was made; undefined = none. */
+  /** The newest snapshot in the directory, verified when it was taken; undefined = none. */
   lastImage: { readonly timeMs: number; readonly revision: number } | undefined;
   lastImageSeconds: number;
   lastImageBytes: number;
-  /** Up to here the log is archived. */
+  /** The index of the last archived entry. */
   archivedIndex: number;
   archivedTimeMs: number;
 }
