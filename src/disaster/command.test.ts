@@ -17,7 +17,7 @@ async function disaster(...args: string[]) {
   return { code, stdout, stderr };
 }
 
-test("disaster: only directories → what each has, which is the most advanced, what to type next", async (t) => {
+test("holdfast disaster: reports each directory, the most advanced one, and the next command", async (t) => {
   const root = temporary(t);
   await makeMember(`${root}/m1`, { members: [1n, 2n, 3n, 4n, 5n], puts: 4 });
   await makeMember(`${root}/m 2`, { members: [1n, 2n, 3n, 4n, 5n], puts: 6, id: 2n });
@@ -36,7 +36,7 @@ test("disaster: only directories → what each has, which is the most advanced, 
   }
 });
 
-test("disaster: recover without --yes → says what it would do, and does not", async (t) => {
+test("holdfast disaster recover: without --yes, only reports and changes nothing", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const { code, stdout } = await disaster("recover", directory);
@@ -45,7 +45,7 @@ test("disaster: recover without --yes → says what it would do, and does not", 
   assert.deepEqual(readdirSync(directory).sort(), ["lock", "member"]);
 });
 
-test("disaster: recover --yes → done, kept, commands to go on; asked for again → said again, done once", async (t) => {
+test("holdfast disaster recover: --yes recovers, keeps the old data and prints next steps; a rerun only reprints", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const first = await disaster("recover", directory, "--yes");
@@ -67,7 +67,7 @@ test("disaster: recover --yes → done, kept, commands to go on; asked for again
   assert.equal(inspected.code, 1, "it is a cluster of one: there is nothing to recover");
 });
 
-test("disaster: a process works on the directory → its pid, and nothing is touched", async (t) => {
+test("holdfast disaster: a directory in use is refused with the process ID and left unchanged", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const before = (await readSurvivor({ directory, walDirectory: undefined })).store;
@@ -83,7 +83,7 @@ test("disaster: a process works on the directory → its pid, and nothing is tou
   assert.deepEqual((await readSurvivor({ directory, walDirectory: undefined })).store, before);
 });
 
-test("disaster: begun and not finished → inspect says so, recover ends it", async (t) => {
+test("holdfast disaster: inspect reports an interrupted recovery, and recover finishes it", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   assert.equal((await disaster("recover", directory, "--yes")).code, 0);
@@ -96,7 +96,7 @@ test("disaster: begun and not finished → inspect says so, recover ends it", as
   assert.equal(await hostDisk.exists(`${directory}/disaster.ready`), false);
 });
 
-test("disaster: a majority of the members, a command line that makes no sense → refused, and why", async (t) => {
+test("holdfast disaster: a surviving majority or invalid arguments are refused with the reason", async (t) => {
   const root = temporary(t);
   await makeMember(`${root}/m1`, {});
   await makeMember(`${root}/m3`, { id: 3n });

@@ -1,7 +1,7 @@
 /**
- * `holdfast disaster`: when a majority of the members is lost for good, looks at what is left and
- * makes one survivor a cluster of its own. This file reads the command line and says what to do
- * next; it keeps the locks of the directories for as long as it works on them.
+ * `holdfast disaster`: after a majority of members is permanently lost, inspects the survivors and
+ * turns one into a single-member cluster. This file parses the command line, prints the next steps,
+ * and holds the directory locks while it works.
  */
 import { resolve } from "node:path";
 import { userLines } from "../base/index.ts";
@@ -220,7 +220,7 @@ async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<num
   for (const place of wanted) {
     if (!(await finishRecovery(hostDisk, place.directory))) continue;
     io.stdout(`The interrupted recovery of ${place.directory} is now finished.\n\n`);
-    return tell(await readSurvivor(place), io);
+    return printRecovered(await readSurvivor(place), io);
   }
   const survivors: Survivor[] = [];
   for (const place of wanted) {
@@ -230,14 +230,14 @@ async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<num
   const marked = survivors.find(isRecovered);
   if (marked !== undefined) {
     io.stdout(`${marked.directory} was already recovered and has not been started since.\n\n`);
-    return tell(marked, io);
+    return printRecovered(marked, io);
   }
   const verdict = judge(survivors, await compareHashes(survivors));
   const { chosen } = verdict;
   if (chosen === undefined || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);
-  await recover(chosen, { disk: hostDisk, onStep: stepper(io) });
-  return tell(await readSurvivor(chosen), io);
+  await recover(chosen, { disk: hostDisk, onStep: progressPrinter(io) });
+  return printRecovered(await readSurvivor(chosen), io);
 }
 
 function isRecovered(survivor: Survivor): survivor is IntactSurvivor {
@@ -251,7 +251,7 @@ function refuse(survivors: readonly Survivor[], verdict: Verdict, io: DisasterIo
   return Exit.REFUSED;
 }
 
-function tell(survivor: Survivor, io: DisasterIo): number {
+function printRecovered(survivor: Survivor, io: DisasterIo): number {
   const own = survivor.members[0];
   if (!isRecovered(survivor) || own === undefined) {
     throw new Error(
@@ -264,8 +264,8 @@ function tell(survivor: Survivor, io: DisasterIo): number {
   return Exit.SUCCESS;
 }
 
-/** Each step once; on a terminal, in one line that changes. */
-function stepper(io: DisasterIo): (text: string) => void {
+/** Prints each step once. On a terminal, a step's progress is updated in place. */
+function progressPrinter(io: DisasterIo): (text: string) => void {
   let last = "";
   return (text) => {
     const step = text.replace(/:.*/, "");

@@ -24,8 +24,8 @@ async function survivorOf(
   return readSurvivor({ directory, walDirectory: undefined });
 }
 
-/** They were not compared at all, and the wrong one could be the one that was recovered. */
-test("compare: one has compacted more than the other → compared all the same", async (t) => {
+/** Regression: such stores were not compared, so the corrupt one could be recovered. */
+test("compareHashes: compares stores with different compaction revisions", async (t) => {
   const root = temporary(t);
   const first = await survivorOf(`${root}/1`, [put("right")]);
   const second = await survivorOf(`${root}/2`, [put("right"), COMPACTION, put("later")], 2n);
@@ -35,7 +35,7 @@ test("compare: one has compacted more than the other → compared all the same",
   assert.equal(await compareHashes([first, { ...wrong, accused: [3n] }]), undefined);
 });
 
-test("compare: a store that is damaged, or has compacted the revision → no hash", async (t) => {
+test("hashAt: returns undefined for a corrupt store or a compacted revision", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const store = `${directory}/member/store`;

@@ -1,4 +1,4 @@
-/** Whether survivors have the same data, up to the newest revision that all of them have. */
+/** Checks that the survivors have the same data at the highest revision that they all have. */
 import { type Backend, openStoreReadOnly } from "../backend/index.ts";
 import { hashRows } from "../mvcc/index.ts";
 import { type Survivor, turn } from "./survivor.ts";
@@ -8,8 +8,8 @@ const SCAN_ROWS = 1_000;
 const SCAN_BYTES = 4 * 1024 * 1024;
 
 /**
- * Undefined when nothing speaks against it: they agree, or cannot be compared, since one has
- * compacted what another ends with. Whoever its cluster had found wrong is not asked.
+ * Returns undefined if the hashes agree or cannot be compared (one member has compacted the
+ * revision that another ends at). Skips members that their cluster had marked as corrupt.
  */
 export async function compareHashes(
   survivors: readonly Survivor[],
@@ -19,7 +19,7 @@ export async function compareHashes(
   const trusted = intact.filter(({ log }) => !accused.has(log.memberId));
   if (trusted.length < 2) return undefined;
   const revision = Math.min(...trusted.map(({ store }) => store.revision));
-  // A hash depends on what was compacted: all are hashed as if they had compacted as much.
+  // HashKV depends on the compaction revision, so hash all stores at the highest one.
   const compactRevision = Math.max(...trusted.map(({ store }) => store.compactRevision));
   const hashes = new Map<Survivor, number>();
   for (const survivor of trusted) {
@@ -29,7 +29,7 @@ export async function compareHashes(
   return new Set(hashes.values()).size < 2 ? undefined : { revision, hashes };
 }
 
-/** As HashKV; undefined when the revision is compacted, or the store cannot be read. */
+/** Computes HashKV. Undefined if the revision is compacted or the store cannot be read. */
 export async function hashAt(
   storeDirectory: string,
   revision: number,

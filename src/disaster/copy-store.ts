@@ -1,7 +1,6 @@
 /**
- * Copies a member's store, which is never worked on itself. Where the file system can share blocks
- * between files (xfs, btrfs), the copy takes neither time nor space; elsewhere the space is looked
- * for first.
+ * Copies a member's store, so that recovery never modifies the original. With reflinks (XFS, Btrfs)
+ * the copy takes no time or space; otherwise free space is checked first.
  */
 import { constants, copyFileSync, mkdirSync, readdirSync, statfsSync, statSync } from "node:fs";
 import { chmod } from "node:fs/promises";
@@ -9,7 +8,7 @@ import { newestSequence, storeFileOf } from "../backend/index.ts";
 import { failureOf, hostDisk } from "../host/index.ts";
 import type { OpenFile } from "../io/index.ts";
 
-const PIECE_BYTES = 4 * 1024 * 1024;
+const CHUNK_BYTES = 4 * 1024 * 1024;
 const MODE = 0o600;
 
 export class NoSpace extends Error {
@@ -22,7 +21,7 @@ export class NoSpace extends Error {
   }
 }
 
-/** Throws NoSpace. `place` is there already. */
+/** Throws NoSpace unless `needBytes` are free at `place`, which must exist. */
 export function checkSpace(place: string, needBytes: number): void {
   const { bavail, bsize } = statfsSync(place);
   const freeBytes = bavail * bsize;
@@ -34,8 +33,8 @@ function megabytes(bytes: number): string {
 }
 
 /**
- * The store in `source` under the same name in `target`, which is made, durably. `spareBytes` are
- * to be free beside it. `onBytes` is told of what is copied, of so many. Throws NoSpace.
+ * Durably copies the newest store file in `source` to `target`, creating that directory. Throws
+ * NoSpace unless `spareBytes` stay free after the copy. `onBytes` reports progress.
  */
 export async function copyStore(
   source: string,
@@ -48,7 +47,7 @@ export async function copyStore(
   if (sequence === undefined) return;
   const from = storeFileOf(source, sequence);
   const into = storeFileOf(target, sequence);
-  if (shareBlocks(from, into)) {
+  if (tryReflink(from, into)) {
     await chmod(into, MODE);
     checkSpace(target, spareBytes);
   } else {
@@ -61,8 +60,8 @@ export async function copyStore(
   await hostDisk.syncDirectory(target);
 }
 
-/** False where the file system cannot. */
-function shareBlocks(from: string, into: string): boolean {
+/** Returns false if the file system does not support reflinks. */
+function tryReflink(from: string, into: string): boolean {
   try {
     copyFileSync(from, into, constants.COPYFILE_FICLONE_FORCE | constants.COPYFILE_EXCL);
     return true;
@@ -84,11 +83,11 @@ async function copyBytes(
     if (await hostDisk.exists(into)) await hostDisk.remove(into);
     target = await hostDisk.open(into, "create");
     const sizeBytes = await source.size();
-    const piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
+    const chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
     for (let offset = 0; offset < sizeBytes; ) {
-      const count = await source.read(piece, offset);
+      const count = await source.read(chunk, offset);
       if (count === 0) break;
-      await target.write(piece.subarray(0, count), offset);
+      await target.write(chunk.subarray(0, count), offset);
       offset += count;
       onBytes(offset, sizeBytes);
     }

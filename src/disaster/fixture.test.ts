@@ -1,4 +1,4 @@
-/** Data directories of members that a disaster has left, for the tests of this room. */
+/** Builds data directories of surviving members, for this module's tests. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -32,19 +32,19 @@ export function temporary(t: TestContext): string {
 export interface MemberOptions {
   readonly id?: bigint;
   readonly members?: readonly bigint[];
-  /** Puts in the log, each of a key of its own. */
+  /** The number of puts in the log, each to a different key. */
   readonly puts?: number;
-  /** Of the last of them, which only the log has. */
+  /** How many of the last entries are only in the WAL, not in the store. */
   readonly unapplied?: number;
-  /** Entries that the log does not call committed. */
+  /** How many of the last entries are beyond the commit index. */
   readonly uncommitted?: number;
   readonly term?: number;
   readonly walDirectory?: string;
-  /** In the log after the puts. */
+  /** Operations to append after the puts. */
   readonly more?: readonly RaftOperation[];
 }
 
-/** Makes one; its cluster's members are m1, m2 and m3, and it is m1, unless said otherwise. */
+/** Creates a member's data directory. By default it is m1 in a cluster of m1, m2 and m3. */
 export async function makeMember(directory: string, options: MemberOptions = {}): Promise<void> {
   const { id = 1n, members = [1n, 2n, 3n], puts = 20, unapplied = 5, uncommitted = 2 } = options;
   const entries = logOf(members, puts, options.term ?? TERM, options.more);
@@ -80,7 +80,7 @@ function logOf(
       data,
     });
   };
-  for (const id of members) add(EntryType.CONF_CHANGE, founder(id));
+  for (const id of members) add(EntryType.CONF_CHANGE, bootstrapConfChange(id));
   for (const id of members) {
     const attributes = { name: `m${id}`, clientUrls: [`http://10.0.0.${id}:2379`] };
     add(EntryType.NORMAL, request({ kind: "memberAttributesSet", memberId: id, attributes }));
@@ -94,7 +94,7 @@ function logOf(
   return entries;
 }
 
-function founder(id: bigint): Buffer {
+function bootstrapConfChange(id: bigint): Buffer {
   const peerUrls = [`http://10.0.0.${id}:2380`];
   const record = { id, peerUrls, isLearner: false, name: "", clientUrls: [] };
   const context = Buffer.from(encodeMemberRecord(record));
@@ -106,7 +106,7 @@ function request(operation: RaftOperation): Buffer {
   return marshalRaftRequest({ header, operation });
 }
 
-/** The records of a store's keys, as revision and value in hex. */
+/** The records of a store's `key` table, as a map from revision to value, in hex. */
 export async function recordsOf(directory: string): Promise<Map<string, string>> {
   const backend = await openStoreReadOnly(`${directory}/member/store`);
   try {

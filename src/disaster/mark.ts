@@ -1,7 +1,7 @@
 /**
- * What a recovery leaves in the store that it made, in the table that concerns this member alone:
- * who its cluster was, and where everything before it is kept. It counts as long as nothing has
- * been applied since, so that a recovery that is asked for twice is done once.
+ * The marker that a recovery writes to the new store's `local` table: the previous cluster, and
+ * where its data is kept. It is valid until the next entry is applied, so that running the recovery
+ * twice performs it only once.
  */
 import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "../apply/index.ts";
 import type { Backend } from "../backend/index.ts";
@@ -12,17 +12,17 @@ export interface RecoveryMark {
   readonly before: {
     readonly memberId: bigint;
     readonly clusterId: bigint;
-    /** At the end of its log. */
+    /** The revision after replaying the whole log. */
     readonly revision: number;
     readonly keys: number;
     readonly members: readonly MemberRecord[];
   };
-  /** The directory that holds what was there before. */
+  /** The directory that holds the data from before the recovery. */
   readonly keptDirectory: string;
   readonly keptWalDirectory: string | undefined;
 }
 
-/** Together with the caller's next commit. */
+/** The marker becomes durable with the caller's next commit. */
 export function putMark(backend: Backend, mark: RecoveryMark): void {
   const { before } = mark;
   const row = {
@@ -38,7 +38,7 @@ export function putMark(backend: Backend, mark: RecoveryMark): void {
   backend.put("local", KEY, Buffer.from(JSON.stringify(row)));
 }
 
-/** Undefined when there is none, or the store has gone on since. */
+/** Undefined if there is no marker, or entries have been applied since it was written. */
 export function readMark(backend: Backend): RecoveryMark | undefined {
   const text = backend.get("local", KEY)?.toString();
   if (text === undefined) return undefined;

@@ -17,7 +17,7 @@ import { type IntactSurvivor, isIntact, judge } from "./verdict.ts";
 
 const PUTS = 20;
 const IS_LONG = process.env["LONG_SUITE"] === "1";
-/** The last changes of the disk, of which each is tried; before them a draft is thrown away. */
+/** A kill is tested at each of this many final disk operations; earlier ones are sampled. */
 const LAST_CHANGES = 16;
 
 async function intact(place: Place): Promise<IntactSurvivor> {
@@ -31,7 +31,7 @@ async function recoverAt(place: Place, disk: Disk = hostDisk): Promise<void> {
   await recover(await intact(place), { disk, onStep: () => {} });
 }
 
-/** Holds everything that the fixture wrote, and is a cluster of one. */
+/** Asserts that `place` has all that the fixture wrote, and is a single-member cluster. */
 async function checkRecovered(place: Place): Promise<IntactSurvivor> {
   const found = await intact(place);
   const records = [...(await recordsOf(place.directory)).values()];
@@ -51,7 +51,7 @@ async function checkRecovered(place: Place): Promise<IntactSurvivor> {
   return found;
 }
 
-test("recover: one of three → a cluster of its own with all of its log, other ids, a raised revision", async (t) => {
+test("recover: makes a single-member cluster with the whole log, new IDs and a bumped revision", async (t) => {
   const place = { directory: temporary(t), walDirectory: undefined };
   await makeMember(place.directory, { puts: PUTS, unapplied: 7, uncommitted: 3 });
   const before = await intact(place);
@@ -77,7 +77,7 @@ test("recover: one of three → a cluster of its own with all of its log, other 
   await openDataDirectory(hostDisk, place.directory);
 });
 
-test("recover: a log in a directory of its own is moved and kept likewise", async (t) => {
+test("recover: a separate WAL directory is replaced, and the old one is kept", async (t) => {
   const root = temporary(t);
   const place = { directory: `${root}/data`, walDirectory: `${root}/wal` };
   await makeMember(place.directory, { puts: PUTS, walDirectory: place.walDirectory });
@@ -89,8 +89,8 @@ test("recover: a log in a directory of its own is moved and kept likewise", asyn
   assert.equal((await intact(kept)).log.memberId, 1n);
 });
 
-/** The new log was moved away with the old member's directory, and no member started any more. */
-test("recover: a log that was given and lies in the member's directory → there is the new one", async (t) => {
+/** Regression: the new WAL was moved aside with the old member directory, so no start succeeded. */
+test("recover: a --wal-dir inside the member directory holds the new WAL afterwards", async (t) => {
   for (const name of ["wal", "log/of/m1"]) {
     const directory = temporary(t);
     const place = { directory, walDirectory: `${directory}/member/${name}` };
@@ -100,7 +100,7 @@ test("recover: a log that was given and lies in the member's directory → there
   }
 });
 
-test("recover: killed while it took over another member's store → the store that its log counts on", async (t) => {
+test("recover: after an interrupted snapshot install, uses the store that matches the WAL", async (t) => {
   const place = { directory: temporary(t), walDirectory: undefined };
   await makeMember(place.directory, { puts: PUTS });
   const { store, incoming, replaced } = pathsOf(place.directory);
@@ -112,7 +112,7 @@ test("recover: killed while it took over another member's store → the store th
   const { mark } = (await checkRecovered(place)).store;
   assert.equal(existsSync(pathsOf(mark?.keptDirectory ?? "").incoming), true, "kept as it was");
 
-  // The one before, when nothing had come in its place yet.
+  // Killed earlier: the old store was moved aside, and no new one was in place.
   const early = { directory: temporary(t), walDirectory: undefined };
   await makeMember(early.directory, { puts: PUTS });
   renameSync(pathsOf(early.directory).store, pathsOf(early.directory).replaced);
@@ -120,7 +120,7 @@ test("recover: killed while it took over another member's store → the store th
   await checkRecovered(early);
 });
 
-test("recover: a member that was to join anew → its note does not take the recovered data away", async (t) => {
+test("recover: a pending rejoin note is moved aside, so it cannot displace the recovered data", async (t) => {
   const place = { directory: temporary(t), walDirectory: undefined };
   await makeMember(place.directory, { puts: PUTS });
   await writeRejoin(hostDisk, place.directory, {
@@ -145,7 +145,7 @@ test("recover: a member that was to join anew → its note does not take the rec
 
 const IS_ROOT = process.getuid?.() === 0;
 
-test("recover: by root → what it made belongs to whom the member's data belongs", {
+test("recover: run as root, gives the new files to the owner of the member's data", {
   skip: IS_ROOT ? false : "only root can give files away",
 }, async (t) => {
   const place = { directory: temporary(t), walDirectory: undefined };
@@ -163,7 +163,7 @@ test("recover: by root → what it made belongs to whom the member's data belong
   }
 });
 
-test("recover: the disk refuses before it is ready → nothing has changed, nothing is left behind", async (t) => {
+test("recover: a disk error while building the draft changes nothing and leaves nothing behind", async (t) => {
   const place = { directory: temporary(t), walDirectory: undefined };
   await makeMember(place.directory, { puts: PUTS });
   const found = await intact(place);
@@ -181,7 +181,7 @@ test("recover: the disk refuses before it is ready → nothing has changed, noth
 
 class Killed extends Error {}
 
-/** A disk whose process is killed after `left` changes: nothing more is done by it. */
+/** A disk that simulates a kill after `left` changes: all later changes fail. */
 function dying(left: number): { disk: Disk; changes: () => number } {
   let changes = 0;
   const change = <T>(run: () => Promise<T>): Promise<T> => {
@@ -236,7 +236,7 @@ async function killEverywhere(t: { after(run: () => void): void }, options: Memb
         /was interrupted; finish it first/,
       );
     } else {
-      // As before, or as after: never a directory that looks like a new member's.
+      // Either the old or the recovered data: never a directory that looks like a new member's.
       await intact(place);
     }
     if ((await readSurvivor(place)).store?.mark === undefined) await recoverAt(place);
@@ -249,10 +249,10 @@ async function killEverywhere(t: { after(run: () => void): void }, options: Memb
   assert.ok(refused >= 4, "the kills hit the renames too");
 }
 
-test("recover: killed after each change of the disk → no member starts on half of it, and the same again ends it", async (t) => {
+test("recover: after a kill at any step, no member starts on partial data and a rerun finishes", async (t) => {
   await killEverywhere(t, {});
 });
 
-test("recover: the same with a log in a directory of its own", async (t) => {
+test("recover: a kill at any step is also safe with a separate WAL directory", async (t) => {
   await killEverywhere(t, { walDirectory: "yes" });
 });

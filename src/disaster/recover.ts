@@ -1,20 +1,18 @@
 /**
- * Makes a member that survived a cluster of its own, with all that it has.
+ * Turns a surviving member into a single-member cluster with all of its data.
  *
- * The order, each step durable before the next, with `<data>` for its data directory:
+ * Each step is durable before the next begins. `<data>` is the data directory.
  *
- *   1. `<data>/disaster.draft/` gets a copy of the store; the rest of the log is applied to it; the
- *      other members are taken out of it, and its revision is raised; a new log is made. The
- *      member's own files are only read. A draft that is found was left by a kill: it is thrown
- *      away and made anew.
- *   2. The draft becomes `<data>/disaster.ready/`. From here on no member starts on `<data>`, and
- *      there are only renames left, each of which is passed over when it was done before.
- *   3. A note that the member is to join anew goes with what is kept. `<data>/member` becomes
- *      `<data>/before-disaster-<time>/member`, and likewise a log that is elsewhere; then what was
- *      made takes their places.
- *   4. `<data>/disaster.ready` is removed.
+ *   1. Build the new member in `<data>/disaster.draft/`: copy the store, apply the rest of the WAL,
+ *      remove the other members, bump the revision and create a new WAL. The member's own files are
+ *      only read. A draft left by a killed process is discarded and rebuilt.
+ *   2. Rename the draft to `<data>/disaster.ready/`. From now on no member starts on `<data>`, and
+ *      only renames remain. Each is skipped if already done, so recovery can be resumed.
+ *   3. Move any rejoin note and `<data>/member` into `<data>/before-disaster-<time>/`, and set a
+ *      separate WAL directory aside likewise. Then move the new data into their places.
+ *   4. Remove `<data>/disaster.ready`.
  *
- * What was there before is kept, as a data directory of its own.
+ * The previous data is kept, and is a valid data directory.
  */
 import { readFileSync } from "node:fs";
 import { dirname, relative } from "node:path";
@@ -64,17 +62,17 @@ import { type Place, turn } from "./survivor.ts";
 import type { IntactSurvivor } from "./verdict.ts";
 
 /**
- * By how much the revision is raised, as etcd's own manual advises: no cluster writes so much while
- * one of its members is behind, and 2^53 are enough for nine million disasters.
+ * The revision bump, as etcd's documentation advises. No cluster writes this much while one member
+ * lags, and 2^53 allows for nine million recoveries.
  */
 export const REVISION_BUMP = 1_000_000_000;
 
-/** Beside the copy: the first segment of the log, and what the rest of the old one adds. */
+/** Space needed besides the store's copy: one WAL segment, plus growth from replaying the WAL. */
 const SPARE_BYTES = SEGMENT_BYTES + 64_000_000;
 
 const DRAFT = "disaster.draft";
 
-/** What the renames need to know, in `disaster.ready/plan.json`. */
+/** The paths for the renames, saved in `disaster.ready/plan.json`. */
 interface Plan {
   readonly keptDirectory: string;
   readonly log?: WalPlan;
@@ -89,33 +87,35 @@ interface WalPlan {
 
 export interface RecoverOptions {
   readonly disk: Disk;
-  /** Told of each step as it begins, for people. */
+  /** Called with a progress message as each step begins. */
   readonly onStep: (text: string) => void;
 }
 
-/** Ends a recovery that was begun; false when there is none. The lock is the caller's. */
+/**
+ * Finishes an interrupted recovery; false if there is none. The caller holds the directory lock.
+ */
 export async function finishRecovery(disk: Disk, directory: string): Promise<boolean> {
   const ready = `${directory}/${RECOVERY_READY}`;
   const path = `${ready}/plan.json`;
   if (!(await disk.exists(ready))) return false;
-  // The plan is the last to go: without it everything is in its place.
+  // The plan is removed only after all renames, so without it there is nothing left to move.
   if (await disk.exists(path)) await swap(disk, directory, JSON.parse(readFileSync(path, "utf8")));
   await disk.remove(ready);
   await disk.syncDirectory(directory);
   return true;
 }
 
-/** The lock of the directory is the caller's, and the survivor was inspected under it. */
+/** The caller must hold the directory lock, and must have held it since inspecting `survivor`. */
 export async function recover(survivor: IntactSurvivor, options: RecoverOptions): Promise<void> {
   const { disk, onStep } = options;
   const { directory, walDirectory } = survivor;
   const draft = `${directory}/${DRAFT}`;
-  const stamp = new Date(systemClock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
+  const timestamp = new Date(systemClock.wallMs()).toISOString().replace(/[-:]|\.\d+/g, "");
   const plan: Plan = {
-    keptDirectory: `${directory}/before-disaster-${stamp}`,
+    keptDirectory: `${directory}/before-disaster-${timestamp}`,
     ...(walDirectory === undefined || innerPath(survivor) !== undefined
       ? {}
-      : { log: planWal(walDirectory, stamp) }),
+      : { log: planWal(walDirectory, timestamp) }),
   };
   await discardDraft(disk, draft, plan);
   try {
@@ -134,7 +134,7 @@ export async function recover(survivor: IntactSurvivor, options: RecoverOptions)
   await finishRecovery(disk, directory);
 }
 
-/** Of a log that was given and lies in the member's own directory: it moves with that one. */
+/** The path of a --wal-dir relative to `<data>/member`, if it is inside and so moves with it. */
 function innerPath({ directory, walDirectory }: Place): string | undefined {
   const path = walDirectory === undefined ? ".." : relative(`${directory}/member`, walDirectory);
   return path.startsWith("..") ? undefined : path;
@@ -147,9 +147,9 @@ async function discardDraft(disk: Disk, draft: string, plan: Plan): Promise<void
 }
 
 /** A mount point cannot be renamed, so there both the old and the new WAL are subdirectories. */
-function planWal(place: string, stamp: string): WalPlan {
+function planWal(place: string, timestamp: string): WalPlan {
   const prefix = isMountPoint(place) ? `${place}/` : `${place}.`;
-  return { place, made: `${prefix}disaster`, kept: `${prefix}before-disaster-${stamp}` };
+  return { place, made: `${prefix}disaster`, kept: `${prefix}before-disaster-${timestamp}` };
 }
 
 interface DraftOptions {
@@ -167,7 +167,7 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
   const own = pathsOf(survivor.directory, survivor.walDirectory);
   await copyStores(disk, own, paths, onStep);
   await copyCompat(disk, survivor.directory, draft);
-  // Two stores: a snapshot was being put in place. The log says which one counts.
+  // An interrupted snapshot install leaves two stores. The WAL determines which is valid.
   const openBackend = (directory: string) => openLmdbBackend({ directory });
   const openReadOnly = openStoreReadOnly;
   await finishInstall({ disk, paths: { ...paths, wal: own.wal }, openBackend, openReadOnly });
@@ -178,7 +178,7 @@ async function makeDraft(survivor: IntactSurvivor, options: DraftOptions): Promi
     const reader = await readWal(disk, own.wal, backend.applied);
     for await (const batch of reader.batches()) await replay.apply(batch);
     onStep("creating the single-member cluster");
-    await standAlone(survivor, replay, paths, options);
+    await makeSingleMemberCluster(survivor, replay, paths, options);
   } finally {
     await backend.close();
   }
@@ -199,8 +199,8 @@ async function copyStores(
   }
 }
 
-/** The store is as its log left it; the caller closes it. */
-async function standAlone(
+/** Rewrites membership and IDs, and creates the WAL. The old WAL must be fully replayed. */
+async function makeSingleMemberCluster(
   survivor: IntactSurvivor,
   replay: Replay,
   paths: DataDirectory,
@@ -215,7 +215,7 @@ async function standAlone(
   };
   const former = before.members.find(({ id }) => id === log.memberId);
   const incarnation = systemEntropy.bytes(8).toString("hex");
-  // Other ids than before: whoever was thought lost and comes back is a stranger.
+  // Use new IDs, so that a lost member that comes back is rejected as part of another cluster.
   const token = `disaster-${incarnation}`;
   const peerUrls = former?.peerUrls ?? [];
   const id = deriveMemberId(peerUrls, token, systemDigests);
@@ -245,10 +245,10 @@ async function standAlone(
   );
   backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation));
   bumpRevision(backend, replay.revision + REVISION_BUMP);
-  // As if it were an entry, of a term in which nobody else was elected.
+  // Record the recovery as if it were one more entry, in a new term.
   const point = { index: backend.applied.index + 1, term: log.term + 1 };
   backend.setApplied(point);
-  // All members to come have their state from here: its digests are compared from the first on.
+  // All future members get their state from this store, so any initial digest is valid.
   const lanes = systemEntropy.bytes(8);
   const digest = { index: point.index, a: lanes.readInt32LE(0), b: lanes.readInt32LE(4) };
   backend.put("meta", META_DIGEST, encodeStateDigest(digest));
@@ -293,7 +293,7 @@ async function swap(disk: Disk, directory: string, plan: Plan): Promise<void> {
   const made = `${directory}/${RECOVERY_READY}/member`;
   const member = `${directory}/member`;
   await disk.makeDirectory(keptDirectory);
-  // First: it would have the member's data moved away, the new one's too.
+  // Move the rejoin note first: at the next start it would have the recovered data set aside.
   await renameOnce(disk, `${directory}/${REJOIN_NOTE}`, `${keptDirectory}/${REJOIN_NOTE}`);
   if (log !== undefined && (await disk.exists(log.made))) await swapWal(disk, log);
   if (await disk.exists(made)) {
@@ -325,7 +325,7 @@ async function swapWal(disk: Disk, { place, made, kept }: WalPlan): Promise<void
   await disk.syncDirectory(place);
 }
 
-/** Nothing happens when it was done before. */
+/** Renames durably. Does nothing if `source` is missing or `target` exists. */
 async function renameOnce(disk: Disk, source: string, target: string): Promise<void> {
   if (!(await disk.exists(source)) || (await disk.exists(target))) return;
   await disk.rename(source, target);

@@ -13,7 +13,7 @@ function member(id: bigint, name = `m${id}`): MemberRecord {
   };
 }
 
-test("rejoin: each lost member by name, one after the other, each with the list as it is then", () => {
+test("rejoinText: adds each lost member in turn, with the --initial-cluster of that moment", () => {
   const own = { ...member(2n), id: 77n };
   const text = rejoinText({
     directory: "/var/lib/my data",
@@ -42,8 +42,8 @@ test("rejoin: each lost member by name, one after the other, each with the list 
   assert.equal(flat.includes("member add m2"), false);
 });
 
-/** The commands named what was advertised, and no member listens on a name: none started. */
-test("rejoin: members known by names → told to listen on all addresses, at their ports", () => {
+/** Regression: the commands used advertised host names as listen URLs, so no member started. */
+test("rejoinText: a member advertised by host name listens on 0.0.0.0 at the same port", () => {
   const own = {
     ...member(1n),
     peerUrls: ["https://m1.example.com:2380", "https://[fd00::1]:2380"],
@@ -59,7 +59,7 @@ test("rejoin: members known by names → told to listen on all addresses, at the
   assert.equal(valueOf("--advertise-client-urls"), own.clientUrls.join());
 });
 
-test("rejoin: words that a shell would take apart are quoted", () => {
+test("quote: quotes only words with shell metacharacters", () => {
   assert.equal(quote("/var/lib/etcd-1_a.b"), "/var/lib/etcd-1_a.b");
   assert.equal(quote("it's $HOME"), `'it'\\''s $HOME'`);
 });

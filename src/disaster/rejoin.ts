@@ -1,6 +1,6 @@
 /**
- * The commands by which the service comes back and hosts join it again, with this cluster's names
- * and URLs. Pure: text from facts, ready to be pasted into a shell.
+ * Formats the shell commands that restart the recovered member and add the others back, using this
+ * cluster's names and URLs. No I/O.
  */
 import { isIP } from "node:net";
 import type { MemberRecord } from "../apply/index.ts";
@@ -9,9 +9,9 @@ import { nameOf } from "./verdict.ts";
 export interface RejoinFacts {
   readonly directory: string;
   readonly walDirectory: string | undefined;
-  /** The one that was recovered, as it is now. */
+  /** The recovered member, with its new ID. */
   readonly own: MemberRecord;
-  /** All members that the cluster had, by id; the recovered one is known by its peer URLs. */
+  /** All previous members, sorted by ID. The recovered one is recognized by its peer URLs. */
   readonly former: readonly MemberRecord[];
 }
 
@@ -50,7 +50,7 @@ function joinLines(
   known: readonly MemberRecord[],
 ): string[] {
   const name = nameOf(other);
-  // By its URLs: it has a name only once it was started.
+  // Look the member up by its peer URLs: it has no name until it has started.
   const listed = other.peerUrls.join(",");
   return [
     `${step}. Add ${name}. On any host:`,
@@ -68,7 +68,7 @@ function joinLines(
   ];
 }
 
-/** `known`: the members that a joining one must name. */
+/** `known` is the --initial-cluster of a joining member. */
 function startLines(
   member: MemberRecord,
   directory: string | undefined,
@@ -97,7 +97,7 @@ function startLines(
   return lines.map((line, at) => (at === lines.length - 1 ? line : `${line} \\`));
 }
 
-/** A member listens on addresses, not on names: on all, for one that is advertised by its name. */
+/** A member cannot listen on a host name, so a URL with a name becomes 0.0.0.0. */
 function toListen(url: string): string {
   const [, scheme, host = "", port] = /^(https?):\/\/([^:/]+):(\d+)$/.exec(url) ?? [];
   const isName = host !== "" && host !== "localhost" && isIP(host) === 0;
@@ -116,7 +116,7 @@ function urls(list: readonly string[]): string {
   return quote(list.join(","));
 }
 
-/** As a word of a shell. */
+/** Quotes `text` as one shell word, if necessary. */
 export function quote(text: string): string {
   return /^[\w./:=,@%+-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,4 +1,4 @@
-/** What an operator is shown of the survivors. Pure: text from facts. */
+/** Formats the reports of `holdfast disaster` for the operator. No I/O. */
 import { quorumSize } from "../base/index.ts";
 import { formatId } from "../datadir/index.ts";
 import type { Survivor } from "./survivor.ts";
@@ -110,7 +110,7 @@ function missingLines({
   return lines;
 }
 
-/** After a recovery. */
+/** The summary printed after a recovery. */
 export function recoveredText(survivor: IntactSurvivor): string {
   const { directory, log, store } = survivor;
   const mark = store.mark;

@@ -22,7 +22,7 @@ function filesOf(directory: string): Map<string, string> {
   return files;
 }
 
-test("survivor: a member that was killed → what store and log tell, and not a byte is changed", async (t) => {
+test("inspectSurvivor: reports the store and WAL of a killed member without changing a byte", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const before = filesOf(directory);
@@ -54,7 +54,7 @@ test("survivor: a member that was killed → what store and log tell, and not a 
   assert.deepEqual(filesOf(directory), before);
 });
 
-test("survivor: members that only the log knows yet are known", async (t) => {
+test("inspectSurvivor: finds members that are only in the WAL", async (t) => {
   const directory = temporary(t);
   await makeMember(directory, { puts: 1, unapplied: 7 });
   const { faults, members, store } = await inspect(directory);
@@ -66,7 +66,7 @@ test("survivor: members that only the log knows yet are known", async (t) => {
   );
 });
 
-test("survivor: members whose state was found wrong are known, from the store and from the log", async (t) => {
+test("inspectSurvivor: finds members marked as corrupt, in the store and in the WAL", async (t) => {
   const root = temporary(t);
   const alarm = (action: number, memberId: bigint, isScoped = true): RaftOperation => {
     return { kind: "alarm", alarm: { action, memberId, alarm: AlarmType.CORRUPT, isScoped } };
@@ -80,7 +80,7 @@ test("survivor: members whose state was found wrong are known, from the store an
   }
 });
 
-test("survivor: a process works on it → refused with its pid", async (t) => {
+test("inspectSurvivor: a directory in use is a fault that names the process ID", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const lock = await lockDirectory(directory);
@@ -89,7 +89,7 @@ test("survivor: a process works on it → refused with its pid", async (t) => {
   assert.match(faults.join(), new RegExp(`in use by process ${process.pid}: stop it first`));
 });
 
-test("survivor: a flipped byte in a record → its place is named, and the log is read all the same", async (t) => {
+test("inspectSurvivor: reports where a store record is corrupt, and still reads the WAL", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const path = `${directory}/member/store/data-000001.mdb`;
@@ -103,7 +103,7 @@ test("survivor: a flipped byte in a record → its place is named, and the log i
   assert.equal(log?.lastIndex, 26);
 });
 
-test("survivor: a flipped byte in the log → its place is named, and the store is read all the same", async (t) => {
+test("inspectSurvivor: reports where the WAL is corrupt, and still reads the store", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   const wal = `${directory}/member/wal`;
@@ -117,7 +117,7 @@ test("survivor: a flipped byte in the log → its place is named, and the store 
   assert.equal(store?.keys, 15);
 });
 
-test("survivor: a torn end of the log → intact, and said", async (t) => {
+test("inspectSurvivor: a torn WAL tail is reported but is not a fault", async (t) => {
   const directory = temporary(t);
   await makeMember(directory, { unapplied: 8 });
   const wal = `${directory}/member/wal`;
@@ -131,7 +131,7 @@ test("survivor: a torn end of the log → intact, and said", async (t) => {
   assert.notEqual(log?.torn, undefined);
 });
 
-test("survivor: no directory, an empty one, etcd's, one without its log → each said", async (t) => {
+test("inspectSurvivor: reports a missing or empty directory, a missing WAL and a missing store", async (t) => {
   const directory = temporary(t);
   assert.match((await inspect(`${directory}/none`)).faults.join(), /none does not exist/);
   assert.match((await inspect(directory)).faults.join(), /no member's data in/);
@@ -143,7 +143,7 @@ test("survivor: no directory, an empty one, etcd's, one without its log → each
   assert.match((await inspect(`${directory}/m`, walDirectory)).faults.join(), /there is no store/);
 });
 
-test("survivor: what it knew of the others' disks, and why it was kept out → told", async (t) => {
+test("inspectSurvivor: reports the committed index from peer watermarks, and the quarantine reason", async (t) => {
   const directory = temporary(t);
   await makeMember(directory);
   assert.deepEqual((await inspect(directory)).care, {

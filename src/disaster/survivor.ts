@@ -1,9 +1,8 @@
 /**
- * What the data directory of one member tells about it, and whether it can be believed. Nothing in
- * it is changed. All of it is read: every record of the store with its checksum, the whole log with
- * its chain of checksums.
+ * Inspects one member's data directory without changing its data. Reads every store record and the
+ * whole WAL, and verifies their checksums.
  *
- * Next: verdict.ts for what several of them say together.
+ * verdict.ts compares the results of several directories.
  */
 import { statSync } from "node:fs";
 import { openAlarms } from "../alarm/index.ts";
@@ -43,24 +42,24 @@ export interface Place {
 export interface LogFacts {
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** Of the newest state, which may be later than that of the last entry. */
+  /** The current term, from the hard state. May be higher than `lastTerm`. */
   readonly term: number;
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** Known to be committed, to this member; never more than `lastIndex`. */
+  /** The highest index that this member knows to be committed; at most `lastIndex`. */
   readonly commit: number;
-  /** When the log was last written to, as its file says. */
+  /** The latest modification time of the WAL's files. */
   readonly lastWriteMs: number;
   readonly sizeBytes: number;
-  /** What the end of the log is like when a crash has torn it; undefined = whole. */
+  /** Describes a torn tail left by a crash; undefined if the WAL ends cleanly. */
   readonly torn: string | undefined;
 }
 
-/** What it knew of the others' disks, and they of its own. */
+/** What the member's rollback detection and self-repair had recorded. */
 export interface RepairFacts {
-  /** Some member is known to have acknowledged up to here, and it is committed; 0 = not known. */
+  /** The highest committed index that some member is known to have acknowledged; 0 = unknown. */
   readonly committed: number;
-  /** Why this member was kept out of its cluster; undefined = it was not. */
+  /** Why this member was quarantined; undefined if it was not. */
   readonly quarantine: string | undefined;
   /** It was being rebuilt from the others. */
   readonly isRejoining: boolean;
@@ -75,27 +74,27 @@ export interface StoreFacts {
   readonly hash: number;
   readonly sizeBytes: number;
   readonly incarnation: string | undefined;
-  /** An alarm says that data is corrupt, and not whose. */
+  /** A CORRUPT alarm is active that does not single out a member. */
   readonly isCorruptAlarmed: boolean;
-  /** Of an earlier recovery, when nothing has happened since. */
+  /** The marker of an earlier recovery, if nothing has been applied since. */
   readonly mark: RecoveryMark | undefined;
 }
 
 export interface Survivor extends Place {
-  /** What makes the directory unfit, each a sentence; empty = it is intact. */
+  /** Why the directory is unusable, one sentence each; empty if it is intact. */
   readonly faults: readonly string[];
-  /** It could not be locked, so nothing of it was read: a process works on it. */
+  /** Another process holds the directory lock, so nothing was read. */
   readonly isLocked: boolean;
-  /** A recovery was begun here and has only to be finished. */
+  /** A recovery was interrupted here and only needs to be finished. */
   readonly isUnfinished: boolean;
   readonly log: LogFacts | undefined;
   readonly store: StoreFacts | undefined;
   readonly care: RepairFacts;
-  /** The members of its cluster as far as this one knows, by id. */
+  /** The cluster's members as this one last knew them, sorted by ID. */
   readonly members: readonly MemberRecord[];
-  /** Members whose state the cluster had found wrong, as far as this one knows, by id. */
+  /** The IDs of members marked as corrupt, as far as this one knows. */
   readonly accused: readonly bigint[];
-  /** Of the store's directory, within the data directory; undefined when there is none. */
+  /** The path of the store that was read; undefined if there is none. */
   readonly storeDirectory: string | undefined;
 }
 
@@ -109,7 +108,7 @@ export async function turn(): Promise<void> {
   await new Promise<void>((resolve) => systemTimers.soon(resolve));
 }
 
-/** As readSurvivor, with the directory's lock while it reads. */
+/** Like readSurvivor, but holds the directory lock while reading. */
 export async function inspectSurvivor(place: Place): Promise<Survivor> {
   let lock: DirectoryLock;
   try {
@@ -130,7 +129,7 @@ export async function takeLock({ directory, walDirectory }: Place): Promise<Dire
   return await lockMemberDirectories({ dataDirectory: directory, walDirectory });
 }
 
-/** Never rejects: what goes wrong is a fault. No process may work on the directory meanwhile. */
+/** Never rejects: errors are returned as faults. No other process may use the directory. */
 export async function readSurvivor(place: Place): Promise<Survivor> {
   const { directory, walDirectory } = place;
   try {
@@ -167,7 +166,7 @@ class Inspection {
   readonly #accused = new Set<bigint>();
   #store: StoreFacts | undefined;
   #log: LogFacts | undefined;
-  #care = NOTHING_KNOWN;
+  #repair = NOTHING_KNOWN;
   #storeDirectory: string | undefined;
 
   constructor(place: Place, paths: DataDirectory) {
@@ -183,7 +182,7 @@ class Inspection {
       if (isUsed) candidates.push(path);
     }
     if (candidates.length === 0) this.#faults.push(`there is no store in ${store}`);
-    // A member that was stopped while it took in a snapshot has two: its log fits one of them.
+    // An interrupted snapshot install leaves two stores. Use the first that matches the WAL.
     for (const candidate of candidates) {
       this.#faults.length = 0;
       this.#members.clear();
@@ -193,8 +192,8 @@ class Inspection {
       await this.#try(() => this.#readLog());
       if (this.#faults.length === 0) break;
     }
-    await this.#try(() => this.#readCare());
-    // LMDB makes a file beside the store's, if there is none.
+    await this.#try(() => this.#readRepairFacts());
+    // Opening the store may have created LMDB's lock file, which must belong to the data's owner.
     if (this.#storeDirectory !== undefined) giveOwner(`${root}/member`, this.#storeDirectory);
     return {
       ...this.#place,
@@ -203,7 +202,7 @@ class Inspection {
       faults: this.#faults,
       log: this.#log,
       store: this.#store,
-      care: this.#care,
+      care: this.#repair,
       members: [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
       accused: [...this.#accused],
       storeDirectory: this.#storeDirectory,
@@ -250,7 +249,7 @@ class Inspection {
     }
   }
 
-  /** From where the store stands; without a store, to its end all the same. */
+  /** Reads the WAL from the store's applied index. Without a store, still finds the WAL's end. */
   async #readLog(): Promise<void> {
     this.#log = undefined;
     const { wal } = this.#paths;
@@ -290,11 +289,11 @@ class Inspection {
     );
   }
 
-  /** Floors that are damaged tell nothing, and nothing depends on them. */
-  async #readCare(): Promise<void> {
+  /** A corrupt watermark file is ignored: it only refines the estimate of lost entries. */
+  async #readRepairFacts(): Promise<void> {
     const { life, floors } = bootEpochPaths(this.#paths);
     const known = (await readWatermarks(hostDisk, floors)) ?? [];
-    this.#care = {
+    this.#repair = {
       committed: Math.max(0, ...known.map(({ stable }) => stable)),
       quarantine: (await readBootEpoch(hostDisk, life))?.lost,
       isRejoining: await hostDisk.exists(`${this.#paths.root}/${REJOIN_NOTE}`),

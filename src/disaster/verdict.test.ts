@@ -71,7 +71,7 @@ function directoryOf({ chosen }: Verdict): string | undefined {
   return chosen?.directory;
 }
 
-test("verdict: the last term decides, then the last index, then what is known as committed", () => {
+test("judge: ranks by last term, then last index, then commit index", () => {
   const five = { members: 5 };
   const of = (...given: Given[]) => directoryOf(judge(given.map(survivor), undefined));
   assert.equal(
@@ -88,7 +88,7 @@ test("verdict: the last term decides, then the last index, then what is known as
   );
 });
 
-test("verdict: what may be missing at most, by how many voters are lost of how many", () => {
+test("judge: writes may be missing when a majority of the voters is lost", () => {
   const one = missingOf({ id: 2n, index: 100, commit: 96 });
   assert.deepEqual(one, {
     voters: 3,
@@ -111,7 +111,7 @@ test("verdict: what may be missing at most, by how many voters are lost of how m
   assert.deepEqual([learner.voters, learner.present, learner.mayBeMissing], [3, 1, true]);
 });
 
-test("verdict: a survivor knows of committed entries that none has → so many are missing at least", () => {
+test("judge: counts entries that are known to be committed but that no survivor has", () => {
   const [first, second] = [
     { id: 1n, members: 4 },
     { id: 2n, members: 4, index: 90, committed: 130 },
@@ -122,7 +122,7 @@ test("verdict: a survivor knows of committed entries that none has → so many a
   assert.match(text, /At least 30 entries are missing: index 130 is known to have been/);
 });
 
-test("verdict: survivors that are a majority, or a cluster of one → no recovery is needed", () => {
+test("judge: refuses when the survivors are a majority or a single-member cluster", () => {
   const both = judge([survivor({ id: 1n }), survivor({ id: 2n })], undefined);
   assert.match(both.refusals.join(), /2 of 3 voting members, a majority: no recovery is needed/);
   const alone = judge([survivor({ id: 1n, members: 1 })], undefined);
@@ -130,7 +130,7 @@ test("verdict: survivors that are a majority, or a cluster of one → no recover
   assert.deepEqual(judge([survivor({ id: 1n })], undefined).refusals, []);
 });
 
-test("verdict: another cluster's directory, the same member twice, different data → refused", () => {
+test("judge: refuses different clusters, the same member twice, and differing data", () => {
   const strangers = [
     survivor({ id: 1n, members: 5 }),
     survivor({ id: 2n, members: 5, clusterId: 8n }),
@@ -144,7 +144,7 @@ test("verdict: another cluster's directory, the same member twice, different dat
   assert.match(refusals, /at revision 40 the data differs between members/);
 });
 
-test("verdict: a damaged survivor that is further is left behind, and that is said", () => {
+test("judge: skips a more advanced but damaged survivor, with a warning", () => {
   const damaged = { id: 2n, index: 140, faults: ["corrupt record"], members: 5 };
   const verdict = judge([survivor({ id: 1n, members: 5 }), survivor(damaged)], undefined);
   assert.equal(directoryOf(verdict), "/data/m1");
@@ -157,7 +157,7 @@ test("verdict: a damaged survivor that is further is left behind, and that is sa
   assert.match(none.refusals.join(), /none of the directories can be used/);
 });
 
-test("verdict: shown with index, names of the lost and time", () => {
+test("verdictText: shows the last index, the lost members and the time of the last write", () => {
   const text = verdictText(judge([survivor({ id: 2n, commit: 97 })], undefined));
   assert.match(text, /Most advanced: \/data\/m2 \(last term 3, index 100\)/);
   assert.match(text, /every acknowledged write after index 100: 2 of 3 .* are lost \(m1, m3\)/);
@@ -166,10 +166,10 @@ test("verdict: shown with index, names of the lost and time", () => {
 });
 
 /**
- * A member whose state its cluster had found wrong goes on with its log, and was often the most
- * advanced: it was recovered, with the wrong data, in place of a sound one.
+ * Regression: a member marked as corrupt keeps appending to its log, so it was often the most
+ * advanced, and was recovered instead of a healthy one.
  */
-test("verdict: one had been found wrong by its cluster → any other before it; alone → told", () => {
+test("judge: chooses a member marked as corrupt only if no other is left, with a warning", () => {
   const wrong = { id: 1n, members: 5, index: 104, commit: 103, accused: [1n] };
   const sound = { id: 2n, members: 5 };
   const both = judge([survivor(wrong), survivor(sound)], undefined);
@@ -185,7 +185,7 @@ test("verdict: one had been found wrong by its cluster → any other before it; 
     alone.warnings.join(),
     /had marked \/data\/m1 as corrupt .* no other survivor is left/,
   );
-  // Healed since: the older log does not know it yet.
+  // Repaired since, which the older log does not know yet.
   const healed = judge(
     [survivor({ ...wrong, accused: [] }), survivor({ ...sound, accused: [1n] })],
     undefined,
@@ -193,8 +193,8 @@ test("verdict: one had been found wrong by its cluster → any other before it; 
   assert.equal(directoryOf(healed), "/data/m1");
 });
 
-/** It counted as one that has all that it had acknowledged, and nothing seemed to be missing. */
-test("verdict: a survivor had lost what it acknowledged → counts as lost, and that is told", () => {
+/** Regression: it counted as having all that it acknowledged, so nothing seemed to be missing. */
+test("judge: a quarantined survivor counts as lost, with a warning", () => {
   const given: Given[] = [
     {
       id: 1n,

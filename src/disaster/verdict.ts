@@ -1,13 +1,12 @@
 /**
- * What the survivors say together: which of them is the most advanced, and what may be missing from
- * it. Pure.
+ * Decides which survivor is the most advanced, and what data it may lack. No I/O.
  *
- * Why the newest (last term, last index) is the one to take: the leader of that term had every
- * entry that was committed before it, and this log is a beginning of that leader's. What another
- * survivor has beyond it was never committed (Raft, section 5.4.1, for votes).
+ * The highest (last term, last index) wins, as in Raft elections (section 5.4.1). The leader of
+ * that term had every entry committed before it, and this log is a prefix of that leader's. So no
+ * other survivor has a committed entry that this one lacks.
  *
- * An acknowledged write is on a majority of the voters. So when fewer are lost than a majority, one
- * of the survivors has it, and the most advanced of them has all of them.
+ * An acknowledged write is on a majority of the voters. So if fewer than a majority are lost, some
+ * survivor has it, and the most advanced survivor has all such writes.
  */
 import type { MemberRecord } from "../apply/index.ts";
 import { quorumSize } from "../base/index.ts";
@@ -20,39 +19,39 @@ export interface IntactSurvivor extends Survivor {
 }
 
 export interface Verdict {
-  /** The most advanced of those that are intact; undefined when none is. */
+  /** The most advanced intact survivor, preferring those not marked as corrupt; or undefined. */
   readonly chosen: IntactSurvivor | undefined;
-  /** Why nothing can be recovered from these directories together; each says what to do. */
+  /** Why recovery from these directories is refused. Each message says what to do. */
   readonly refusals: readonly string[];
-  /** What is to be known before it is done. */
+  /** What the operator should know before recovering. */
   readonly warnings: readonly string[];
   readonly missing: Missing | undefined;
 }
 
 export interface Missing {
   readonly voters: number;
-  /** Voters whose intact data is among the directories, with all that they had acknowledged. */
+  /** The number of voters whose directory was given, is intact and was not quarantined. */
   readonly present: number;
-  /** Names, or ids, of the others. */
+  /** The names (or IDs) of the other voters. */
   readonly lost: readonly string[];
   /**
-   * The lost are a majority: what only they had acknowledged is gone. Or `known` says so, or one is
-   * further that is not to be trusted.
+   * Whether acknowledged writes may be lost: a majority of the voters is lost, `known` is above 0,
+   * or a survivor that is marked as corrupt has a more advanced log than the chosen one.
    */
   readonly mayBeMissing: boolean;
-  /** Committed entries of which a survivor knows, and which the chosen one has not. */
+  /** The number of entries that some survivor knows to be committed, and the chosen one lacks. */
   readonly known: number;
-  /** Entries of the chosen one that are kept, though it does not know them as committed. */
+  /** The number of the chosen survivor's entries that are kept but not known to be committed. */
   readonly unconfirmed: number;
 }
 
-/** A survivor's state that differs from the others' at the same revision. */
+/** The survivors' hashes at a revision where they differ. */
 export interface HashDisagreement {
   readonly revision: number;
   readonly hashes: ReadonlyMap<Survivor, number>;
 }
 
-/** Why there is none to choose, and what to do. */
+/** Explains why no survivor is usable, and what to do. */
 function noneText(survivors: readonly Survivor[]): string {
   if (survivors.some(({ isLocked }) => isLocked)) {
     return "a directory is in use, see FAULT; stop that member and try again";
@@ -68,7 +67,7 @@ export function judge(
   disagreement: HashDisagreement | undefined,
 ): Verdict {
   const intact = survivors.filter(isIntact);
-  const refusals = [...refuseStrangers(survivors), ...refuseDisagreement(disagreement)];
+  const refusals = [...refuseMixedDirectories(survivors), ...refuseDisagreement(disagreement)];
   const accused = accusedIn(intact);
   const ranked = intact.toSorted(byProgress);
   const chosen = ranked.find(({ log }) => !accused.has(log.memberId)) ?? ranked[0];
@@ -87,8 +86,8 @@ export function judge(
 }
 
 /**
- * Members whose state their cluster had found wrong. The most advanced log knows best: to another,
- * one may still be accused that was healed since.
+ * The members marked as corrupt, according to the most advanced log. An older log may still list a
+ * member that has since been repaired.
  */
 export function accusedIn(intact: readonly IntactSurvivor[]): ReadonlySet<bigint> {
   return new Set(intact.toSorted(byProgress)[0]?.accused);
@@ -118,8 +117,8 @@ function compareProgress(a: LogFacts, b: LogFacts): number {
 
 function missingFrom(chosen: IntactSurvivor, intact: readonly IntactSurvivor[]): Missing {
   const voters = chosen.members.filter(({ isLearner }) => !isLearner);
-  const whole = intact.filter(({ care }) => care.quarantine === undefined);
-  const ids = new Set(whole.map(({ log }) => log.memberId));
+  const unquarantined = intact.filter(({ care }) => care.quarantine === undefined);
+  const ids = new Set(unquarantined.map(({ log }) => log.memberId));
   const lost = voters.filter(({ id }) => !ids.has(id));
   const committed = Math.max(...intact.flatMap(({ care, log }) => [care.committed, log.commit]));
   const known = Math.max(0, committed - chosen.log.lastIndex);
@@ -134,12 +133,12 @@ function missingFrom(chosen: IntactSurvivor, intact: readonly IntactSurvivor[]):
   };
 }
 
-/** Its id until it has told its name. */
+/** The member's name, or its ID if it has not published a name yet. */
 export function nameOf({ id, name }: MemberRecord): string {
   return name === "" ? formatId(id) : name;
 }
 
-function refuseStrangers(survivors: readonly Survivor[]): string[] {
+function refuseMixedDirectories(survivors: readonly Survivor[]): string[] {
   const clusters = new Map<bigint, string>();
   const members = new Map<bigint, string>();
   const refusals: string[] = [];
@@ -175,7 +174,7 @@ function warningsOf(
 ): string[] {
   const warnings: string[] = [];
   for (const { directory, log } of survivors) {
-    // Only what is damaged or accused can be further than the chosen one.
+    // Only a survivor that is damaged or marked as corrupt can be ahead of the chosen one.
     if (log === undefined || compareProgress(log, chosen.log) <= 0) continue;
     const entries = log.lastIndex - chosen.log.lastIndex;
     const reason = accused.has(log.memberId) ? "its cluster had marked it as corrupt" : "damaged";
