@@ -6,7 +6,7 @@ import { BlockWriter } from "./block-writer.ts";
 
 const WHOLE = new Prng(1).bytes(24_000 * 1024);
 
-test("block writer: small chunks → written whole, in blocks of 1 MiB", async () => {
+test("BlockWriter: writes small chunks completely, in blocks of 1 MiB", async () => {
   const file = Buffer.alloc(WHOLE.length);
   const sizes: number[] = [];
   const writer = new BlockWriter(0, async (bytes, offset) => {
@@ -22,7 +22,7 @@ test("block writer: small chunks → written whole, in blocks of 1 MiB", async (
   assert.deepEqual(new Set(sizes.slice(0, -1)), new Set([1024 * 1024]));
 });
 
-test("block writer: a block cannot be written → the next one and the end are refused", async () => {
+test("BlockWriter: after a failed block, the next write and end reject", async () => {
   const writer = new BlockWriter(0, () => Promise.reject(new Error("full")));
   await writer.write(WHOLE.subarray(0, 1_100_000));
   await setImmediate();

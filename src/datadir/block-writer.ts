@@ -1,14 +1,13 @@
 /**
- * Writes what arrives in blocks, one of them under way while the next is filled: chunks as they
- * come from a connection are small, and a trip to the disk for each would wait for a thread that is
- * free.
+ * Collects small network chunks into large blocks, and writes one block while the next is filled.
+ * Writing each chunk separately would wait for a free I/O thread every time.
  */
 import { alignedBuffer } from "../base/index.ts";
 
-/** Of all blocks but the last. */
+/** The size of every block but the last. */
 const BLOCK_BYTES = 1024 * 1024;
 
-/** `bytes` is borrowed until it settles. */
+/** `bytes` is valid only until the promise settles. */
 type WriteBlock = (bytes: Uint8Array, offset: number) => Promise<void>;
 
 export class BlockWriter {
@@ -24,18 +23,18 @@ export class BlockWriter {
     this.#writeBlock = writeBlock;
   }
 
-  /** Copies the chunk. Rejects when a block before it could not be written. */
+  /** Copies the chunk. Rejects if an earlier block could not be written. */
   async write(chunk: Buffer): Promise<void> {
     for (let lo = 0; lo < chunk.length; ) {
-      const room = BLOCK_BYTES - this.#used;
-      const count = chunk.copy(this.#filling, this.#used, lo, lo + room);
+      const free = BLOCK_BYTES - this.#used;
+      const count = chunk.copy(this.#filling, this.#used, lo, lo + free);
       lo += count;
       this.#used += count;
-      if (count === room) await this.#flush();
+      if (count === free) await this.#flush();
     }
   }
 
-  /** All of it is in the file. */
+  /** Resolves when everything has been written to the file. */
   async end(): Promise<void> {
     if (this.#used > 0) await this.#flush();
     await this.#written;
@@ -45,7 +44,7 @@ export class BlockWriter {
     await this.#written;
     [this.#filling, this.#writing] = [this.#writing, this.#filling];
     this.#written = this.#writeBlock(this.#writing.subarray(0, this.#used), this.#offset);
-    // A failure is told to the next block, or the end.
+    // The next flush, or `end`, reports a failure.
     this.#written.catch(() => undefined);
     this.#offset += this.#used;
     this.#used = 0;

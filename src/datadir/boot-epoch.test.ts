@@ -11,7 +11,7 @@ async function newDisk(): Promise<SimulatedDisk> {
   return disk;
 }
 
-test("life: each start → one more, with its own nonce; why it is quarantined stays", async () => {
+test("nextBootEpoch: increments the epoch, sets a new nonce and keeps the quarantine reason", async () => {
   const disk = await newDisk();
   const { life: first } = await nextBootEpoch(disk, "/m/epoch", { nonce: 7, wallMs: 0 });
   assert.deepEqual(first, { epoch: 1, nonce: 7, base: 0 });
@@ -21,7 +21,7 @@ test("life: each start → one more, with its own nonce; why it is quarantined s
   assert.deepEqual(second, { life, isDamaged: false });
 });
 
-test("life: a file that is damaged → a life later than all that were counted", async () => {
+test("nextBootEpoch: takes the epoch from the clock if the file is corrupt", async () => {
   const disk = await newDisk();
   for (const text of ["", "{", '{"epoch":-1,"nonce":1,"base":0}', '{"epoch":"x"}', "null"]) {
     for (const bytes of [Buffer.from(text), sealed(text)]) {
@@ -33,9 +33,9 @@ test("life: a file that is damaged → a life later than all that were counted",
   }
 });
 
-// It was taken for damaged, and got its number from the clock. With restarts in quick succession
-// the next such read gave a number below the last one: the member was accused (seed 180001).
-test("life: a read that fails once → the file is known all the same", async () => {
+// Regression (seed 180001): the file counted as corrupt, so the epoch came from the clock. After
+// quick restarts the next such epoch was lower than the last, which looked like a disk rollback.
+test("nextBootEpoch: retries a read that fails once", async () => {
   const disk = await newDisk();
   await writeBootEpoch(disk, "/m/epoch", { epoch: 5, nonce: 7, base: 0 });
   disk.failNext("read", "EIO");

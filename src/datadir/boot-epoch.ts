@@ -26,7 +26,7 @@ export interface Loss {
   readonly reason: (typeof LOSS_REASONS)[number];
   /** For operators only. */
   readonly evidence: string;
-  /** The leader said so. The member's own data may be from before its promotion. */
+  /** Set if the leader reported it as a voter; its own data may predate its promotion. */
   readonly wasVoter?: boolean;
 }
 
@@ -39,11 +39,11 @@ export const EMPTY_DATA_DIRECTORY: Loss = {
 export interface BootRecord {
   readonly epoch: number;
   readonly nonce: number;
-  /** Where its log ended at that start. */
+  /** The last index of its log at that start. */
   readonly lastIndex: number;
 }
 
-/** Starts that are remembered. Beyond: the oldest are forgotten. */
+/** How many starts are recorded; older ones are dropped. */
 const BOOTS_MAX = 256;
 
 export interface StoredBootEpoch extends BootEpoch {
@@ -76,12 +76,12 @@ function reasonOf(evidence: string): Loss["reason"] {
   return evidence.startsWith("log diverges") ? "diverged" : "rolled-back";
 }
 
-/** Of a member that has never started. */
+/** The boot epoch of a member that has never started. */
 export const NO_BOOT_EPOCH: BootEpoch = { epoch: 0, nonce: 0, base: 0 };
 
 /**
- * A life after the one that is stored; not durable yet. Of a file that is damaged nothing is known
- * but that the life is later than all that were counted: the clock then gives its number.
+ * Returns the epoch after the stored one, without persisting it. If the file is corrupt, the wall
+ * clock in seconds becomes the epoch, which exceeds any count of starts.
  */
 export async function nextBootEpoch(
   disk: Disk,
@@ -95,16 +95,16 @@ export async function nextBootEpoch(
   return { life: { ...stored, epoch: stored.epoch + 1, nonce }, isDamaged: false };
 }
 
-/** Epoch 0 when there is none; undefined when the file is damaged. */
+/** Returns epoch 0 if the file is missing, and undefined if it is corrupt. */
 export async function readBootEpoch(
   disk: Disk,
   path: string,
 ): Promise<StoredBootEpoch | undefined> {
   const bytes = await readWhole(disk, path);
-  return bytes === undefined ? NO_BOOT_EPOCH : lifeOf(unsealed(bytes));
+  return bytes === undefined ? NO_BOOT_EPOCH : parseBootEpoch(unsealed(bytes));
 }
 
-function lifeOf(text: string | undefined): StoredBootEpoch | undefined {
+function parseBootEpoch(text: string | undefined): StoredBootEpoch | undefined {
   if (text === undefined) return undefined;
   let parsed: Record<string, unknown> | null;
   try {
@@ -135,8 +135,8 @@ function isU32(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) < 2 ** 32 - 1;
 }
 
-export function writeBootEpoch(disk: Disk, path: string, life: StoredBootEpoch): Promise<void> {
-  return writeSealed(disk, path, JSON.stringify(life));
+export function writeBootEpoch(disk: Disk, path: string, stored: StoredBootEpoch): Promise<void> {
+  return writeSealed(disk, path, JSON.stringify(stored));
 }
 
 export function bootEpochPaths({ root }: DataDirectory): { life: string; floors: string } {

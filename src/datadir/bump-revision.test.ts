@@ -6,7 +6,7 @@ import { bumpRevision } from "./bump-revision.ts";
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("bump: a store whose revision is raised → goes on there, and what was before is compacted (UT-04)", async () => {
+test("bumpRevision: the store opens at the new revision, with earlier ones compacted (UT-04)", async () => {
   const backend = new MemoryBackend();
   const before = await openStore(backend, { yieldToLoop: turn });
   const tx = before.begin();

@@ -1,9 +1,9 @@
-/** Raising the revision of a store beyond all that clients may have seen (UT-04). */
+/** Raises a store's revision beyond any that clients may have seen (UT-04). */
 import type { Backend } from "../backend/index.ts";
 
 /**
- * A record without a pair holds the revision; compaction up to it is due when the store opens, so
- * that whoever reads or watches from before is told that it is compacted.
+ * Writes an empty record at `revision` and schedules a compaction up to it, which runs when the
+ * store opens. Reads and watches from earlier revisions then get a compaction error.
  */
 export function bumpRevision(backend: Backend, revision: number): void {
   const key = Buffer.alloc(17, "_");

@@ -1,6 +1,4 @@
-/**
- * What a store's way to another member leaves in the system's cache (docs/design/replication.md).
- */
+/** How a snapshot transfer uses the page cache (docs/design/replication.md). */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -15,7 +13,7 @@ import { SnapshotInbox } from "./snapshot-inbox.ts";
 import { FOOTER_BYTES, openStoreImage } from "./store-image.ts";
 
 async function imageOf(t: TestContext, state: "cold" | "warm", hasIndex = true) {
-  // /tmp may be memory.
+  // /tmp may be a tmpfs, which is always cached.
   const directory = mkdtempSync("/var/tmp/holdfast-cold-");
   const backend = await openLmdbBackend({ directory });
   const prng = new Prng(2);
@@ -45,15 +43,15 @@ function readCold(path: string): Buffer {
   return bytes;
 }
 
-test("cold store: it is in the sender's cache → it is not one", async (t) => {
+test("openStoreImage: a store in the sender's page cache is not cold", async (t) => {
   assert.equal((await imageOf(t, "warm")).image.isCold, false);
 });
 
-test("cold store: no index comes along → the receiver, who will read it all, is to cache it", async (t) => {
+test("openStoreImage: a store without a key index is not cold, as the receiver will read all of it", async (t) => {
   assert.equal((await imageOf(t, "cold", false)).image.isCold, false);
 });
 
-test("cold store: sent and received → the same bytes, in the cache of neither", async (t) => {
+test("openStoreImage: a cold store arrives intact without entering either page cache", async (t) => {
   const { image, path, directory } = await imageOf(t, "cold");
   assert.equal(image.isCold, true);
   const inbox = await SnapshotInbox.open({ disk, digests }, join(directory, "snap"));
@@ -65,7 +63,7 @@ test("cold store: sent and received → the same bytes, in the cache of neither"
   assert.ok(received.subarray(0, end).equals(readCold(path).subarray(0, end)));
 });
 
-test("cold store: read from within a page → its bytes all the same", async (t) => {
+test("openStoreImage: a cold store can be read from an unaligned offset", async (t) => {
   const { image, path } = await imageOf(t, "cold");
   const pieces: Buffer[] = [];
   for await (const piece of image.read(100_001)) pieces.push(Buffer.from(piece));

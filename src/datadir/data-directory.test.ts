@@ -17,7 +17,7 @@ function temporary(t: TestContext): string {
   return join(directory, "default.etcd");
 }
 
-test("data directory: a fresh one is laid out and marked with its format", async (t) => {
+test("openDataDirectory: creates the layout and the format file", async (t) => {
   const root = temporary(t);
   const paths = await openDataDirectory(hostDisk, root);
   assert.equal(paths.wal, `${root}/member/wal`);
@@ -25,7 +25,7 @@ test("data directory: a fresh one is laid out and marked with its format", async
   await openDataDirectory(hostDisk, root);
 });
 
-test("data directory: any byte of its format marker is corrupt → recognized and repaired", async (t) => {
+test("openDataDirectory: repairs the format file after any one byte is corrupted", async (t) => {
   const root = temporary(t);
   await openDataDirectory(hostDisk, root);
   const path = `${root}/member/format`;
@@ -44,7 +44,7 @@ test("data directory: any byte of its format marker is corrupt → recognized an
   assert.ok(readFileSync(path).equals(written), "a mark without a seal gets one");
 });
 
-test("data directory: one of a newer version is refused, with both numbers (SV-02)", async (t) => {
+test("openDataDirectory: refuses a newer format, naming both versions (SV-02)", async (t) => {
   const root = temporary(t);
   await openDataDirectory(hostDisk, root);
   writeFileSync(`${root}/member/format`, "holdfast 2\n");
@@ -55,14 +55,14 @@ test("data directory: one of a newer version is refused, with both numbers (SV-0
   });
 });
 
-test("data directory: a damaged mark is refused, quoting what was found", async (t) => {
+test("openDataDirectory: refuses an unreadable format file, quoting its content", async (t) => {
   const root = temporary(t);
   await openDataDirectory(hostDisk, root);
   writeFileSync(`${root}/member/format`, "??");
   await assert.rejects(openDataDirectory(hostDisk, root), /says "\?\?", wanted "holdfast 1"/);
 });
 
-test("data directory: one of a real etcd is left alone and told apart", async (t) => {
+test("openDataDirectory: recognizes and refuses etcd's data directory", async (t) => {
   const root = temporary(t);
   mkdirSync(`${root}/member/snap`, { recursive: true });
   writeFileSync(`${root}/member/snap/db`, "");
@@ -72,7 +72,7 @@ test("data directory: one of a real etcd is left alone and told apart", async (t
   );
 });
 
-test("data directory: looked for and not there → said, and nothing is made", async (t) => {
+test("findDataDirectory: reports missing member data and creates nothing", async (t) => {
   const root = temporary(t);
   await assert.rejects(
     findDataDirectory(hostDisk, root),
@@ -84,7 +84,7 @@ test("data directory: looked for and not there → said, and nothing is made", a
   assert.equal(paths.wal, "/elsewhere/wal");
 });
 
-test("data directory: a recovery was begun and not finished → no member starts on it", async (t) => {
+test("openDataDirectory: refuses a directory with an unfinished recovery", async (t) => {
   const root = temporary(t);
   await openDataDirectory(hostDisk, root);
   mkdirSync(join(root, RECOVERY_READY));

@@ -1,22 +1,22 @@
 /**
- * Where a member keeps what, and whether this version may touch it.
+ * The layout of a member's data directory, and the check of its format version.
  *
  *   <data>/lock/holder     the file that a running process locks (host/directory-lock.ts)
  *   <data>/member/format   "holdfast 1", sealed (sealed-file.ts): the version of this layout
  *   <data>/member/wal/     the log, in etcd's segment format
  *   <data>/member/store/   the store
- *   <data>/member/store.damaged-1/  one that could not be used (set-aside.ts), the newest two
- *   <data>/member/care.jsonl        what care has found and done (integrity/event-log.ts)
- *   <data>/member/peers.json        the members as this one knew them last (peers-file.ts)
+ *   <data>/member/store.damaged-1/  an unusable store (set-aside.ts); the newest two are kept
+ *   <data>/member/care.jsonl        integrity and repair events (integrity/event-log.ts)
+ *   <data>/member/peers.json        the last known members (peers-file.ts)
  *   <data>/member/forced            --force-new-cluster has taken effect (forced-file.ts)
  *   <data>/member/store.incoming/   a store being made from a snapshot (install-store.ts)
- *   <data>/member/store.old/        the store that such a one has replaced, until it is removed
+ *   <data>/member/store.old/        the store that it replaced, until that is removed
  *   <data>/member/snap/    snapshots that arrive from other members (snapshot-inbox.ts)
  *   <data>/member/compat            the etcd version that was imported (etcd/compat-file.ts)
  *   <data>/conversion.json          an unfinished import or export (etcd/conversion.ts)
- *   <data>/restore.unfinished       a restore that has not come to its end (restore.ts)
- *   <data>/restore.scratch/         where a restore from backups works (backup/)
- *   <data>/disaster.ready/ a recovery that was begun and must be finished first (disaster/)
+ *   <data>/restore.unfinished       marks an unfinished restore (restore.ts)
+ *   <data>/restore.scratch/         working directory of a restore (backup/)
+ *   <data>/disaster.ready/          an interrupted recovery, to be finished first (disaster/)
  */
 import type { Disk } from "../io/index.ts";
 import { sealed, unsealed, writeSealed } from "./sealed-file.ts";
@@ -49,22 +49,22 @@ export class DataDirectoryError extends Error {
   }
 }
 
-/** What a recovery from a disaster has made, until it stands in its place. */
+/** Holds the result of a disaster recovery until it has been moved into place. */
 export const RECOVERY_READY = "disaster.ready";
 
-/** Where a restore from backups works, until it has come to its end. */
+/** The working directory of a restore, removed when the restore ends. */
 export const RESTORE_SCRATCH = "restore.scratch";
 
-/** Stands while a restore fills the directory: what is in it is not whole. */
+/** Exists while a restore is filling the directory, whose contents are then incomplete. */
 export const RESTORE_UNFINISHED = "restore.unfinished";
 
 /** Exists while files are being converted from or to etcd's format. */
 export const CONVERSION_NOTE = "conversion.json";
 
-/** Of the file system, at the top of a volume; root alone can read it. */
+/** Created by the file system at the top of a volume, and readable only by root. */
 export const LOST_AND_FOUND = "lost+found";
 
-/** Creates what is missing and checks the format. `walDirectory` overrides the log's place. */
+/** Creates missing directories and checks the format. `walDirectory` overrides the WAL's path. */
 export async function openDataDirectory(
   disk: Disk,
   root: string,
@@ -80,7 +80,7 @@ export async function openDataDirectory(
   return prepareDataDirectory(disk, root, walDirectory);
 }
 
-/** The same for who fills the directory. */
+/** Like openDataDirectory, but allows an unfinished restore or recovery. Used by restore itself. */
 export async function prepareDataDirectory(
   disk: Disk,
   root: string,
@@ -88,17 +88,17 @@ export async function prepareDataDirectory(
 ): Promise<DataDirectory> {
   const paths = pathsOf(root, walDirectory);
   const member = `${root}/member`;
-  await refuseEtcds(disk, root);
+  await refuseEtcdDirectory(disk, root);
   for (const directory of [root, member, paths.store]) {
     await disk.makeDirectory(directory, 0o700);
-    // Until its name is durable, everything in a directory can vanish with it.
+    // Until its entry in the parent is synced, a crash can lose the whole directory.
     await disk.syncDirectory(parentOf(directory));
   }
-  await checkFormat(disk, `${member}/format`, { root, mends: true });
+  await checkFormat(disk, `${member}/format`, { root, repairs: true });
   return paths;
 }
 
-/** As openDataDirectory, and makes nothing: throws when there is no member's data. */
+/** Like openDataDirectory, but writes nothing, and throws if there is no member data. */
 export async function findDataDirectory(
   disk: Disk,
   root: string,
@@ -106,18 +106,18 @@ export async function findDataDirectory(
 ): Promise<DataDirectory> {
   const paths = pathsOf(root, walDirectory);
   await refuseUnfinished(disk, root);
-  await refuseEtcds(disk, root);
+  await refuseEtcdDirectory(disk, root);
   const format = `${root}/member/format`;
   if (!(await disk.exists(format))) {
     throw new DataDirectoryError(
       `no member's data in ${root}: ${format} is missing; give the member's --data-dir`,
     );
   }
-  await checkFormat(disk, format, { root, mends: false });
+  await checkFormat(disk, format, { root, repairs: false });
   return paths;
 }
 
-/** Whether a restore was begun there and has not come to its end. */
+/** Whether a restore into `root` was started and has not finished. */
 export async function isRestoreUnfinished(disk: Disk, root: string): Promise<boolean> {
   for (const name of [RESTORE_UNFINISHED, RESTORE_SCRATCH]) {
     if (await disk.exists(`${root}/${name}`)) return true;
@@ -139,7 +139,7 @@ export async function isEtcdDirectory(disk: Disk, root: string): Promise<boolean
   return (await has("snap/db")) && !(await has("store")) && !(await has("format"));
 }
 
-async function refuseEtcds(disk: Disk, root: string): Promise<void> {
+async function refuseEtcdDirectory(disk: Disk, root: string): Promise<void> {
   if (await disk.exists(`${root}/${CONVERSION_NOTE}`)) {
     throw new DataDirectoryError(
       `the conversion of data directory ${root} was interrupted; start Holdfast on it, or run ` +
@@ -153,7 +153,7 @@ async function refuseEtcds(disk: Disk, root: string): Promise<void> {
   );
 }
 
-/** Where things are in a data directory; nothing is looked at. */
+/** Computes the paths in a data directory, without touching the disk. */
 export function pathsOf(root: string, walDirectory?: string): DataDirectory {
   const member = `${root}/member`;
   return {
@@ -169,11 +169,11 @@ export function pathsOf(root: string, walDirectory?: string): DataDirectory {
   };
 }
 
-/** `mends`: what is missing or has begun to rot is written anew. */
+/** With `repairs`, rewrites the file if it is missing, unsealed or has one corrupt copy. */
 async function checkFormat(
   disk: Disk,
   path: string,
-  { root, mends }: { readonly root: string; readonly mends: boolean },
+  { root, repairs }: { readonly root: string; readonly repairs: boolean },
 ): Promise<void> {
   const wanted = FORMAT_LINE;
   const bytes = await readWhole(disk, path);
@@ -192,10 +192,10 @@ async function checkFormat(
         "newer version that wrote it, or put back a copy from before that one was started",
     );
   }
-  if (mends && bytes?.equals(sealed(wanted)) !== true) await writeSealed(disk, path, wanted);
+  if (repairs && bytes?.equals(sealed(wanted)) !== true) await writeSealed(disk, path, wanted);
 }
 
-/** Undefined when it names none. The first members wrote it without a seal, in one line. */
+/** Undefined if the file names no format. Early versions wrote one line without a checksum. */
 function formatIn(bytes: Buffer): string | undefined {
   const text = unsealed(bytes) ?? bytes.toString("utf8").replace(/\n$/, "");
   return FORMAT_TEXT.test(text) ? text : undefined;

@@ -1,4 +1,4 @@
-/** A snapshot whose pages are whole, and whose rows no store can have. */
+/** A snapshot that is structurally intact, but whose contents are invalid for a store. */
 export class SnapshotRefused extends Error {
   readonly path: string;
 

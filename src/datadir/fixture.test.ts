@@ -1,4 +1,4 @@
-/** Stores on a simulated disk, images, and what is in a store, for the tests of this room. */
+/** Test helpers: stores on a simulated disk, snapshots, and dumps of a store's rows. */
 import { createHash } from "node:crypto";
 import {
   type Backend,
@@ -20,7 +20,7 @@ export const timers: Timers = systemTimers;
 export const disk: Disk = hostDisk;
 const ALL: readonly Table[] = [...TABLES, "local"];
 
-/** A backend whose commits are files on the disk given: whole batches, or none, after a crash. */
+/** A backend that saves each commit to a file on `on`, atomically with respect to crashes. */
 export async function openDiskBackend(on: Disk, directory: string): Promise<Backend> {
   const path = `${directory}/${STORE_FILE_NAME}`;
   const medium = new MemoryMedium();
@@ -36,7 +36,7 @@ export async function openDiskBackend(on: Disk, directory: string): Promise<Back
   return new DiskBackend(on, directory, medium);
 }
 
-/** As LMDB calls a file that was not written to its end. */
+/** Throws the same error as the LMDB backend does for a truncated file. */
 function savedOf(text: string, path: string): Saved {
   try {
     return JSON.parse(text) as Saved;
@@ -93,7 +93,7 @@ class DiskBackend extends MemoryBackend {
   }
 }
 
-/** The store's own file, as it is sent: of a backend on a disk. */
+/** The bytes of a native-format snapshot of a backend on disk `on`. */
 export async function storeImageBytes(backend: Backend, on: Disk): Promise<Buffer> {
   const opened = await openStoreImage({ backend, disk: on, directory: "/nowhere" });
   if (opened === undefined) throw new Error("the backend has no file");
@@ -121,7 +121,7 @@ export function pair(key: string, main: number, value = `value ${main}`): Buffer
   });
 }
 
-/** Puts `count` records and some of every other table; applied is where a snapshot would stand. */
+/** Puts `count` key records and sample rows in other tables, and sets the applied point. */
 export function fill(backend: Backend, count: number, applied: { index: number; term: number }) {
   for (let at = 0; at < count; at += 1) {
     backend.put("key", revisionKey(at + 2), pair(`key ${at}`, at + 2, "x".repeat(at % 300)));
@@ -150,7 +150,7 @@ export function rowsOf(backend: Backend): string[] {
   return rows;
 }
 
-/** The image of a store, with its checksum at the end as a client writes it, or without. */
+/** A bbolt snapshot of a store, optionally with the trailing checksum that a client saves. */
 export async function imageBytes(backend: Backend, hasChecksum = false): Promise<Buffer> {
   await backend.commit();
   const image = await imageOfView(backend.openReadView(), () => Promise.resolve());

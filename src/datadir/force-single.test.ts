@@ -43,15 +43,15 @@ function shown(entries: readonly Entry[]): string[] {
   });
 }
 
-test("force new cluster: the others are removed by entries committed by decree", () => {
+test("forceSingle: appends a removal of each other member and marks it committed", () => {
   const forced = forceSingle(options({}));
   assert.deepEqual(shown(forced.appended), ["11/5 1 1", "12/5 1 3"]);
   assert.deepEqual(forced.hardState, { term: 5, vote: 3n, commit: 12 });
 });
 
-// One member of three was forced to go on alone. It held a write that was acknowledged, but the
-// word that it was committed had not reached its disk: it dropped the write.
-test("force new cluster: the end of unknown fate is kept, but for changes of the members", () => {
+// Regression: one member of three was forced to run alone. It had an acknowledged write, but had
+// not persisted the commit index that covered it, and dropped the write.
+test("forceSingle: keeps the uncommitted tail up to its first configuration change", () => {
   const entries = [normal(11), normal(12), normal(13), confChange(14, 1, 2n), normal(15)];
   const forced = forceSingle(
     options({ entries, hardState: { term: 5, vote: 0n, commit: 12 }, confState: THREE }),
@@ -60,7 +60,7 @@ test("force new cluster: the end of unknown fate is kept, but for changes of the
   assert.deepEqual(shown(forced.appended), ["14/5 1 1", "15/5 1 3"]);
 });
 
-test("force new cluster: changes that are committed and not yet applied count", () => {
+test("forceSingle: takes committed but unapplied configuration changes into account", () => {
   const entries = [
     confChange(11, ConfChangeType.REMOVE_NODE, 1n),
     confChange(12, ConfChangeType.ADD_LEARNER, 8n),
@@ -70,7 +70,7 @@ test("force new cluster: changes that are committed and not yet applied count", 
   assert.deepEqual(shown(forced.appended), ["13/5 1 3", "14/5 1 8"]);
 });
 
-test("force new cluster: a learner is promoted first, so that there is always a vote", () => {
+test("forceSingle: promotes a learner first, so that there is always a voter", () => {
   const confState = { ...emptyConfState(), voters: [1n], learners: [2n] };
   const forced = forceSingle(options({ confState, memberIds: [1n, 2n] }));
   assert.deepEqual(shown(forced.appended), [
@@ -79,7 +79,7 @@ test("force new cluster: a learner is promoted first, so that there is always a 
   ]);
 });
 
-test("force new cluster: a member that the cluster does not know adds itself", () => {
+test("forceSingle: a member that is not in the configuration adds itself", () => {
   const confState = { ...emptyConfState(), voters: [1n] };
   const forced = forceSingle(options({ confState, memberIds: [1n] }));
   assert.deepEqual(shown(forced.appended), [
@@ -88,13 +88,13 @@ test("force new cluster: a member that the cluster does not know adds itself", (
   ]);
 });
 
-test("force new cluster: a joint configuration is left first", () => {
+test("forceSingle: leaves a joint configuration first", () => {
   const confState = { ...emptyConfState(), voters: [2n, 3n], votersOutgoing: [1n, 2n] };
   const forced = forceSingle(options({ confState, memberIds: [] }));
   assert.deepEqual(shown(forced.appended), ["11/5 leave 0", "12/5 1 1", "13/5 1 3"]);
 });
 
-test("force new cluster: alone already → nothing is appended", () => {
+test("forceSingle: appends nothing if the member is already alone", () => {
   const confState = { ...emptyConfState(), voters: [2n] };
   const forced = forceSingle(options({ confState, memberIds: [2n] }));
   assert.deepEqual(forced.appended, []);

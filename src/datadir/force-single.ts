@@ -1,12 +1,10 @@
 /**
- * `--force-new-cluster`: what the log of one member must say so that it goes on alone.
+ * `--force-new-cluster`: computes the log changes that make one member the only one. No I/O.
  *
- * The end of the log stays, though nobody knows whether it was committed: a write that was
- * acknowledged may be known as committed only to the members that are lost. (etcd drops it.) Only
- * a change of the members in it is dropped, with all that follows. Then come changes that make this
- * member the only one, committed by decree. Removals are ordinary
- * changes, so the others are told that they were removed when they come again. Pure: nothing is
- * read or written.
+ * The uncommitted tail of the log is kept (etcd drops it), because only the lost members may have
+ * known that an acknowledged write was committed. The tail is cut only at its first configuration
+ * change. Then changes that make this member the only one are appended and marked as committed.
+ * They are ordinary removals, so a member that comes back is told that it was removed.
  */
 import { encodeMemberRecord } from "../apply/index.ts";
 import { MalformedError } from "../base/index.ts";
@@ -26,12 +24,12 @@ import {
 export interface ForceSingleOptions {
   /** This member. */
   readonly id: bigint;
-  /** Its own URLs, for the case that the cluster does not know it. */
+  /** This member's URLs, used if it is not in the configuration. */
   readonly peerUrls: readonly string[];
-  /** Where the store stands, and who the members are there. */
+  /** The store's applied point; `confState` is the configuration at that point. */
   readonly applied: { readonly index: number; readonly term: number };
   readonly confState: ConfState;
-  /** Members of the table that the configuration may not know (any more): removed as well. */
+  /** The IDs in the members table. They are removed even if the configuration lacks them. */
   readonly memberIds: readonly bigint[];
   readonly hardState: HardState;
   /** All of the log after `applied`, in order and without gaps. */
@@ -39,11 +37,11 @@ export interface ForceSingleOptions {
 }
 
 export interface ForcedLog {
-  /** Of `entries`, those that stay. */
+  /** The prefix of `entries` that is kept. */
   readonly kept: readonly Entry[];
-  /** To be appended after them, durably with `hardState`, before the member starts. */
+  /** To be appended after `kept` and synced with `hardState`, before the member starts. */
   readonly appended: readonly Entry[];
-  /** The end of `appended` is committed. */
+  /** Its commit index covers all of `appended`. */
   readonly hardState: HardState;
 }
 
@@ -61,9 +59,9 @@ export function forceSingle(options: ForceSingleOptions): ForcedLog {
     index += 1;
     appended.push({ type, term, index, data });
   };
-  // A joint configuration is left first: nothing else may change in it.
+  // Leave a joint configuration first: it allows no other change.
   if (members.isJoint) append(EntryType.CONF_CHANGE_V2, Buffer.alloc(0));
-  // Its own vote comes before the others' go: there is always one.
+  // Make this member a voter before removing the others, so that there is always a voter.
   const own = ownChange(options, members);
   if (own !== undefined) append(EntryType.CONF_CHANGE, marshal(encodeConfChange, own));
   for (const other of [...members.ids].sort((a, b) => (a < b ? -1 : 1))) {
@@ -93,7 +91,7 @@ function change(type: number, nodeId: bigint, context: string): ConfChange {
   return { id: 0n, type, nodeId, context: Buffer.from(context) };
 }
 
-/** Who is a member, and who has a vote, after a number of entries. */
+/** Tracks the members and voters while entries are applied. */
 class Configuration {
   readonly voters: Set<bigint>;
   readonly ids: Set<bigint>;
@@ -106,7 +104,7 @@ class Configuration {
     this.isJoint = votersOutgoing.length > 0;
   }
 
-  /** What cannot be decoded changes nothing, as when it is applied. */
+  /** A change that cannot be decoded is ignored, as it is when a member applies it. */
   apply(entry: Entry): void {
     try {
       if (entry.type === EntryType.CONF_CHANGE) {

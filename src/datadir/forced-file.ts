@@ -13,7 +13,7 @@ export function markForced(disk: Disk, { forced }: DataDirectory): Promise<void>
   return writeWhole(disk, forced, Buffer.from("--force-new-cluster has taken effect\n"));
 }
 
-/** A start without the flag: the next one with it is a new decision. */
+/** Call it on a start without the flag, so that the flag takes effect when next given. */
 export async function unmarkForced(disk: Disk, { forced }: DataDirectory): Promise<void> {
   if (!(await disk.exists(forced))) return;
   await disk.remove(forced);

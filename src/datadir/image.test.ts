@@ -6,7 +6,7 @@ import { type Backend, MemoryBackend, openLmdbBackend } from "../backend/index.t
 import { fill, timers } from "./fixture.test.ts";
 import { openImage } from "./image.ts";
 
-test("image: what was applied and not yet committed is in it, for either kind of store (MA-07, PE-04)", async (t) => {
+test("openImage: includes applied but uncommitted writes, with either backend (MA-07, PE-04)", async (t) => {
   const directory = mkdtempSync(`${tmpdir()}/holdfast-image-`);
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const backends: Backend[] = [await openLmdbBackend({ directory }), new MemoryBackend()];

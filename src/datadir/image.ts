@@ -1,4 +1,4 @@
-/** The whole store as a snapshot for a follower or a backup (PE-04, MA-07). */
+/** Opens the whole store as a snapshot for a follower or a backup (PE-04, MA-07). */
 import { isHiddenAlarmRow } from "../alarm/index.ts";
 import { type AppliedPoint, type Backend, imageOfView, type ReadView } from "../backend/index.ts";
 import type { SnapshotImage, Timers } from "../io/index.ts";
@@ -9,11 +9,11 @@ export interface ImageOptions {
 }
 
 /**
- * An image of everything applied when it was called, as a bbolt file. The image is to be closed by
- * whoever was given it; until then the store keeps what the image holds.
+ * Opens a snapshot, in bbolt format, of everything applied so far. The caller must close it; until
+ * then the store retains the data that it refers to.
  *
- * Off the loop where the store can; else in slices with a turn of the loop between them. Rejects
- * when a row is not as it was written (CorruptRecord, DamagedTable); so does reading the image.
+ * Runs off the main thread if the backend supports that, and otherwise yields to the event loop
+ * between batches. Opening or reading it rejects on a corrupt row (CorruptRecord, DamagedTable).
  */
 export async function openImage(
   options: ImageOptions,

@@ -39,7 +39,7 @@ function options(place: Place, given: Partial<ImportOptions> = {}): ImportOption
   return { disk, timers, openBackend: openLmdb, ...place, ...given };
 }
 
-test("import: an image → the same rows, at the point of the image (SN-02, DB-03)", async (t) => {
+test("importStore: builds a store with the snapshot's rows and applied point (SN-02, DB-03)", async (t) => {
   const source = new MemoryBackend();
   fill(source, 3000, POINT);
   const place = await placeOf(t, await imageBytes(source));
@@ -51,7 +51,7 @@ test("import: an image → the same rows, at the point of the image (SN-02, DB-0
   await backend.close();
 });
 
-test("import: what lay in the directory is gone", async (t) => {
+test("importStore: removes the directory's previous contents", async (t) => {
   const place = await placeOf(t, await sample());
   const before = await openLmdb(join(place.directory, "..", "store.incoming"));
   before.put("key", revisionKey(1), pair("old", 1));
@@ -62,7 +62,7 @@ test("import: what lay in the directory is gone", async (t) => {
   await backend.close();
 });
 
-test("import: the point that the sender names counts, one before the image's is refused", async (t) => {
+test("importStore: uses the sender's applied point, unless it is before the snapshot's", async (t) => {
   const place = await placeOf(t, await sample());
   const later = { index: 501, term: 8 };
   assert.deepEqual(await importStore(options(place, { point: later })), later);
@@ -70,7 +70,7 @@ test("import: the point that the sender names counts, one before the image's is 
   await assert.rejects(refused, /contains index 500, but its sender declared index 499/);
 });
 
-test("import: rows that no store can have → refused, with bucket and key", async (t) => {
+test("importStore: refuses invalid rows, naming the bucket and key", async (t) => {
   const cases: { change: (backend: Backend) => void; wanted: RegExp }[] = [
     {
       change: (b) => b.put("key", Buffer.from("short"), pair("a", 1)),
@@ -109,7 +109,7 @@ test("import: rows that no store can have → refused, with bucket and key", asy
   }
 });
 
-test("import: damaged files → taken as they are or refused by name", async (t) => {
+test("importStore: a corrupt file is either imported or refused with a snapshot error", async (t) => {
   const whole = await sample();
   const prng = new Prng(77);
   const place = await placeOf(t, whole);

@@ -1,12 +1,12 @@
 /**
- * Makes a store from an image: a bbolt file of ours or of etcd's, from a peer, a backup or a disk.
+ * Builds a store from a bbolt snapshot, written by Holdfast or by etcd.
  *
- * The image is taken as hostile. Its pages are checked where they are read (snapshot/), its rows
- * here: what the store could not hold, or would stumble over when it is opened, is refused by name,
- * and the half-made store counts for nothing.
+ * The snapshot is untrusted. Its pages are checked as they are read (snapshot/), and its rows here.
+ * A row that the store could not hold or open is refused by bucket and key, and the partial store
+ * is never used.
  *
- * Invariant: a store is complete when table `local` has the mark, which the last commit writes
- *   together with the applied point; before, the applied point is zero.
+ * Invariant: a store is complete when table `local` has the import marker. The last commit writes
+ * it together with the applied point, which is zero until then.
  */
 import type { AppliedPoint, Backend, EtcdTable } from "../backend/index.ts";
 import { META_CONSISTENT_INDEX, META_TERM, TABLES } from "../backend/index.ts";
@@ -17,35 +17,35 @@ import { parentOf } from "./data-directory.ts";
 import { SnapshotRefused } from "./errors.ts";
 
 const MARK = Buffer.from("imported", "latin1");
-/** Sealed when this much waits: few syncs, and two batches in memory that is used again. */
+/** Commit once this much is pending: syncs are few, and memory holds two reusable batches. */
 const BATCH_BYTES = 15 * 1024 * 1024;
 /** LMDB's lock file and meta pages, with a margin. */
 const NEW_STORE_BYTES = 128 * 1024;
-/** Rows between two turns of the loop. */
+/** Rows to copy before yielding to the event loop. */
 const SLICE_ROWS = 512;
 
-/** Is shown each row on its way into the new store; false = it is left out. */
+/** Called for each imported row. Returning false leaves the row out. */
 export type RowFilter = (table: EtcdTable, row: BucketRow) => boolean;
 
 export interface ImportOptions {
   readonly disk: Disk;
   readonly timers: Timers;
   readonly imagePath: string;
-  /** Emptied before; on the same file system as the store that it shall replace. */
+  /** Emptied first. Must be on the same file system as the store that it will replace. */
   readonly directory: string;
   readonly openBackend: (directory: string) => Promise<Backend>;
-  /** What the sender says that the image holds. Without it, what the image says itself. */
+  /** The applied point that the sender declared. Defaults to the one in the snapshot. */
   readonly point?: AppliedPoint;
-  /** The store begins with a log of its own: at this point, whatever the image says. */
+  /** Overrides the snapshot's applied point, for a store that starts with a new WAL. */
   readonly newPoint?: AppliedPoint;
   readonly keeps?: RowFilter;
-  /** Puts further rows, before the last commit. */
+  /** Called before the last commit, to write additional rows. */
   readonly finish?: (backend: Backend) => void;
 }
 
 /**
- * Settles when the store is whole and durable. Rejects with SnapshotCorrupt or SnapshotRefused for
- * what is wrong with the image, and with what the disk or the backend throw.
+ * Resolves when the store is complete and durable. Rejects with SnapshotCorrupt or SnapshotRefused
+ * for a bad snapshot, or with a disk or backend error.
  */
 export async function importStore(options: ImportOptions): Promise<AppliedPoint> {
   const { disk, directory } = options;
@@ -62,7 +62,7 @@ export async function importStore(options: ImportOptions): Promise<AppliedPoint>
     } finally {
       await backend.close();
     }
-    // The rows are durable; so must be the names that lead to them.
+    // The rows are durable; now sync the directory entries too.
     await disk.syncDirectory(directory);
     await disk.syncDirectory(parentOf(directory));
     return point;
@@ -79,8 +79,8 @@ export async function requireSpaceForStore(disk: Disk, directory: string): Promi
 }
 
 /**
- * What an import left in a store: where it ends; undefined when it is not complete, is none, or the
- * store has gone on since.
+ * The applied point of a completed import. Undefined if the import is incomplete, the store was not
+ * imported, or entries have been applied since.
  */
 export function importedPoint(backend: Backend): AppliedPoint | undefined {
   const mark = backend.get("local", MARK);
@@ -88,7 +88,7 @@ export function importedPoint(backend: Backend): AppliedPoint | undefined {
   return backend.applied;
 }
 
-/** Together with the commit that the caller makes: the import is complete, and ends at `point`. */
+/** Marks the import as complete at `point`. Takes effect with the caller's next commit. */
 export function markImported(backend: Backend, point: AppliedPoint): void {
   backend.setApplied(point);
   backend.put("local", MARK, markOf(point));
@@ -103,8 +103,8 @@ class Import {
   readonly #image: BboltFile;
   readonly #backend: Backend;
   readonly #rows = new Map<EtcdTable, number>();
-  /** The batch that is being written. */
-  #sealed: Promise<void> = Promise.resolve();
+  /** The commit of the previous batch. */
+  #committed: Promise<void> = Promise.resolve();
 
   constructor(options: ImportOptions, image: BboltFile, backend: Backend) {
     this.#options = options;
@@ -115,9 +115,9 @@ class Import {
   async run(): Promise<AppliedPoint> {
     const backend = this.#backend;
     const checker = new RowChecker(this.#options.imagePath);
-    for (const table of TABLES) await this.#take(table, checker);
+    for (const table of TABLES) await this.#copyTable(table, checker);
     const point = this.#pointOf(checker.applied);
-    await this.#sealed;
+    await this.#committed;
     this.#checkCounts();
     this.#options.finish?.(backend);
     markImported(backend, point);
@@ -125,11 +125,11 @@ class Import {
     return point;
   }
 
-  async #take(table: EtcdTable, checker: RowChecker): Promise<void> {
+  async #copyTable(table: EtcdTable, checker: RowChecker): Promise<void> {
     const backend = this.#backend;
     const { keeps } = this.#options;
     let count = 0;
-    let sinceTurn = 0;
+    let sinceYield = 0;
     for await (const rows of this.#image.rows(table)) {
       for (const row of rows) {
         checkRow(checker, table, row);
@@ -137,22 +137,22 @@ class Import {
         backend.put(table, row.key, row.value);
         count += 1;
       }
-      if (backend.pendingBytes >= BATCH_BYTES) await this.#seal();
-      sinceTurn += rows.length;
-      if (sinceTurn < SLICE_ROWS) continue;
-      sinceTurn = 0;
+      if (backend.pendingBytes >= BATCH_BYTES) await this.#commitBatch();
+      sinceYield += rows.length;
+      if (sinceYield < SLICE_ROWS) continue;
+      sinceYield = 0;
       await new Promise<void>((resolve) => this.#options.timers.soon(resolve));
     }
     this.#rows.set(table, count);
-    await this.#seal();
+    await this.#commitBatch();
   }
 
-  /** One batch is filled while the one before is written, and no more: that bounds the memory. */
-  async #seal(): Promise<void> {
-    await this.#sealed;
-    this.#sealed = this.#backend.commit();
-    // Told to whoever waits next.
-    this.#sealed.catch(() => undefined);
+  /** Waits for the previous batch first, so that at most two batches are in memory. */
+  async #commitBatch(): Promise<void> {
+    await this.#committed;
+    this.#committed = this.#backend.commit();
+    // A failure is reported where the promise is next awaited.
+    this.#committed.catch(() => undefined);
   }
 
   #pointOf(found: AppliedPoint): AppliedPoint {
@@ -170,7 +170,7 @@ class Import {
   #checkCounts(): void {
     for (const [table, wanted] of this.#rows) {
       const found = this.#backend.storedRows(table);
-      // The store adds its own two rows to this one.
+      // The store adds its applied index and term to `meta`.
       if (table === "meta" ? found < wanted : found !== wanted) {
         throw new Error(
           `${found} rows of bucket ${table} arrived in ${this.#options.directory}, ` +

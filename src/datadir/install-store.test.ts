@@ -1,4 +1,4 @@
-/** Power cuts at every step of an installation: one whole store, the one the log counts on. */
+/** A power loss at any step of an install leaves one complete store, which matches the WAL. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend } from "../backend/index.ts";
@@ -36,7 +36,7 @@ async function image(format: SnapshotFormat = "bbolt"): Promise<Buffer> {
   return format === "bbolt" ? imageBytes(backend) : storeImageBytes(backend, disk);
 }
 
-/** A member with a store at OLD and a log that goes a little further. */
+/** Creates a member with a store at OLD and a WAL that is one entry ahead. */
 async function prepare(disk: Disk): Promise<void> {
   const paths = await openDataDirectory(disk, ROOT);
   const backend = await openDiskBackend(disk, paths.store);
@@ -58,7 +58,7 @@ async function prepare(disk: Disk): Promise<void> {
   await wal.close();
 }
 
-/** As a member does it that has received an image. */
+/** Installs a received snapshot the way a member does. */
 async function install(disk: Disk, format: SnapshotFormat): Promise<void> {
   const openBackend = (directory: string) => openDiskBackend(disk, directory);
   const { incoming: directory } = PATHS;
@@ -98,7 +98,7 @@ async function operationsOf(run: (disk: Disk) => Promise<unknown>, bytes: Buffer
 }
 
 for (const format of ["bbolt", "store"] as const) {
-  test(`install: of a snapshot as ${format}, power lost at any step, and again at the start → the store that the log counts on (SN-02, WL-09)`, () =>
+  test(`installStore: with a ${format} snapshot, power loss at any step and at restart leaves the store that matches the WAL (SN-02, WL-09)`, () =>
     cutAnywhere(format));
 }
 
@@ -112,7 +112,7 @@ async function cutAnywhere(format: SnapshotFormat): Promise<void> {
     for (let step = 1; step <= steps + 1; step += 1) {
       const prng = new Prng(seed * 10_000 + step);
       const disk = await crashedIn({ step, format }, prng, bytes);
-      // The start may be cut short as well.
+      // Power may fail again during the restart.
       let left = 1 + prng.below(12);
       const cut: SimulatedDisk = disk.inner;
       disk.onDelay = () => {
@@ -159,7 +159,7 @@ async function crashedIn(
   return hook;
 }
 
-test("install: a store that is not complete, or that the log does not know → removed at the start", async () => {
+test("finishInstall: removes an incoming store that is incomplete or not recorded in the WAL", async () => {
   const disk = new SimulatedDisk();
   disk.place(IMAGE, await image());
   await prepare(disk);
@@ -177,10 +177,10 @@ test("install: a store that is not complete, or that the log does not know → r
 });
 
 /**
- * The process ended between the record of a snapshot and the swap, and the next start met a full
- * disk: the new store was taken for a half one and removed, and the log then stood alone.
+ * Regression: the process died between the WAL's snapshot record and the swap, and restarted on a
+ * full disk. The new store was mistaken for an incomplete one and removed, leaving only the WAL.
  */
-test("install: a store that cannot be opened for want of room → nothing is removed, the next start ends it", async () => {
+test("finishInstall: removes nothing if ENOSPC prevents opening the store, and finishes at the next start", async () => {
   const bytes = await image();
   const renames: string[] = [];
   const disk = new SimulatedDisk();
@@ -201,8 +201,10 @@ test("install: a store that cannot be opened for want of room → nothing is rem
   assert.equal(await start(disk), "installed");
 });
 
-/** The half store had filled the disk: no start went well until somebody removed it by hand. */
-test("install: a half store on a full disk → it is known for one, and makes room", async () => {
+/**
+ * Regression: an incomplete store filled the disk, and had to be removed by hand before a start.
+ */
+test("finishInstall: recognizes and removes an incomplete store on a full disk", async () => {
   const disk = new SimulatedDisk();
   await prepare(disk);
   await disk.makeDirectory(PATHS.incoming);

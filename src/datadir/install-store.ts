@@ -1,12 +1,12 @@
 /**
- * Puts a store made from a snapshot in the place of the member's own.
+ * Replaces the member's store with one built from a snapshot.
  *
- * The order of an installation, each step durable before the next: the new store is complete in
- * `store.incoming`; the log has a record of the snapshot; `store` becomes `store.old`;
- * `store.incoming` becomes `store`; `store.old` is removed. From the record on the member's state
- * is the new store, whatever directories a crash leaves; before it, the old one with the old log.
+ * Each step is durable before the next: the new store is completed in `store.incoming`; the WAL
+ * records the snapshot; `store` becomes `store.old`; `store.incoming` becomes `store`; `store.old`
+ * is removed. The WAL record is the commit point: after it the member's state is the new store,
+ * whichever directories a crash leaves. Before it, the state is the old store and WAL.
  *
- * Invariant: at each point of it `finishInstall` finds one whole store, and says which.
+ * Invariant: after a crash at any step, `finishInstall` leaves one complete store and says which.
  */
 import { type AppliedPoint, type Backend, isStoreDamage } from "../backend/index.ts";
 import type { Disk } from "../io/index.ts";
@@ -21,13 +21,13 @@ export interface InstallPlace {
 }
 
 /**
- * Swaps the store in. The import is complete, the record of its snapshot is durable in the log, and
- * no backend is open in `paths.store` nor in `paths.incoming`.
+ * Swaps the new store in. Requires that the import is complete, that its snapshot record is durable
+ * in the WAL, and that no backend is open in `paths.store` or `paths.incoming`.
  */
 export async function installStore(
   place: InstallPlace,
   options: {
-    /** It was found wrong: whoever looks into that, or trusts it more, finds it set aside. */
+    /** Sets the old store aside instead of deleting it, so a divergent one can be examined. */
     readonly keepsReplaced?: boolean;
   } = {},
 ): Promise<void> {
@@ -40,18 +40,18 @@ export async function installStore(
   await putInPlace(place, options.keepsReplaced);
 }
 
-/** Which store the member goes on with: its own, or one that an installation had made. */
+/** Whether the member continues with its previous store or with the newly installed one. */
 export type InstallOutcome = "unchanged" | "installed";
 
 export interface FinishOptions extends InstallPlace {
   readonly openBackend: (directory: string) => Promise<Backend>;
-  /** For a look at a store, which must do on a full disk too. By default, as `openBackend`. */
+  /** Opens a store for inspection, even on a full disk. Defaults to `openBackend`. */
   readonly openReadOnly?: ((directory: string) => Promise<Backend>) | undefined;
 }
 
 /**
- * At a start, before the store is opened: ends what a crash has interrupted and removes what is
- * left over. Rejects with what the disk, the log or the backend throw; then nothing is removed.
+ * Call at startup, before opening the store: finishes or rolls back an interrupted install. Rejects
+ * on disk, WAL or backend errors, and then removes nothing.
  */
 export async function finishInstall(options: FinishOptions): Promise<InstallOutcome> {
   const { disk, paths } = options;
@@ -87,7 +87,7 @@ async function putInPlace({ disk, paths }: InstallPlace, keepsReplaced = false):
   await removeIfThere(disk, paths.replaced);
 }
 
-/** Whether the log counts on the store in `incoming`. */
+/** Whether the WAL has recorded the snapshot in `incoming`, and the current store is behind it. */
 async function isRecorded(options: FinishOptions): Promise<boolean> {
   const { disk, paths, openReadOnly = options.openBackend } = options;
   const incoming = await pointOf(paths.incoming, openReadOnly, importedPoint);
@@ -101,7 +101,7 @@ async function isRecorded(options: FinishOptions): Promise<boolean> {
   return own === undefined || own.index < incoming.index;
 }
 
-/** Undefined when the store is damaged, or was never complete; other errors say neither. */
+/** Undefined if the store is missing, corrupt or incomplete. Other errors are rethrown. */
 async function pointOf(
   directory: string,
   open: FinishOptions["openBackend"],
@@ -122,7 +122,7 @@ async function pointOf(
   }
 }
 
-/** A directory that was only just made counts as missing. */
+/** An empty directory counts as missing. */
 async function hasFiles(disk: Disk, directory: string): Promise<boolean> {
   if (!(await disk.exists(directory))) return false;
   return (await disk.list(directory)).length > 0;

@@ -9,7 +9,7 @@ const MEMBERS = [
   { id: 7n, name: "", peerUrls: ["http://b:1", "http://c:1"], clientUrls: ["x"], isLearner: true },
 ];
 
-test("peers file: written, and written again → read back after a power cut", async () => {
+test("readPeers: returns what was last written", async () => {
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
   assert.equal(await readPeers(disk, paths), undefined);
@@ -19,7 +19,7 @@ test("peers file: written, and written again → read back after a power cut", a
   assert.deepEqual(await readPeers(disk, paths), known);
 });
 
-test("peers file: anything else in it → nothing is known", async () => {
+test("readPeers: returns undefined for any other content", async () => {
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
   for (const text of ["", "{}", "[1, null, {}]", '[{"id":"zz"}]', "\u0000\u0001"]) {

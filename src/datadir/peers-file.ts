@@ -1,6 +1,6 @@
 /**
- * Who this member is and the members as it knew them last, in a file beside store and log: where to
- * find the others when one of these is lost. Never a source of truth.
+ * This member's identity and its last known member list, kept outside the store and the WAL so that
+ * it can find its peers if either is lost. Only a hint, never authoritative.
  */
 import { type ClusterOrigin, type Disk, parseOrigin, type PeerMember } from "../io/index.ts";
 import type { DataDirectory } from "./data-directory.ts";
@@ -9,17 +9,17 @@ import { readWhole } from "./whole-file.ts";
 
 export interface KnownPeers {
   readonly clusterId: bigint;
-  /** This member's. */
+  /** This member's ID. */
   readonly id: bigint;
-  /** This one among them. */
+  /** Includes this member. */
   readonly members: readonly PeerMember[];
-  /** Of the data in this directory. Missing until one is applied, and in the first release. */
+  /** The incarnation of this directory's data. Missing until applied, and in the first release. */
   readonly incarnation?: string | undefined;
-  /** Of the cluster that this member joined. Known before it has received any of its data. */
+  /** The origin of the cluster that this member joined. Known before any data is received. */
   readonly origin?: ClusterOrigin | undefined;
 }
 
-/** Settles when it is durable. */
+/** Resolves when the file is durable. */
 export function writePeers(disk: Disk, { peers }: DataDirectory, known: KnownPeers): Promise<void> {
   const text = JSON.stringify(known, (_key, value: unknown) =>
     typeof value === "bigint" ? value.toString(16) : value,
@@ -27,7 +27,7 @@ export function writePeers(disk: Disk, { peers }: DataDirectory, known: KnownPee
   return writeSealed(disk, peers, text);
 }
 
-/** Undefined when there is none that can be read. */
+/** Undefined if the file is missing or corrupt. */
 export async function readPeers(
   disk: Disk,
   { peers }: DataDirectory,

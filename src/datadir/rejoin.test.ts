@@ -26,13 +26,13 @@ async function newDisk(): Promise<SimulatedDisk> {
   return disk;
 }
 
-test("rejoin: nothing to do → nothing is moved", async () => {
+test("resumeRejoin: moves nothing without a rejoin note", async () => {
   const disk = await newDisk();
   assert.equal(await resumeRejoin(disk, "/d", undefined), undefined);
   assert.deepEqual(await disk.list("/d"), ["member"]);
 });
 
-test("rejoin: a crash at any moment of it → the old data is aside once, the note says who it is", async () => {
+test("resumeRejoin: after a crash at any step, the old data is moved aside once and the new ID is kept", async () => {
   for (let crashAt = 0; crashAt < 30; crashAt += 1) {
     const disk = await newDisk();
     await writeRejoin(disk, "/d", rejoin("20261121T162200Z-time-travel"));
@@ -46,7 +46,7 @@ test("rejoin: a crash at any moment of it → the old data is aside once, the no
     assert.deepEqual(await disk.list("/d"), [aside, "rejoin.json"], `crash at ${crashAt}`);
     assert.equal((await disk.readFile(`/d/${aside}/epoch`)).toString(), "old");
     assert.deepEqual(await disk.list("/w"), ["0.wal.quarantine-20261121T162200Z-time-travel"]);
-    // What is made from here on stays.
+    // Data created after the move is not moved again.
     await disk.makeDirectory("/d/member");
     await resumeRejoin(disk, "/d", "/w");
     assert.ok(await disk.exists("/d/member"));
@@ -55,7 +55,7 @@ test("rejoin: a crash at any moment of it → the old data is aside once, the no
   }
 });
 
-test("rejoin: again and again → the newest three of the old data are kept", async () => {
+test("resumeRejoin: keeps the three newest copies of old data", async () => {
   const disk = await newDisk();
   for (let day = 1; day <= 5; day += 1) {
     await disk.makeDirectory("/d/member");
@@ -67,7 +67,7 @@ test("rejoin: again and again → the newest three of the old data are kept", as
   assert.deepEqual(kept, labels);
 });
 
-test("rejoin: a note that cannot be read → refused, and said what to do", async () => {
+test("resumeRejoin: refuses an unreadable note and says what to do", async () => {
   const disk = await newDisk();
   disk.place("/d/rejoin.json", Buffer.from("{"));
   await assert.rejects(
@@ -76,7 +76,7 @@ test("rejoin: a note that cannot be read → refused, and said what to do", asyn
   );
 });
 
-test("rejoin: data of another incarnation → kept, however often the member rejoins", async () => {
+test("resumeRejoin: never removes data of another incarnation", async () => {
   const disk = await newDisk();
   const oldest = asideLabel(0, "incarnation-00000000000000aa");
   const later = [1, 2, 3, 4].map((second) => asideLabel(second * 1_000, "time-travel"));

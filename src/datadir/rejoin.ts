@@ -1,14 +1,14 @@
 /**
- * A member that lost what it promised comes back under a new id, with nothing but what the others
- * send it. Its old data is moved aside, never deleted at once:
+ * A member that lost acknowledged state rejoins under a new ID, and gets all its data from the
+ * other members. Its old data is moved aside rather than deleted:
  *
- *   <data>/rejoin.json                          as whom it comes back, sealed; until it does
+ *   <data>/rejoin.json                          the new identity (sealed), until it has joined
  *   <data>/member.quarantine-<time>-<reason>    the old data; the newest three are kept, and all
  *                                               of another incarnation
- *   <log>.quarantine-<time>-<reason>            segments of a log that has a directory of its own
+ *   <log>.quarantine-<time>-<reason>            the old segments in a separate WAL directory
  *
- * All are names in directories that exist, since a data directory is often a volume of its own. The
- * note is durable before anything is moved, so that each start goes on where a crash has come.
+ * Every rename stays within an existing directory, which may be a mount point. The note is durable
+ * before anything is moved, so the next start can resume after a crash.
  */
 import type { ClusterOrigin, Disk, PeerMember } from "../io/index.ts";
 import { DataDirectoryError } from "./data-directory.ts";
@@ -16,23 +16,23 @@ import { unsealed, writeSealed } from "./sealed-file.ts";
 import { isOutsideWal } from "./vacancy.ts";
 import { readWhole } from "./whole-file.ts";
 
-/** Copies of data that were moved aside. Beyond: the oldest go. */
+/** How many moved-aside copies are kept; older ones are removed. */
 const KEPT_MAX = 3;
 const MARK = ".quarantine-";
-/** The note, in the data directory. */
+/** The file in the data directory that records a rejoin in progress. */
 export const REJOIN_NOTE = "rejoin.json";
 
 export interface Rejoin {
-  /** `moving`: the old data may still be in its place. */
+  /** `moving`: the old data may not have been moved aside yet. */
   readonly stage: "moving" | "joining";
-  /** "20261121T162200Z-time-travel": behind the mark of what is moved aside. */
+  /** The suffix after ".quarantine-", such as "20261121T162200Z-time-travel". */
   readonly label: string;
   readonly clusterId: bigint;
-  /** That the member had. */
+  /** The member's previous ID. */
   readonly oldId: bigint;
-  /** That it has from now on. */
+  /** The member's new ID. */
   readonly id: bigint;
-  /** All members, as the leader told them. */
+  /** All members, as reported by the leader. */
   readonly members: readonly PeerMember[];
   /**
    * Set when `id` has served before, and its votes and acknowledgements are lost: the member asks
@@ -62,7 +62,7 @@ export async function removeRejoin(disk: Disk, root: string): Promise<void> {
   await disk.syncDirectory(root);
 }
 
-/** At a start, before anything else is looked at: moves aside what is to be. */
+/** Call first at startup: if a rejoin is in progress, finishes moving the old data aside. */
 export async function resumeRejoin(
   disk: Disk,
   root: string,
@@ -76,15 +76,15 @@ export async function resumeRejoin(
       if (name.includes(MARK) || isOutsideWal(name)) continue;
       await moveAside(disk, walDirectory, { name, label: found.label });
     }
-    await dropOld(disk, walDirectory, isSegment);
+    await removeOldest(disk, walDirectory, isQuarantined);
   }
-  await dropOld(disk, root, (name) => name.startsWith(`member${MARK}`));
+  await removeOldest(disk, root, (name) => name.startsWith(`member${MARK}`));
   const joining: Rejoin = { ...found, stage: "joining" };
   await writeRejoin(disk, root, joining);
   return joining;
 }
 
-function isSegment(name: string): boolean {
+function isQuarantined(name: string): boolean {
   return name.includes(MARK);
 }
 
@@ -101,8 +101,8 @@ async function moveAside(
   await disk.syncDirectory(directory);
 }
 
-/** Labels begin with their time. */
-async function dropOld(
+/** Keeps the newest KEPT_MAX labels, which sort by time, and all data of other incarnations. */
+async function removeOldest(
   disk: Disk,
   directory: string,
   isAside: (name: string) => boolean,

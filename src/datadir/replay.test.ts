@@ -60,7 +60,7 @@ const LOG: readonly Entry[] = [
   put(12, "a"),
 ];
 
-test("replay: a log of requests and changes of members → keys, revision, members, applied point", async () => {
+test("Replay: applies requests and configuration changes, and commits the applied point", async () => {
   const backend = new MemoryBackend();
   const replay = await Replay.open(backend, turn);
   await replay.apply(LOG);
@@ -77,7 +77,7 @@ test("replay: a log of requests and changes of members → keys, revision, membe
   );
 });
 
-test("replay: interrupted and begun again with all entries → as if it had been done once", async () => {
+test("Replay: skips entries that an interrupted replay already applied", async () => {
   const medium = new MemoryMedium();
   const first = await Replay.open(new MemoryBackend({ medium }), turn);
   await first.apply(LOG.slice(0, 4));
@@ -90,7 +90,7 @@ test("replay: interrupted and begun again with all entries → as if it had been
   assert.equal(second.store.get("a", 0) === undefined, false);
 });
 
-test("replay: an entry that cannot be read → an error instead of a different state", async () => {
+test("Replay: rejects an entry that cannot be decoded instead of diverging", async () => {
   const replay = await Replay.open(new MemoryBackend(), turn);
   const entry = { type: EntryType.NORMAL, term: 1, index: 1, data: Buffer.from("no request") };
   await assert.rejects(replay.apply([entry]), /cannot apply log entry 1/);

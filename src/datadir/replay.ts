@@ -1,9 +1,9 @@
 /**
- * Takes a store on by entries of a log while no member runs: what a member would do at its start,
- * without consensus, clients and clocks.
+ * Applies log entries to a store offline, as a member would at startup, but without Raft, clients
+ * or timers.
  *
- * The store's backend must be nobody else's. Effects are committed as they come, with the point
- * that they belong to, so a replay that was interrupted goes on where it was.
+ * Needs exclusive use of the backend. Each commit includes the applied point, so an interrupted
+ * replay can be resumed.
  */
 import { openAlarms } from "../alarm/index.ts";
 import {
@@ -28,16 +28,16 @@ import {
   type RaftRequest,
 } from "../wire/index.ts";
 
-/** Entries between two turns of the loop. */
+/** Entries to apply before yielding to the event loop. */
 const SLICE_ENTRIES = 512;
 
 export class Replay {
   readonly backend: Backend;
   readonly store: Store;
   readonly #machine: Machine;
-  readonly #turn: () => Promise<void>;
+  readonly #yieldToLoop: () => Promise<void>;
 
-  /** Reads the whole store. Throws what openStore does for a damaged one. */
+  /** Reads the whole store. Throws like openStore if it is corrupt. */
   static async open(backend: Backend, turn: () => Promise<void>): Promise<Replay> {
     migrateAuthMode(backend);
     const lessor = openLessor(backend);
@@ -50,7 +50,7 @@ export class Replay {
     this.backend = backend;
     this.store = store;
     this.#machine = machine;
-    this.#turn = turn;
+    this.#yieldToLoop = turn;
   }
 
   get revision(): number {
@@ -62,9 +62,8 @@ export class Replay {
   }
 
   /**
-   * In order and without gaps; those that the store has already have no effect. What the last of
-   * them did is durable with the next `commit` of the backend. Stops where the store has come to
-   * `lastRevision`.
+   * Applies and commits `entries`, which must be in order and without gaps. Skips those already
+   * applied, and stops once the store reaches `lastRevision`.
    */
   async apply(entries: readonly Entry[], lastRevision = Number.MAX_SAFE_INTEGER): Promise<void> {
     const { backend } = this;
@@ -72,7 +71,7 @@ export class Replay {
       if (this.revision >= lastRevision) break;
       this.#apply(entry);
       if ((position + 1) % SLICE_ENTRIES !== 0) continue;
-      await (shouldCommit(backend, 0) ? backend.commit() : this.#turn());
+      await (shouldCommit(backend, 0) ? backend.commit() : this.#yieldToLoop());
     }
     await backend.commit();
   }
@@ -88,26 +87,26 @@ export class Replay {
   }
 }
 
-/** The members, to be changed by entries; `Machine` is one. */
+/** A members table that entries can change. `Machine` implements it. */
 export interface MemberRows {
   members(): readonly MemberRecord[];
   putMember(member: MemberRecord): void;
   removeMember(id: bigint): void;
 }
 
-/** The request of an entry; undefined when it has none that can be read. */
+/** The request in an entry; undefined if it has none or it cannot be decoded. */
 export function requestOf(entry: Entry): RaftRequest | undefined {
   if (entry.type !== EntryType.NORMAL || entry.data.length === 0) return undefined;
-  return readable(() => decodeRaftRequest(entry.data));
+  return unlessMalformed(() => decodeRaftRequest(entry.data));
 }
 
 /**
- * What a change of the configuration did to the table of members. Changes that the cluster refused
- * are not told apart from others: good enough to name members, not to count votes.
+ * Applies a configuration change to the members table. Also applies changes that the cluster
+ * rejected, so the result is good enough to name members, but not to count votes.
  */
 export function changeMembers(entry: Entry, rows: MemberRows): void {
   if (entry.type !== EntryType.CONF_CHANGE) return;
-  const change = readable(() => decodeConfChange(entry.data));
+  const change = unlessMalformed(() => decodeConfChange(entry.data));
   if (change === undefined) return;
   const { type, nodeId } = change;
   const present = rows.members().find(({ id }) => id === nodeId);
@@ -130,7 +129,7 @@ function recordOf({ context, nodeId }: ConfChange): MemberRecord | undefined {
   return record?.id === nodeId ? record : undefined;
 }
 
-function readable<T>(read: () => T): T | undefined {
+function unlessMalformed<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch (error) {

@@ -44,7 +44,7 @@ function options(disk: Disk, given: Partial<RestoreOptions> = {}): RestoreOption
   };
 }
 
-test("restore: each member from the same file → one cluster, its own id, the same applied point (UT-04)", async () => {
+test("restoreSnapshot: members restored from one file share a cluster ID and applied point, with distinct IDs (UT-04)", async () => {
   const bytes = await sample();
   const seen = new Set<bigint>();
   const clusters = new Set<bigint>();
@@ -68,8 +68,10 @@ test("restore: each member from the same file → one cluster, its own id, the s
   assert.equal(clusters.size, 1);
 });
 
-/** With no log beside a part of the store, a member founded a new one, and served that part. */
-test("restore: power lost on the way → a member with everything, or a directory that is refused (UT-04)", async () => {
+/**
+ * Regression: given a partial store and no WAL, a member bootstrapped and served the partial data.
+ */
+test("restoreSnapshot: power loss leaves either a complete member or a directory that is refused (UT-04)", async () => {
   const bytes = await sample();
   let whole = 0;
   for (let step = 1; whole === 0; step += 1) {
@@ -100,7 +102,7 @@ test("restore: power lost on the way → a member with everything, or a director
   }
 });
 
-test("restore: a disk that refuses → nothing is left behind", async () => {
+test("restoreSnapshot: a disk error leaves nothing behind", async () => {
   const disk = new SimulatedDisk();
   disk.place(IMAGE, await sample());
   disk.failNext("write", "EIO", 2);
@@ -109,7 +111,7 @@ test("restore: a disk that refuses → nothing is left behind", async () => {
   await restoreSnapshot(options(disk));
 });
 
-test("restore: the newest revisions were deletions, and are compacted → the revision is raised from there (UT-03)", async () => {
+test("restoreSnapshot: bumps from the compaction revision if the newest revisions were compacted deletions (UT-03)", async () => {
   // As etcd 3.4 leaves it: 50 keys put, 49 deleted (revisions 52 to 100), compacted at 100.
   const source = new MemoryBackend();
   source.put("key", revisionKey(2), pair("k0", 2));
@@ -129,7 +131,7 @@ for (const [acceptsOpenAccess, mode] of [
   [false, "on"],
   [true, "off"],
 ] as const) {
-  test(`restore: authentication was on, --without-auth=${acceptsOpenAccess} → it is ${mode}`, async () => {
+  test(`restoreSnapshot: with authentication on and --without-auth=${acceptsOpenAccess}, it is ${mode} afterwards`, async () => {
     const source = new MemoryBackend();
     fill(source, 5, { index: 9, term: 1 });
     source.put("auth", Buffer.from("authEnabled"), Buffer.of(1));

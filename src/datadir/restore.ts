@@ -1,15 +1,15 @@
 /**
- * Makes the data directory of a member of a new cluster from a snapshot file (UT-03, UT-04).
+ * Creates the data directory of a member of a new cluster from a snapshot file (UT-03, UT-04).
  *
- * Every member of the new cluster is made from the same file, with the same list of members and the
- * same token, and so begins at the same point: the one that founders reach with an entry for each
- * member (RA-06). Keys, leases and users are the snapshot's. Its members, cluster version and
- * alarms are dropped: an alarm whose cause remains is raised again by the new cluster.
+ * All members are restored from the same file with the same member list and token, so they start at
+ * the same point: the index that a bootstrap reaches with one entry per member (RA-06). Keys,
+ * leases and users come from the snapshot. Its members, cluster version and alarms are dropped; the
+ * new cluster raises an alarm again if its cause remains.
  *
- * The entries themselves are not in the log, which begins after a snapshot at that point: nobody
- * must ever be brought up from them alone, without the store.
+ * The WAL starts with a snapshot record at that index instead of the bootstrap entries, so that no
+ * follower can ever be caught up from the log alone, without the store.
  *
- * The log is made last and at once: a data directory without one is no member.
+ * The WAL is created last and atomically: a data directory without one is not a member.
  */
 import { encodeConfStateRow, encodeMemberRecord, META_CONF_STATE } from "../apply/index.ts";
 import { readAuthMode, writeAuthMode } from "../auth/index.ts";
@@ -38,7 +38,7 @@ import { writeWhole } from "./whole-file.ts";
 
 export interface RestoreMember {
   readonly name: string;
-  /** All URLs given for the name: they make its id (ID-05). */
+  /** All of the member's peer URLs, from which its ID is derived (ID-05). */
   readonly peerUrls: readonly string[];
 }
 
@@ -54,16 +54,16 @@ export interface RestoreOptions {
   /** Missing or empty; undefined = within the data directory. */
   readonly walDirectory: string | undefined;
   readonly name: string;
-  /** Each member of the new cluster, this one among them. */
+  /** All members of the new cluster, including this one. */
   readonly members: readonly RestoreMember[];
   readonly clusterToken: string;
-  /** Takes a file without a checksum, or with a wrong one: a copy of etcd's `db` has none. */
+  /** Accepts a missing or wrong checksum. A copy of etcd's `db` file has none. */
   readonly skipHashCheck: boolean;
   /** Disables authentication in the restored state; users and roles stay. */
   readonly acceptsOpenAccess: boolean;
   /**
-   * Raises the revision by so much and counts everything before as compacted, so that clients which
-   * have seen more than the snapshot holds are told; 0 = no.
+   * Adds this to the revision and marks all earlier ones as compacted, so that clients which have
+   * seen later revisions than the snapshot's get an error. 0 = no bump.
    */
   readonly revisionBump: number;
 }
@@ -71,9 +71,9 @@ export interface RestoreOptions {
 export interface RestoredMember {
   readonly id: bigint;
   readonly clusterId: bigint;
-  /** By id. */
+  /** Sorted by ID. */
   readonly members: readonly (RestoreMember & { readonly id: bigint })[];
-  /** Of the restored store, the bump included. */
+  /** The revision of the restored store, including the bump. */
   readonly revision: number;
   /** Live keys in the restored store. */
   readonly keys: number;
@@ -82,9 +82,8 @@ export interface RestoredMember {
 }
 
 /**
- * Settles when the member can be started. Rejects with DataDirectoryError (what the operator gave
- * does not fit), SnapshotCorrupt or SnapshotRefused (the file), and with what the disk throws; then
- * what it has made is removed again.
+ * Resolves when the member can be started. Rejects with DataDirectoryError (invalid options),
+ * SnapshotCorrupt or SnapshotRefused (a bad file), or a disk error, and removes what it created.
  */
 export async function restoreSnapshot(options: RestoreOptions): Promise<RestoredMember> {
   const { disk } = options;
@@ -116,7 +115,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
 
 type RestorePlace = Pick<RestoreOptions, "disk" | "dataDirectory" | "walDirectory">;
 
-/** Removes what an unfinished restore has made; its mark last. */
+/** Removes what an unfinished restore created. The RESTORE_UNFINISHED marker goes last. */
 export async function discardRestore(place: RestorePlace): Promise<void> {
   const { disk, dataDirectory: root, walDirectory } = place;
   const { wal } = pathsOf(root, walDirectory);
@@ -200,7 +199,7 @@ async function checkFile(options: RestoreOptions): Promise<void> {
     throw new DataDirectoryError("snapshot missing hash but --skip-hash-check=false");
   } catch (error) {
     if (error instanceof SnapshotCorrupt && error.wanted.length === 2 * CHECKSUM_BYTES) {
-      // What the file says is found at its end, what it should say is computed: etcd's other way.
+      // In etcd's message, "expected" is the stored checksum and "got" is the computed one.
       const expected = goBytes(error.found.replace("the checksum ", ""));
       const message = `expected sha256 ${expected}, got ${goBytes(error.wanted)}`;
       throw new DataDirectoryError(message, { cause: error });
@@ -211,7 +210,7 @@ async function checkFile(options: RestoreOptions): Promise<void> {
   }
 }
 
-/** As Go shows a byte slice. */
+/** Formats bytes as Go prints a byte slice. */
 function goBytes(hex: string): string {
   return `[${[...Buffer.from(hex, "hex")].join(" ")}]`;
 }
@@ -234,11 +233,11 @@ async function restoreStore(
       old.read(table, key, value);
       if (table === "key") revision = Math.max(revision, Number(key.readBigUInt64BE(0)));
       if (table === "key" && value.length === 0) hasBumpRecord = true;
-      // The newest revisions may have been deletions, of which a compaction leaves nothing.
+      // The newest revisions may have been deletions, which compaction removes completely.
       if (table === "meta" && isCompactRevision(key)) {
         revision = Math.max(revision, Number(value.readBigUInt64BE(0)));
       }
-      // The history begins anew, and what the state comes to with it.
+      // The new cluster starts with its own configuration and state digest.
       if (table === "meta") return !key.equals(META_CONF_STATE) && !key.equals(META_DIGEST);
       if (table === "cluster") return isV2Row(key);
       return table !== "members" && table !== "members_removed" && table !== "alarm";
@@ -251,7 +250,7 @@ async function restoreStore(
       const voters = members.map(({ id }) => id);
       const confState = encodeConfStateRow({ ...emptyConfState(), voters });
       backend.put("meta", META_CONF_STATE, confState);
-      // The same for all that are restored from the snapshot: they are compared from the first on.
+      // All restored members start with the same digest, so it can be compared from the start.
       const digest = { index: members.length, a: 0, b: 0 };
       backend.put("meta", META_DIGEST, encodeStateDigest(digest));
       if (revisionBump === 0) return;

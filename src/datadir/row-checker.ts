@@ -1,6 +1,6 @@
 /**
- * Whether a row of an image can stand in a store. What a store decodes when it is
- * opened must decode; what it only hands on may be anything.
+ * Validates the rows of a snapshot. Whatever a store decodes when it opens must be well formed;
+ * opaque values are not checked.
  */
 import { decodeMemberRecord } from "../apply/index.ts";
 import {
@@ -18,14 +18,14 @@ import { SnapshotRefused } from "./errors.ts";
 const UNDERSCORE = 0x5f;
 const TOMBSTONE = 0x74;
 const REVISION_BYTES = 17;
-/** The upper half of the greatest whole number that a revision may be. */
+/** The upper 32 bits of the largest safe integer, which bounds revisions and indices. */
 const HIGH_MAX = 0x1f_ffff;
 const SCHEDULED = "scheduledCompactRev";
 const FINISHED = "finishedCompactRev";
 
 export class RowChecker {
   readonly path: string;
-  /** As the rows of bucket `meta` say. */
+  /** The applied point found in bucket `meta`. */
   applied: AppliedPoint = { index: 0, term: 0 };
 
   constructor(path: string) {

@@ -1,23 +1,23 @@
 /**
- * A line of text that a member cannot do without, written twice in one file, each with its
- * checksum: a byte that rots costs one of them, and the next write brings it back.
+ * A sealed file holds one essential line of text twice, each copy with a checksum. A corrupt byte
+ * destroys only one copy, and the next write restores it.
  *
- * Shape: `<text> #<CRC-32C of the text, 8 hex digits>\n`, two times.
+ * Format: `<text> #<CRC-32C of the text, 8 hex digits>\n`, twice.
  */
 import { crc32c } from "../base/index.ts";
 import type { Disk } from "../io/index.ts";
 import { writeWhole } from "./whole-file.ts";
 
-/** Of " #" and eight digits and the line's end. */
+/** The length of " #", eight digits and the newline. */
 const SEAL_BYTES = 11;
 
-/** `text` has no line end. */
+/** `text` must not contain a newline. */
 export function sealed(text: string): Buffer {
   const line = lineOf(Buffer.from(text));
   return Buffer.concat([line, line]);
 }
 
-/** The text; undefined when neither of the two is as it was written. */
+/** Returns the text, or undefined if both copies are corrupt. */
 export function unsealed(bytes: Buffer): string | undefined {
   const half = bytes.length / 2;
   for (const line of [bytes.subarray(0, half), bytes.subarray(half)]) {
@@ -27,7 +27,7 @@ export function unsealed(bytes: Buffer): string | undefined {
   return undefined;
 }
 
-/** Settles when it is durable. */
+/** Resolves when the file is durable. */
 export function writeSealed(disk: Disk, path: string, text: string): Promise<void> {
   return writeWhole(disk, path, sealed(text));
 }

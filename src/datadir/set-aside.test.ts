@@ -4,7 +4,7 @@ import { SimulatedDisk } from "../testing/index.ts";
 import { openDataDirectory, parentOf } from "./data-directory.ts";
 import { setLogAside, setStoreAside, STORES_ASIDE_MAX } from "./set-aside.ts";
 
-test("set aside: a store → kept under another name, its place is empty; the oldest of many goes", async () => {
+test("setStoreAside: renames the store, leaves an empty directory and keeps only the newest copies", async () => {
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
   for (let round = 1; round <= 5; round += 1) {
@@ -21,7 +21,7 @@ test("set aside: a store → kept under another name, its place is empty; the ol
   assert.equal(names.length, STORES_ASIDE_MAX);
 });
 
-test("set aside: a log → its segments under other names in the same directory; those of long ago go", async () => {
+test("setLogAside: renames the segments in place and keeps only the newest copies", async () => {
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
   await setLogAside(disk, paths);

@@ -1,14 +1,14 @@
-/** What cannot be used makes room for another, and is kept for who looks into it. */
+/** Moves an unusable store or WAL out of the way, and keeps it for investigation. */
 import type { Disk } from "../io/index.ts";
 import { type DataDirectory, parentOf } from "./data-directory.ts";
 import { isOutsideWal } from "./vacancy.ts";
 
-/** Stores, and logs, kept beside the one in use; the oldest is removed for a new one. */
+/** How many damaged stores, and how many damaged WALs, are kept. The oldest is removed first. */
 export const STORES_ASIDE_MAX = 2;
 const PREFIX = "store.damaged-";
 const LOG_MARK = ".damaged-";
 
-/** No backend is open in it. Settles with where it is now; the store's own place is empty then. */
+/** Sets the store aside, leaves an empty directory, and returns the new path. It must be closed. */
 export async function setStoreAside(disk: Disk, paths: DataDirectory): Promise<string> {
   const place = await keepStore(disk, paths, paths.store);
   await disk.makeDirectory(paths.store, 0o700);
@@ -16,7 +16,7 @@ export async function setStoreAside(disk: Disk, paths: DataDirectory): Promise<s
   return place;
 }
 
-/** Keeps the store in `directory`, which is beside the one in use. Settles with where it is now. */
+/** Renames `directory`, a sibling of the store, to `store.damaged-<n>` and returns that path. */
 export async function keepStore(
   disk: Disk,
   paths: DataDirectory,
@@ -35,7 +35,7 @@ export async function keepStore(
   return place;
 }
 
-/** The same for the log: segment by segment, since its directory may be a volume of its own. */
+/** Sets the WAL aside file by file, because its directory may be a mount point. */
 export async function setLogAside(disk: Disk, { wal }: DataDirectory): Promise<void> {
   if (!(await disk.exists(wal))) return;
   const names = (await disk.list(wal)).filter((name) => !isOutsideWal(name));

@@ -37,7 +37,7 @@ function arrival(given: Given = {}) {
   };
 }
 
-test("inbox: a snapshot arrives → a file named for its index, its bytes as sent (SN-02, PE-04)", async () => {
+test("SnapshotInbox: stores a snapshot intact in a file named for its index (SN-02, PE-04)", async () => {
   const disk = new SimulatedDisk();
   const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   const path = await inbox.receive(arrival());
@@ -47,7 +47,7 @@ test("inbox: a snapshot arrives → a file named for its index, its bytes as sen
   assert.deepEqual(await disk.list(DIRECTORY), []);
 });
 
-test("inbox: the connection breaks → the sender goes on where it was", async () => {
+test("SnapshotInbox: a transfer resumes after a broken connection", async () => {
   const disk = new SimulatedDisk();
   const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   assert.equal(await inbox.offset(NAME), 0);
@@ -59,8 +59,8 @@ test("inbox: the connection breaks → the sender goes on where it was", async (
   assert.deepEqual(await disk.readFile(path), WHOLE);
 });
 
-/** For some GB that takes longer than the sender waits, and so at each of its attempts. */
-test("inbox: the sender goes on → what is here is not read again for its checksum", async (t) => {
+/** Rereading several GB would outlast the sender's timeout, on every attempt. */
+test("SnapshotInbox: resuming does not reread the partial file for its checksum", async (t) => {
   const disk = new SimulatedDisk();
   const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   await assert.rejects(inbox.receive(arrival({ breakAt: 2_400_000 })), /broke/);
@@ -73,7 +73,7 @@ test("inbox: the sender goes on → what is here is not read again for its check
   assert.deepEqual(await disk.readFile(path), WHOLE);
 });
 
-test("inbox: other bytes than were sent, or the rest of what is not here → refused and forgotten", async () => {
+test("SnapshotInbox: a wrong checksum or resume offset is refused and the file is removed", async () => {
   const disk = new SimulatedDisk();
   const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   const other = Buffer.from(WHOLE);
@@ -88,7 +88,7 @@ test("inbox: other bytes than were sent, or the rest of what is not here → ref
   assert.deepEqual(await disk.list(DIRECTORY), []);
 });
 
-test("inbox: a resumed file whose first part differs → the checksum finds it", async () => {
+test("SnapshotInbox: the checksum detects a resumed file whose first part differs", async () => {
   const disk = new SimulatedDisk();
   const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   const other = Buffer.from(WHOLE);
@@ -97,7 +97,7 @@ test("inbox: a resumed file whose first part differs → the checksum finds it",
   await assert.rejects(inbox.receive(arrival({ offset: 800_000 })), ArrivalRefused);
 });
 
-test("inbox: a full disk → the disk's error, and nothing stays", async () => {
+test("SnapshotInbox: a full disk fails with ENOSPC and leaves no file", async () => {
   const disk = new SimulatedDisk({ capacityBytes: 1_100_000 });
   const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   await assert.rejects(inbox.receive(arrival()), { code: "ENOSPC" });
@@ -105,10 +105,10 @@ test("inbox: a full disk → the disk's error, and nothing stays", async () => {
 });
 
 /**
- * A leader died while it sent its store. What had come of it was kept for it, and left no room for
- * the whole store of the next leader, however often that sent it.
+ * Regression: a leader died while sending a snapshot. Its partial file was kept, and left no space
+ * for the next leader's snapshot on any attempt.
  */
-test("inbox: the part of another sender fills the disk → it goes, and the next attempt fits", async () => {
+test("SnapshotInbox: on a full disk, another sender's partial file is removed so that the retry fits", async () => {
   const disk = new SimulatedDisk({ capacityBytes: 4_000_000 });
   const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   await assert.rejects(inbox.receive(arrival({ breakAt: 1_600_000 })), /broke/);
@@ -117,7 +117,7 @@ test("inbox: the part of another sender fills the disk → it goes, and the next
   assert.deepEqual(await disk.readFile(await inbox.receive(next())), WHOLE);
 });
 
-test("inbox: a whole snapshot is here → parts of others make room for the store made from it", async () => {
+test("SnapshotInbox: a completed transfer removes other partial files to free space", async () => {
   const disk = new SimulatedDisk();
   const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   await assert.rejects(inbox.receive(arrival({ breakAt: 1_600_000 })), /broke/);
@@ -125,7 +125,7 @@ test("inbox: a whole snapshot is here → parts of others make room for the stor
   assert.deepEqual(await disk.list(DIRECTORY), ["0000000000000020.snap.db"]);
 });
 
-test("inbox: the same snapshot twice at a time, or too many → refused; leftovers are bounded", async () => {
+test("SnapshotInbox: refuses duplicate and excess transfers, and limits the partial files", async () => {
   const disk = new SimulatedDisk();
   const inbox = await SnapshotInbox.open({ disk, digests }, DIRECTORY);
   const first = inbox.receive(arrival());

@@ -1,20 +1,20 @@
 /**
- * Snapshots on their way in from other members: files in `member/snap`, one for each snapshot.
+ * Receives snapshots from other members into `member/snap`, one file each.
  *
- * Shape: `<from>-<term>-<index>.part` while it arrives, in 16 hex digits each, `.store.part` when
- *   it is a store's own file; `<index>.snap.db` when it is whole (SN-02).
+ * A partial file is named `<from>-<term>-<index>.part` (16 hex digits each), or `.store.part` for
+ * the native store format. A complete one is named `<index>.snap.db` (SN-02).
  *
- * Nothing here is made durable: a snapshot counts once a store was made from it, and until then the
- * leader sends it again. So a start removes whatever is left, and a connection that breaks does
- * not: the sender may go on from `offset`.
+ * Nothing here needs to be durable: the leader resends a snapshot until a store has been built from
+ * it. So startup removes all leftovers. After a broken connection the partial file is kept, and the
+ * sender can resume from `offset`.
  */
 import { TransferChecksum } from "../base/index.ts";
 import type { Digests, Disk, OpenFile, SnapshotFormat } from "../io/index.ts";
 import { BlockWriter } from "./block-writer.ts";
 
-/** Arrivals at a time: of the leader and of one that was leader a moment ago. */
+/** The limit on concurrent transfers: one from the leader and one from the previous leader. */
 const ARRIVALS_MAX = 2;
-/** Broken-off parts that are kept for their senders. */
+/** How many interrupted transfers are kept for their senders to resume. */
 const PARTS_MAX = 2;
 const READ_BYTES = 1024 * 1024;
 
@@ -22,22 +22,22 @@ export interface SnapshotName {
   readonly from: bigint;
   readonly index: number;
   readonly term: number;
-  /** Parts of one are no part of the other. Missing = "bbolt". */
+  /** A transfer can be resumed only in the same format. Defaults to "bbolt". */
   readonly format?: SnapshotFormat;
 }
 
 export interface Arrival extends SnapshotName {
-  /** As SnapshotImage.isCold. */
+  /** See SnapshotImage.isCold. */
   readonly isCold?: boolean;
   /** Where in the file the chunks begin. */
   readonly offset: number;
-  /** Taken one by one, as fast as the disk takes them. */
+  /** Pulled one at a time, as fast as the disk accepts them. */
   readonly chunks: AsyncIterable<Buffer>;
-  /** Of the whole file, asked for after the last chunk; undefined = not known. */
+  /** The sender's checksum of the whole file, read after the last chunk; undefined = unknown. */
   checksum(): Buffer | undefined;
 }
 
-/** Why a snapshot was not taken; its sender may try again. */
+/** A snapshot transfer was refused. The sender may try again. */
 export class ArrivalRefused extends Error {
   constructor(message: string) {
     super(message);
@@ -55,7 +55,7 @@ export class SnapshotInbox {
   readonly #digests: Digests;
   readonly #directory: string;
   readonly #arriving = new Set<string>();
-  /** Broken off, by their paths, oldest first. */
+  /** Interrupted transfers by path, oldest first. */
   readonly #parts = new Map<string, TransferChecksum>();
 
   private constructor({ disk, digests }: InboxHost, directory: string) {
@@ -64,7 +64,7 @@ export class SnapshotInbox {
     this.#directory = directory;
   }
 
-  /** Makes the directory and removes everything that an earlier process has left in it. */
+  /** Creates the directory, and removes any snapshots that an earlier process left in it. */
   static async open(host: InboxHost, directory: string): Promise<SnapshotInbox> {
     const { disk } = host;
     await disk.makeDirectory(directory, 0o700);
@@ -74,7 +74,7 @@ export class SnapshotInbox {
     return new SnapshotInbox(host, directory);
   }
 
-  /** Bytes of the snapshot that are here already; 0 while it arrives. */
+  /** The offset at which a transfer can resume; 0 if there is no partial file, or it is in use. */
   async offset(name: SnapshotName): Promise<number> {
     const path = this.#partPath(name);
     if (this.#arriving.has(path) || !this.#parts.has(path)) return 0;
@@ -87,9 +87,9 @@ export class SnapshotInbox {
   }
 
   /**
-   * Settles with the path of the whole file, which is the caller's to `remove`. Rejects with
-   * ArrivalRefused when the file is not the one that was sent, with what the chunks throw when they
-   * break off (what has come is then kept), with what the disk throws when it takes no more.
+   * Resolves with the path of the complete file, which the caller must `remove`. Rejects with
+   * ArrivalRefused (such as on a checksum mismatch), with the error of `chunks` if the transfer is
+   * interrupted (the partial file is then kept), or with a disk error.
    */
   async receive(arrival: Arrival): Promise<string> {
     const path = this.#partPath(arrival);
@@ -107,7 +107,7 @@ export class SnapshotInbox {
     }
   }
 
-  /** A file that `receive` has given out. */
+  /** Removes a file that `receive` returned. */
   async remove(path: string): Promise<void> {
     if (await this.#disk.exists(path)) await this.#disk.remove(path);
   }
@@ -118,25 +118,25 @@ export class SnapshotInbox {
       this.#parts.get(path)?.rewound(arrival.offset) ?? new TransferChecksum(this.#digests);
     const file = await this.#openPart(arrival, path);
     try {
-      await this.#take(arrival, file, checksum);
+      await this.#writeChunks(arrival, file, checksum);
     } catch (error) {
       await file.close();
-      if (error instanceof BrokenOff) await this.#keep(path, checksum);
+      if (error instanceof TransferInterrupted) await this.#keep(path, checksum);
       else await disk.remove(path);
-      // The next attempt needs the room more than senders that may never come again.
+      // Free space for the next attempt: the senders of kept partial files may never return.
       if ((error as { code?: unknown }).code === "ENOSPC") await this.#keepAtMost(0);
-      throw error instanceof BrokenOff ? error.cause : error;
+      throw error instanceof TransferInterrupted ? error.cause : error;
     }
     await file.close();
-    const whole = `${this.#directory}/${hex16(arrival.index)}.snap.db`;
-    if (await disk.exists(whole)) await disk.remove(whole);
-    await disk.rename(path, whole);
-    // The store that is made from it needs their room.
+    const complete = `${this.#directory}/${hex16(arrival.index)}.snap.db`;
+    if (await disk.exists(complete)) await disk.remove(complete);
+    await disk.rename(path, complete);
+    // Remove other partial files: building a store from this one needs the space.
     await this.#keepAtMost(0);
-    return whole;
+    return complete;
   }
 
-  /** The part to go on with, or a new one. */
+  /** Opens the partial file to resume, or creates a new one. */
   async #openPart(arrival: Arrival, path: string): Promise<OpenFile> {
     const isKept = this.#parts.delete(path);
     if (!isKept || arrival.offset === 0) {
@@ -161,11 +161,11 @@ export class SnapshotInbox {
     );
   }
 
-  async #take(arrival: Arrival, file: OpenFile, checksum: TransferChecksum): Promise<void> {
+  async #writeChunks(arrival: Arrival, file: OpenFile, checksum: TransferChecksum): Promise<void> {
     await catchUp(file, checksum, arrival.offset);
     const writer = new BlockWriter(arrival.offset, (bytes, offset) => {
       if (arrival.format !== "store") return file.write(bytes, offset);
-      // A store's own file will count as it is.
+      // A file in the native format becomes the store as it is, so it must be written durably.
       if (arrival.isCold === true && file.writeUncached) return file.writeUncached(bytes, offset);
       return file.writeDurable(bytes, offset);
     });
@@ -190,7 +190,7 @@ export class SnapshotInbox {
     }
   }
 
-  /** Of broken-off parts the newest few stay. */
+  /** Keeps a partial file for resuming, and removes the oldest beyond PARTS_MAX. */
   async #keep(path: string, checksum: TransferChecksum): Promise<void> {
     this.#parts.set(path, checksum);
     await this.#keepAtMost(PARTS_MAX);
@@ -211,8 +211,8 @@ export class SnapshotInbox {
   }
 }
 
-/** The chunks ended with an error: what has come is good. */
-class BrokenOff extends Error {
+/** The chunk stream failed. The bytes received so far are valid. */
+class TransferInterrupted extends Error {
   constructor(cause: unknown) {
     super("broken off", { cause });
   }
@@ -222,11 +222,11 @@ async function nextOf(chunks: AsyncIterator<Buffer>): Promise<IteratorResult<Buf
   try {
     return await chunks.next();
   } catch (error) {
-    throw new BrokenOff(error);
+    throw new TransferInterrupted(error);
   }
 }
 
-/** Brings the checksum from where it stands to `endOffset`. */
+/** Reads the file to advance the checksum from its current offset to `endOffset`. */
 async function catchUp(
   file: OpenFile,
   checksum: TransferChecksum,

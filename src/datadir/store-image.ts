@@ -1,9 +1,9 @@
 /**
- * The store as it lies on the disk, for a member of our own kind (PE-04): no row is touched on
- * either side, and the receiver need not read them all for its key index.
+ * A snapshot in the native store format, for sending to another Holdfast member (PE-04). Neither
+ * side decodes rows, and the receiver need not read them all to build its key index.
  *
- * Shape: the store's file | the file of the key index, or nothing | FOOTER_BYTES: `HFSTORE1`, bytes
- *   of the store's file, bytes of the index, number of the index's file (8 bytes LE each)
+ * Format: the store's file | the key index checkpoint, if any | a footer of FOOTER_BYTES with
+ * `HFSTORE1`, the store's size, the index's size and the index's file number (8 bytes LE each).
  */
 import type { AppliedPoint, Backend, StoreFile } from "../backend/index.ts";
 import { alignedBuffer, Prng } from "../base/index.ts";
@@ -12,21 +12,21 @@ import type { Disk, OpenFile, SnapshotImage } from "../io/index.ts";
 
 const MAGIC = Buffer.from("HFSTORE1", "latin1");
 export const FOOTER_BYTES = 32;
-/** A turn of the loop of a leader, whose clients wait. */
-const PIECE_BYTES = 256 * 1024;
-/** Places that are read to see how much of a store is cached. */
+/** Sent in one event-loop iteration of the leader, so kept small to limit client latency. */
+const CHUNK_BYTES = 256 * 1024;
+/** How many offsets are read to estimate how much of a store is in the page cache. */
 const SAMPLES = 32;
 
 export interface StoreImageOptions {
   readonly backend: Backend;
   readonly disk: Disk;
-  /** Of the store, where its checkpoints are. */
+  /** The store's directory, which holds its key index checkpoints. */
   readonly directory: string;
 }
 
 /**
- * An image of everything applied when it was called; undefined when this store has no file of its
- * own. To be closed by whoever was given it: until then pages that it holds are not used again.
+ * Opens a snapshot of everything applied so far; undefined if the backend has no file. The caller
+ * must close it: until then the store cannot reuse the pages that it refers to.
  */
 export async function openStoreImage(
   options: StoreImageOptions,
@@ -47,12 +47,12 @@ export async function openStoreImage(
 }
 
 /**
- * Then to send it through the system's cache would push out what is in use there, for pages that
- * nobody asks for (docs/design/replication.md). By trying, since Node has no mincore(2).
+ * Sending a mostly uncached store through the page cache would evict pages that are in use
+ * (docs/design/replication.md). Samples with reads, because Node.js has no mincore(2).
  */
 async function isMostlyUncached(store: StoreFile, disk: Disk): Promise<boolean> {
   if (disk.fetchedBytes === undefined) return false;
-  // Other places each time: those that were read are cached.
+  // Sample different offsets each time, since reading them caches them.
   const prng = new Prng(store.applied.index);
   const byte = Buffer.alloc(1);
   let misses = 0;
@@ -70,7 +70,7 @@ interface IndexFile {
   readonly sizeBytes: number;
 }
 
-/** A newer one may have replaced it since: then the receiver makes its own. */
+/** Undefined if there is no checkpoint, or it was just replaced; the receiver then rebuilds it. */
 async function openIndex(
   store: StoreFile,
   { disk, directory }: StoreImageOptions,
@@ -94,7 +94,7 @@ class StoreImage implements SnapshotImage {
   #isClosed = false;
 
   constructor(store: StoreFile, index: IndexFile | undefined, isCold: boolean) {
-    // Without the index the receiver reads every record at once.
+    // Without the index the receiver reads every record right away, so it should cache them.
     this.isCold = isCold && index !== undefined;
     this.#store = store;
     this.#index = index;
@@ -104,42 +104,42 @@ class StoreImage implements SnapshotImage {
   }
 
   /**
-   * One piece is read while the one before is sent, in the same two buffers: new memory for each
-   * would have the collector go through the whole heap every 64 MB.
+   * Reads one chunk while the previous one is sent, alternating between two buffers. Allocating a
+   * buffer per chunk would trigger a major GC every 64 MB.
    */
   async *read(offset: number): AsyncGenerator<Buffer, void, void> {
-    let into = alignedBuffer(PIECE_BYTES);
-    let spare = alignedBuffer(PIECE_BYTES);
+    let into = alignedBuffer(CHUNK_BYTES);
+    let spare = alignedBuffer(CHUNK_BYTES);
     let at = offset;
-    let next = this.#piece(at, into);
+    let next = this.#readChunk(at, into);
     for (;;) {
-      const piece = await next;
-      if (piece.length === 0) return;
-      at += piece.length;
+      const chunk = await next;
+      if (chunk.length === 0) return;
+      at += chunk.length;
       [into, spare] = [spare, into];
-      next = this.#piece(at, into);
-      // Told when it is asked for; nobody may.
+      next = this.#readChunk(at, into);
+      // A failure is reported when the chunk is requested, which may never happen.
       next.catch(() => undefined);
-      yield piece;
+      yield chunk;
     }
   }
 
-  async #piece(offset: number, into: Buffer): Promise<Buffer> {
+  async #readChunk(offset: number, into: Buffer): Promise<Buffer> {
     if (this.#isClosed) throw new Error("the snapshot is closed");
     const storeBytes = this.#store.sizeBytes;
     const indexBytes = this.#index?.sizeBytes ?? 0;
     if (offset < storeBytes) {
-      const piece = into.subarray(0, storeBytes - offset);
-      await this.#store.read(piece, offset);
-      return piece;
+      const chunk = into.subarray(0, storeBytes - offset);
+      await this.#store.read(chunk, offset);
+      return chunk;
     }
     const indexAt = offset - storeBytes;
     if (this.#index !== undefined && indexAt < indexBytes) {
-      const piece = into.subarray(0, indexBytes - indexAt);
-      const count = await this.#index.file.read(piece, indexAt);
-      if (count !== piece.length)
+      const chunk = into.subarray(0, indexBytes - indexAt);
+      const count = await this.#index.file.read(chunk, indexAt);
+      if (count !== chunk.length)
         throw new Error(`${this.#index.file.path} was truncated during the read`);
-      return piece;
+      return chunk;
     }
     return Buffer.from(this.#footer.subarray(indexAt - indexBytes));
   }
@@ -148,7 +148,7 @@ class StoreImage implements SnapshotImage {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#store.close();
-    // Read only: nothing can be lost with it.
+    // The file is read-only, so a failed close loses nothing.
     this.#index?.file.close().catch(() => undefined);
   }
 }
@@ -168,7 +168,7 @@ function encodeFooter({ storeBytes, indexBytes, indexNumber }: StoreImageLayout)
   return footer;
 }
 
-/** What a file of `sizeBytes` with this footer holds; undefined when it is no such image. */
+/** Decodes the footer of a file of `sizeBytes`; undefined if it is not in the native format. */
 export function decodeFooter(footer: Buffer, sizeBytes: number): StoreImageLayout | undefined {
   if (footer.length !== FOOTER_BYTES || !footer.subarray(0, 8).equals(MAGIC)) return undefined;
   const storeBytes = Number(footer.readBigUInt64LE(8));

@@ -1,4 +1,4 @@
-/** A store's own file from member to member: the same rows, nothing that was the sender's alone. */
+/** Native-format snapshots: the receiver gets the same rows, except the sender's local ones. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { readdir, readFile, writeFile } from "node:fs/promises";
@@ -25,7 +25,7 @@ interface Stage {
   readonly incoming: string;
 }
 
-/** A member's store with a checkpoint, that was made from a snapshot itself once. */
+/** A sender's store that was itself imported from a snapshot, by default with a checkpoint. */
 async function stageOf(t: TestContext, hasCheckpoint = true): Promise<Stage> {
   const root = mkdtempSync(join(tmpdir(), "holdfast-take-"));
   const directory = join(root, "store");
@@ -69,7 +69,7 @@ function optionsOf({ imagePath, incoming: directory }: Stage, point = POINT): Ta
   return { disk, imagePath, directory, openBackend: openLmdb, point, turn, ...checks };
 }
 
-test("store's own file: sent and taken → the same rows, complete at the point; the sender's own rows are gone (PE-04, SN-02)", async (t) => {
+test("takeStore: builds a complete store with the same rows, without the sender's local ones (PE-04, SN-02)", async (t) => {
   const stage = await stageOf(t);
   await writeFile(stage.imagePath, await imageOf(stage));
   assert.deepEqual(await takeStore(optionsOf(stage)), POINT);
@@ -82,7 +82,7 @@ test("store's own file: sent and taken → the same rows, complete at the point;
   await backend.close();
 });
 
-test("store's own file: the index comes along → no record is read to begin (DB-04)", async (t) => {
+test("takeStore: with the sender's key index, the store opens without reading records (DB-04)", async (t) => {
   for (const hasCheckpoint of [true, false]) {
     const stage = await stageOf(t, hasCheckpoint);
     await writeFile(stage.imagePath, await imageOf(stage));
@@ -106,7 +106,7 @@ test("store's own file: the index comes along → no record is read to begin (DB
   }
 });
 
-test("store's own file: what is written while it is read is not in it", async (t) => {
+test("openStoreImage: writes made while it is read are not included", async (t) => {
   const stage = await stageOf(t);
   const { source, directory } = stage;
   let at = ROWS;
@@ -120,7 +120,7 @@ test("store's own file: what is written while it is read is not in it", async (t
   const pieces: Buffer[] = [];
   for await (const piece of opened.image.read(0)) {
     pieces.push(Buffer.from(piece));
-    // Several transactions: pages that were freed in one are wanted again in the next.
+    // Use several transactions, so that pages freed in one would be reused in the next.
     for (let batch = 0; batch < 4; batch += 1) {
       for (let count = 0; count < 200; count += 1, at += 1) {
         source.put("key", revisionKey(at + 2), pair(`later ${at}`, at + 2, "y".repeat(900)));
@@ -139,7 +139,7 @@ test("store's own file: what is written while it is read is not in it", async (t
   await backend.close();
 });
 
-test("store's own file: from an offset → the rest of the same file", async (t) => {
+test("openStoreImage: reading from an offset returns the rest of the same file", async (t) => {
   const stage = await stageOf(t);
   const whole = await imageOf(stage);
   const ends = [1, 4096, 5000, 8192, whole.length - FOOTER_BYTES, whole.length - 5, whole.length];
@@ -148,7 +148,7 @@ test("store's own file: from an offset → the rest of the same file", async (t)
   }
 });
 
-test("store's own file: sent as of another point, cut, or no store at all → refused by name, not complete", async (t) => {
+test("takeStore: refuses a wrong applied point, a truncated file and a file that is no store", async (t) => {
   const stage = await stageOf(t);
   const whole = await imageOf(stage);
   const storeBytes = Number(whole.readBigUInt64LE(whole.length - FOOTER_BYTES + 8));
@@ -172,7 +172,7 @@ test("store's own file: sent as of another point, cut, or no store at all → re
   }
 });
 
-test("store's own file: the mark of its origin → does not make it complete", async (t) => {
+test("takeStore: the sender's import marker does not make the store complete", async (t) => {
   const stage = await stageOf(t);
   stage.source.setApplied({ index: 600, term: 7 });
   await stage.source.commit();
@@ -185,7 +185,7 @@ test("store's own file: the mark of its origin → does not make it complete", a
   await backend.close();
 });
 
-test("store's own file: a row that no store can have → refused", async (t) => {
+test("takeStore: refuses an invalid row", async (t) => {
   const stage = await stageOf(t);
   stage.source.put("members", Buffer.from("8"), Buffer.from("{"));
   await stage.source.commit();
@@ -193,7 +193,7 @@ test("store's own file: a row that no store can have → refused", async (t) => 
   await assert.rejects(takeStore(optionsOf(stage)), /bucket members.*invalid member record/);
 });
 
-test("store's own file: a damaged index → all records are read instead", async (t) => {
+test("takeStore: with a corrupt key index, the store opens by reading all records", async (t) => {
   const stage = await stageOf(t);
   const bytes = await imageOf(stage);
   const at = bytes.length - FOOTER_BYTES - 100;
@@ -214,7 +214,7 @@ test("store's own file: a damaged index → all records are read instead", async
   await backend.close();
 });
 
-test("store's own file: a store that is no file has none to send", async () => {
+test("openStoreImage: returns undefined for a backend without a file", async () => {
   const backend = new MemoryBackend();
   assert.equal(await openStoreImage({ backend, disk, directory: "/none" }), undefined);
 });

@@ -1,11 +1,11 @@
 /**
- * Makes a store from a member's own file (store-image.ts): it is moved into its place and opened,
- * and what concerned its origin alone is dropped.
+ * Builds a store from a snapshot in the native format (store-image.ts): moves the file into place,
+ * opens it, and drops the rows that were local to the sender.
  *
- * The file comes from a member of the cluster and has arrived as it was sent. What opening a store
- * checks is checked here (meta pages, row counts, all rows of all tables but `key`); records are
- * checked where they are read, as in a store of one's own. A store is complete when it has the mark
- * of an import at the point that it stands at, so the mark of its origin does not count.
+ * The file comes from a cluster member and has passed the transfer checksum. This checks what
+ * opening a store checks (meta pages, row counts, all tables but `key`); key records are checked
+ * when read, as in any store. A store is complete only if its import marker matches its applied
+ * point, so a stale marker from the sender does not count.
  */
 import type { AppliedPoint, Backend } from "../backend/index.ts";
 import { META_DIGEST, STORE_FILE_NAME, TABLES } from "../backend/index.ts";
@@ -19,35 +19,35 @@ import { markImported } from "./import-store.ts";
 import { checkRow, RowChecker } from "./row-checker.ts";
 import { decodeFooter, FOOTER_BYTES, type StoreImageLayout } from "./store-image.ts";
 
-const PIECE_BYTES = 1024 * 1024;
-/** More rows than this in a table other than `key` are looked at in several scans. */
+const CHUNK_BYTES = 1024 * 1024;
+/** The maximum number of rows to check before yielding to the event loop. */
 const ROWS_PER_SCAN = 512;
 const ZERO = Buffer.alloc(1);
 
 export interface TakeStoreOptions {
   readonly disk: Disk;
-  /** Is cut, and moved away. */
+  /** The received file, which is truncated and moved. */
   readonly imagePath: string;
-  /** Emptied before; on the same file system as the store that it shall replace. */
+  /** Emptied first. Must be on the same file system as the store that it will replace. */
   readonly directory: string;
   readonly openBackend: (directory: string) => Promise<Backend>;
-  /** What the sender says that the image holds. */
+  /** The applied point that the sender declared. */
   readonly point: AppliedPoint;
-  /** What the sender's state came to at `point`; undefined = not said. */
+  /** The sender's state digest at `point`; undefined if it sent none. */
   readonly digest: StateDigest | undefined;
-  /** All records are read, which takes a second for half a million of them. */
+  /** Also checks every key record, at about half a million per second. */
   readonly areRecordsChecked: boolean;
   readonly turn: () => Promise<void>;
 }
 
-/** Settles when the store is whole and durable. Rejects as importStore does. */
+/** Resolves when the store is complete and durable. Rejects like importStore. */
 export async function takeStore(options: TakeStoreOptions): Promise<AppliedPoint> {
   const { disk, directory, imagePath, point } = options;
   if (await disk.exists(directory)) await disk.remove(directory);
   await disk.makeDirectory(directory, 0o700);
   const layout = await split(options);
   await move(disk, imagePath, `${directory}/${STORE_FILE_NAME}`);
-  const backend = await openTaken(options);
+  const backend = await openReceived(options);
   try {
     await checkRows(backend, options);
     const { index, term } = backend.applied;
@@ -71,7 +71,7 @@ export async function takeStore(options: TakeStoreOptions): Promise<AppliedPoint
   return point;
 }
 
-async function openTaken({ openBackend, directory, imagePath }: TakeStoreOptions) {
+async function openReceived({ openBackend, directory, imagePath }: TakeStoreOptions) {
   try {
     return await openBackend(directory);
   } catch (error) {
@@ -79,7 +79,7 @@ async function openTaken({ openBackend, directory, imagePath }: TakeStoreOptions
   }
 }
 
-/** The index goes into a file of its own, the rest of the image is the store's. */
+/** Copies the key index into its own file, and truncates the snapshot to the store's part. */
 async function split(options: TakeStoreOptions): Promise<StoreImageLayout> {
   const { disk, imagePath, directory } = options;
   const file = await disk.open(imagePath, "write");
@@ -106,7 +106,7 @@ async function split(options: TakeStoreOptions): Promise<StoreImageLayout> {
   }
 }
 
-/** Where the two are on different file systems after all, it is copied. */
+/** Renames, or copies if the two paths are on different file systems. */
 async function move(disk: Disk, source: string, target: string): Promise<void> {
   try {
     return await disk.rename(source, target);
@@ -127,7 +127,7 @@ async function move(disk: Disk, source: string, target: string): Promise<void> {
 }
 
 /**
- * Durably, piece by piece: logs on the same disk would wait long for one sync
+ * Syncs each chunk: one large sync at the end would stall WAL writes on the same disk
  * (docs/design/replication.md).
  */
 async function copy(
@@ -135,21 +135,21 @@ async function copy(
   target: OpenFile,
   { from, count }: { from: number; count: number },
 ): Promise<void> {
-  const bytes = Buffer.allocUnsafeSlow(Math.min(PIECE_BYTES, count));
+  const bytes = Buffer.allocUnsafeSlow(Math.min(CHUNK_BYTES, count));
   for (let at = 0; at < count; at += bytes.length) {
-    const piece = bytes.subarray(0, Math.min(bytes.length, count - at));
-    await source.read(piece, from + at);
-    await target.writeDurable(piece, at);
+    const chunk = bytes.subarray(0, Math.min(bytes.length, count - at));
+    await source.read(chunk, from + at);
+    await target.writeDurable(chunk, at);
   }
 }
 
-/** What a store decodes when it is opened must decode; records are too many for it. */
+/** Validates the rows that a store decodes on opening. Key records are many, so only on request. */
 async function checkRows(backend: Backend, options: TakeStoreOptions): Promise<void> {
   const checker = new RowChecker(options.imagePath);
   for (const table of TABLES) {
     if (table === "key" && !options.areRecordsChecked) continue;
     for (let lo = Buffer.alloc(0); ; ) {
-      const rows = backend.scan(table, lo, undefined, ROWS_PER_SCAN, PIECE_BYTES);
+      const rows = backend.scan(table, lo, undefined, ROWS_PER_SCAN, CHUNK_BYTES);
       for (const row of rows) checkRow(checker, table, row);
       const last = rows.at(-1);
       if (last === undefined) break;
@@ -159,7 +159,7 @@ async function checkRows(backend: Backend, options: TakeStoreOptions): Promise<v
   }
 }
 
-/** A store that does not know its digest is as good as one that was not asked for it. */
+/** Skips the check unless both the sender and the store have a digest for the same index. */
 function checkDigest(backend: Backend, { digest, imagePath }: TakeStoreOptions): void {
   const found = decodeStateDigest(backend.get("meta", META_DIGEST));
   if (digest === undefined || found === undefined || found.index !== digest.index) return;
@@ -170,7 +170,7 @@ function checkDigest(backend: Backend, { digest, imagePath }: TakeStoreOptions):
   );
 }
 
-/** All but the row that names the index that came along. */
+/** Empties table `local`, except for the row that points to the received key index checkpoint. */
 function dropLocal(backend: Backend, layout: StoreImageLayout): void {
   const rows = backend.scan("local", Buffer.alloc(0), undefined, Number.POSITIVE_INFINITY);
   for (const { key, value } of rows) {

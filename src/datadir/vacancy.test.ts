@@ -15,7 +15,7 @@ async function volume(): Promise<SimulatedDisk> {
   return disk;
 }
 
-test("vacancy: a lock, lost+found and empty directories → empty; any other file → not", async () => {
+test("isVacant: ignores the lock, lost+found and empty directories, but no other file", async () => {
   const disk = await volume();
   assert.equal(await isVacant(disk, "/w"), false);
   await disk.remove("/w/0.wal");
@@ -25,7 +25,7 @@ test("vacancy: a lock, lost+found and empty directories → empty; any other fil
   assert.equal(await isVacant(disk, "/w"), false);
 });
 
-test("vacancy: a WAL is set aside or quarantined → its lock and lost+found stay in place", async () => {
+test("setLogAside and resumeRejoin: leave the lock and lost+found in the WAL directory", async () => {
   const damaged = await volume();
   await setLogAside(damaged, pathsOf("/d", "/w"));
   assert.deepEqual(await damaged.list("/w"), ["0.wal.damaged-1", "lock", "lost+found"]);

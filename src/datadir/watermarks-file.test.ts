@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { SimulatedDisk } from "../testing/index.ts";
 import { readWatermarks, writeWatermarks } from "./watermarks-file.ts";
 
-const FLOOR = {
+const WATERMARK = {
   id: 5n,
   ...{ epoch: 3, nonce: 9, base: 0 },
   ...{ term: 4, votedTerm: 4, ackTerm: 4, match: 17, stable: 16 },
 };
 
-const LATER = { ...FLOOR, match: 20, stable: 19 };
+const LATER = { ...WATERMARK, match: 20, stable: 19 };
 const PATH = "/m/floors";
 
 async function newDisk(): Promise<SimulatedDisk> {
@@ -19,13 +19,13 @@ async function newDisk(): Promise<SimulatedDisk> {
   return disk;
 }
 
-test("floors: written and read → the same; not there → none; both slots damaged → it is known that they are", async () => {
+test("readWatermarks: survives one corrupt slot, and tells two corrupt slots from a missing file", async () => {
   const disk = await newDisk();
   assert.deepEqual(await readWatermarks(disk, PATH), []);
-  await writeWatermarks(disk, PATH, [FLOOR]);
-  assert.deepEqual(await readWatermarks(disk, PATH), [FLOOR]);
-  await writeWatermarks(disk, PATH, [LATER, { ...FLOOR, id: 6n }]);
-  assert.deepEqual(await readWatermarks(disk, PATH), [LATER, { ...FLOOR, id: 6n }]);
+  await writeWatermarks(disk, PATH, [WATERMARK]);
+  assert.deepEqual(await readWatermarks(disk, PATH), [WATERMARK]);
+  await writeWatermarks(disk, PATH, [LATER, { ...WATERMARK, id: 6n }]);
+  assert.deepEqual(await readWatermarks(disk, PATH), [LATER, { ...WATERMARK, id: 6n }]);
   await writeWatermarks(disk, PATH, [LATER]);
   const half = (await disk.readFile(PATH)).length / 2;
   for (let offset = 0; offset < 100; offset += 1) {
@@ -40,11 +40,13 @@ test("floors: written and read → the same; not there → none; both slots dama
   }
 });
 
-/** A leader with a full disk gave a member that started no answer, and that followed nobody. */
-test("floors: the disk is full → they are written all the same", async () => {
+/**
+ * Regression: a leader with a full disk did not answer a starting member, which never followed it.
+ */
+test("writeWatermarks: succeeds on a full disk", async () => {
   const disk = await newDisk();
-  await writeWatermarks(disk, PATH, [FLOOR]);
+  await writeWatermarks(disk, PATH, [WATERMARK]);
   disk.capacityBytes = disk.usedBytes();
-  await writeWatermarks(disk, PATH, [LATER, { ...FLOOR, id: 6n }]);
-  assert.deepEqual(await readWatermarks(disk, PATH), [LATER, { ...FLOOR, id: 6n }]);
+  await writeWatermarks(disk, PATH, [LATER, { ...WATERMARK, id: 6n }]);
+  assert.deepEqual(await readWatermarks(disk, PATH), [LATER, { ...WATERMARK, id: 6n }]);
 });

@@ -1,7 +1,7 @@
 /**
- * What the others are known to have promised (docs/design/integrity.md), in <data>/member/floors:
- * the same note in two slots, each with its length and CRC-32C. They are written in place, one
- * after the other, so that a crash or a byte that rots costs one of them, and a full disk neither.
+ * Persists the peers' watermarks (docs/design/integrity.md) in <data>/member/floors. The file has
+ * two slots with the same content, each with its length and CRC-32C. They are overwritten in place,
+ * one after the other, so a crash or a corrupt byte destroys at most one, and a full disk neither.
  */
 import { assert, crc32c } from "../base/index.ts";
 import type { Disk } from "../io/index.ts";
@@ -9,22 +9,22 @@ import { decodePeerNote, encodePeerNote, type Watermark } from "../wire/index.ts
 import { NO_BOOT_EPOCH } from "./boot-epoch.ts";
 import { readWhole, writeWhole } from "./whole-file.ts";
 
-/** Those of 255 members fit. */
+/** Large enough for the watermarks of 255 members. */
 const SLOT_BYTES = 32 * 1024;
-const HEAD_BYTES = 8;
+const HEADER_BYTES = 8;
 
-/** Settles when it is durable. */
+/** Resolves when both slots are durable. */
 export async function writeWatermarks(
   disk: Disk,
   path: string,
   floors: readonly Watermark[],
 ): Promise<void> {
   const note = encodePeerNote({ life: NO_BOOT_EPOCH, floors, epochs: [] });
-  assert(HEAD_BYTES + note.length <= SLOT_BYTES, "floors: all members fit into a slot");
-  const head = Buffer.alloc(HEAD_BYTES);
-  head.writeUInt32LE(note.length, 0);
-  head.writeUInt32LE(crc32c(0, note) >>> 0, 4);
-  const bytes = Buffer.concat([head, note]);
+  assert(HEADER_BYTES + note.length <= SLOT_BYTES, "floors: all members fit into a slot");
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.writeUInt32LE(note.length, 0);
+  header.writeUInt32LE(crc32c(0, note) >>> 0, 4);
+  const bytes = Buffer.concat([header, note]);
   if (!(await disk.exists(path))) {
     const slot = Buffer.concat([bytes], SLOT_BYTES);
     return writeWhole(disk, path, Buffer.concat([slot, slot]));
@@ -38,7 +38,7 @@ export async function writeWatermarks(
   }
 }
 
-/** Undefined when the file is damaged: what the others promised is not known any more. */
+/** Returns [] if the file is missing, and undefined if both slots are corrupt. */
 export async function readWatermarks(disk: Disk, path: string): Promise<Watermark[] | undefined> {
   const bytes = await readWhole(disk, path);
   if (bytes === undefined) return [];
@@ -47,10 +47,10 @@ export async function readWatermarks(disk: Disk, path: string): Promise<Watermar
 }
 
 function noteIn(slot: Buffer): Buffer | undefined {
-  if (slot.length < HEAD_BYTES) return undefined;
+  if (slot.length < HEADER_BYTES) return undefined;
   const length = slot.readUInt32LE(0);
-  // None is empty: a slot of zeros is no slot.
-  if (length === 0 || length > slot.length - HEAD_BYTES) return undefined;
-  const note = slot.subarray(HEAD_BYTES, HEAD_BYTES + length);
+  // A valid slot is never empty. Without this check, a slot of zeros would pass its CRC.
+  if (length === 0 || length > slot.length - HEADER_BYTES) return undefined;
+  const note = slot.subarray(HEADER_BYTES, HEADER_BYTES + length);
   return crc32c(0, note) >>> 0 === slot.readUInt32LE(4) ? note : undefined;
 }

@@ -1,7 +1,7 @@
-/** Small files that are written as a whole: after a crash there is the old one or the new one. */
+/** Small files that are replaced atomically: a crash leaves either the old or the new content. */
 import type { Disk } from "../io/index.ts";
 
-/** Settles when it is durable. */
+/** Resolves when the file is durable. */
 export async function writeWhole(disk: Disk, path: string, bytes: Buffer): Promise<void> {
   const temporary = `${path}.tmp`;
   if (await disk.exists(temporary)) await disk.remove(temporary);
@@ -16,15 +16,15 @@ export async function writeWhole(disk: Disk, path: string, bytes: Buffer): Promi
 }
 
 /**
- * Undefined when there is none. One on a bad sector is empty: damaged, as its reader will find. A
- * read that fails once does not show that: what the file held would be given up.
+ * Returns undefined if the file is missing. After two EIO errors returns an empty buffer, which
+ * callers treat as corrupt; one error may be transient, and is no reason to give the content up.
  */
 export async function readWhole(disk: Disk, path: string): Promise<Buffer | undefined> {
   if (!(await disk.exists(path))) return undefined;
-  return (await readable(disk, path)) ?? (await readable(disk, path)) ?? Buffer.alloc(0);
+  return (await readUnlessEio(disk, path)) ?? (await readUnlessEio(disk, path)) ?? Buffer.alloc(0);
 }
 
-async function readable(disk: Disk, path: string): Promise<Buffer | undefined> {
+async function readUnlessEio(disk: Disk, path: string): Promise<Buffer | undefined> {
   try {
     return await disk.readFile(path);
   } catch (error) {

@@ -13,12 +13,12 @@ export function encodeCompat(minorVersion: number): Buffer {
   return sealed(`3.${minorVersion}`);
 }
 
-/** Settles when it is durable. `<root>/member` must exist. */
+/** Resolves when the file is durable. `<root>/member` must exist. */
 export function writeCompat(disk: Disk, root: string, minorVersion: number): Promise<void> {
   return writeWhole(disk, `${root}/member/${COMPAT_FILE}`, encodeCompat(minorVersion));
 }
 
-/** Gives the data directory `to` the file of `from`, if that has one. */
+/** Copies the compat file, if there is one, from data directory `from` to `to`. */
 export async function copyCompat(disk: Disk, from: string, to: string): Promise<void> {
   const bytes = await readWhole(disk, `${from}/member/${COMPAT_FILE}`);
   if (bytes !== undefined) await writeWhole(disk, `${to}/member/${COMPAT_FILE}`, bytes);

@@ -145,7 +145,7 @@ async function assertKeptAside(disk: Disk, files: ReadonlyMap<string, Buffer>): 
   for (const [path, bytes] of files) assert.ok((await disk.readFile(path + suffix)).equals(bytes));
 }
 
-test("import: a store behind its WAL → IDs, vote and the remaining entries are kept", async () => {
+test("importEtcd: keeps the IDs, the vote and the WAL entries that the store lacks", async () => {
   const { rows, ...state } = await imported(await etcdFiles());
   const { metadata, hardState } = LOG;
   const applied = { index: 12, term: 2 };
@@ -157,7 +157,7 @@ for (const [name, convert] of [
   ["import", start],
   ["export", goBack],
 ] as const) {
-  test(`${name}: power loss at every step, and again in the next attempt → the same state`, async () => {
+  test(`${name}: reaches the same state after power loss at any step, and again during the retry`, async () => {
     const files = await etcdFiles();
     const wanted = await imported(files);
     for (let seed = 0; seed < SEEDS; seed += 1) {
@@ -182,7 +182,7 @@ for (const [name, convert] of [
   });
 }
 
-test("import: etcd runs between a crash and the next start → its writes are taken, or it is refused", async () => {
+test("importEtcd: if etcd ran after an interrupted import, takes its writes or refuses", async () => {
   const newer = await bboltAt(13);
   const seen = new Set<string>();
   for (let step = 1; ; step += 1) {
@@ -199,7 +199,7 @@ test("import: etcd runs between a crash and the next start → its writes are ta
   assert.equal(seen.size, 2);
 });
 
-test("import: a full disk → an error, and only etcd's files are there", async () => {
+test("importEtcd: on a full disk, fails and leaves only etcd's files", async () => {
   const files = await etcdFiles();
   const { disk } = await Machine.with(files);
   disk.failNext("write", "ENOSPC");
@@ -208,7 +208,7 @@ test("import: a full disk → an error, and only etcd's files are there", async 
   for (const [path, bytes] of files) assert.ok((await disk.readFile(path)).equals(bytes));
 });
 
-test("import: killed before a received snapshot became the store → that snapshot is the store", async () => {
+test("importEtcd: uses a received snapshot that etcd was killed before installing", async () => {
   const files = await etcdFiles(4);
   await assert.rejects(
     imported(files),
@@ -219,11 +219,11 @@ test("import: killed before a received snapshot became the store → that snapsh
   assert.deepEqual([applied.index, indexes], [10, [11, 12, 13, 14]]);
 });
 
-test("import: a WAL that ends before the store → refused", async () => {
+test("importEtcd: refuses a WAL that ends before the store", async () => {
   await assert.rejects(imported(await etcdFiles(20)), /index 20, but the WAL .* ends at index 14/);
 });
 
-test("import: 3.5 with a stale members bucket → the v2 store and the WAL decide", async () => {
+test("inspectEtcd: for 3.5, takes membership from the v2 store and the WAL, not a stale bucket", async () => {
   const change = (index: number, type: number, nodeId: bigint, context: string): Entry => {
     const data = marshal(encodeConfChange, { id: 1n, type, nodeId, context: Buffer.from(context) });
     return { type: EntryType.CONF_CHANGE, term: 2, index, data };
@@ -240,7 +240,7 @@ test("import: 3.5 with a stale members bucket → the v2 store and the WAL decid
   assert.deepEqual(membership, { ...MEMBERSHIP, members: [SELF, memberOf(8n)] });
 });
 
-test("compat: given once → it replaces the imported version for later starts", async () => {
+test("settleCompat: a version given once replaces the imported one for later starts", async () => {
   const { disk } = await Machine.with(await etcdFiles());
   await start(disk);
   assert.equal(await settleCompat(disk, ROOT, 7), 7);

@@ -21,7 +21,7 @@ export interface Replacement {
   readonly area: Area;
   /** Set aside, in this order, if they exist. */
   readonly old: readonly string[];
-  /** Written to `stagedPath` before. */
+  /** Already written to `stagedPath`. */
   readonly staged: readonly string[];
 }
 
@@ -47,7 +47,7 @@ export function stagedPath(paths: DataDirectory, area: Area, name: string): stri
   return `${directoryOf(paths, area)}/${name}${STAGED}`;
 }
 
-/** Writes a new file durably. `pieces` are only borrowed. */
+/** Writes a new file durably. Each buffer of `pieces` may be reused once the next is requested. */
 export async function stageFile(
   disk: Disk,
   path: string,

@@ -35,12 +35,12 @@ export interface ExportEtcdOptions extends ConversionPlace {
 export interface Exported {
   /** Y of the cluster version 3.Y, the oldest etcd that opens the directory. */
   readonly minorVersion: number | undefined;
-  /** Of the Holdfast files that were set aside. */
+  /** The suffix of the Holdfast files that were set aside. */
   readonly suffix: string;
   readonly warnings: readonly string[];
 }
 
-/** The format file is first: without it no Holdfast tool takes the directory for its own. */
+/** The format file goes first: without it, no Holdfast tool accepts the directory. */
 const OWN_FILES = ["format", "store", "epoch", "floors", "peers.json", "forced", COMPAT_FILE];
 
 const ENTRIES_SINCE_35 = ["clusterVersionSet", "memberAttributesSet", "downgradeInfoSet"];
@@ -134,7 +134,7 @@ async function readLog(
   return { metadata, entries, hardState: { ...hardState, commit } };
 }
 
-/** etcd would panic on it. */
+/** Whether this etcd version would panic when applying the entry. */
 function isUnknownTo(minorVersion: number | undefined, entry: Entry): boolean {
   const kind = requestOf(entry)?.operation.kind ?? "";
   if (minorVersion === 4) return ENTRIES_SINCE_35.includes(kind);

@@ -22,16 +22,16 @@ import {
 export interface EtcdState {
   readonly metadata: WalMetadata;
   readonly storePath: string;
-  /** Where the bbolt file ends. Index 0: it counts as empty, and `entries` has everything. */
+  /** The bbolt file's applied point. At index 0 it counts as empty, and `entries` has it all. */
   readonly point: AppliedPoint;
   /** As of `point`. */
   readonly membership: Membership;
   /** Announced by a Holdfast leader up to `point`; etcd does not store it. */
   readonly incarnation: string | undefined;
-  /** All after `point`, committed or not. */
+  /** All entries after `point`, committed or not. */
   readonly entries: readonly Entry[];
   readonly hardState: HardState;
-  /** With the committed entries applied. */
+  /** The membership after applying the committed entries. */
   readonly newest: Membership;
   /** Y of the cluster version 3.Y; undefined if it was never decided. */
   readonly minorVersion: number | undefined;
@@ -105,7 +105,9 @@ export async function inspectEtcd(place: ConversionPlace): Promise<EtcdState> {
   };
 }
 
-/** 3.0 is what a cluster says until it knows the versions of its members. */
+/**
+ * Y of version 3.Y. Undefined for 3.0, which a cluster reports until it has decided its version.
+ */
 export function minorOf(version: string | undefined): number | undefined {
   return Number(/^3\.(\d+)\./.exec(version ?? "")?.[1] ?? 0) || undefined;
 }
@@ -198,7 +200,7 @@ function pointOf({ paths }: ConversionPlace, store: BboltState, log: EtcdLog): A
   return { index, term };
 }
 
-/** That of the newest intact snapshot file up to `point`, or the empty one of index 0. */
+/** The v2 store of the newest intact snapshot file up to `point`, or an empty one at index 0. */
 async function newestV2Store(
   { disk, paths }: ConversionPlace,
   log: EtcdLog,
