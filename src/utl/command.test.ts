@@ -38,7 +38,7 @@ function directoryOf(t: TestContext): string {
   return path;
 }
 
-/** The image of a small store, without a checksum. */
+/** Writes a snapshot of a small store, without a checksum. */
 async function imageAt(path: string, addRows?: (backend: MemoryBackend) => void): Promise<void> {
   const backend = new MemoryBackend();
   addRows?.(backend);
@@ -87,7 +87,7 @@ test("utl: snapshot status prints simple, json, fields and table, refuses others
   assert.equal((await utl("snapshot", "status", path, "-w", "xml")).code, 3);
 });
 
-test("utl: wrong use → etcdutl's words and exit codes (UT-00, UT-03)", async (t) => {
+test("utl: invalid arguments get etcdutl's messages and exit codes (UT-00, UT-03)", async (t) => {
   const directory = directoryOf(t);
   const path = join(directory, "s.db");
   await imageAt(path);
@@ -151,7 +151,7 @@ test("utl: wrong use → etcdutl's words and exit codes (UT-00, UT-03)", async (
   assert.match(used.stderr, /Error: wal-dir ".*wal" exists/);
 });
 
-test("utl: restore → a store and a log as founders have them, of the new members alone (UT-04, RA-06, ID-05)", async (t) => {
+test("utl snapshot restore: creates a store and WAL at the bootstrap index, with only the new members (UT-04, RA-06, ID-05)", async (t) => {
   const directory = directoryOf(t);
   const path = join(directory, "s.db");
   await imageAt(path);
@@ -172,7 +172,7 @@ test("utl: restore → a store and a log as founders have them, of the new membe
   assert.equal(ids.length, 2);
   assert.deepEqual([snapshot?.index, snapshot?.term], [2, 1]);
   assert.deepEqual(reader.hardState, { term: 1, vote: ids[0], commit: 2 });
-  // Nobody is to be brought up from the log alone.
+  // No follower may be caught up from the log alone.
   assert.equal(reader.terms.baseIndex, 2);
   const backend = await openLmdbBackend({ directory: join(out, "member", "store") });
   try {
@@ -192,7 +192,7 @@ test("utl: restore → a store and a log as founders have them, of the new membe
   }
 });
 
-test("utl: restore as runbooks for etcdutl write it → switches before the file, a comma at the end (UT-03)", async (t) => {
+test("utl snapshot restore: accepts switches before the file and a trailing comma, as etcdutl does (UT-03)", async (t) => {
   const root = directoryOf(t);
   const path = join(root, "s.db");
   await imageAt(path);
@@ -209,8 +209,8 @@ test("utl: restore as runbooks for etcdutl write it → switches before the file
   assert.match(await restore("d", "--skip-hash-check=yes"), /^1 Error: invalid argument "yes"/);
 });
 
-/** After a `sudo holdfast utl snapshot restore` the service could not open its data: EACCES. */
-test("utl: restore by root → belongs to the user of the place where it is made (UT-03)", {
+/** Regression: after `sudo holdfast utl snapshot restore`, the service got EACCES on its data. */
+test("utl snapshot restore: run as root, gives the files to the owner of the target directory (UT-03)", {
   skip: process.getuid?.() === 0 ? false : "only root can give files away",
 }, async (t) => {
   const root = directoryOf(t);
@@ -232,8 +232,8 @@ test("utl: restore by root → belongs to the user of the place where it is made
   }
 });
 
-/** Only the restore noticed, which is when it is too late for another snapshot. */
-test("utl: a value in the file is not what its checksum was made of → refused by all that read it", async (t) => {
+/** Regression: only restore checked this, when it is too late to take another snapshot. */
+test("utl: snapshot status, bbolt check and hashkv refuse a file with a wrong checksum", async (t) => {
   const path = join(directoryOf(t), "s.db");
   await imageAt(path);
   const bytes = readFileSync(path);
@@ -254,7 +254,7 @@ async function snapshotBytes(directory: string): Promise<Buffer> {
   return Buffer.concat([image, createHash("sha256").update(image).digest()]);
 }
 
-test("utl: restore of a gzip or zstd file → the same member as from the plain file", async (t) => {
+test("utl snapshot restore: a gzip or zstd file restores the same member as the plain file", async (t) => {
   const directory = directoryOf(t);
   const plain = await snapshotBytes(directory);
   const clusterIds = new Set<string | undefined>();
@@ -283,7 +283,7 @@ test("utl: restore of a gzip or zstd file → the same member as from the plain 
   assert.equal(clusterIds.size, 1);
 });
 
-test("utl: restore of something that is no snapshot → the error names it, and nothing is made", async (t) => {
+test("utl snapshot restore: says what an input is if it is not a snapshot, and creates nothing", async (t) => {
   const directory = directoryOf(t);
   const plain = await snapshotBytes(directory);
   const at = (name: string, bytes: Buffer | string): string => {
@@ -330,7 +330,7 @@ test("utl: restore of something that is no snapshot → the error names it, and 
   assert.match(status.stderr, /compressed with gzip; decompress it with `gunzip`/);
 });
 
-test("utl: restore → the old cluster's alarms are dropped, and named", async (t) => {
+test("utl snapshot restore: drops and logs the old cluster's alarms", async (t) => {
   const directory = directoryOf(t);
   const [path, out] = [join(directory, "s.db"), join(directory, "out")];
   await imageAt(path, (backend) => {
@@ -346,7 +346,7 @@ test("utl: restore → the old cluster's alarms are dropped, and named", async (
   assert.equal(rows, 0);
 });
 
-test("utl: restore → keeps the etcd version that a Holdfast cluster ran as, and not etcd's own", async (t) => {
+test("utl snapshot restore: keeps the compatibility version of a Holdfast snapshot, but not of an etcd one", async (t) => {
   const directory = directoryOf(t);
   for (const isHoldfast of [true, false]) {
     const [path, out] = [join(directory, "s.db"), join(directory, String(isHoldfast))];

@@ -1,8 +1,7 @@
 /**
- * `migrate` (UT-06). etcd rewrites rows of its store for the binary that is to open it. Ours are
- * the same for every version that Holdfast answers as, and the storage version is the cluster's:
- * there is nothing to rewrite, and changing the cluster's version on one member alone would make
- * it differ from the others. So this says what is the case, and who changes it.
+ * `migrate` (UT-06). etcd rewrites its store for the version that will open it. Holdfast's rows are
+ * the same for every etcd version, and its storage version is the cluster version, which must not
+ * be changed on one member alone. So this only checks the version and says how to change it.
  */
 import { Exit, CliError, type CliOutput, switchFlag, textFlag } from "../cli/index.ts";
 import { lineWriter } from "./log-lines.ts";

@@ -1,4 +1,4 @@
-/** The data directory of a stopped member. */
+/** Opens the store of a stopped member, holding its directory lock. */
 import { type Backend, openLmdbBackend, openStoreReadOnly } from "../backend/index.ts";
 import { type DataDirectory, findDataDirectory } from "../datadir/index.ts";
 import {
@@ -12,7 +12,7 @@ import {
 import { CliError, type CliOutput } from "../cli/index.ts";
 
 const POLL_MS = 100;
-const TOLD_AFTER_MS = 1_000;
+const NOTICE_AFTER_MS = 1_000;
 
 export interface OfflineOptions {
   readonly dataDirectory: string;
@@ -23,8 +23,8 @@ export interface OfflineOptions {
 }
 
 /**
- * Runs `work` on the store while no member can start on it. Throws CliError when there is none, or
- * when a member holds it for longer than the timeout.
+ * Runs `work` on the store while holding the directory lock. Throws CliError if there is no member
+ * directory, and DirectoryInUse if the lock is not released within the timeout.
  */
 export async function withStore<T>(
   options: OfflineOptions,
@@ -59,15 +59,15 @@ async function takeLock(
   io: CliOutput,
 ): Promise<DirectoryLock> {
   const startMs = systemClock.monotonicMs();
-  let isTold = false;
+  let isNoticePrinted = false;
   for (;;) {
     try {
       return await lockDirectory(dataDirectory);
     } catch (error) {
       const waitedMs = systemClock.monotonicMs() - startMs;
       if (!(error instanceof DirectoryInUse) || waitedMs >= timeoutMs) throw error;
-      if (!isTold && waitedMs >= TOLD_AFTER_MS) {
-        isTold = true;
+      if (!isNoticePrinted && waitedMs >= NOTICE_AFTER_MS) {
+        isNoticePrinted = true;
         io.stderr(`waiting for the member to close and release its lock on "${dataDirectory}"\n`);
       }
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));

@@ -1,19 +1,19 @@
-/** One result in the formats of etcdutl (UT-00). */
+/** Prints one result in etcdutl's output formats (UT-00). */
 import { CliError, table } from "../cli/index.ts";
 
 /** The exit code for an output format that is not supported. */
 const BAD_FORMAT_EXIT = 3;
 
-/** A field of a result, under the names that the formats have for it. */
+/** A field of a result, with its name in each format. */
 export interface Field {
-  /** Of `json`. */
+  /** The name in `json`. */
   readonly key: string;
-  /** Of `fields`. */
+  /** The name in `fields`. */
   readonly label: string;
-  /** Of `table`. */
+  /** The name in `table`. */
   readonly column: string;
   readonly value: string | number;
-  /** In `simple` and `table`, where it is not the value itself. */
+  /** The text for `simple` and `table`, if it differs from the value. */
   readonly shown?: string;
 }
 

@@ -120,7 +120,7 @@ export const restore: UtlCommand = {
   },
 };
 
-/** Says what was given when it is a file in place of a directory, or the reverse. */
+/** Throws a specific error if a file was given in place of a directory, or the reverse. */
 async function checkInput(location: string | undefined, snapshotPath: string): Promise<void> {
   if (location === undefined) return refuseDirectory(snapshotPath);
   if (isDirectory(location) || !(await hostDisk.exists(location))) return;
@@ -131,8 +131,8 @@ async function checkInput(location: string | undefined, snapshotPath: string): P
 }
 
 /**
- * The same on every host, and different from the lost cluster's token: with the old IDs, a
- * returning member would pass for one of the new cluster. Needs the file's checksum.
+ * Derives the cluster token from the file's checksum, if it has one. The token is the same on every
+ * host but differs from the lost cluster's, so a returning old member has the wrong IDs.
  */
 async function tokenOf(snapshotPath: string): Promise<string> {
   const file = await hostDisk.open(snapshotPath, "read");

@@ -1,4 +1,4 @@
-/** The commands that look into a store: hashkv, defrag, migrate; and what asks for none. */
+/** Tests of hashkv, defrag and migrate, and of help, version and argument checks. */
 import assert from "node:assert/strict";
 import { chownSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,7 +22,7 @@ async function utl(...args: string[]) {
 
 const yieldToLoop = (): Promise<void> => Promise.resolve();
 
-/** A data directory with a store of 40 revisions, compacted at 15, and an image of it. */
+/** Creates a data directory with 40 revisions, compacted at 15, and a snapshot of it. */
 async function makeStore(t: TestContext) {
   const root = mkdtempSync(join(tmpdir(), "holdfast-utl-"));
   t.after(() => rmSync(root, { recursive: true, force: true }));
@@ -54,7 +54,7 @@ async function makeStore(t: TestContext) {
   return { data, snapshot, hashes };
 }
 
-test("utl: hashkv of a snapshot and of a data directory → the store's own, in all formats (UT-05)", async (t) => {
+test("utl hashkv: prints the store's hash for a snapshot or a data directory, in all formats (UT-05)", async (t) => {
   const { data, snapshot, hashes } = await makeStore(t);
   for (const path of [data, snapshot]) {
     for (const [at, revision] of [
@@ -77,7 +77,7 @@ test("utl: hashkv of a snapshot and of a data directory → the store's own, in 
   assert.equal((await utl("hashkv", snapshot, "-w", "protobuf")).code, 3);
 });
 
-test("utl: hashkv of what cannot be had → the reason, and no result (UT-05)", async (t) => {
+test("utl hashkv: an unavailable revision or invalid argument prints only an error (UT-05)", async (t) => {
   const { data, snapshot } = await makeStore(t);
   const cases: [string[], string][] = [
     [[snapshot, "--rev", "14"], "mvcc: required revision has been compacted"],
@@ -95,7 +95,7 @@ test("utl: hashkv of what cannot be had → the reason, and no result (UT-05)", 
   assert.match((await utl("hashkv", "/no/such")).stderr, /no such file or directory/);
 });
 
-test("utl: defrag → the store is smaller, and says the same (UT-01)", async (t) => {
+test("utl defrag: shrinks the store and keeps its hash (UT-01)", async (t) => {
   const { data, hashes } = await makeStore(t);
   const answer = await utl("defrag", "--data-dir", data);
   assert.equal(answer.code, 0, answer.stderr);
@@ -105,8 +105,8 @@ test("utl: defrag → the store is smaller, and says the same (UT-01)", async (t
   assert.equal(found.hash, (hashes[0] as { hash: number }).hash);
 });
 
-/** After a `sudo holdfast utl defrag` the service could not open its own store: EACCES. */
-test("utl: run by root on a member's data → what it makes belongs to the member's user (UT-01, UT-05)", {
+/** Regression: after `sudo holdfast utl defrag`, the service got EACCES on its own store. */
+test("utl: run as root, hashkv and defrag leave all files owned by the member's user (UT-01, UT-05)", {
   skip: process.getuid?.() === 0 ? false : "only root can give files away",
 }, async (t) => {
   const { data } = await makeStore(t);
@@ -124,7 +124,7 @@ test("utl: run by root on a member's data → what it makes belongs to the membe
   }
 });
 
-test("utl: a data directory in use, missing or empty → refused, nothing is changed (UT-00, UT-01)", async (t) => {
+test("utl: a data directory that is in use, missing or empty is refused (UT-00, UT-01)", async (t) => {
   const { data } = await makeStore(t);
   const lock = await lockDirectory(data);
   const held = await utl("--timeout", "0", "defrag", "--data-dir", data);
@@ -142,7 +142,7 @@ test("utl: a data directory in use, missing or empty → refused, nothing is cha
   );
 });
 
-test("utl: migrate → etcdutl's refusals, and who changes the version (UT-06)", async (t) => {
+test("utl migrate: gives etcdutl's errors, and says how to change the version (UT-06)", async (t) => {
   const { data } = await makeStore(t);
   const migrate = (version: string) =>
     utl("migrate", "--data-dir", data, "--target-version", version, "--force");
@@ -168,7 +168,7 @@ test("utl: migrate → etcdutl's refusals, and who changes the version (UT-06)",
   }
 });
 
-test("utl: version, help with examples, completion for each shell (UT-07)", async () => {
+test("utl: prints its version, help with examples, and completion for each shell (UT-07)", async () => {
   assert.equal((await utl("version")).stdout, "etcdutl version: 3.7.1\nAPI version: 3.7\n");
   for (const command of ["snapshot status", "snapshot restore", "defrag", "hashkv", "migrate"]) {
     const help = await utl(...command.split(" "), "--help");
@@ -185,7 +185,7 @@ test("utl: version, help with examples, completion for each shell (UT-07)", asyn
   assert.equal((await utl("completion", "csh")).code, 1);
 });
 
-test("utl: restore from backups, used wrongly → refused before anything is made", async () => {
+test("utl snapshot restore: invalid use of --from and its options is refused", async () => {
   const restore = (...args: string[]) => utl("snapshot", "restore", ...args);
   const cases: [string[], number, RegExp][] = [
     [["--to-revision", "5"], 128, /--to-revision and --to-time need --from/],

@@ -1,4 +1,4 @@
-/** The command-line kit's declarations, bound to what utl needs from its process. */
+/** The generic command types of cli/, specialized for utl. */
 import type { CliOutput, Command, Entry, Invocation } from "../cli/index.ts";
 
 export type UtlCommand = Command<Invocation<CliOutput>>;

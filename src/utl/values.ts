@@ -1,4 +1,4 @@
-/** Flags of utl that the kit has no kind for. Each reader throws FlagError. */
+/** Flag types that cli/ does not provide. Each reader throws FlagError for an invalid value. */
 import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "../cli/index.ts";
 
 export const DATA_DIR_FLAG: FlagSpec = {

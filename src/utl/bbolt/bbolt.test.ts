@@ -11,7 +11,7 @@ import { runUtl } from "../registry.ts";
 
 const RUNS =
   Number(process.env["FUZZ_RUNS"] ?? "60") / (process.env["LONG_SUITE"] === "1" ? 40 : 1);
-/** bbolt's own tool, where someone has built it: go install go.etcd.io/bbolt/cmd/bbolt@v1.4.3 */
+/** bbolt's own tool, if installed: go install go.etcd.io/bbolt/cmd/bbolt@v1.4.3 */
 const THEIRS = process.env["BBOLT"] ?? "bbolt";
 const HAS_THEIRS = spawnSync(THEIRS, ["version"]).status === 0;
 
@@ -25,7 +25,7 @@ async function bbolt(...args: string[]) {
   return { code, stdout, stderr };
 }
 
-/** 400 rows on several levels, one with overflow; keys that are no text; empty buckets. */
+/** Writes 400 rows on several levels (one overflows), binary keys and empty buckets. */
 async function writeImage(path: string): Promise<void> {
   const backend = new MemoryBackend();
   for (let row = 0; row < 400; row += 1) {
@@ -42,7 +42,7 @@ async function writeImage(path: string): Promise<void> {
   writeFileSync(path, Buffer.concat(pieces));
 }
 
-/** As bbolt v1.4.3 printed them of this very file. */
+/** What bbolt v1.4.3 printed for this file. */
 const STATS = `Aggregate statistics for 10 buckets
 
 Page count statistics
@@ -102,7 +102,7 @@ describe("utl bbolt", () => {
     return place;
   }
 
-  test("UT-08 bbolt: check, info, buckets, stats, pages, keys, get → as bbolt's tool prints them", async () => {
+  test("utl bbolt: check, info, buckets, stats, pages, keys and get print bbolt's formats (UT-08)", async () => {
     const printed = async (...args: string[]): Promise<string> => (await bbolt(...args)).stdout;
     assert.equal(await printed("check", path), "OK\n");
     assert.equal(await printed("info", path), "Page Size: 4096\n");
@@ -120,7 +120,7 @@ describe("utl bbolt", () => {
     assert.equal(await printed("get", ...hex, path, "lease", "c3bc09"), '"\\x01\\x02"\n');
   });
 
-  test("UT-08 bbolt page: each type → its head and its items", async () => {
+  test("utl bbolt page: prints the header and items of each page type (UT-08)", async () => {
     const { stdout } = await bbolt("page", path, "0", "2", "39", "43");
     const [meta, freelist, branch, leaf] = stdout.split(`${"=".repeat(47)}\n`) as string[];
     const head = "Page ID:    0\nPage Type:  meta\nTotal Size: 4096 bytes\nOverflow pages: 0\n";
@@ -139,7 +139,7 @@ describe("utl bbolt", () => {
     assert.equal(all.stdout.split("=".repeat(47)).length, PAGES.split("\n").length - 3);
   });
 
-  test("UT-08 bbolt: this file and bbolt's own tool → the same, byte by byte", {
+  test("utl bbolt: the output is byte-identical to that of bbolt's own tool (UT-08)", {
     skip: HAS_THEIRS ? false : `${THEIRS} is not installed`,
   }, async () => {
     const asked = [
@@ -155,7 +155,7 @@ describe("utl bbolt", () => {
     }
   });
 
-  test("UT-08 bbolt: a pipe that is read slowly → all of the output", async () => {
+  test("utl bbolt: a slowly read pipe receives all of the output (UT-08)", async () => {
     const wanted = (await bbolt("page", "--all", path)).stdout;
     assert.ok(wanted.length > 100_000);
     const main = join(import.meta.dirname, "..", "..", "server", "main.ts");
@@ -164,7 +164,7 @@ describe("utl bbolt", () => {
     assert.equal(spawnSync("sh", ["-c", line]).stdout.toString(), wanted);
   });
 
-  test("UT-08 bbolt check: a page twice, a page nowhere, a wrong header → each named, exit code 1", async () => {
+  test("utl bbolt check: reports duplicate, unreachable and misnumbered pages, and exits with 1 (UT-08)", async () => {
     const rootOfKey = 39 * PAGE_BYTES;
     const secondChild = rootOfKey + PAGE_HEADER_BYTES + 16 + 8;
     const twice = await bbolt("check", damaged(secondChild, Uint8Array.of(8)));
@@ -182,7 +182,7 @@ describe("utl bbolt", () => {
     assert.match(free.stdout, /^page 8: reachable freed$/m);
   });
 
-  test("UT-08 bbolt: wrong use, other files → refused by name", async () => {
+  test("utl bbolt: invalid arguments and other file types get a specific error (UT-08)", async () => {
     const cases: [string[], number, RegExp][] = [
       [["check", "/no/file"], 1, /no such file or directory/],
       [["keys", path, "nope"], 1, /bucket not found: "nope"; there are alarm, /],
@@ -206,7 +206,7 @@ describe("utl bbolt", () => {
     assert.match((await bbolt("page", path, "99")).stdout, /page 99 cannot be shown/);
   });
 
-  test("UT-08 bbolt: bytes replaced at random → an answer, never a crash or a hang", async () => {
+  test("utl bbolt: randomly corrupted files never cause a crash or a hang (UT-08)", async () => {
     const prng = new Prng(Number(process.env["SEED"] ?? "1"));
     for (let run = 0; run < RUNS; run += 1) {
       const at = prng.below(2) === 0 ? prng.below(image.length) : prng.below(45) * PAGE_BYTES;

@@ -1,6 +1,6 @@
 /**
- * `utl bbolt`: looks into a snapshot, a backup's image or etcd's `member/snap/db`, which are bbolt
- * files (UT-08). Nothing is changed.
+ * `utl bbolt`: read-only inspection of a bbolt file, which is a snapshot, a backup or etcd's
+ * `member/snap/db` (UT-08).
  */
 import { statSync } from "node:fs";
 import { hostDisk, systemDigests } from "../../host/index.ts";
@@ -31,7 +31,7 @@ async function withFile<T>(path: string, work: (file: OpenFile) => Promise<T>): 
   }
 }
 
-/** Throws CliError when something is wrong, after it was printed. */
+/** Prints any faults, and then throws CliError if there were some. */
 export async function checkBbolt(path: string, io: CliOutput): Promise<void> {
   const { faults } = await withFile(path, async (file) => {
     const found = await (await BboltPages.open(file)).survey();
@@ -126,7 +126,7 @@ export async function pagesBbolt(path: string, io: CliOutput): Promise<void> {
   });
 }
 
-/** All pages when no ids are given. A page that cannot be shown is told, and the rest is. */
+/** Prints the given pages, or all if `ids` is empty. Reports a corrupt page and continues. */
 export async function pageBbolt(
   path: string,
   ids: readonly number[],

@@ -7,7 +7,7 @@ import { Exit, CliError } from "../../cli/index.ts";
 export const FORMATS = "auto|ascii-encoded|hex|bytes|redacted";
 export type Formatter = (bytes: Buffer) => string | Buffer;
 
-/** Throws CliError for a format that is none. */
+/** Throws CliError for an unknown format. */
 export function formatterOf(format: string): Formatter {
   switch (format) {
     case "auto":
@@ -43,7 +43,7 @@ function keyText(key: Buffer): string {
   return isPrintable(key) ? quote(key) : key.toString("hex");
 }
 
-/** Throws SnapshotCorrupt for a page whose positions lead out of it. */
+/** Throws SnapshotCorrupt if an offset in the page points outside it. */
 export function pageText(pages: BboltPages, page: RawPage, formatter: Formatter): string {
   const type = pages.typeOf(page);
   const head = [
@@ -71,7 +71,7 @@ export function typeText(pages: BboltPages, page: RawPage): string {
   return type === "unknown" ? `unknown<${page.flags.toString(16).padStart(2, "0")}>` : type;
 }
 
-/** Numbers as they stand, whatever they are. */
+/** Prints the meta page's fields without validating them. */
 function metaLines(bytes: Buffer): string[] {
   const u64 = (at: number): bigint => bytes.readBigUInt64LE(at);
   return [
