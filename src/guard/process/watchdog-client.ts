@@ -16,7 +16,7 @@ import { ownChildren, send, signalTree } from "./tree.ts";
 /** The watchdog gets this long beyond the ladder before the guard steps in. */
 const BACKSTOP_MS = 100;
 const SWEEP_MS = 10;
-const NODE_FLAGS = ["--max-semi-space-size=1", "--v8-pool-size=1"];
+const NODE_FLAGS = ["--disable-sigusr1", "--max-semi-space-size=1", "--v8-pool-size=1"];
 
 export interface WatchdogEvents {
   message(message: FromWatchdog): void;
