@@ -53,7 +53,7 @@ export const restore: UtlCommand = {
     textFlag(
       "initial-cluster-token",
       "",
-      "token of the new cluster; by default derived from the snapshot's checksum",
+      "token of the new cluster; by default derived from a snapshot file's checksum, else etcd-cluster",
     ),
     textFlag("initial-advertise-peer-urls", "http://localhost:2380", "peer URLs of this member"),
     ...BACKUP_FLAGS,

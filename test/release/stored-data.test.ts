@@ -66,7 +66,8 @@ for (const release of RELEASES) {
       assert.equal(code, 0, stderr);
       const servers = await start(t, directory, ["new"]);
       for (const server of servers) {
-        assert.deepEqual((await readContents(server)).state, expected.state);
+        // A restore drops the alarms of the old members.
+        assert.deepEqual((await readContents(server)).state, { ...expected.state, alarms: [] });
       }
       await assertWritable(servers, expected.state.revision);
     });
