@@ -49,10 +49,12 @@ interface JsonRoute {
   readonly type?: string;
   readonly dst: string;
   readonly gateway?: string;
+  /** In place of `gateway` if that is of the other family, as with BGP unnumbered. */
+  readonly via?: { readonly host?: string };
   readonly dev?: string;
   readonly prefsrc?: string;
   /** Of a multipath route, in place of `gateway` and `dev`. */
-  readonly nexthops?: readonly Pick<JsonRoute, "gateway" | "dev">[];
+  readonly nexthops?: readonly Pick<JsonRoute, "gateway" | "via" | "dev">[];
   readonly table?: string;
   readonly protocol?: string;
   readonly metric?: number;
@@ -118,7 +120,7 @@ function routeOf(json: JsonRoute): TableEntry[] {
   const route = {
     kind: "route",
     destination,
-    gateway: hop.gateway,
+    gateway: hop.gateway ?? hop.via?.host,
     device: isBlackhole ? undefined : hop.dev,
     isOnlink: json.flags?.includes("onlink") ?? false,
     isBlackhole,

@@ -202,6 +202,7 @@ export function isManaged({ config, underlay }: Local, entry: TableEntry): boole
   if (protocol !== undefined || !isInNetwork(config, destination)) return false;
   if (entry.isBlackhole === true) return metric === BLACKHOLE_METRIC;
   if (gateway === undefined || metric !== undefined || backend.type === "alloc") return false;
+  if (parseAddress(gateway)?.family !== destination.family) return false;
   const pool = destination.family === 4 ? config.v4 : config.v6;
   return (
     isOnDevice || (device === underlay.device && destination.prefixLength === pool?.subnetLength)
