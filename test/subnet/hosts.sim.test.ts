@@ -277,6 +277,26 @@ test("probe: the other hosts are off, stopped or cut off → this host stays hea
   );
 });
 
+for (const drops of ["in", "out"] as const) {
+  test(`probe: every other host drops what goes ${drops} → they are unhealthy, and this one is not`, async () => {
+    const [world, a, b, c] = await network(3);
+    for (const host of [b, c]) host.drops = drops;
+    await world.until("both are unhealthy", 40_000, () => failing(b) && failing(c));
+    await world.run(60_000);
+    assert.deepEqual(
+      [reasons(a), a.problems.count("overlay-unreachable")],
+      [["peer-unreachable"], 0],
+    );
+  });
+}
+
+test("probe: host-gw, and the hosts masquerade their subnets → probes pass", async () => {
+  const [world] = await network(3, HOST_GW);
+  for (const host of world.hosts) host.isMasquerading = true;
+  await world.run(40_000);
+  assert.deepEqual(world.hosts.map(reasons), [[], [], []]);
+});
+
 test("probe: hosts that run flanneld or 0.2.0 → not probed and not reported", async () => {
   const [world, a, b] = await network(2);
   b.kill();

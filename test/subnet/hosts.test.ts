@@ -124,6 +124,38 @@ describe("subnet hosts", { skip }, () => {
     }
   });
 
+  test("host-gw with Docker's masquerade rule on some hosts → every probe passes", async (t) => {
+    const [lab, a, b] = await network(t, { ...VXLAN, Backend: { Type: "host-gw" } }, 3);
+    for (const { space, subnet } of [a, b]) {
+      space.sh(`iptables -t nat -A POSTROUTING -s ${subnet} ! -o cni0 -j MASQUERADE`);
+    }
+    for (const host of lab.hosts) await host.addContainer();
+    const passing = /problem\{reason="peer-unreachable"\} 0/;
+    for (const host of lab.hosts) {
+      await responds(lab, host, /result="ok"\} ([4-9]|\d\d)/, "/metrics");
+      await responds(lab, host, passing, "/metrics");
+    }
+  });
+
+  test("DirectRouting, and the default route has an IPv6 gateway → VXLAN to a distant host", async (t) => {
+    const [lab, a] = await network(
+      t,
+      { ...VXLAN, Backend: { Type: "vxlan", DirectRouting: true } },
+      1,
+    );
+    a.space.sh("ip route replace default via inet6 fe80::1 dev eth0");
+    await a.agent?.end("SIGTERM");
+    await a.start().ready();
+    const BackendData = { VNI: 1, VtepMAC: "02:00:00:00:00:99" };
+    await lab.client.kv.put(
+      "/coreos.com/network/subnets/10.255.0.0-24",
+      JSON.stringify({ PublicIP: "198.51.100.9", BackendType: "vxlan", BackendData }),
+    );
+    await lab.until("the route leads to the VXLAN device", () =>
+      a.space.sh("ip route show 10.255.0.0/24").includes("flannel.1"),
+    );
+  });
+
   test("stateful firewalls close the probe's port on every host → probes pass all the same", async (t) => {
     const lab = new Lab("holdfast", ["--grace-period=0s", "--watchdog"]);
     t.after(() => lab.close());

@@ -4,7 +4,6 @@
  * firewall.
  */
 import type { Datagrams, HostPorts, Socket } from "../agent/ports.ts";
-import { type Cidr, contains, parseAddress } from "../format/address.ts";
 
 const REQUEST = "HFP?";
 const REPLY = "HFP!";
@@ -16,24 +15,23 @@ type EchoPorts = Pick<HostPorts, "timers" | "entropy"> & { readonly datagrams: D
 
 export class Echo {
   readonly #ports: EchoPorts;
-  readonly #network: Cidr;
+  readonly #admit: (sender: string) => boolean;
   readonly #pending = new Map<string, (isAnswered: boolean) => void>();
   #socket: Socket | undefined;
 
-  /** Only senders in `network` get a reply, and it is no larger than their request. */
-  constructor(ports: EchoPorts, network: Cidr) {
+  /** `admit` decides which requests get a reply. A reply is no larger than its request. */
+  constructor(ports: EchoPorts, admit: (sender: string) => boolean) {
     this.#ports = ports;
-    this.#network = network;
+    this.#admit = admit;
   }
 
   /** Rejects if the address or the port is not available. */
   async listen(address: string, port: number): Promise<void> {
     this.#socket = await this.#ports.datagrams.bind(address, port, (data, from, fromPort) => {
-      const sender = parseAddress(from);
-      if (data.length < ECHO_BYTES_MIN || !sender || !contains(this.#network, sender)) return;
+      if (data.length < ECHO_BYTES_MIN) return;
       const kind = data.toString("latin1", 0, 4);
       if (kind === REPLY) this.#pending.get(data.toString("hex", 4, ECHO_BYTES_MIN))?.(true);
-      if (kind !== REQUEST || fromPort === 0) return;
+      if (kind !== REQUEST || fromPort === 0 || !this.#admit(from)) return;
       this.#socket?.send(Buffer.concat([Buffer.from(REPLY), data.subarray(4)]), from, fromPort);
     });
   }

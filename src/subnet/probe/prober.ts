@@ -7,6 +7,7 @@ import { type Lease, listSubnets } from "../format/lease.ts";
 import { containerMtu, type Local, probeAddress } from "../kernel/plan.ts";
 import { Echo, ECHO_BYTES_MIN } from "./echo.ts";
 import { ReportBoard } from "./report-board.ts";
+import { Senders } from "./senders.ts";
 import { judge, type Outcome, type ProbeReport, type Verdict } from "./verdict.ts";
 
 const ROUND_MS = 3_000;
@@ -28,6 +29,7 @@ export class Prober {
   readonly #problems: Problems;
   readonly #registry: Registry;
   readonly #board: ReportBoard;
+  readonly #senders: Senders;
   /** One for each address family, or none. */
   #echoes: Echo[] = [];
   #listensOn = "";
@@ -46,6 +48,7 @@ export class Prober {
     this.#problems = problems;
     this.#registry = registry;
     this.#board = new ReportBoard(ports, registry);
+    this.#senders = new Senders(ports.clock);
   }
 
   /**
@@ -59,6 +62,7 @@ export class Prober {
       lease.publicIp !== local?.self.publicIp &&
       !skipped.has(lease.key);
     const leases = this.#echoes.length > 0 ? this.#registry.leases.filter(isProbed) : [];
+    if (local) this.#senders.expect(local.config, leases);
     const peers = new Map(leases.map((lease) => [lease.v4.text, lease]));
     for (const peer of this.#failing) if (!peers.has(peer)) this.#failing.delete(peer);
     const self = local?.subnets.v4.text ?? "";
@@ -72,8 +76,12 @@ export class Prober {
     });
     const outcomes = new Map(await Promise.all(probes));
     if (this.#isStopped) return ROUND_MS;
-    const verdict = judge(self, outcomes, this.#board.read());
-    this.#record(self, outcomes, askers, verdict);
+    const heard = [...outcomes.keys()].filter((peer) => {
+      const lease = peers.get(peer);
+      return lease && local && this.#senders.hears(local.config, lease);
+    });
+    const verdict = judge(self, outcomes, heard, this.#board.read());
+    this.#record(self, outcomes, { askers, heard }, verdict);
     this.#raise(local, peers, outcomes, verdict);
     return local === undefined ? STARTING_MS : ROUND_MS;
   }
@@ -112,7 +120,7 @@ export class Prober {
       ).entries()) {
         const address = addresses[index];
         if (address === undefined) continue;
-        const echo = new Echo(this.#ports, network);
+        const echo = new Echo(this.#ports, (from) => this.#senders.admit(network, from));
         await echo.listen(address, port);
         this.#echoes.push(echo);
       }
@@ -159,7 +167,7 @@ export class Prober {
   #record(
     self: string,
     outcomes: ReadonlyMap<string, Outcome>,
-    askers: readonly string[],
+    { askers, heard }: Record<"askers" | "heard", readonly string[]>,
     { witnesses, isAtFault }: Verdict,
   ): void {
     for (const [peer, outcome] of outcomes) {
@@ -182,8 +190,9 @@ export class Prober {
     this.#wasIsolated = isIsolated;
     if (asks.join() !== before.join()) this.#askedMs = this.#now;
     const failed = askers.filter((peer) => this.#failing.has(peer));
+    const hears = failed.filter((peer) => heard.includes(peer));
     const isNeeded = asks.length + askers.length > 0;
-    this.#report = isNeeded ? { self, report: { asks, failed, reaches } } : undefined;
+    this.#report = isNeeded ? { self, report: { asks, failed, hears, reaches } } : undefined;
   }
 
   get #now(): number {

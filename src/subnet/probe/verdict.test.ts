@@ -5,18 +5,25 @@ import { judge, type Outcome, parseReport, type ProbeReport } from "./verdict.ts
 function isAtFault(
   outcomes: Record<string, Outcome>,
   reports: Record<string, ProbeReport>,
+  heard: string[] = [],
 ): boolean {
-  return judge("a", new Map(Object.entries(outcomes)), new Map(Object.entries(reports))).isAtFault;
+  return judge("a", new Map(Object.entries(outcomes)), heard, new Map(Object.entries(reports)))
+    .isAtFault;
 }
 
-const failsToo = (...reaches: string[]): ProbeReport => ({ asks: [], failed: ["a"], reaches });
+const failsToo = (...reaches: string[]): ProbeReport => ({
+  asks: [],
+  failed: ["a"],
+  hears: [],
+  reaches,
+});
 
 test("probe verdict: at fault only when isolated, and running hosts show that it is not them", () => {
   const lost = { b: "lost", c: "lost" } as const;
   assert.equal(isAtFault(lost, {}), false, "the others may be off");
   assert.equal(isAtFault(lost, { b: failsToo() }), false, "either of two could be the cause");
   assert.equal(
-    isAtFault(lost, { b: { asks: [], failed: [], reaches: ["c"] } }),
+    isAtFault(lost, { b: { asks: [], failed: [], hears: [], reaches: ["c"] } }),
     false,
     "b has not tried",
   );
@@ -24,10 +31,21 @@ test("probe verdict: at fault only when isolated, and running hosts show that it
   assert.equal(isAtFault(lost, { b: failsToo("d") }), true);
   assert.equal(isAtFault(lost, { b: failsToo(), c: failsToo() }), true);
   assert.equal(
-    isAtFault({ b: "too-large" }, { b: { asks: [], failed: [], reaches: ["a"] } }),
+    isAtFault({ b: "too-large" }, { b: { asks: [], failed: [], hears: [], reaches: ["a"] } }),
     false,
   );
   assert.equal(isAtFault({ b: "too-large", c: "too-large" }, {}), true);
+});
+
+test("probe verdict: packets pass one way with every witness → at fault only if one reaches a third", () => {
+  const lost = { b: "lost", c: "lost" } as const;
+  const both = { b: failsToo(), c: failsToo() };
+  const hearing = { ...failsToo(), hears: ["a"] };
+  assert.equal(isAtFault(lost, both, ["b", "c"]), false);
+  assert.equal(isAtFault(lost, { b: hearing, c: hearing }), false);
+  assert.equal(isAtFault(lost, both, ["b"]), true);
+  assert.equal(isAtFault(lost, { ...both, b: failsToo("c") }, ["b", "c"]), true);
+  assert.equal(isAtFault({ b: "too-large", c: "too-large" }, {}, ["b", "c"]), true);
 });
 
 test("probe verdict: a damaged report → ignored", () => {

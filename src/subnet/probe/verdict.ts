@@ -14,6 +14,8 @@ export interface ProbeReport {
   readonly asks: readonly string[];
   /** The hosts that asked and that this host cannot reach either. */
   readonly failed: readonly string[];
+  /** Those of `failed` whose probes do arrive here. */
+  readonly hears: readonly string[];
   /** Up to two hosts that it does reach. */
   readonly reaches: readonly string[];
 }
@@ -27,7 +29,12 @@ export function parseReport(text: string): ProbeReport | undefined {
     const list = (name: string): string[] =>
       fields.read(name, "a list", (one) => (Array.isArray(one) ? one.map(String) : undefined)) ??
       [];
-    return { asks: list("asks"), failed: list("failed"), reaches: list("reaches") };
+    return {
+      asks: list("asks"),
+      failed: list("failed"),
+      hears: list("hears"),
+      reaches: list("reaches"),
+    };
   });
   return report instanceof FormatError ? undefined : report;
 }
@@ -39,12 +46,15 @@ export interface Verdict {
 }
 
 /**
- * A host that reaches nobody is at fault if one witness reaches a third host, or if there are two
- * witnesses. Between just two hosts, either could be the cause.
+ * A host that reaches nobody is at fault if one witness reaches a third host. Between just two
+ * hosts, either could be the cause. If there are more and none reaches another, a sound host still
+ * exchanges packets with each of them in one direction, which two hosts with the same fault do not.
+ * `heard` are the hosts whose probes arrive here.
  */
 export function judge(
   self: string,
   outcomes: ReadonlyMap<string, Outcome>,
+  heard: readonly string[],
   reports: ReadonlyMap<string, ProbeReport>,
 ): Verdict {
   if ([...outcomes.values()].includes("ok")) return { witnesses: [], isAtFault: false };
@@ -55,5 +65,9 @@ export function judge(
     .map(([peer]) => peer);
   const reachesThird = (peer: string): boolean =>
     reports.get(peer)?.reaches.some((other) => other !== self) ?? false;
-  return { witnesses, isAtFault: witnesses.length > 1 || witnesses.some(reachesThird) };
+  const passesOneWay = (peer: string): boolean =>
+    outcomes.get(peer) === "lost" &&
+    (heard.includes(peer) || (reports.get(peer)?.hears.includes(self) ?? false));
+  const isCutOff = witnesses.length > 1 && !witnesses.every(passesOneWay);
+  return { witnesses, isAtFault: isCutOff || witnesses.some(reachesThird) };
 }

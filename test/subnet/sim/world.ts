@@ -31,6 +31,8 @@ export class SimulatedHost {
   isOn = true;
   /** A firewall that drops the overlay's packets in one direction. */
   drops: "in" | "out" | undefined;
+  /** Datagrams leave with the interface's address, as under Docker's masquerade rule. */
+  isMasquerading = false;
   /** Larger datagrams to or from this host vanish. */
   datagramBytesMax = Infinity;
   /** Until then the store's name does not resolve, so the store cannot be reached either. */
@@ -153,11 +155,18 @@ export class SimulatedHost {
       bind: (address, port, receive) => {
         process.sockets.set(`${address}:${port}`, receive);
         const send = (data: Buffer, to: string, toPort: number): void => {
-          const peer = hosts.find((one) => this.kernel.delivers(cidr(`${to}/24`), one.kernel));
+          const translator = hosts.find((one) => one.isMasquerading && one.address === to);
+          const peer =
+            translator ?? hosts.find((one) => this.kernel.delivers(cidr(`${to}/24`), one.kernel));
           if (peer === undefined || this.drops === "out" || peer.drops === "in") return;
           if (data.length > Math.min(this.datagramBytesMax, peer.datagramBytesMax)) return;
           const target = peer.process;
-          target?.later(() => target.sockets.get(`${to}:${toPort}`)?.(data, address, port));
+          // Connection tracking translates a reply back, and leaves its source alone.
+          const from = this.isMasquerading && !translator ? this.address : address;
+          const [translated] = translator?.process?.sockets.keys() ?? [];
+          target?.later(() =>
+            target.sockets.get(translated ?? `${to}:${toPort}`)?.(data, from, port),
+          );
         };
         const close = (): void => void process.sockets.delete(`${address}:${port}`);
         return Promise.resolve({ send, close });

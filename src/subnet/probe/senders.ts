@@ -1,0 +1,56 @@
+/** Decides whose probes get a reply, and remembers which hosts' probes have arrived. */
+import type { Clock } from "../../io/index.ts";
+import { type Cidr, contains, parseAddress } from "../format/address.ts";
+import { type Lease, listSubnets } from "../format/lease.ts";
+import type { NetworkConfig } from "../format/network-config.ts";
+import { probeAddress } from "../kernel/plan.ts";
+
+/** Longer than a round in which every probe times out. */
+const HEARD_MS = 10_000;
+
+/**
+ * The addresses that a host's probes into `subnet`'s family can come from. Over a plain route, a
+ * masquerade rule such as Docker's gives them the address of the host's interface.
+ */
+function sourcesOf(config: NetworkConfig, lease: Lease, subnet: Cidr): string[] {
+  const { backend } = config;
+  const isDirect = backend.type !== "vxlan" || backend.directRouting;
+  const publicAddress = subnet.family === 4 ? lease.publicIp : lease.publicIpv6;
+  return [probeAddress(config, subnet), ...(isDirect && publicAddress ? [publicAddress] : [])];
+}
+
+export class Senders {
+  readonly #clock: Clock;
+  /** When a request last came from each address of the other hosts. */
+  #heardMs = new Map<string, number>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  expect(config: NetworkConfig, leases: readonly Lease[]): void {
+    const sources = leases.flatMap((lease) =>
+      listSubnets(lease).flatMap((subnet) => sourcesOf(config, lease, subnet)),
+    );
+    this.#heardMs = new Map(sources.map((one) => [one, this.#heardMs.get(one) ?? -Infinity]));
+  }
+
+  /** Notes a request. Only the container network and its hosts get a reply. */
+  admit(network: Cidr, from: string): boolean {
+    const sender = parseAddress(from);
+    if (sender === undefined) return false;
+    if (!this.#heardMs.has(sender.address)) return contains(network, sender);
+    this.#heardMs.set(sender.address, this.#clock.monotonicMs());
+    return true;
+  }
+
+  /** Whether the host's probes have lately arrived, in every address family. */
+  hears(config: NetworkConfig, lease: Lease): boolean {
+    const sinceMs = this.#clock.monotonicMs() - HEARD_MS;
+    return listSubnets(lease).every((subnet) =>
+      sourcesOf(config, lease, subnet).some(
+        (source) => (this.#heardMs.get(source) ?? -Infinity) >= sinceMs,
+      ),
+    );
+  }
+}
