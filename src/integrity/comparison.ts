@@ -1,21 +1,21 @@
 /**
- * What the other members report of their states, compared with this member's own: the leader's
- * view, from which `verdictOf` decides.
+ * The leader's record of the state digests that other members report, compared with its own.
+ * `verdictOf` decides from it which members have diverged.
  */
 import type { StateDigest } from "../wire/index.ts";
 import type { DivergenceRange } from "./divergence.ts";
 import type { StateChain } from "./state-chain.ts";
 import type { Standing } from "./verdict.ts";
 
-/** Reports that are kept of each member. */
+/** Reports kept per member. */
 const REPORTS_MAX = 32;
 
 interface Compared {
   agrees: boolean | undefined;
-  /** Newest index at which it agreed, and the first after it at which it did not. */
+  /** Newest index at which its digest matched, and the first later one at which it differed. */
   agreedAt: number;
   differedAt: number | undefined;
-  /** Oldest first, each of a higher index than the one before, or of a rebuilt state. */
+  /** Oldest first. Indexes can go back: append responses report older ones than heartbeats. */
   reports: StateDigest[];
 }
 
@@ -25,12 +25,12 @@ export class Comparison {
   readonly #chain: () => StateChain;
   readonly #members = new Map<bigint, Compared>();
 
-  /** `chain`: of the store that the member has now. */
+  /** `chain` returns the digest chain of the current store. */
   constructor(chain: () => StateChain) {
     this.#chain = chain;
   }
 
-  /** A member answered, and said what its state comes to. */
+  /** Records the digest from a member's response, and compares it with the local one. */
   reported(id: bigint, digest: StateDigest): void {
     let compared = this.#members.get(id);
     if (compared === undefined) {
@@ -44,7 +44,7 @@ export class Comparison {
     this.#compare(compared, digest);
   }
 
-  /** A member answered that does not know its digest: what it reported was of another store. */
+  /** Records a response without a digest. Earlier reports described another store: drop them. */
   answered(id: bigint): void {
     this.#members.set(id, { ...UNKNOWN, reports: [] });
   }
@@ -63,21 +63,21 @@ export class Comparison {
       compared.differedAt ??= index;
       return;
     }
-    // Answers to appends are of the last round index: it may be of before the difference.
+    // Append responses report a rounded-down index, which may precede the mismatch.
     if (compared.differedAt !== undefined && index < compared.differedAt) return;
     compared.agrees = true;
     compared.agreedAt = Math.max(compared.agreedAt, index);
     compared.differedAt = undefined;
   }
 
-  /** Among which entries a member began to differ; undefined when it does not. */
+  /** The entries within which a member diverged; undefined if no mismatch is known. */
   range(id: bigint): DivergenceRange | undefined {
     const compared = this.#members.get(id);
     if (compared?.differedAt === undefined) return undefined;
     return { after: compared.agreedAt, upTo: compared.differedAt };
   }
 
-  /** Reports that came before this member had applied as much are compared now. */
+  /** Compares each member's last report again: it may have been ahead of the applied index. */
   review(): void {
     for (const compared of this.#members.values()) {
       const last = compared.reports.at(-1);
@@ -86,8 +86,8 @@ export class Comparison {
   }
 
   /**
-   * What counts is what was said of an index that all who differ have gone beyond: before that a
-   * member may have agreed with anybody.
+   * A member's input to the verdict. A match counts only at or after the index of every known
+   * mismatch, since an earlier one does not show which side the member is on.
    */
   standing(id: bigint, isVoter: boolean): Standing {
     const { agrees, agreedAt, differedAt, reports } = this.#members.get(id) ?? UNKNOWN;
@@ -98,7 +98,7 @@ export class Comparison {
     return { id, isVoter, agrees: isOld ? undefined : agrees, reports };
   }
 
-  /** The highest index at which somebody was found to have begun to differ; 0 = nobody does. */
+  /** The highest index at which any member first differed; 0 if none differs. */
   #differedAt(): number {
     let highest = 0;
     for (const { differedAt } of this.#members.values()) {
@@ -107,12 +107,12 @@ export class Comparison {
     return highest;
   }
 
-  /** Newest index at which a member was known to have this member's state; 0 = none. */
+  /** Newest index at which a member's digest matched the local one; 0 if there is none. */
   agreedAt(id: bigint): number {
     return this.#members.get(id)?.agreedAt ?? 0;
   }
 
-  /** It has another state now, or is gone. */
+  /** Drops a member's reports, because its store was replaced or it was removed. */
   forget(id: bigint): void {
     this.#members.delete(id);
   }

@@ -45,7 +45,7 @@ function apply(chain: StateChain, to: number, checksum = 1): StateChain {
 
 const actions = (done: readonly string[]) => done.filter((line) => !line.startsWith("note"));
 
-test("consistency: the alarm for all → cleared only when every voter has agreed since", () => {
+test("Consistency: the cluster-wide alarm is cleared only after every voter has agreed since it was raised", () => {
   const { consistency, state } = setUp();
   consistency.reported(3n, apply(state.chain, 10).current);
   state.isAllStopped = true;
@@ -62,9 +62,9 @@ test("consistency: the alarm for all → cleared only when every voter has agree
   assert.deepEqual(alone.state.done, []);
 });
 
-// A leader that had gone wrong, one member that had been right up to shortly before and did not
-// answer since, one that was right: the two were taken for a majority against the third.
-test("consistency: agreement from before the difference → does not count; who differs is not accused, nor given a store", () => {
+// Regression: a divergent leader and a silent member that had matched it before the divergence were
+// counted as a majority against the third, correct member.
+test("Consistency: a match from before the mismatch does not count toward a majority", () => {
   const { consistency, state } = setUp();
   const right = apply(new StateChain(0, undefined), 10);
   apply(apply(state.chain, 10), 20, 2);
@@ -79,7 +79,7 @@ test("consistency: agreement from before the difference → does not count; who 
   assert.deepEqual(actions(state.done), ["raise 1", "hand over 2,3"]);
 });
 
-test("consistency: a state that a majority has at an index, or has had before → attested there, and not yet", () => {
+test("Consistency: isAttested needs a quorum, not counting the recipient, to have confirmed that index", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 10);
   assert.equal(consistency.isAttested(10, 3n), false);
@@ -91,9 +91,9 @@ test("consistency: a state that a majority has at an index, or has had before �
   assert.equal(consistency.isDoubted, false);
 });
 
-// Answers to appends name an index that may be older than that of the heartbeat before: with each
-// one the difference was forgotten, and the store of a leader that had gone wrong given away.
-test("consistency: a member that differs says what it had before that → it differs still, and writes stop in time", () => {
+// Regression: append responses can report an older index than the previous heartbeat response. Each
+// one erased the mismatch, and the divergent leader's store was sent to a peer.
+test("Consistency: an older matching report does not erase a mismatch, and writes stop after the timeout", () => {
   const { consistency, state } = setUp();
   const right = apply(new StateChain(0, undefined), 10);
   const before = right.current;
@@ -111,7 +111,7 @@ test("consistency: a member that differs says what it had before that → it dif
   assert.deepEqual(actions(state.done), ["raise 0"]);
 });
 
-test("consistency: a member that agreed says what it had before that → it is still known to have agreed", () => {
+test("Consistency: an older report does not lower the index up to which a member has matched", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 20);
   consistency.reported(2n, state.chain.current);
@@ -119,9 +119,9 @@ test("consistency: a member that agreed says what it had before that → it is s
   assert.equal(consistency.isAttested(20, 3n), true);
 });
 
-// A leader that had gone wrong was contradicted by one of two others, lost the lead, got it again
-// with the vote of the other, which lagged, and gave it its store: the wrong state had a majority.
-test("consistency: who was contradicted before it lost the lead → its store is still not given away, until a majority has its state", () => {
+// Regression: a divergent leader was contradicted by one follower, lost leadership, was re-elected
+// by the other, lagging one, and sent it its store. The wrong state then had a majority.
+test("Consistency: a mismatch survives loss of leadership, until a majority confirms this member's state", () => {
   const { consistency, state } = setUp();
   const right = apply(new StateChain(0, undefined), 10);
   const lagging = right.current;
@@ -140,7 +140,7 @@ test("consistency: who was contradicted before it lost the lead → its store is
   assert.equal(consistency.isDoubted, false, "two of three have one state");
 });
 
-test("consistency: who was contradicted, and is so no more → no doubt is left", () => {
+test("Consistency: a mismatch is resolved when the peer agrees, is quarantined or removed, or the store is replaced", () => {
   const ends: ((set: ReturnType<typeof setUp>, members: bigint[]) => void)[] = [
     ({ consistency, state }) => consistency.reported(3n, state.chain.current),
     ({ state }) => state.quarantined.push(3n),
@@ -163,9 +163,9 @@ test("consistency: who was contradicted, and is so no more → no doubt is left"
   }
 });
 
-// Doubts were kept in memory alone: a leader that had gone wrong and was started again while the
-// only member that had contradicted it was cut off gave its store to one that lagged.
-test("consistency: who was contradicted starts again, without who contradicted it → its store is not given away, until that one agrees", async () => {
+// Regression: mismatches were kept only in memory. A divergent leader restarted while the only
+// member that had contradicted it was partitioned, and sent its store to a lagging member.
+test("Consistency: a mismatch survives a restart, until the peer agrees", async () => {
   const medium = new MemoryMedium();
   const backend = new MemoryBackend({ medium });
   const before = setUp([1n, 2n, 3n], backend);
@@ -182,7 +182,7 @@ test("consistency: who was contradicted starts again, without who contradicted i
   assert.deepEqual(state.doubts.ids, []);
 });
 
-test("consistency: most voters need a store, nobody is left to contradict → uncontested; who contradicts, or has not been heard, is to be waited for", () => {
+test("Consistency: isUncontested holds only when every other voter agrees, is quarantined, or needs a snapshot without having differed", () => {
   const { consistency, state } = setUp([1n, 2n, 3n, 4n]);
   apply(state.chain, 10);
   const isUncontested = () => consistency.isUncontested(10, 3n);
@@ -199,9 +199,9 @@ test("consistency: most voters need a store, nobody is left to contradict → un
   assert.equal(isUncontested(), true, "4 was found wrong");
 });
 
-// The stamp of a leader that was removed since contradicted a member; without a majority that had
-// all of the log its store was given to nobody, and nothing was committed any more.
-test("consistency: a stamp contradicts, its leader is removed, most of the others need a store → no doubt is left", () => {
+// Regression: a member mismatched the digest on an entry of a since-removed leader. No majority had
+// the whole log, so its store was never sent and nothing could be committed.
+test("Consistency: a mismatch with an entry's digest is resolved once no remaining voter can contest the state", () => {
   const members = [1n, 2n, 3n, 4n, 5n];
   const { consistency, state } = setUp(members);
   state.isLeader = false;
@@ -215,7 +215,7 @@ test("consistency: a stamp contradicts, its leader is removed, most of the other
   assert.equal(consistency.isDoubted, false);
 });
 
-test("consistency: a leader's stamp contradicts a member, which leads then → its store is given away when a majority has its state", () => {
+test("Consistency: a mismatch with an entry's digest is resolved when a majority matches at or after that index", () => {
   const { consistency, state } = setUp();
   state.isLeader = false;
   apply(state.chain, 10);
@@ -228,7 +228,7 @@ test("consistency: a leader's stamp contradicts a member, which leads then → i
   assert.equal(consistency.isDoubted, false);
 });
 
-test("consistency: a member that differs → its alarm, then a store until the alarm is gone", () => {
+test("Consistency: a divergent follower gets its own alarm, and is sent the store until the alarm is cleared", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 10);
   const wrong = apply(new StateChain(0, undefined), 10, 2);
@@ -250,7 +250,7 @@ test("consistency: a member that differs → its alarm, then a store until the a
   assert.equal(actions(state.done).length, 3);
 });
 
-test("consistency: the leader differs → it hands over to those that agree, and serves no more", () => {
+test("Consistency: a divergent leader quarantines itself and transfers leadership to the majority", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 10, 2);
   const right = apply(new StateChain(0, undefined), 10);
@@ -263,7 +263,7 @@ test("consistency: the leader differs → it hands over to those that agree, and
   assert.equal(consistency.isSuspect, false);
 });
 
-test("consistency: who is ahead is compared when this member has come as far; who is behind what it remembers, later", () => {
+test("Consistency: reports ahead of the applied index, or too old to compare, cause no mismatch", () => {
   const { consistency, state } = setUp();
   apply(state.chain, 10);
   const ahead = apply(new StateChain(0, undefined), 20, 1);
@@ -277,7 +277,7 @@ test("consistency: who is ahead is compared when this member has come as far; wh
   assert.deepEqual(state.done, []);
 });
 
-test("consistency: nobody can tell who is right → writes stop, at once or when members stay away", () => {
+test("Consistency: without a majority digest writes stop, at once on a split or after a timeout if voters are silent", () => {
   const two = setUp([1n, 2n]);
   apply(two.state.chain, 10);
   two.consistency.reported(2n, { index: 10, a: 1, b: 1 });
@@ -292,7 +292,7 @@ test("consistency: nobody can tell who is right → writes stop, at once or when
   assert.deepEqual(actions(three.state.done), ["raise 0"]);
 });
 
-test("consistency: a member alone whose log says that its state was another → writes stop", () => {
+test("Consistency: a single member whose digest differs from the one in its log stops writes", () => {
   const { consistency, state } = setUp([1n]);
   apply(state.chain, 10);
   const entry = Buffer.from([0x22, 0]);
@@ -303,7 +303,7 @@ test("consistency: a member alone whose log says that its state was another → 
   assert.deepEqual(actions(state.done), ["raise 0"]);
 });
 
-test("consistency: reports → at round indexes to appends, of the newest to heartbeats; none while unknown", () => {
+test("Consistency: append responses report a rounded index, heartbeat responses the latest, and neither an unknown digest", () => {
   const { consistency, state } = setUp();
   apply(state.chain, REPORT_ENTRIES + 7);
   assert.equal(consistency.report(MessageType.APP_RESP)?.index, REPORT_ENTRIES);
@@ -313,7 +313,7 @@ test("consistency: reports → at round indexes to appends, of the newest to hea
   assert.equal(consistency.stamp(), undefined);
 });
 
-test("consistency: a member that does not know its digest takes over that of the first stamped entry", () => {
+test("Consistency: a member with an unknown digest adopts the first one carried on an entry", () => {
   const { consistency, state } = setUp();
   const leader = apply(new StateChain(0, undefined), 30);
   state.chain = apply(new StateChain(20, undefined), 30);
@@ -321,15 +321,15 @@ test("consistency: a member that does not know its digest takes over that of the
   assert.equal(state.chain.agrees(leader.current), true);
 });
 
-/** A leader whose store came from an etcd member; `right`: what its digest would be. */
+/** A leader whose store came from etcd. `right` is the chain that it should have. */
 function setUpUnknowing(voters?: readonly bigint[]) {
   const set = setUp(voters);
   set.state.chain = apply(new StateChain(20, undefined), 30);
   return { ...set, right: apply(new StateChain(0, undefined), 30) };
 }
 
-// It put a digest of its own making into the log; who knew the right one was said to differ.
-test("consistency: a leader that does not know its digest → stamps none, and has that of who knows when all have answered", () => {
+// Regression: the leader logged a made-up digest, and members with the right one were blamed.
+test("Consistency: a leader with an unknown digest attaches none, and adopts a peer's after all voters respond", () => {
   const { consistency, state, right } = setUpUnknowing();
   consistency.reported(3n, undefined);
   consistency.tick(0);
@@ -341,7 +341,7 @@ test("consistency: a leader that does not know its digest → stamps none, and h
   assert.deepEqual(state.done, []);
 });
 
-test("consistency: nobody knows the digest → the leader begins one when all have said so; alone, at once", () => {
+test("Consistency: if no voter knows the digest, the leader starts a new chain after all have responded", () => {
   const three = setUpUnknowing();
   three.consistency.reported(2n, undefined);
   three.consistency.tick(0);
@@ -354,8 +354,8 @@ test("consistency: nobody knows the digest → the leader begins one when all ha
   assert.equal(alone.consistency.stamp()?.index, 30);
 });
 
-// A leader of etcd compares nobody: two members may have differed for long when the next one leads.
-test("consistency: a leader that does not know its digest, the others contradict each other → it takes nobody's side, and writes stop", () => {
+// An etcd leader compares no digests, so members may have diverged long before the next leader.
+test("Consistency: a leader with an unknown digest stops writes if the others disagree with each other", () => {
   const { consistency, state, right } = setUpUnknowing();
   const wrong = apply(new StateChain(0, undefined), 30, 2);
   const report = () => {
@@ -369,7 +369,7 @@ test("consistency: a leader that does not know its digest, the others contradict
   assert.deepEqual(actions(state.done), ["raise 0"]);
 });
 
-test("consistency: a leader that does not know its digest, who was found wrong has one → not taken over", () => {
+test("Consistency: a leader with an unknown digest does not adopt that of a quarantined member", () => {
   const { consistency, state, right } = setUpUnknowing();
   state.quarantined = [3n];
   consistency.reported(2n, undefined);

@@ -1,10 +1,10 @@
 /**
- * Members whose state differs are found, named and healed, while the others go on.
+ * Detects members whose state has diverged and has them repaired, while the others keep serving.
  *
- * Each member says in its answers to the leader what its state comes to (`report`). The leader
- * compares, and decides by majority: a member in the minority gets an alarm of its own, stops
- * serving, and is sent the leader's store; a leader in the minority stops serving and hands over;
- * where no majority is, the alarm is everybody's and writes stop until all voters agree again.
+ * Followers include their state digest in responses to the leader (`report`), which compares them
+ * and decides by majority. A follower in the minority gets its own CORRUPT alarm, stops serving and
+ * is sent the leader's store. A leader in the minority stops serving and transfers leadership.
+ * Without a majority digest, a cluster-wide alarm stops writes until all voters agree again.
  *
  * See docs/design/integrity.md.
  */
@@ -17,11 +17,11 @@ import type { RepairEvent } from "./event-log.ts";
 import { formatDigest, type StateChain } from "./state-chain.ts";
 import { areKnownToDiffer, type Standing, type Verdict, verdictOf } from "./verdict.ts";
 
-/** Members report at such indexes while they are busy, so that their reports can be compared. */
+/** Append responses report digests at multiples of this index, so that they are comparable. */
 export const REPORT_ENTRIES = 64;
-/** How long a difference may stay undecided, for members that do not answer, until writes stop. */
+/** How long a mismatch may stay undecided, for lack of responses, before writes are stopped. */
 export const UNDECIDED_MS_MAX = 2_000;
-/** A member that waits for another's store is sent one again after this, and twice as long ... */
+/** Delay before a quarantined member is sent the store again. Doubles with each attempt. */
 export const RESYNC_RETRY_MS = 5_000;
 const RESYNC_RETRY_MS_MAX = 300_000;
 
@@ -36,48 +36,48 @@ export interface ConsistencyMember {
 export interface ConsistencyOptions {
   readonly id: bigint;
   readonly chain: () => StateChain;
-  /** Of the store that the member has now. */
+  /** The unresolved digest mismatches recorded in the current store. */
   readonly doubts: () => UnresolvedMismatches;
   readonly isLeader: () => boolean;
-  /** All of the configuration, this one among them. */
+  /** All members of the Raft configuration, including this one. */
   readonly members: () => readonly ConsistencyMember[];
-  /** Members that have the CORRUPT alarm for themselves alone. */
+  /** Members that have a member-scoped CORRUPT alarm. */
   readonly quarantined: () => readonly bigint[];
-  /** It is so far behind that it needs a store before it can have this member's state. */
+  /** Whether a member lags so far that it needs a snapshot to catch up. */
   readonly needsStore: (id: bigint) => boolean;
-  /** The alarm of one member alone; 0n = of all, so that writes stop. May be called again. */
+  /** Raises CORRUPT for one member, or with 0n for the cluster. May be called repeatedly. */
   readonly raise: (id: bigint) => void;
-  /** The CORRUPT alarm for all members is set. */
+  /** Whether the cluster-wide CORRUPT alarm is set. */
   readonly isAllStopped: () => boolean;
-  /** Clears that alarm. May be called again. */
+  /** Clears the cluster-wide alarm. May be called repeatedly. */
   readonly resume: () => void;
-  /** This member's state is wrong; these are right and should lead. May be called again. */
+  /** Transfers leadership to one of `to`, which form the majority. May be called repeatedly. */
   readonly handOver: (to: readonly bigint[]) => void;
-  /** The member is to get this member's store. */
+  /** Sends this member's store to `id`. */
   readonly resync: (id: bigint) => void;
   readonly note: (event: RepairEvent) => void;
-  /** The member's state became another one than that of the majority in this range of entries. */
+  /** Reports the range of entries within which a member's state diverged. */
   readonly diverged: (id: bigint, range: DivergenceRange) => void;
 }
 
 export class Consistency {
-  /** A majority has another state than this member, which led: it serves nobody any more. */
+  /** As leader, this member found that a majority has a different digest. It serves no clients. */
   isSuspect = false;
-  /** Comparisons that showed a difference, since the start. */
+  /** Digest mismatches found since startup. */
   mismatches = 0;
   readonly #options: ConsistencyOptions;
   readonly #comparison: Comparison;
-  /** Members that were found to differ and not yet to agree again. */
+  /** Members found divergent and not yet repaired. */
   readonly #differing = new Set<bigint>();
   #quarantined: readonly bigint[] = [];
-  /** Members that were sent a store, and when they are to be sent the next. */
+  /** For each member that was sent the store, when to retry. */
   readonly #resyncs = new Map<bigint, { dueAtMs: number; delayMs: number }>();
   #undecidedSinceMs: number | undefined;
-  #isStampWrong = false;
-  /** Newest index at which a leader's stamp was right. */
-  #stampedAt = 0;
-  #isSplitTold = false;
-  /** The applied index at which this leader first saw the alarm for all members. */
+  #hasEntryMismatch = false;
+  /** Newest index at which a leader's digest, carried on an entry, matched the local one. */
+  #entryMatchedAt = 0;
+  #isSplitReported = false;
+  /** The applied index at which this leader first saw the cluster-wide alarm. */
   #stoppedAt: number | undefined;
 
   constructor(options: ConsistencyOptions) {
@@ -85,9 +85,9 @@ export class Consistency {
     this.#comparison = new Comparison(options.chain);
   }
 
-  /* What is said of this member */
+  /* This member's digest */
 
-  /** What goes into a message to the leader; undefined while the digest is not known. */
+  /** The digest for a response of `type` to the leader; undefined while it is unknown. */
   report(type: number): StateDigest | undefined {
     const chain = this.#options.chain();
     if (!chain.isKnown) return undefined;
@@ -95,15 +95,15 @@ export class Consistency {
     return chain.at(chain.index - (chain.index % REPORT_ENTRIES)) ?? chain.current;
   }
 
-  /** What goes into the log with the next entries; undefined while the digest is not known. */
+  /** The digest to attach to the next log entries; undefined while it is unknown. */
   stamp(): StateDigest | undefined {
     const chain = this.#options.chain();
     return chain.isKnown ? chain.current : undefined;
   }
 
   /**
-   * An entry is about to be applied. What its leader stamped on it is compared with what this
-   * member had at the same index; who does not know its own digest takes over the stamp's.
+   * Called before an entry is applied. Compares the leader's digest on the entry, if any, with the
+   * local one at the same index. A member whose digest is unknown adopts the leader's.
    */
   entry(data: Buffer): void {
     const stamp = readStamp(data);
@@ -111,16 +111,16 @@ export class Consistency {
     const chain = this.#options.chain();
     if (!chain.isKnown) return void chain.adopt(stamp);
     const agrees = chain.agrees(stamp);
-    // One's own stamps say nothing of oneself.
-    if (agrees === true && !this.#options.isLeader()) this.#stampedAt = stamp.index;
-    if (agrees !== false || this.#isStampWrong) return;
-    this.#isStampWrong = true;
+    // A leader matching the digest that it attached itself proves nothing.
+    if (agrees === true && !this.#options.isLeader()) this.#entryMatchedAt = stamp.index;
+    if (agrees !== false || this.#hasEntryMismatch) return;
+    this.#hasEntryMismatch = true;
     this.#options.doubts().differs(SOME_LEADER, stamp.index);
-    this.#options.diverged(this.#options.id, { after: this.#stampedAt, upTo: stamp.index });
-    this.#stampDiffers(stamp, chain);
+    this.#options.diverged(this.#options.id, { after: this.#entryMatchedAt, upTo: stamp.index });
+    this.#reportEntryMismatch(stamp, chain);
   }
 
-  #stampDiffers(stamp: StateDigest, chain: StateChain): void {
+  #reportEntryMismatch(stamp: StateDigest, chain: StateChain): void {
     const { id, note, members, raise } = this.#options;
     const own = chain.at(stamp.index) as StateDigest;
     const isAlone = members().every((member) => member.id === id || !member.isVoter);
@@ -137,9 +137,9 @@ export class Consistency {
     if (isAlone) raise(0n);
   }
 
-  /* What others say */
+  /* Other members' digests */
 
-  /** A member answered the leader; undefined: it does not know its digest, or is one of etcd. */
+  /** Handles a follower's response. No `digest`: it is unknown there, or the follower is etcd. */
   reported(from: bigint, digest: StateDigest | undefined): void {
     if (!this.#options.isLeader()) return;
     if (digest !== undefined) this.#comparison.reported(from, digest);
@@ -147,8 +147,8 @@ export class Consistency {
   }
 
   /**
-   * Whether a majority is known to have the state that this member had at `index`. Who is going to
-   * be given that state is not asked; the others are enough, if they are too few for a majority.
+   * Whether a quorum has confirmed this member's digest at or after `index`. `to`, the recipient of
+   * the store, does not count. If the other voters are fewer than a quorum, all of them suffice.
    */
   isAttested(index: number, to: bigint): boolean {
     const { id, members, chain } = this.#options;
@@ -163,8 +163,8 @@ export class Consistency {
   }
 
   /**
-   * Whether nobody is left who could say that another state than this member's at `index` is right:
-   * each voter but `to` has it, was found wrong, or needs a store itself and has not contradicted.
+   * Whether no voter is left that could contradict this member's state at `index`: each voter
+   * except `to` has confirmed it, is quarantined, or needs a snapshot and has reported no mismatch.
    */
   isUncontested(index: number, to: bigint): boolean {
     const { id: self, members, quarantined, needsStore } = this.#options;
@@ -184,13 +184,13 @@ export class Consistency {
     return areKnownToDiffer(others, counts(self));
   }
 
-  /** Whether anybody is known to have another state, and no majority has decided. */
+  /** Whether there is a digest mismatch that no majority has resolved. */
   get isDoubted(): boolean {
-    this.#weigh();
+    this.#updateMismatches();
     return this.#options.doubts().ids.length > 0;
   }
 
-  #weigh(): void {
+  #updateMismatches(): void {
     this.#comparison.review();
     const { others } = this.#standings();
     const quarantined = this.#options.quarantined();
@@ -205,27 +205,28 @@ export class Consistency {
       const isMember = others.some((other) => other.id === id);
       if (id !== SOME_LEADER && !isMember) doubts.forget(id);
     }
-    // Whoever that leader was: it has this state now, is wrong itself, or was removed by a person.
+    // Which leader wrote the mismatching digest is unknown. If no voter can contest this state,
+    // that leader now agrees, is quarantined, or was removed by an operator.
     const isNobodyLeft = (id: bigint, index: number): boolean =>
       id === SOME_LEADER && this.isUncontested(index, NOBODY);
     doubts.settle((id, index) => this.isAttested(index, NOBODY) || isNobodyLeft(id, index));
   }
 
-  /** Another store took the place of this member's. */
+  /** Called after this member's store was replaced. */
   storeReplaced(): void {
     this.isSuspect = false;
-    this.#isStampWrong = false;
+    this.#hasEntryMismatch = false;
     this.#comparison.clear();
   }
 
-  /** Several times a second. */
+  /** Called several times a second. */
   tick(nowMs: number): void {
     const { isLeader, chain } = this.#options;
-    this.#weigh();
-    if (!isLeader()) return this.#leave();
-    this.#healed();
+    this.#updateMismatches();
+    if (!isLeader()) return this.#resetLeaderState();
+    this.#forgetRepaired();
     if (chain().isKnown) this.#act(this.#verdict(), nowMs);
-    else this.#learn();
+    else this.#establishDigest();
     this.#resync(nowMs);
     this.#resumeIfAllAgree();
   }
@@ -242,22 +243,22 @@ export class Consistency {
     const isAgreed = others.every(({ id }) => this.#comparison.agreedAt(id) >= since);
     const isOpen = this.isSuspect || this.#quarantined.length > 0 || doubts().ids.length > 0;
     if (others.length === 0 || !isAgreed || isOpen || this.#verdict().kind !== "alike") return;
-    this.#isSplitTold = false;
+    this.#isSplitReported = false;
     resume();
   }
 
   /**
-   * A leader that does not know its digest takes over that of most who know theirs. Where nobody
-   * does, or they contradict each other, a chain begins here. That has to wait until all have
-   * answered: who knows, and was away when another chain began, would differ from it for ever.
+   * A leader whose digest is unknown adopts that of the majority of the members that know theirs.
+   * If none does, or there is no majority, it starts a new chain. It first waits for all voters to
+   * respond: an absent one with a known digest would differ from the new chain forever.
    */
-  #learn(): void {
+  #establishDigest(): void {
     const chain = this.#options.chain();
     const { others } = this.#standings();
     if (!others.every(({ id, isVoter }) => !isVoter || this.#comparison.hasAnswered(id))) return;
     const knowing = others.filter(({ reports }) => reports.length > 0);
     const witnesses = knowing.filter(({ id }) => !this.#quarantined.includes(id));
-    // Among themselves: this member has nothing to be compared with.
+    // Compare them only with each other, since this member has no digest.
     const verdict = verdictOf(
       witnesses.map((witness) => ({ ...witness, isVoter: true, agrees: false })),
       false,
@@ -268,17 +269,17 @@ export class Consistency {
     right?.reports.some((digest) => chain.adopt(digest));
   }
 
-  #leave(): void {
+  #resetLeaderState(): void {
     this.#comparison.clear();
     this.#resyncs.clear();
     this.#quarantined = [];
     this.#stoppedAt = undefined;
     this.#undecidedSinceMs = undefined;
-    this.#isSplitTold = false;
+    this.#isSplitReported = false;
   }
 
-  /** Who has lost its alarm has another state, or is to be compared anew. */
-  #healed(): void {
+  /** Forgets members whose alarm was cleared, so that their state is compared from scratch. */
+  #forgetRepaired(): void {
     const now = this.#options.quarantined();
     for (const id of this.#quarantined) {
       if (now.includes(id)) continue;
@@ -308,7 +309,7 @@ export class Consistency {
   #act(verdict: Verdict, nowMs: number): void {
     if (verdict.kind !== "undecided") this.#undecidedSinceMs = undefined;
     if (verdict.kind === "others") {
-      for (const id of verdict.wrong) this.#accuse(id);
+      for (const id of verdict.wrong) this.#markDivergent(id);
     } else if (verdict.kind === "self") {
       this.#markSelfDivergent(verdict.right);
     } else if (verdict.kind === "split") {
@@ -320,13 +321,13 @@ export class Consistency {
     }
   }
 
-  #accuse(id: bigint): void {
+  #markDivergent(id: bigint): void {
     if (!this.#differing.has(id)) {
       this.#differing.add(id);
       this.mismatches += 1;
       this.#options.note({
         kind: "difference",
-        found: `the state of member ${id.toString(16)} differs: ${this.#digests()}`,
+        found: `the state of member ${id.toString(16)} differs: ${this.#describeDigests()}`,
         why: "a majority of the voters has a different state digest",
         done: "raising CORRUPT for that member only, and sending it the leader's store",
       });
@@ -342,23 +343,23 @@ export class Consistency {
       this.mismatches += 1;
       this.#options.note({
         kind: "suspect",
-        found: `this member's state differs: ${this.#digests()}`,
+        found: `this member's state differs: ${this.#describeDigests()}`,
         why: "a majority of the voters has a different state digest",
         done: "quarantining this member, transferring leadership and waiting for a peer's store",
       });
     }
-    // Whoever leads next sends it a store, even if it should not get round to comparing.
+    // The alarm makes the next leader send this member a store without comparing digests first.
     if (!this.#quarantined.includes(this.#options.id)) this.#options.raise(this.#options.id);
     this.#options.handOver(right);
   }
 
   #stopAll(why: string): void {
-    if (!this.#isSplitTold) {
-      this.#isSplitTold = true;
+    if (!this.#isSplitReported) {
+      this.#isSplitReported = true;
       this.mismatches += 1;
       this.#options.note({
         kind: "split",
-        found: `members' states differ: ${this.#digests()}`,
+        found: `members' states differ: ${this.#describeDigests()}`,
         why,
         done: "raising CORRUPT for all members until they agree or an operator removes one",
       });
@@ -366,8 +367,8 @@ export class Consistency {
     this.#options.raise(0n);
   }
 
-  /** Of all members, for who has to find out. */
-  #digests(): string {
+  /** Every member's latest digest, as text for the event log. */
+  #describeDigests(): string {
     const { id, chain } = this.#options;
     const own = chain().current;
     const texts = [`${id.toString(16)} (local) has ${formatDigest(own)} at ${own.index}`];

@@ -1,8 +1,8 @@
-/** What is wrong with a store as opposed to its disk, its space or the program. */
+/** Tells store corruption apart from I/O errors, a full disk and bugs. */
 import { isStoreDamage } from "../backend/index.ts";
 import { LostRecord, RecordsMissing } from "../mvcc/index.ts";
 
-/** What stands in the store is not what was written; another member's store would do. */
+/** Whether `error` means that stored data is corrupt or missing, which a peer's store can fix. */
 export function isDamage(error: unknown): error is Error {
   return isStoreDamage(error) || error instanceof LostRecord || error instanceof RecordsMissing;
 }

@@ -18,7 +18,7 @@ function isAlike(change: (backend: Backend) => void, other: (backend: Backend) =
   return sameDigest(one.chain.current, two.chain.current);
 }
 
-test("digest: any difference in what an entry writes, and where → another digest", () => {
+test("DigestingBackend: any difference in table, key, value or operation changes the digest", () => {
   const put = (backend: Backend): unknown => backend.put("lease", bytes("k"), bytes("v"));
   assert.ok(isAlike(put, put));
   assert.ok(!isAlike(put, (backend) => backend.put("lease", bytes("k"), bytes("w"))));
@@ -29,7 +29,7 @@ test("digest: any difference in what an entry writes, and where → another dige
   assert.ok(!isAlike(put, () => undefined));
 });
 
-test("digest: what each member does at its own pace → no difference", () => {
+test("DigestingBackend: table local, compaction deletes and compaction progress do not change the digest", () => {
   const nothing = (): void => undefined;
   assert.ok(isAlike(nothing, (backend) => backend.put("local", bytes("k"), bytes("v"))));
   assert.ok(isAlike(nothing, (backend) => backend.delete("key", Buffer.alloc(17))));
@@ -39,7 +39,7 @@ test("digest: what each member does at its own pace → no difference", () => {
   assert.ok(!isAlike(nothing, (backend) => backend.put("meta", scheduled, Buffer.alloc(17))));
 });
 
-test("digest: is in the same batch as the effects, and is gone on from after a restart", async () => {
+test("DigestingBackend: the digest is committed with the writes, and continues after a restart", async () => {
   const medium = new MemoryMedium();
   const before = new DigestingBackend(new MemoryBackend({ medium }));
   before.put("key", Buffer.alloc(17, 1), bytes("v"));
@@ -56,7 +56,7 @@ test("digest: is in the same batch as the effects, and is gone on from after a r
   assert.ok(sameDigest(after.chain.current, before.chain.current));
 });
 
-test("digest: a store that has none, as from an etcd member → unknown, and not kept as if it were known", async () => {
+test("DigestingBackend: a store without a digest, as from etcd, has an unknown one, which is not stored", async () => {
   const medium = new MemoryMedium();
   const etcds = new MemoryBackend({ medium });
   etcds.put("key", Buffer.alloc(17, 1), bytes("v"));

@@ -1,13 +1,12 @@
 /**
- * The store, with a digest of every effect that goes into it (state-chain.ts).
+ * A backend wrapper that folds every write into the state digest (state-chain.ts).
  *
- * It stands between the rooms that write and the backend, so that nothing can be written past it:
- * what is digested is what was written and not what was meant. The digest goes into the same batch
- * as the effects and the applied index, as a row of table `meta`, which etcd passes over.
+ * All modules write through it, so the digest covers what was actually written. The digest is
+ * committed in the same batch as the writes and the applied index, as a row of table `meta` that
+ * etcd ignores.
  *
- * Left out is what members do at their own pace: table `local`, the removal of records by a
- * compaction (its revision is digested, as the row that schedules it), and the row that says how
- * far that is.
+ * Excluded are OPTIONAL_ROWS and writes whose timing differs between members: table `local`,
+ * deletions by compaction, and the compaction progress row. The scheduled revision is included.
  */
 import {
   type AppliedPoint,
@@ -34,7 +33,7 @@ const SCRUB_PROGRESS = "finishedCompactRev";
 /** Rows of table `cluster` that members of earlier releases do not write. */
 const OPTIONAL_ROWS = [CLUSTER_FEATURES, CLUSTER_FLEET, CLUSTER_ORIGIN, CLUSTER_TOKENS];
 
-/** So that equal rows of two tables differ. */
+/** A seed per table, so that equal rows in different tables have different checksums. */
 const SEEDS = new Map<Table, number>(
   TABLES.map((table) => [table, xxh32(0, Buffer.from(table, "latin1"))]),
 );
@@ -47,7 +46,7 @@ export class DigestingBackend implements Backend {
   readonly openFile?: () => Promise<StoreFile>;
   #written = -1;
 
-  /** Takes over `inner`. */
+  /** Takes ownership of `inner`. */
   constructor(inner: Backend) {
     this.#inner = inner;
     const { index } = inner.applied;
@@ -72,9 +71,10 @@ export class DigestingBackend implements Backend {
   put(table: Table, key: Buffer, value: Buffer): number {
     const checksum = this.#inner.put(table, key, value);
     const seed = SEEDS.get(table);
-    const isOwnPace = table === "meta" && key.latin1Slice(0, key.length) === SCRUB_PROGRESS;
+    const isCompactionProgress =
+      table === "meta" && key.latin1Slice(0, key.length) === SCRUB_PROGRESS;
     const isOptional = table === "cluster" && OPTIONAL_ROWS.some((row) => row.equals(key));
-    if (seed !== undefined && !isOwnPace && !isOptional) {
+    if (seed !== undefined && !isCompactionProgress && !isOptional) {
       this.#effect(table, key, seed ^ checksum, key.length + value.length);
     }
     return checksum;
@@ -83,7 +83,7 @@ export class DigestingBackend implements Backend {
   delete(table: Table, key: Buffer): void {
     this.#inner.delete(table, key);
     const seed = SEEDS.get(table);
-    // A key is deleted by a record that says so; records go when a compaction is scrubbed.
+    // Only compaction deletes from table `key`. A client's delete writes a tombstone instead.
     if (seed === undefined || table === "key") return;
     this.#effect(table, key, ~xxh32(seed, key), key.length);
   }
@@ -112,7 +112,7 @@ export class DigestingBackend implements Backend {
     return this.#inner.close();
   }
 
-  /** Unknown digests are not kept: whoever reads one takes it for good. */
+  /** An unknown digest is not stored, because any stored digest is trusted when it is read. */
   #writeDigest(): void {
     const { chain } = this;
     if (!chain.isKnown || chain.index === this.#written) return;

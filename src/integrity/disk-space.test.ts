@@ -21,45 +21,45 @@ function setUp(totalBytes: number, wasLow = false) {
     onLow: (path, free, reserve) => void state.told.push(`${path} ${free / MIB} ${reserve / MIB}`),
     onBack: () => void state.told.push("back"),
   });
-  const look = async (freeMib: number) => {
+  const check = async (freeMib: number) => {
     state.freeBytes = freeMib * MIB;
     time.advance(1_000);
     for (let turn = 0; turn < 5; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     return state.told.splice(0);
   };
-  return { watch, state, look };
+  return { watch, state, check };
 }
 
-test("disk space: less than the reserve → told at each look; back with half as much more, once (QU-02)", async () => {
-  const { watch, look } = setUp(10_000 * MIB);
-  assert.deepEqual(await look(600), []);
-  assert.deepEqual(await look(499), ["/log 499 500", "/store 499 500"]);
-  assert.deepEqual(await look(10), ["/log 10 500", "/store 10 500"]);
-  assert.deepEqual(await look(700), [], "not yet");
-  assert.deepEqual(await look(751), ["back"]);
-  assert.deepEqual(await look(751), []);
+test("DiskSpace: low space is reported on every check, and recovery once at 1.5 times the reserve (QU-02)", async () => {
+  const { watch, check } = setUp(10_000 * MIB);
+  assert.deepEqual(await check(600), []);
+  assert.deepEqual(await check(499), ["/log 499 500", "/store 499 500"]);
+  assert.deepEqual(await check(10), ["/log 10 500", "/store 10 500"]);
+  assert.deepEqual(await check(700), [], "not yet");
+  assert.deepEqual(await check(751), ["back"]);
+  assert.deepEqual(await check(751), []);
   watch.close();
-  assert.deepEqual(await look(1), []);
+  assert.deepEqual(await check(1), []);
 });
 
-test("disk space: there was too little before a restart → back is told when there is room", async () => {
-  const { look } = setUp(10_000 * MIB, true);
-  assert.deepEqual(await look(700), []);
-  assert.deepEqual(await look(800), ["back"]);
-  assert.deepEqual(await look(800), []);
+test("DiskSpace: recovery is reported if space was low before a restart", async () => {
+  const { check } = setUp(10_000 * MIB, true);
+  assert.deepEqual(await check(700), []);
+  assert.deepEqual(await check(800), ["back"]);
+  assert.deepEqual(await check(800), []);
 });
 
-test("disk space: the reserve is bounded, on very large disks and on very small ones", async () => {
+test("DiskSpace: the reserve is bounded on very large and very small disks", async () => {
   const large = setUp(1024 * 1024 * MIB);
-  assert.deepEqual(await large.look(1_025), []);
-  assert.equal((await large.look(1_023)).length, 2);
+  assert.deepEqual(await large.check(1_025), []);
+  assert.equal((await large.check(1_023)).length, 2);
   const small = setUp(64 * MIB);
-  assert.deepEqual(await small.look(17), []);
-  assert.equal((await small.look(15)).length, 2);
+  assert.deepEqual(await small.check(17), []);
+  assert.equal((await small.check(15)).length, 2);
 });
 
-test("disk space: a disk that does not say → nothing is told", async () => {
-  const { state, look } = setUp(10_000 * MIB);
+test("DiskSpace: nothing is reported if free space cannot be read", async () => {
+  const { state, check } = setUp(10_000 * MIB);
   state.isMute = true;
-  assert.deepEqual(await look(1), []);
+  assert.deepEqual(await check(1), []);
 });

@@ -1,28 +1,27 @@
 /**
- * Keeps room on the disk for what must still work when it is nearly full: deletes, compactions,
- * leases, changes of the membership. Below that the NOSPACE alarm is raised, which refuses what
- * costs space on all members, before a write of the log or the store fails; it clears itself when
- * there is room again (QU-02).
+ * Watches free disk space and keeps a reserve for deletes, compactions, leases and membership
+ * changes. Below the reserve the owner raises NOSPACE, which rejects writes that need space before
+ * a WAL or store write can fail. The alarm is cleared when space is available again (QU-02).
  */
 import type { Disk, Timer, Timers } from "../io/index.ts";
 
-const LOOK_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 const RESERVE_BYTES_MIN = 32 * 1024 * 1024;
 const RESERVE_BYTES_MAX = 1024 * 1024 * 1024;
 const RESERVE_SHARE = 0.05;
-/** Room is back when there is this many times the reserve, so that the alarm does not flap. */
-const BACK_FACTOR = 1.5;
+/** Space counts as recovered at this multiple of the reserve, so that the alarm does not flap. */
+const RECOVERY_FACTOR = 1.5;
 
 export interface DiskSpaceOptions {
   readonly disk: Pick<Disk, "space">;
-  /** The directories of log and store, which may be on different disks. */
+  /** The WAL and store directories, which may be on different disks. */
   readonly paths: readonly string[];
   readonly timers: Timers;
-  /** There was too little when this member ran last, and nobody has been told that it is over. */
+  /** Space may have been low before the restart: call `onBack` once there is enough. */
   readonly wasLow: boolean;
-  /** Called at each look while there is too little. */
+  /** Called on every check for each path whose free space is below the reserve. */
   readonly onLow: (path: string, freeBytes: number, reserveBytes: number) => void;
-  /** Called once when there is room again after `onLow`. */
+  /** Called once when space has recovered after `onLow` or `wasLow`. */
   readonly onBack: () => void;
 }
 
@@ -35,7 +34,7 @@ export class DiskSpace {
   constructor(options: DiskSpaceOptions) {
     this.#options = options;
     this.#isLow = options.wasLow;
-    this.#plan();
+    this.#schedule();
   }
 
   close(): void {
@@ -43,33 +42,33 @@ export class DiskSpace {
     this.#timer?.cancel();
   }
 
-  #plan(): void {
+  #schedule(): void {
     if (this.#isClosed) return;
-    this.#timer = this.#options.timers.after(LOOK_MS, () => void this.#look());
+    this.#timer = this.#options.timers.after(CHECK_INTERVAL_MS, () => void this.#check());
   }
 
-  /** Never rejects: a disk that does not tell how full it is shows it by itself. */
-  async #look(): Promise<void> {
+  /** Never rejects. A path whose free space cannot be read is skipped. */
+  async #check(): Promise<void> {
     const { disk, paths, onLow, onBack } = this.#options;
-    let isRoom = true;
+    let hasRecovered = true;
     for (const path of paths) {
       const found = await disk.space(path).catch(() => undefined);
       if (found === undefined) continue;
       const reserve = reserveOf(found.totalBytes);
-      if (found.freeBytes < BACK_FACTOR * reserve) isRoom = false;
+      if (found.freeBytes < RECOVERY_FACTOR * reserve) hasRecovered = false;
       if (found.freeBytes >= reserve || this.#isClosed) continue;
       this.#isLow = true;
       onLow(path, found.freeBytes, reserve);
     }
-    if (this.#isLow && isRoom && !this.#isClosed) {
+    if (this.#isLow && hasRecovered && !this.#isClosed) {
       this.#isLow = false;
       onBack();
     }
-    this.#plan();
+    this.#schedule();
   }
 }
 
-/** A twentieth of the disk, within bounds; of a disk that is smaller than that, a fourth. */
+/** 5% of the disk, clamped to between 32 MiB and 1 GiB, but at most a quarter of the disk. */
 function reserveOf(totalBytes: number): number {
   const share = Math.min(RESERVE_BYTES_MAX, RESERVE_SHARE * totalBytes);
   return Math.min(totalBytes / 4, Math.max(RESERVE_BYTES_MIN, share));

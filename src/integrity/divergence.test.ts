@@ -6,7 +6,7 @@ import { writeDivergence } from "./divergence.ts";
 
 const HEADER = { memberPrefix: 1, sequence: 2, username: "", authRevision: 0 };
 
-test("divergence: entries and effects of the range → a file that a developer can read; the newest are kept", async () => {
+test("writeDivergence: writes entries and effects in readable form, and keeps the newest 10 reports", async () => {
   const disk = new SimulatedDisk();
   await disk.makeDirectory("/member");
   const put = { ...emptyPutRequest(), key: "colour", value: Buffer.from("blue"), lease: 7n };

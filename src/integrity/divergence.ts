@@ -1,32 +1,32 @@
 /**
- * What a developer needs to find out why a state differs: the entries among which is the first that
- * had another effect, and what they did here. The leader and the member that differs write a file
- * each; the first row that is not in both is the cause.
+ * Writes a report for debugging a state divergence: the entries within which it began, and the rows
+ * that they wrote on this member. The leader and the divergent member each write a file. The first
+ * row in which the two differ points to the cause.
  */
 import { writeWhole } from "../datadir/index.ts";
 import type { Disk } from "../io/index.ts";
 import { decodeRaftRequest, type Entry, EntryType } from "../wire/index.ts";
 import type { Effect } from "./effect-log.ts";
 
-/** The state was the same at `after`, and another one at `upTo`. */
+/** The digests matched at index `after` and differed at `upTo`. */
 export interface DivergenceRange {
   readonly after: number;
   readonly upTo: number;
 }
 
 export interface Divergence extends DivergenceRange {
-  /** Whose state differs, and who writes this: ids in hex. */
+  /** IDs, in hex, of the divergent member and of the member that writes the report. */
   readonly member: string;
   readonly writer: string;
   readonly entries: readonly Entry[];
   readonly effects: readonly Effect[];
 }
 
-/** Files that are kept. */
+/** Reports kept. Those with the lowest indexes are removed first. */
 const FILES_MAX = 10;
 const NAME = /^diverge-(\d+)-[0-9a-f]+\.json$/;
 
-/** Settles with the file's path. `directory` exists. */
+/** Resolves to the report's path. `directory` must exist. */
 export async function writeDivergence(
   disk: Disk,
   directory: string,
@@ -66,14 +66,14 @@ function entryOf({ index, term, type, data }: Entry): unknown {
   }
 }
 
-/** "12.0", with a mark behind it for a deletion. */
+/** Formats a revision key as "12.0", or "12.0 deleted" for a tombstone. */
 function revisionOf(key: Buffer): string {
   if (key.length < 17) return key.toString("hex");
   const mark = key.length > 17 ? " deleted" : "";
   return `${key.readBigUInt64BE(0)}.${key.readBigUInt64BE(9)}${mark}`;
 }
 
-/** Numbers of 64 bits and bytes as text; JSON.stringify has made objects of buffers before. */
+/** JSON replacer that prints bigints and Buffers (already converted by `toJSON`) as strings. */
 function printable(_name: string, value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   const bytes = value as { type?: unknown; data?: unknown } | null;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EffectLog, EFFECTS_MAX } from "./effect-log.ts";
 
-test("effects: of a range of entries, oldest first; older than the ring → missing", () => {
+test("EffectLog: returns the effects in a range, oldest first, as far as the ring still holds them", () => {
   const log = new EffectLog();
   assert.deepEqual(log.of(0, 100), []);
   for (let index = 1; index <= EFFECTS_MAX + 10; index += 1) {

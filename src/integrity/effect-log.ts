@@ -1,8 +1,6 @@
 /**
- * The newest effects of entries, for whoever has to find out what a member did otherwise than the
- * others: which rows, and what stood in them by its checksum.
- *
- * A ring that keeps what it is given and computes nothing, since every write goes through it.
+ * The most recent rows written or deleted by applied entries, with their checksums, for divergence
+ * reports. Every write passes through here, so it is a plain ring buffer that computes nothing.
  */
 import type { Table } from "../backend/index.ts";
 import { copyShort } from "../base/index.ts";
@@ -11,13 +9,13 @@ export interface Effect {
   readonly index: number;
   readonly table: Table;
   readonly key: Buffer;
-  /** Of table, key and value; what the digest is made of. */
+  /** Covers table, key and value. This is the input to the state digest. */
   readonly checksum: number;
 }
 
-/** Rows that are remembered: some 2 000 entries of one row each. */
+/** Rows kept. Must be a power of two. */
 export const EFFECTS_MAX = 2_048;
-/** Of a key; those of table `key` have 17 or 18 bytes, and no others are longer in practice. */
+/** Longer keys are truncated. Those of table `key` have 17 or 18 bytes. */
 const KEY_BYTES_MAX = 31;
 const KEY_SLOT_BYTES = KEY_BYTES_MAX + 1;
 const SLOT_MASK = EFFECTS_MAX - 1;
@@ -26,7 +24,7 @@ export class EffectLog {
   readonly #indexes = new Float64Array(EFFECTS_MAX);
   readonly #checksums = new Int32Array(EFFECTS_MAX);
   readonly #tables: Table[] = [];
-  /** Copies, each behind its length: what lives for a while is what a collector pays for. */
+  /** Length-prefixed copies of the keys. Retaining the Buffers would add GC work. */
   readonly #keys = Buffer.alloc(EFFECTS_MAX * KEY_SLOT_BYTES);
   #count = 0;
 
@@ -43,7 +41,7 @@ export class EffectLog {
     copyShort(key, keys, at + 1, bytes);
   }
 
-  /** Of entries in (after, upTo], oldest first; what is older than the ring is missing. */
+  /** The effects of entries in (after, upTo] that are still in the ring, oldest first. */
   of(after: number, upTo: number): Effect[] {
     const found: Effect[] = [];
     for (let at = Math.max(0, this.#count - EFFECTS_MAX); at < this.#count; at += 1) {

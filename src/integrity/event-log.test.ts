@@ -24,7 +24,7 @@ const event = (kind: RepairEventKind, found = "x") => ({
   done: "done",
 });
 
-test("journal: what was noted → is logged, counted and there after a restart, oldest first", async () => {
+test("EventLog: events are logged, counted, and kept in order across a restart", async () => {
   const { open, lines } = await setUp();
   const eventLog = await open();
   eventLog.note(event("damage", "a"));
@@ -43,7 +43,7 @@ test("journal: what was noted → is logged, counted and there after a restart, 
   assert.equal(again.counts.size, 0);
 });
 
-test("journal: very many rows → the newest are kept, and the file stays small", async () => {
+test("EventLog: only the newest rows are kept, and the file stays bounded", async () => {
   const { open, disk } = await setUp();
   const eventLog = await open();
   for (let number = 0; number < 5 * EVENT_LOG_ROWS_MAX; number += 1) {
@@ -58,7 +58,7 @@ test("journal: very many rows → the newest are kept, and the file stays small"
   assert.ok(lines < 3 * EVENT_LOG_ROWS_MAX, `${lines} lines`);
 });
 
-test("journal: a file with other things in it, or a torn end → what can be read is kept", async () => {
+test("EventLog: invalid lines and a torn last line are dropped, and valid rows are kept", async () => {
   const { open, disk } = await setUp();
   const eventLog = await open();
   eventLog.note(event("damage", "a"));
@@ -76,7 +76,7 @@ test("journal: a file with other things in it, or a torn end → what can be rea
   );
 });
 
-test("journal: counts of a kind within a time → by the wall clock, restarts included", async () => {
+test("EventLog: recent() counts events of a kind by wall-clock time, across restarts", async () => {
   const { open, clock } = await setUp();
   const eventLog = await open();
   eventLog.note(event("replaced"));

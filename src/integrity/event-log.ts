@@ -10,34 +10,34 @@ import type { Clock, Disk, Logger } from "../io/index.ts";
 export type RepairEventKind =
   /** Another member's state differs from the majority's. */
   | "difference"
-  /** This member's does. */
+  /** This member's state differs from the majority's. */
   | "suspect"
-  /** Nobody can tell whose is right. */
+  /** States differ, and no digest has a majority. */
   | "split"
-  /** A record, a file or a log is not what was written. */
+  /** The store or the WAL is corrupt. */
   | "damage"
   | "quarantined"
-  /** Another member's store took the place of this one's. */
+  /** This member's store was replaced with a peer's. */
   | "replaced"
   | "healed"
   /** The disk is nearly full. */
   | "space"
-  /** It is no longer. */
+  /** The disk has free space again. */
   | "room"
   /** The leader's disk is slower than the others'. */
   | "slow disk"
-  /** This member's disk went back in time, or it came back from that. */
+  /** This member detected a disk rollback, or recovered from one. */
   | "time travel"
-  /** It was replaced too often: what is wrong is not the data. */
+  /** The store was replaced too often, which points to faulty hardware. */
   | "hardware";
 
 export interface RepairEvent {
   readonly kind: RepairEventKind;
   /** What was found, and where. */
   readonly found: string;
-  /** Why that is decided of it. */
+  /** The reason for the diagnosis. */
   readonly why: string;
-  /** What is done about it now. */
+  /** The action taken. */
   readonly done: string;
 }
 
@@ -66,7 +66,7 @@ const LEVELS: Readonly<Record<RepairEventKind, Level>> = {
 
 /** Rows that are kept. */
 export const EVENT_LOG_ROWS_MAX = 500;
-/** A row is cut to this. */
+/** Maximum length of `found`, in characters. */
 const TEXT_MAX = 2_000;
 
 export interface EventLogOptions {
@@ -77,14 +77,14 @@ export interface EventLogOptions {
 }
 
 export class EventLog {
-  /** Since the start, by kind. */
+  /** Events since startup, by kind. */
   readonly counts = new Map<RepairEventKind, number>();
   readonly #options: EventLogOptions;
   #rows: RepairEventRow[];
   /** Rows that are not in the file yet. */
   #unwritten: RepairEventRow[] = [];
   #writing: Promise<void> | undefined;
-  /** Of the file; undefined = it is to be written anew. */
+  /** The file's current size; undefined if the file must be rewritten. */
   #file: { bytes: number; rows: number } | undefined;
 
   /** Rows that cannot be read are dropped. */
@@ -116,13 +116,13 @@ export class EventLog {
     return this.#rows;
   }
 
-  /** How many of a kind there were in the last `ms`. */
+  /** Counts the events of `kind` in the last `ms` milliseconds, including before a restart. */
   recent(kind: RepairEventKind, ms: number): number {
     const sinceMs = this.#options.clock.wallMs() - ms;
     return this.#rows.filter((row) => row.kind === kind && Date.parse(row.at) >= sinceMs).length;
   }
 
-  /** `level`: of its log line, if not the usual one for its kind. */
+  /** Logs and stores an event. `level` overrides the default log level of its kind. */
   note(event: RepairEvent, level: Level = LEVELS[event.kind]): void {
     const { clock, logger } = this.#options;
     const { kind } = event;
@@ -135,19 +135,19 @@ export class EventLog {
     this.#writing ??= this.#write();
   }
 
-  /** Settles when all that was noted is in the file, or could not be written. */
+  /** Resolves once all events are written, or writing has failed. */
   async close(): Promise<void> {
     await this.#writing;
   }
 
-  /** Never rejects: a journal that cannot be written is no reason to stop. */
+  /** Never rejects: failing to write the event log must not stop the member. */
   async #write(): Promise<void> {
     while (this.#unwritten.length > 0) {
       const rows = this.#unwritten;
       this.#unwritten = [];
       try {
         if (this.#file === undefined || this.#file.rows > 2 * EVENT_LOG_ROWS_MAX)
-          await this.#renew();
+          await this.#rewrite();
         else await this.#append(this.#file, rows);
       } catch (error) {
         this.#file = undefined;
@@ -175,7 +175,7 @@ export class EventLog {
     this.#file = { bytes: file.bytes + bytes.length, rows: file.rows + rows.length };
   }
 
-  async #renew(): Promise<void> {
+  async #rewrite(): Promise<void> {
     const { disk, path } = this.#options;
     const rows = this.#rows;
     const bytes = encode(rows);

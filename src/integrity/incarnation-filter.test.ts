@@ -26,14 +26,14 @@ function proposal(incarnation: string): Entry {
   return { type: EntryType.NORMAL, term: 2, index: 5, data };
 }
 
-/** Without `sender`, the message is one of etcd or of the first release. */
+/** Without `sender`, the message has no claim, as from etcd or the first release. */
 function message(type: number, sender?: { filter: IncarnationFilter }, entries: Entry[] = []) {
   const sent: Message = { ...emptyRaftMessage(), type, from: 2n, entries };
   sender?.filter.sends(sent);
   return sent;
 }
 
-test("incarnations: a peer of another one → nothing of it is taken, until it has crossed", () => {
+test("IncarnationFilter: a peer of another incarnation is rejected until it stops claiming it", () => {
   const [{ filter }, other] = [member(OLD), member(NEW)];
   for (const type of [HELLO, VOTE, HEARTBEAT, APP, APP_RESP]) {
     assert.equal(filter.takes(message(type, other)), false);
@@ -44,20 +44,20 @@ test("incarnations: a peer of another one → nothing of it is taken, until it h
   assert.deepEqual(filter.others, []);
 });
 
-test("incarnations: a peer that claims none → admitted, also after a downgrade", () => {
+test("IncarnationFilter: a peer that makes no claim is admitted, also after a downgrade", () => {
   const { filter } = member(OLD);
   filter.takes(message(HELLO, member()));
   for (const type of [HEARTBEAT, VOTE, APP]) assert.equal(filter.takes(message(type)), true);
 });
 
-test("incarnations: a peer that has applied none → it leads only with ours in its log", () => {
+test("IncarnationFilter: a peer that has applied no incarnation may lead only with ours in its log", () => {
   const { filter } = member(OLD);
   assert.equal(filter.takes(message(VOTE, member(undefined, [proposal(NEW)]))), false);
   assert.equal(filter.takes(message(APP, member())), false);
   assert.equal(filter.takes(message(VOTE, member(undefined, [proposal(OLD)]))), true);
 });
 
-test("incarnations: applied before the leader's next heartbeat → its appends are still taken", () => {
+test("IncarnationFilter: appends are still accepted if the incarnation is applied before the leader's next heartbeat", () => {
   const [leader, { filter, state }] = [member(), member()];
   filter.takes(message(HEARTBEAT, leader));
   filter.takes(message(APP, leader, [proposal(OLD)]));
@@ -67,7 +67,7 @@ test("incarnations: applied before the leader's next heartbeat → its appends a
 });
 
 // A survivor still took a wiped member for its leader, and forwarded a write to the new cluster.
-test("incarnations: none applied here → a forwarded write only from one that is in this log", () => {
+test("IncarnationFilter: a member without an incarnation accepts forwarded writes only from one proposed in its log", () => {
   const survivor = member(OLD);
   for (const [log, isTaken] of [
     [[], false],
@@ -79,7 +79,7 @@ test("incarnations: none applied here → a forwarded write only from one that i
   }
 });
 
-test("incarnations: a forwarded request is a peer's first message → judged by its own claim", () => {
+test("IncarnationFilter: a forwarded request that is a peer's first message is checked by its own claim", () => {
   for (const type of [PROP, READ_INDEX]) {
     assert.equal(member().filter.takes(message(type, member(OLD))), false);
     assert.equal(member(NEW).filter.takes(message(type, member(OLD))), false);

@@ -42,7 +42,7 @@ const LEADING: ReadonlySet<number> = new Set([
 const FORWARDED: ReadonlySet<number> = new Set([PROP, READ_INDEX]);
 const APPLIED = "=";
 const UNDECIDED = "?";
-/** Each leader proposes one, until one is committed. Beyond: the oldest are forgotten. */
+/** Each leader proposes one until one is committed. Above this limit the oldest is dropped. */
 const PROPOSED_MAX = 16;
 /** Larger entries propose no incarnation, and are not decoded. */
 const PROPOSAL_BYTES_MAX = 128;
@@ -100,15 +100,15 @@ export class IncarnationFilter {
     }
     if (claim === undefined || claim === own) return true;
     if (claim.startsWith(APPLIED)) return false;
-    // Whoever can rightfully lead has the committed incarnation in its log, applied or not.
+    // Any legitimate leader has the committed incarnation in its log, applied or not.
     return !LEADING.has(type) || claim.includes(own.slice(1));
   }
 
-  /** The same for an HTTP request, whose headers name an applied incarnation or none. */
+  /** Like `takes`, for an HTTP request, whose headers name an applied incarnation or none. */
   admits(id: bigint, incarnation: string | undefined): boolean {
     const own = this.#own();
     if (incarnation !== undefined) this.#record(id, APPLIED + incarnation);
-    // It has moved its data aside.
+    // The peer no longer claims its other incarnation, so it has moved its data aside.
     else if ((this.of(id) ?? own) !== own) this.#record(id, UNDECIDED);
     return own === undefined || incarnation === undefined || incarnation === own;
   }

@@ -1,6 +1,6 @@
 /**
- * Nodes of the consensus, each with its lives, one of whose disks goes back in time while its votes
- * and acknowledgements are still on their way. LIVES_SCHEDULES says how many times.
+ * Runs Raft nodes with rollback detectors, and rolls back one node's disk while its votes and
+ * acknowledgements are still in flight. LIVES_SCHEDULES sets the number of random schedules.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -44,7 +44,7 @@ class Host {
   readonly id: bigint;
   disk: Disk;
   node!: RawNode;
-  lives!: RollbackDetector;
+  detector!: RollbackDetector;
   readonly #world: World;
 
   constructor(id: bigint, world: World) {
@@ -66,7 +66,7 @@ class Host {
       prng: new Prng(prng.uint32()),
       readEpoch: BigInt(prng.uint32()),
     });
-    this.lives = new RollbackDetector({
+    this.detector = new RollbackDetector({
       isRemoved: () => false,
       id,
       life: { epoch: disk.epoch, nonce: 1 + prng.below(1_000_000), base: 0 },
@@ -80,18 +80,18 @@ class Host {
         const votedTerm = vote === NONE ? Math.max(0, term - 1) : term;
         const at = { lastTerm: log.lastTerm(), lastIndex: log.lastIndex() };
         const isLeader = role === "leader";
-        // Whatever a host knows is on its disk.
+        // Writes are durable at once in this model.
         const isLeaderOnDisk = isLeader;
         return { ...at, term, votedTerm, committed, applied, isLeader, isLeaderOnDisk };
       },
       others: () =>
         ids.filter((other) => other !== id).map((other) => ({ id: other, isVoter: true })),
       send: (message) => {
-        if (this.lives.sends(message)) this.#world.send(message);
+        if (this.detector.sends(message)) this.#world.send(message);
       },
       save: () => {
-        disk.floors = this.lives.floors.all();
-        this.lives.floors.isDirty = false;
+        disk.floors = this.detector.floors.all();
+        this.detector.floors.isDirty = false;
         return Promise.resolve(true);
       },
       reborn: (other) => {
@@ -102,8 +102,8 @@ class Host {
       },
     });
     if (!isMutant) return;
-    // As if nobody told lives apart.
-    const { floors } = this.lives;
+    // The mutant accepts messages from stale boot epochs.
+    const { floors } = this.detector;
     const sighted = floors.sighted.bind(floors);
     floors.sighted = (from, life) => {
       const sighting = sighted(from, life);
@@ -112,12 +112,12 @@ class Host {
   }
 
   receive(message: Message): void {
-    if (this.lives.takes(message)) this.node.step(message);
+    if (this.detector.takes(message)) this.node.step(message);
   }
 
   campaign(): void {
-    if (!this.lives.mayStand) return;
-    if (!this.lives.mayVote) this.#world.stoodEarly += 1;
+    if (!this.detector.mayStand) return;
+    if (!this.detector.mayVote) this.#world.stoodEarly += 1;
     this.node.campaign();
   }
 
@@ -129,7 +129,7 @@ class Host {
       this.disk.append(ready.entries);
       for (const entry of ready.committedEntries) this.#world.committed(this.id, entry);
       for (const message of ready.messages)
-        if (this.lives.sends(message)) this.#world.send(message);
+        if (this.detector.sends(message)) this.#world.send(message);
       this.node.advance();
     }
     if (raft.role === "leader") this.#world.leads(this.id, raft.term);
@@ -142,14 +142,14 @@ class World {
   readonly protection: RollbackProtection;
   readonly isMutant: boolean;
   readonly hosts: Host[];
-  /** Who stands for election, and who is not there. */
+  /** The nodes that campaign, and those that are unreachable. */
   candidates = [1n, 2n];
   gone: readonly bigint[] = [];
-  /** Before it was compared with all others. */
+  /** Campaigns started before the node was allowed to vote for any candidate. */
   stoodEarly = 0;
   readonly breaches: string[] = [];
   found = 0;
-  /** Messages of the one whose disk goes back are kept for later. */
+  /** While set, most messages from the node that will be rolled back are delayed. */
   isHolding = false;
   held: Message[] = [];
   #pool: Message[] = [];
@@ -171,13 +171,13 @@ class World {
   }
 
   send(message: Message): void {
-    // As it would be after the wire: whoever sent it goes on changing nothing of it.
+    // Deep copy, as on the wire, so that the sender cannot change the message later.
     const copy = structuredClone(message);
     for (const entry of copy.entries) entry.data = Buffer.from(entry.data);
     copy.context = Buffer.from(copy.context);
     if (copy.note !== undefined) copy.note = Buffer.from(copy.note);
     const isOld = copy.from === ROLLED_BACK && copy.type !== MessageType.HELLO;
-    // Whoever comes second asks the one that has forgotten its first vote.
+    // Delay the second candidate's requests, so that they reach a node that forgot its vote.
     const isSecond = copy.from === 2n && copy.type === MessageType.VOTE;
     const isKept = (isOld && this.prng.chance(0.9)) || (isSecond && this.prng.chance(0.5));
     if (this.isHolding && isKept) this.held.push(copy);
@@ -207,8 +207,8 @@ class World {
     const host = prng.pick(this.hosts);
     const dice = prng.below(10);
     if (prng.chance(campaigns)) this.host(prng.pick(this.candidates)).campaign();
-    else if (dice === 0) host.lives.tick(0);
-    else if (dice === 1 && host.lives.mayVote) host.node.tick();
+    else if (dice === 0) host.detector.tick(0);
+    else if (dice === 1 && host.detector.mayVote) host.node.tick();
     else if (dice === 2 && host.node.raft.role === "leader") {
       this.#written += 1;
       host.node.propose(Buffer.from(String(this.#written)));
@@ -245,13 +245,13 @@ class World {
 async function schedule(seed: number, ids: readonly bigint[], isMutant: boolean): Promise<World> {
   const world = new World(seed, ids, isMutant);
   const { prng } = world;
-  for (const host of world.hosts) host.lives.tick(0);
+  for (const host of world.hosts) host.detector.tick(0);
   await world.settle();
   await world.steps(prng.below(60), prng.pick([0, 0, 0.05]));
   const old = world.host(ROLLED_BACK);
   const image = old.disk.image();
   world.isHolding = true;
-  // Both of the others stand for the same term: the one that goes back may vote for each.
+  // The other two campaign in the same term, so the rolled-back node could vote for both.
   world.host(1n).campaign();
   world.host(2n).campaign();
   await world.steps(5 + prng.below(40), prng.pick([0, 0.1]));
@@ -262,14 +262,14 @@ async function schedule(seed: number, ids: readonly bigint[], isMutant: boolean)
     world.gone = prng.pick([[], [1n], [2n], [1n, 4n], [2n, 5n]]);
   }
   old.start();
-  old.lives.tick(0);
+  old.detector.tick(0);
   await world.steps((60 + prng.below(60)) * (ids.length - 2), prng.pick([0, 0.05]));
   world.gone = [];
   await world.settle();
   return world;
 }
 
-test(`lives: a disk goes back in time with its old votes and acknowledgements under way, ${SCHEDULES} schedules → one leader a term, what is committed stays`, async () => {
+test(`RollbackDetector: a rollback with votes and acknowledgements in flight keeps one leader per term and all commits (${SCHEDULES} schedules)`, async () => {
   let found = 0;
   for (let seed = 1; seed <= SCHEDULES; seed += 1) {
     const { breaches, found: now } = await schedule(seed, THREE, false);
@@ -279,7 +279,7 @@ test(`lives: a disk goes back in time with its old votes and acknowledgements un
   assert.ok(found > 0 && found < SCHEDULES, "some are found, others have lost nothing yet");
 });
 
-test("lives: the same of five, two of which may be gone, and the one that went back stands for election", async () => {
+test("RollbackDetector: strict protection keeps Raft safe with five nodes, up to two unreachable, when the rolled-back one campaigns", async () => {
   let stoodEarly = 0;
   for (let seed = 1; seed <= SCHEDULES; seed += 1) {
     const world = await schedule(seed, FIVE, false);
@@ -289,7 +289,7 @@ test("lives: the same of five, two of which may be gone, and the one that went b
   assert.ok(stoodEarly > 0, "some stand before they were compared with all");
 });
 
-test("lives: the same where lives are not told apart → two leaders, or a commit that is lost", async () => {
+test("RollbackDetector: without boot epoch checks, the fuzzer finds two leaders in a term or a lost commit", async () => {
   for (let seed = 1; ; seed += 1) {
     assert.ok(seed < 400, "no schedule shows the difference");
     if ((await schedule(seed, THREE, true)).breaches.length > 0) return;

@@ -17,7 +17,7 @@ function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false
   for (const id of IDS) {
     const view = { term: 6, votedTerm: 6, lastTerm: 6, lastIndex: 3, committed: 3, applied: 3 };
     views.set(id, { ...view, isLeader: false, isLeaderOnDisk: false });
-    const lives = new RollbackDetector({
+    const detector = new RollbackDetector({
       id,
       life: { epoch: isStrict ? 2 : 1, nonce: Number(id), base: 0 },
       floors: [],
@@ -33,20 +33,20 @@ function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false
       reborn: () => undefined,
       proven: () => undefined,
     });
-    members.set(id, lives);
+    members.set(id, detector);
   }
   return { members, views, deliver };
 }
 
-// A leader of three that two others had voted for was killed while its own vote was still on its
-// way to a slow disk, and was taken for one whose disk went back in time (seed 2634).
-test("lives: a leader whose own vote is not on its disk yet → nobody holds it to that term", async () => {
+// Regression (seed 2634): a leader elected by the two other members was killed before its own vote
+// reached its slow disk, and was then treated as rolled back.
+test("RollbackDetector: a leader's term enters its watermark only once its own vote is durable", async () => {
   const { members, views, deliver } = pair();
   const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [
     RollbackDetector,
     RollbackDetector,
   ];
-  for (const lives of [one, two]) lives.tick(0);
+  for (const detector of [one, two]) detector.tick(0);
   await new Promise(setImmediate);
   assert.deepEqual([one.missing, two.missing], [[], []]);
   const leads = {
@@ -65,9 +65,9 @@ test("lives: a leader whose own vote is not on its disk yet → nobody holds it 
   assert.deepEqual([two.floors.of(1n).term, two.floors.of(1n).votedTerm], [7, 7]);
 });
 
-// Each replacement leaves an id behind. With the 256th there was no room for the next member's
-// life: every word of it was news, was answered with a greeting, and that with another one.
-test("lives: more members have come and gone than are remembered → they are forgotten, and whoever comes is known", async () => {
+// Regression: each replacement left an ID behind, and the 256th member could not be tracked. Its
+// boot epoch looked new in every message, which caused an endless exchange of handshakes.
+test("RollbackDetector: removed members are forgotten, so that a full watermark table admits new ones", async () => {
   const { members, deliver } = pair((id) => id > 2n);
   const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [
     RollbackDetector,
@@ -80,20 +80,20 @@ test("lives: more members have come and gone than are remembered → they are fo
   one.forgetRemoved();
   assert.deepEqual(one.floors.all(), []);
   two.floors.merge({ ...old, id: 3n, epoch: 2 });
-  for (const lives of [one, two]) lives.tick(0);
+  for (const detector of [one, two]) detector.tick(0);
   await new Promise(setImmediate);
   deliver({ ...emptyRaftMessage(), type: MessageType.HEARTBEAT, from: 2n, to: 1n, term: 7 });
   assert.deepEqual(one.missing, []);
   assert.equal(one.floors.of(3n).epoch, 0, "others may know them still");
 });
 
-test("lives: a member answers, then says no more → it is known for how long it has been silent", async () => {
+test("RollbackDetector: silentMs is the time since a peer's last response", async () => {
   const { members, deliver } = pair();
   const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [
     RollbackDetector,
     RollbackDetector,
   ];
-  for (const lives of [one, two]) lives.tick(0);
+  for (const detector of [one, two]) detector.tick(0);
   await new Promise(setImmediate);
   const answers = () =>
     deliver({ ...emptyRaftMessage(), type: MessageType.HEARTBEAT_RESP, from: 2n, to: 1n, term: 6 });
@@ -107,8 +107,8 @@ test("lives: a member answers, then says no more → it is known for how long it
   }
 });
 
-// Restarted members of a healthy cluster were said to wait for the others, every 10 s.
-test("lives: strict, restarted, and as far as all others → it does not wait; behind them → it does", async () => {
+// Regression: restarted members of a healthy cluster logged every 10 s that they were waiting.
+test("RollbackDetector: with strict protection, a restarted member may campaign only once its log is as long as its peers'", async () => {
   const { members, views } = pair(undefined, true);
   const [one, two] = IDS.map((id) => members.get(id) as RollbackDetector) as [
     RollbackDetector,
@@ -116,7 +116,7 @@ test("lives: strict, restarted, and as far as all others → it does not wait; b
   ];
   views.set(2n, { ...(views.get(2n) as RollbackDetectorView), lastIndex: 5 });
   assert.equal(one.isSuspect, true);
-  for (const lives of [one, two]) lives.tick(0);
+  for (const detector of [one, two]) detector.tick(0);
   await new Promise(setImmediate);
   assert.deepEqual([one.missing, two.missing], [[], []]);
   assert.deepEqual([one.isSuspect, two.isSuspect], [true, false]);

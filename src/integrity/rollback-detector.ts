@@ -1,18 +1,18 @@
 /**
- * Whether this member's disk went back in time, and what its peers may count on until that is known
- * (docs/design/integrity.md).
+ * Detects that this member's disk was rolled back, and restricts its part in Raft until that is
+ * ruled out (docs/design/integrity.md).
  *
- * Every member keeps floors of the others (watermarks.ts). The first words that two members
- * exchange compare: each tells what it knows of the other, and each judges itself. Until that has
- * happened with a peer, this member follows it in nothing; until it has happened with enough of
- * them, it neither votes nor stands. A member that finds that it lost what it promised says nothing
- * more: it is quarantined.
+ * Every member keeps watermarks of its peers (watermarks.ts). In a handshake, each side sends its
+ * watermark of the other, which checks its own disk against it. A member ignores a peer's appends,
+ * heartbeats and votes until their handshake is done, and neither votes nor campaigns until enough
+ * handshakes are. A member that finds it has lost acknowledged state is quarantined: it sends
+ * nothing but handshake responses.
  *
- * What a member says counts only in its latest life that is known of (Michael et al., DISC 2017,
- * crash vectors): a vote or an acknowledgement that is still on its way from an earlier one may be
- * of things that the disk has lost since.
+ * Only messages from a peer's latest known boot epoch count (crash vectors; Michael et al., DISC
+ * 2017). A vote or acknowledgement still in flight from an earlier epoch may refer to state that
+ * the disk has since lost.
  *
- * Peers that never show a life are etcd's: nothing is asked of them.
+ * Peers that never send a boot epoch are etcd members, and need no handshake.
  */
 import { compareShort, quorumSize } from "../base/index.ts";
 import type { Loss, StoredBootEpoch } from "../datadir/index.ts";
@@ -27,10 +27,10 @@ import {
 } from "../wire/index.ts";
 import { earlierLossOf, Watermarks, lossOf, MEMBERS_MAX, type Sighting } from "./watermarks.ts";
 
-/** `detect`: a peer that cannot be reached is waited for a moment. `strict`: for ever. */
+/** `detect` waits for unreachable peers only for `waitMs`. `strict` has no timeout. */
 export type RollbackProtection = "detect" | "strict";
 
-/** What the consensus of this member stands at. */
+/** This member's current Raft state. */
 export interface RollbackDetectorView {
   readonly term: number;
   readonly votedTerm: number;
@@ -40,8 +40,8 @@ export interface RollbackDetectorView {
   readonly applied: number;
   readonly isLeader: boolean;
   /**
-   * It leads, and its own vote for that is on its disk: the votes of the others may have come first
-   * (thesis 10.2.1).
+   * It is leader, and its vote for itself is durable. It can win the election on the others' votes
+   * before that write completes (Raft thesis, 10.2.1).
    */
   readonly isLeaderOnDisk: boolean;
 }
@@ -49,22 +49,22 @@ export interface RollbackDetectorView {
 export interface RollbackDetectorOptions {
   readonly id: bigint;
   readonly life: StoredBootEpoch;
-  /** What was stored of the others. */
+  /** The peer watermarks read from disk. */
   readonly floors: readonly Watermark[];
   readonly protection: RollbackProtection;
-  /** Monotonic, as `tick` is given it. */
+  /** Start time, on the monotonic clock that `tick` receives. */
   readonly nowMs: number;
   /** How long `detect` waits for peers that do not answer. */
   readonly waitMs: number;
   readonly view: () => RollbackDetectorView;
   /** All members but this one. */
   readonly others: () => readonly { readonly id: bigint; readonly isVoter: boolean }[];
-  /** The cluster removed it, and will not have it again. */
+  /** Whether `id` was permanently removed from the cluster. */
   readonly isRemoved: (id: bigint) => boolean;
   readonly send: (message: Message) => void;
-  /** Brings the floors to the disk; whether that went well. Never rejects. */
+  /** Persists the watermarks and resolves to whether that succeeded. Never rejects. */
   readonly save: () => Promise<boolean>;
-  /** What `id` promised in an earlier life counts no more. */
+  /** `id` has a new boot epoch: what it acknowledged in earlier epochs must no longer count. */
   readonly reborn: (id: bigint) => void;
   /** This member has lost Raft state. Called at most once. */
   readonly proven: (loss: Loss) => void;
@@ -73,7 +73,7 @@ export interface RollbackDetectorOptions {
 const { APP, APP_RESP, HEARTBEAT, HEARTBEAT_RESP, VOTE, VOTE_RESP } = MessageType;
 const { HELLO, HELLO_RESP, PRE_VOTE, PRE_VOTE_RESP, SNAP, TIMEOUT_NOW } = MessageType;
 
-/** What is taken only from a peer that was compared with. */
+/** Messages accepted from a Holdfast peer only after the handshake. */
 const GUARDED: ReadonlySet<number> = new Set([
   APP,
   SNAP,
@@ -85,8 +85,8 @@ const GUARDED: ReadonlySet<number> = new Set([
   TIMEOUT_NOW,
 ]);
 const ELECTING: ReadonlySet<number> = new Set([VOTE, PRE_VOTE, TIMEOUT_NOW]);
-/** What says all that its sender knows. */
-const TELLING: ReadonlySet<number> = new Set([
+/** Messages that carry all of the sender's watermarks. */
+const WITH_WATERMARKS: ReadonlySet<number> = new Set([
   HEARTBEAT,
   VOTE,
   PRE_VOTE,
@@ -95,19 +95,19 @@ const TELLING: ReadonlySet<number> = new Set([
   HELLO,
   HELLO_RESP,
 ]);
-/** Calls of `tick` between two greetings of one that does not answer, after the first ones. */
+/** Ticks between handshake retries, after the first HANDSHAKES_EAGER ticks, which all retry. */
 const HANDSHAKE_TICKS = 20;
 const HANDSHAKES_EAGER = 20;
 
 interface Heard {
   readonly note: Buffer;
-  /** Of the floors, when it had been learnt. */
+  /** `Watermarks.livesVersion` after the note was processed. */
   readonly livesVersion: number;
-  /** When it came last. */
+  /** When the note was last received. */
   atMs: number;
 }
 
-/** How far a peer was when it answered. */
+/** A member's term and log position, as in its handshake response. */
 interface Position {
   readonly term: number;
   readonly lastTerm: number;
@@ -117,19 +117,19 @@ interface Position {
 export class RollbackDetector {
   readonly floors: Watermarks;
   readonly #options: RollbackDetectorOptions;
-  readonly #lifeNote: Buffer;
+  readonly #bootEpochNote: Buffer;
   #ackNote: Buffer | undefined;
-  /** Peers that showed a life since this one began. */
-  readonly #ours = new Set<bigint>();
+  /** Peers that have sent a boot epoch since startup, and so are known to run Holdfast. */
+  readonly #holdfastPeers = new Set<bigint>();
   readonly #compared = new Map<bigint, Position>();
-  /** The last note of each peer that told of lives alone, all of them known. */
+  /** Each peer's last processed note that held only boot epochs, so that repeats are skipped. */
   readonly #heard = new Map<bigint, Heard>();
   #isQuarantined = false;
   /** The commit index when this member last learned that an operator had accepted a loss. */
   #acceptedAtCommit: number | undefined;
   #ticks = 0;
   #nowMs: number;
-  #hasVoted = false;
+  #isVotingAllowed = false;
 
   constructor(options: RollbackDetectorOptions) {
     this.#options = options;
@@ -137,7 +137,7 @@ export class RollbackDetector {
     this.floors = new Watermarks(options.floors);
     const { epoch, base } = options.life;
     if (base === epoch) this.#acceptedAtCommit = options.view().committed;
-    this.#lifeNote = encodePeerNote({ life: options.life, floors: [], epochs: [] });
+    this.#bootEpochNote = encodePeerNote({ life: options.life, floors: [], epochs: [] });
   }
 
   get isQuarantined(): boolean {
@@ -152,36 +152,36 @@ export class RollbackDetector {
     return this.#acceptedAtCommit === this.#options.view().committed;
   }
 
-  /** It was not compared with enough others, or is not as far as they were: it does not stand. */
+  /** It may not campaign yet: too few handshakes are done, or its log is behind those peers'. */
   get isSuspect(): boolean {
     return !this.#isQuarantined && !this.mayStand;
   }
 
   /**
-   * How long ago something came of `id` that a member in quarantine does not say. Infinite when
-   * nothing ever did.
+   * Time since the last append, append response or heartbeat response from `id`, none of which a
+   * quarantined member sends. Infinite if there has been none.
    */
   silentMs(id: bigint): number {
     return this.#nowMs - (this.#heard.get(id)?.atMs ?? Number.NEGATIVE_INFINITY);
   }
 
-  /** Voters that it waits for. */
+  /** Voters whose handshake is not done yet. */
   get missing(): readonly bigint[] {
     const voters = this.#options.others().filter(({ isVoter }) => isVoter);
     return voters.filter(({ id }) => !this.#compared.has(id)).map(({ id }) => id);
   }
 
-  /** What this member itself noted of its promises, on a disk of its own. */
-  witnessed(floor: Watermark): void {
-    if (floor.id === this.#options.id) this.#check(floor);
+  /** Checks the disk against this member's own watermark from the witness file. */
+  witnessed(watermark: Watermark): void {
+    if (watermark.id === this.#options.id) this.#check(watermark);
   }
 
-  /** Quarantines this member if it lacks what `floor` says it has promised. */
-  #check(floor: Watermark): void {
+  /** Quarantines this member if it lacks state that the watermark says it has acknowledged. */
+  #check(watermark: Watermark): void {
     const { life, view } = this.#options;
-    const evidence = lossOf({ life, ...view() }, floor);
+    const evidence = lossOf({ life, ...view() }, watermark);
     if (evidence !== undefined) return this.prove({ reason: "rolled-back", evidence });
-    const earlier = earlierLossOf(life, floor);
+    const earlier = earlierLossOf(life, watermark);
     if (earlier !== undefined) this.prove({ reason: "forked", evidence: earlier });
   }
 
@@ -201,11 +201,11 @@ export class RollbackDetector {
 
   get mayVote(): boolean {
     if (this.#isQuarantined) return false;
-    if (!this.#hasVoted) this.#hasVoted = this.#isComparedEnough();
-    return this.#hasVoted;
+    if (!this.#isVotingAllowed) this.#isVotingAllowed = this.#isComparedEnough();
+    return this.#isVotingAllowed;
   }
 
-  /** With `strict` its vote for itself is as one for any candidate. */
+  /** Whether it may campaign. With `strict`, the rule for voting for any candidate applies. */
   get mayStand(): boolean {
     if (this.mayVote) return true;
     const view = this.#options.view();
@@ -217,18 +217,20 @@ export class RollbackDetector {
     const voters = others().filter(({ isVoter }) => isVoter);
     const compared = voters.filter(({ id }) => this.#compared.has(id));
     const isAll = compared.length === voters.length;
-    // A member that never lived before has promised nothing.
-    // Nor has one with an empty log whose loss an operator accepted.
+    // A member on its first boot has acknowledged nothing. Nor has one with an empty log whose loss
+    // an operator accepted.
     const isNew = life.epoch === 1 || (life.base > 0 && this.#options.view().lastIndex === 0);
     if (protection === "strict") return (isAll && isNew) || this.#isCovered(this.#options.view());
     return isAll || isNew || this.#nowMs - nowMs >= waitMs;
   }
 
   /**
-   * Some voters are missing. Whatever is committed is on a quorum, so that of n voters any
-   * n - quorum + 1 others have all of it between them, and know of every term that was won: it is
-   * enough to be as far as they were. Of a candidate the same is enough for a vote: else a member
-   * that lags would wait for one that was removed since, and the others for its vote.
+   * Whether a candidate at this position is safe to vote for, even if some voters are missing.
+   * Every committed entry is on a quorum, so of n voters any n - quorum + 1 others together hold
+   * all of them and know every term that had a leader. It suffices to have a later term than those
+   * peers had, and a log at least as up to date. This must hold for other candidates too, or a
+   * lagging member would wait for a peer that has since been removed, while the others wait for its
+   * vote.
    */
   #isCovered({ term, lastTerm, lastIndex }: Position): boolean {
     const voters = this.#options.others().filter(({ isVoter }) => isVoter);
@@ -244,13 +246,13 @@ export class RollbackDetector {
     });
   }
 
-  /** What asks for its vote, or has it stand. */
+  /** Whether to accept a vote request or a MsgTimeoutNow. */
   #mayHelpElect({ type, term, logTerm, index }: Message): boolean {
     if (type === TIMEOUT_NOW) return this.mayStand;
     return this.mayVote || this.#mayVoteAt({ term, lastTerm: logTerm, lastIndex: index });
   }
 
-  /** For a candidate that stands in this term, and is that far. */
+  /** Whether `strict` protection allows a vote for a candidate at this term and log position. */
   #mayVoteAt(candidate: Position): boolean {
     if (this.#isQuarantined || this.#options.protection !== "strict") return false;
     return this.#isCovered(candidate);
@@ -258,17 +260,17 @@ export class RollbackDetector {
 
   /* Messages out */
 
-  /** Adds what the peer needs to know. False: it is not to be sent. */
+  /** Attaches the boot epoch and watermarks. Returns false if the message must not be sent. */
   sends(message: Message): boolean {
     const { type } = message;
     if (this.#isQuarantined && type !== HELLO_RESP) return false;
-    if (type === APP) message.note = this.#lifeNote;
+    if (type === APP) message.note = this.#bootEpochNote;
     else if (type === APP_RESP || type === HEARTBEAT_RESP) message.note = this.#ackNoteNow();
-    else if (TELLING.has(type)) message.note = this.#fullNote(message);
+    else if (WITH_WATERMARKS.has(type)) message.note = this.#fullNote(message);
     return true;
   }
 
-  /** Whoever counts an acknowledgement has to know of all lives that its sender knows of. */
+  /** A leader that counts an acknowledgement must learn every boot epoch its sender knows. */
   #ackNoteNow(): Buffer {
     const { life } = this.#options;
     this.#ackNote ??= encodePeerNote({ life, floors: [], epochs: this.floors.epochs() });
@@ -277,10 +279,12 @@ export class RollbackDetector {
 
   #fullNote({ to, type }: Message): Buffer {
     const { id, life, view } = this.#options;
-    const floors = this.floors.all().filter((floor) => floor.id !== to && floor.id !== id);
+    const floors = this.floors
+      .all()
+      .filter((watermark) => watermark.id !== to && watermark.id !== id);
     const { isLeaderOnDisk, term, applied } = view();
     const own = { ...this.floors.of(id), ...life };
-    // It has voted for itself, and what it has applied is on its disk.
+    // A leader vouches for itself: its vote and its applied entries are on its disk.
     floors.push(isLeaderOnDisk ? { ...own, term, votedTerm: term, stable: applied } : own);
     const superseded =
       type === HELLO || type === HELLO_RESP ? this.floors.superseded(to) : undefined;
@@ -291,7 +295,7 @@ export class RollbackDetector {
 
   /* Messages in */
 
-  /** Whether the consensus may have it. */
+  /** Processes an incoming message's note, and returns whether Raft may see the message. */
   takes(message: Message): boolean {
     const { type, from } = message;
     const isRepeated =
@@ -299,20 +303,21 @@ export class RollbackDetector {
     const note =
       message.note === undefined || isRepeated ? undefined : decodePeerNote(message.note);
     if (note !== undefined) {
-      if (this.#ours.size < MEMBERS_MAX) this.#ours.add(from);
+      if (this.#holdfastPeers.size < MEMBERS_MAX) this.#holdfastPeers.add(from);
       const sighting = this.#learn(message, note);
       if (type === HELLO) void this.#answer(from);
-      if (sighting === "new" && !this.#isQuarantined) this.#greet(HELLO, from);
+      if (sighting === "new" && !this.#isQuarantined) this.#sendHandshake(HELLO, from);
       if (sighting === "stale") return false;
     }
     if (type === HELLO || type === HELLO_RESP || this.#isQuarantined) return false;
-    if (GUARDED.has(type) && this.#ours.has(from) && !this.#compared.has(from)) return false;
+    if (GUARDED.has(type) && this.#holdfastPeers.has(from) && !this.#compared.has(from))
+      return false;
     if (ELECTING.has(type) && !this.#mayHelpElect(message)) return false;
-    this.#remember(message);
+    this.#recordPromise(message);
     return true;
   }
 
-  /** Appends and their answers repeat the same lives, thousands of times a second. */
+  /** Fast path: appends and their responses repeat the same note thousands of times a second. */
   #hasHeard(from: bigint, note: Buffer): boolean {
     const heard = this.#heard.get(from);
     if (heard?.livesVersion !== this.floors.livesVersion) return false;
@@ -332,18 +337,19 @@ export class RollbackDetector {
       this.#compared.delete(from);
       if (before > 0) reborn(from);
     }
-    for (const floor of note.floors) {
-      if (floor.id === self) this.#judge(message, floor);
-      else if (!isRemoved(floor.id) && this.floors.merge(floor)) this.#raised(floor.id);
+    for (const watermark of note.floors) {
+      if (watermark.id === self) this.#checkOwnWatermark(message, watermark);
+      else if (!isRemoved(watermark.id) && this.floors.merge(watermark))
+        this.#epochRaised(watermark.id);
     }
     for (const row of note.epochs) {
       if (row.id === self || isRemoved(row.id)) continue;
-      if (this.floors.raise(row)) this.#raised(row.id);
+      if (this.floors.raise(row)) this.#epochRaised(row.id);
     }
     if (this.floors.acceptedLosses > acceptedLosses) {
       this.#acceptedAtCommit = this.#options.view().committed;
     }
-    if (note.floors.length === 0 && sighting !== "stale" && this.#ours.has(from)) {
+    if (note.floors.length === 0 && sighting !== "stale" && this.#holdfastPeers.has(from)) {
       const { livesVersion } = this.floors;
       const bytes = Buffer.from(message.note as Buffer);
       this.#heard.set(from, { note: bytes, livesVersion, atMs: this.#nowMs });
@@ -351,25 +357,25 @@ export class RollbackDetector {
     return sighting;
   }
 
-  #raised(id: bigint): void {
+  #epochRaised(id: bigint): void {
     this.#ackNote = undefined;
     this.#options.reborn(id);
   }
 
-  /** Words from before the sender knew of this life may show a loss, never that there is none. */
-  #judge(message: Message, floor: Watermark): void {
+  /** Any watermark can prove a loss, but only one of this boot epoch completes the handshake. */
+  #checkOwnWatermark(message: Message, watermark: Watermark): void {
     const { life } = this.#options;
-    this.#check(floor);
-    const isOfNow = floor.epoch === life.epoch && floor.nonce === life.nonce;
-    if (message.type !== HELLO_RESP || !isOfNow || this.#isQuarantined) return;
+    this.#check(watermark);
+    const isCurrentEpoch = watermark.epoch === life.epoch && watermark.nonce === life.nonce;
+    if (message.type !== HELLO_RESP || !isCurrentEpoch || this.#isQuarantined) return;
     this.floors.shown(message.from);
     const { rejectHint, logTerm, index } = message;
     this.#compared.set(message.from, { term: rejectHint, lastTerm: logTerm, lastIndex: index });
   }
 
-  /** What the sender can not take back. What a leader is it says itself, in notes. */
-  #remember({ type, from, term, reject, index }: Message): void {
-    if (!this.#ours.has(from)) return;
+  /** Raises the sender's watermark by its vote or acknowledgement. Leaders report their own. */
+  #recordPromise({ type, from, term, reject, index }: Message): void {
+    if (!this.#holdfastPeers.has(from)) return;
     if (type === VOTE_RESP) {
       this.floors.promised(from, { term, isVote: !reject });
     } else if (type === APP_RESP) {
@@ -380,38 +386,38 @@ export class RollbackDetector {
     }
   }
 
-  /** Forgets the members that were removed: peers that know them still are not believed. */
+  /** Forgets removed members. `#learn` ignores what peers still report about them. */
   forgetRemoved(): void {
     const { isRemoved } = this.#options;
     this.floors.forget(isRemoved);
-    for (const id of this.#ours) {
+    for (const id of this.#holdfastPeers) {
       if (!isRemoved(id)) continue;
-      this.#ours.delete(id);
+      this.#holdfastPeers.delete(id);
       this.#compared.delete(id);
       this.#heard.delete(id);
     }
   }
 
-  /* Greetings */
+  /* Handshakes */
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     this.#ticks += 1;
     if (this.#isQuarantined) return;
     const isEager = this.#ticks <= HANDSHAKES_EAGER || this.#ticks % HANDSHAKE_TICKS === 0;
-    // A member that joins is heard before it knows who belongs to the cluster.
-    const ids = new Set(this.#ours);
+    // A joining member hears from peers before it knows the membership.
+    const ids = new Set(this.#holdfastPeers);
     if (isEager) for (const { id } of this.#options.others()) ids.add(id);
-    for (const id of ids) if (!this.#compared.has(id)) this.#greet(HELLO, id);
+    for (const id of ids) if (!this.#compared.has(id)) this.#sendHandshake(HELLO, id);
   }
 
-  /** What this member knows of the asker is on its disk before it is told. */
+  /** Responds to a handshake only after the peer's watermark, with its new epoch, is durable. */
   async #answer(to: bigint): Promise<void> {
     if (!(await this.#options.save())) return;
-    this.#greet(HELLO_RESP, to);
+    this.#sendHandshake(HELLO_RESP, to);
   }
 
-  #greet(type: number, to: bigint): void {
+  #sendHandshake(type: number, to: bigint): void {
     const { id, view, send } = this.#options;
     const message = { ...emptyRaftMessage(), type, from: id, to };
     const { term, lastTerm, lastIndex } = view();

@@ -49,7 +49,7 @@ async function setUp(rows: number, firstPassMs?: number) {
   return { scrubber, log, state, run, disk, time };
 }
 
-test("verifier: reads all of the store and the log, at no more than 2 MiB/s, once an hour", async () => {
+test("Scrubber: reads the whole store and WAL once an hour, at no more than 2 MiB/s", async () => {
   const { scrubber, log, state, run } = await setUp(2_000);
   await run(5_000, 1_000);
   await run(640, 64);
@@ -65,7 +65,7 @@ test("verifier: reads all of the store and the log, at no more than 2 MiB/s, onc
   await log.close();
 });
 
-/** The store's answer to the first slice, which the test gives. */
+/** Starts a pass whose first store read stays pending until the test settles `slice`. */
 async function setUpWaiting() {
   const parts = await setUp(10);
   const sound = parts.state.backend;
@@ -75,7 +75,7 @@ async function setUpWaiting() {
   return { ...parts, sound, slice };
 }
 
-test("verifier: closed while a slice waits for the disk → it ends with that slice", async () => {
+test("Scrubber: close() during a pending read ends the pass after that read", async () => {
   const { scrubber, log, slice } = await setUpWaiting();
   const closed = scrubber.close();
   slice.resolve({ bytes: 300, next: rowKey(1) });
@@ -84,7 +84,7 @@ test("verifier: closed while a slice waits for the disk → it ends with that sl
   await log.close();
 });
 
-test("verifier: damage of a store that was replaced meanwhile → the new one is not accused", async () => {
+test("Scrubber: corruption in a store that has since been replaced is not reported", async () => {
   const { scrubber, log, state, run, sound, slice } = await setUpWaiting();
   state.backend = sound;
   slice.reject(new CorruptRecord("key", rowKey(3), 1, 2));
@@ -94,7 +94,7 @@ test("verifier: damage of a store that was replaced meanwhile → the new one is
   await log.close();
 });
 
-test("verifier: told when to begin → it does so then", async () => {
+test("Scrubber: the first pass starts after firstPassMs", async () => {
   const { scrubber, log, run } = await setUp(10, 300);
   await run(200, 100);
   assert.equal(scrubber.bytes, 0);
@@ -106,17 +106,17 @@ test("verifier: told when to begin → it does so then", async () => {
   await log.close();
 });
 
-test("verifier: a record that fails its checksum → told once a pass, and looked for again", async () => {
+test("Scrubber: a checksum failure is reported once, and the pass is retried", async () => {
   const { scrubber, log, state, run } = await setUp(10);
   const sound = state.backend;
-  const rotten: Backend = Object.create(sound, {
+  const corrupt: Backend = Object.create(sound, {
     scan: {
       value: () => {
         throw new CorruptRecord("key", rowKey(3), 1, 2);
       },
     },
   });
-  state.backend = rotten;
+  state.backend = corrupt;
   await run(6_000, 1_000);
   assert.deepEqual(state.found, ["store: CorruptRecord"]);
   state.backend = sound;
@@ -127,7 +127,7 @@ test("verifier: a record that fails its checksum → told once a pass, and looke
   await log.close();
 });
 
-test("verifier: a log that rots → told; a close in the middle of a pass → it ends", async () => {
+test("Scrubber: WAL corruption is reported, and close() ends a running pass", async () => {
   const { scrubber, log, state, run, disk } = await setUp(2_000);
   const [segment] = log.segments;
   assert.ok(segment !== undefined);
@@ -141,9 +141,9 @@ test("verifier: a log that rots → told; a close in the middle of a pass → it
   await log.close();
 });
 
-// Clients had taken all files that the process may open. The log went on in a new segment, for
-// which there was none either: that ended the member.
-test("verifier: no file can be opened → the log is looked at later, and not taken for damaged", async () => {
+// Regression: clients had used up all file descriptors. The WAL was treated as corrupt, opening a
+// new segment failed too, and the member exited.
+test("Scrubber: EMFILE is retried later, and not reported as WAL corruption", async () => {
   const { scrubber, log, state, run, disk } = await setUp(0);
   disk.failNext("open", "EMFILE");
   await run(6_000, 1_000);

@@ -8,7 +8,7 @@ function step(chain: StateChain, index: number, rows: readonly number[], term = 
   chain.applied(index, term);
 }
 
-test("chain: the same effects → the same digest at each index, also with rows in one entry or none", () => {
+test("StateChain: equal effects give equal digests at every index, for entries with any number of rows", () => {
   const one = new StateChain(0, undefined);
   const other = new StateChain(0, undefined);
   const prng = new Prng(1);
@@ -22,7 +22,7 @@ test("chain: the same effects → the same digest at each index, also with rows 
   assert.equal(one.agrees({ ...other.current, a: 0 }), false);
 });
 
-test("chain: one entry with another effect → it differs there and for ever after", () => {
+test("StateChain: one entry with a different effect changes the digest from that index on", () => {
   const mistakes: readonly (readonly number[])[] = [[], [1, 2], [2, 1], [3], [1, 2, 3, 3]];
   for (const rows of mistakes) {
     const right = new StateChain(0, undefined);
@@ -35,7 +35,7 @@ test("chain: one entry with another effect → it differs there and for ever aft
   }
 });
 
-test("chain: the same effects in another term, or at another index → another digest", () => {
+test("StateChain: the same effects in another term give a different digest", () => {
   const one = new StateChain(0, undefined);
   const other = new StateChain(0, undefined);
   step(one, 1, [5]);
@@ -43,7 +43,7 @@ test("chain: the same effects in another term, or at another index → another d
   assert.equal(one.agrees(other.current), false);
 });
 
-test("chain: goes on from a stored digest as if it had never stopped; from one unknown it compares nothing", () => {
+test("StateChain: continues from a stored digest, and compares nothing while the digest is unknown", () => {
   const whole = new StateChain(0, undefined);
   for (let index = 1; index <= 50; index += 1) step(whole, index, [index]);
   const again = new StateChain(50, whole.current);
@@ -55,7 +55,7 @@ test("chain: goes on from a stored digest as if it had never stopped; from one u
   assert.ok(sameDigest(whole.current, again.current));
 });
 
-test("chain: one that does not know its beginning takes over a digest → the same from then on", () => {
+test("StateChain: a chain with an unknown start matches a peer's after adopting its digest", () => {
   const whole = new StateChain(0, undefined);
   const stranger = new StateChain(40, undefined);
   for (let index = 1; index <= 100; index += 1) {
@@ -71,7 +71,7 @@ test("chain: one that does not know its beginning takes over a digest → the sa
   assert.equal(stranger.at(70), undefined, "what was remembered of the unknown is forgotten");
 });
 
-test("chain: remembers so many entries and no more", () => {
+test("StateChain: keeps the digests of only the last CHAIN_ENTRIES entries", () => {
   const chain = new StateChain(0, undefined);
   for (let index = 1; index <= CHAIN_ENTRIES + 10; index += 1) step(chain, index, [index]);
   assert.equal(chain.at(10), undefined);

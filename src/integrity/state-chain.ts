@@ -1,23 +1,22 @@
 /**
- * A chain over the effects of every applied entry: two members that have applied the same entries
- * with the same effects have the same digest at the same index, and after one entry that had
- * another effect they never have again.
+ * The state digest: a rolling checksum of the rows that applied entries write. Members that applied
+ * the same entries with the same effects have equal digests at each index. After one entry with a
+ * different effect, their digests stay different.
  *
- * Each entry is one step of a polynomial, D(i) = D(i-1) * M + e(i) modulo 2^32, on two lanes, where
- * e(i) comes from the rows that the entry wrote. M is odd, so that a difference is multiplied by
- * something invertible and cannot die out. That the chain is linear lets a member that does not
- * know its beginning (its store came from an etcd member) take over the digest that others have at
- * some index, and go on from there with the steps that it has taken meanwhile.
+ * D(i) = D(i-1) * M + e(i) modulo 2^32, on two lanes, where e(i) is derived from the rows of entry
+ * i. M is odd and thus invertible, so a difference never fades. Because the chain is linear, a
+ * member that lacks its start (its store came from etcd) can adopt a peer's digest at some index
+ * and carry it forward over the entries that it has applied since.
  *
- * It finds faults, not forgers: rows enter by their CRC-32C, which sees every burst of up to 32
- * bits, and any other difference but one in four billion.
+ * It detects faults, not tampering. Rows enter by their CRC-32C, which catches every burst error of
+ * up to 32 bits, and misses other differences once in four billion.
  *
  * See docs/design/integrity.md.
  */
 import { assert } from "../base/index.ts";
 import type { StateDigest } from "../wire/index.ts";
 
-/** Digests are remembered for as many entries: under load about a quarter of a second. */
+/** Number of recent entries whose digests are kept: about a quarter of a second under load. */
 export const CHAIN_ENTRIES = 16_384;
 const SLOT_MASK = CHAIN_ENTRIES - 1;
 
@@ -25,19 +24,19 @@ const MULTIPLIER_A = 0x9e3779b1 | 0;
 const MULTIPLIER_B = 0x85ebca6b | 0;
 
 export class StateChain {
-  /** Whether its digests can be compared with others'. */
+  /** Whether the digest is known, and so can be compared with other members'. */
   isKnown: boolean;
   #index: number;
   #a: number;
   #b: number;
-  /** Of the entry whose rows come in. */
+  /** Accumulators for the rows of the entry being applied. */
   #entryA = 0;
   #entryB = 0;
   readonly #indexes = new Float64Array(CHAIN_ENTRIES).fill(-1);
   readonly #ringA = new Int32Array(CHAIN_ENTRIES);
   readonly #ringB = new Int32Array(CHAIN_ENTRIES);
 
-  /** Goes on from `digest`, or from an unknown one at `index`. */
+  /** Continues from `digest`, or from an unknown digest at `index`. */
   constructor(index: number, digest: StateDigest | undefined) {
     assert(digest === undefined || digest.index === index, "a digest is of the applied index");
     this.#index = index;
@@ -51,13 +50,13 @@ export class StateChain {
     return this.#index;
   }
 
-  /** A row that the entry which is being applied wrote or removed. */
+  /** Adds a row that the entry being applied wrote or deleted. */
   row(checksum: number, bytes: number): void {
     this.#entryA = (Math.imul(this.#entryA, MULTIPLIER_B) + checksum) | 0;
     this.#entryB = (Math.imul(this.#entryB, MULTIPLIER_A) + (checksum ^ (bytes << 7))) | 0;
   }
 
-  /** The entry of `index` is applied, and all that came before it. */
+  /** Advances the chain: all entries up to `index` are applied. */
   applied(index: number, term: number): void {
     const steps = index - this.#index;
     assert(steps > 0, "entries are applied in order");
@@ -74,14 +73,14 @@ export class StateChain {
     return { index: this.#index, a: this.#a, b: this.#b };
   }
 
-  /** Undefined when it is not remembered, or not yet there. */
+  /** The digest at `index`; undefined if it is no longer kept or not yet applied. */
   at(index: number): StateDigest | undefined {
     const slot = index & SLOT_MASK;
     if (this.#indexes[slot] !== index) return undefined;
     return { index, a: this.#ringA[slot] as number, b: this.#ringB[slot] as number };
   }
 
-  /** Whether `other` is what this chain has at its index; undefined when that cannot be told. */
+  /** Whether `other` matches the local digest at its index; undefined if there is none. */
   agrees(other: StateDigest): boolean | undefined {
     if (!this.isKnown) return undefined;
     const slot = other.index & SLOT_MASK;
@@ -90,8 +89,8 @@ export class StateChain {
   }
 
   /**
-   * Takes others' word for what it was at `digest.index`. False: it does not remember its own steps
-   * since then, so that it has to wait for a newer one.
+   * Adopts a peer's digest at `digest.index` and carries it forward to the applied index. Returns
+   * false if that index is not in the ring; the caller must then wait for another digest.
    */
   adopt(digest: StateDigest): boolean {
     const slot = digest.index & SLOT_MASK;
@@ -101,7 +100,7 @@ export class StateChain {
     const missingB = (digest.b - (this.#ringB[slot] as number)) | 0;
     this.#a = (this.#a + Math.imul(missingA, power(MULTIPLIER_A, steps))) | 0;
     this.#b = (this.#b + Math.imul(missingB, power(MULTIPLIER_B, steps))) | 0;
-    // What is remembered from before is of the unknown beginning.
+    // The digests in the ring were computed from the unknown start, and are invalid.
     this.#indexes.fill(-1);
     this.#remember();
     this.isKnown = true;
@@ -120,7 +119,7 @@ export function sameDigest(one: StateDigest, other: StateDigest): boolean {
   return one.index === other.index && one.a === other.a && one.b === other.b;
 }
 
-/** As operators see it: sixteen digits. */
+/** Formats a digest as 16 hex digits. */
 export function formatDigest({ a, b }: StateDigest): string {
   return (a >>> 0).toString(16).padStart(8, "0") + (b >>> 0).toString(16).padStart(8, "0");
 }

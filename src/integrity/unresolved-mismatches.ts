@@ -1,15 +1,15 @@
 /**
- * Who was found to have another state than this member, while nobody could decide whose is right.
- * A member that loses the lead, or starts anew, forgets what it compared, and not this: should it
- * lead again while those who contradicted it do not answer, its state may still be the wrong one.
+ * Members whose digest differed from this member's, with no majority to decide which is right. The
+ * record survives restarts and loss of leadership: if this member leads again while those members
+ * are unreachable, its state may still be the wrong one.
  *
- * Shape: one row of table `local` of the store that is doubted, and gone with it; for each who
- *   differs 16 bytes, big-endian: its id, and the first index at which it differed. A
- *   crash before the row is on the medium is as one before the report came.
+ * Stored as one row of table `local`, so it goes away when the store is replaced. Each mismatch
+ * takes 16 bytes, big-endian: the member ID and the first index that differed. A crash before the
+ * row is durable is equivalent to a crash before the report arrived.
  */
 import type { Backend } from "../backend/index.ts";
 
-/** Stands for the leader, whoever it was, whose stamp on an entry said otherwise. */
+/** Stands for the unidentified leader whose digest on a log entry did not match. */
 export const SOME_LEADER = 0n;
 
 const KEY = Buffer.from("doubts");
@@ -21,7 +21,7 @@ export class UnresolvedMismatches {
   readonly #backend: Pick<Backend, "get" | "put" | "delete">;
   readonly #commit: () => void;
 
-  /** Those that `backend` was left with. `commit`: what was put there is to go to the medium. */
+  /** Loads the mismatches stored in `backend`. `commit` requests a durable commit of it. */
   constructor(backend: Pick<Backend, "get" | "put" | "delete">, commit: () => void) {
     this.#backend = backend;
     this.#commit = commit;
@@ -34,15 +34,15 @@ export class UnresolvedMismatches {
   differs(id: bigint, index: number): void {
     if (this.#differedAt.has(id)) return;
     this.#differedAt.set(id, index);
-    this.#keep();
+    this.#save();
   }
 
-  /** It agrees again, is found to be wrong itself, or is no member any more. */
+  /** Called when the member agrees again, is found divergent itself, or is removed. */
   forget(id: bigint): void {
-    if (this.#differedAt.delete(id)) this.#keep();
+    if (this.#differedAt.delete(id)) this.#save();
   }
 
-  /** Those that a majority has decided: it has this member's state, at that index or after it. */
+  /** Forgets the mismatches for which `isSettled` returns true. */
   settle(isSettled: (id: bigint, index: number) => boolean): void {
     for (const [id, index] of this.#differedAt) if (isSettled(id, index)) this.forget(id);
   }
@@ -51,7 +51,7 @@ export class UnresolvedMismatches {
     return [...this.#differedAt.keys()];
   }
 
-  #keep(): void {
+  #save(): void {
     if (this.#differedAt.size === 0) return this.#backend.delete("local", KEY);
     const row = Buffer.alloc(this.#differedAt.size * ROW_BYTES);
     let at = 0;

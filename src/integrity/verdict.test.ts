@@ -16,12 +16,12 @@ function member(
   return { id: BigInt(id), isVoter, agrees, reports };
 }
 
-test("verdict: nobody differs → alike, whoever has not answered yet", () => {
+test("verdictOf: alike if no member differs, even if some have not responded", () => {
   assert.deepEqual(verdictOf([], true), { kind: "alike" });
   assert.deepEqual(verdictOf([member(2, true), member(3, undefined)], true), { kind: "alike" });
 });
 
-test("verdict: a majority agrees with the leader → the others are wrong, learners too", () => {
+test("verdictOf: if a majority agrees with the leader, the others are wrong, including learners", () => {
   const three = [member(2, true, [RIGHT]), member(3, false, [WRONG])];
   assert.deepEqual(verdictOf(three, true), { kind: "others", wrong: [3n] });
   const five = [member(2, true), member(3, false), member(4, false), member(5, true)];
@@ -32,19 +32,19 @@ test("verdict: a majority agrees with the leader → the others are wrong, learn
   assert.deepEqual(verdictOf(alone, true), { kind: "others", wrong: [2n] });
 });
 
-test("verdict: a majority agrees with each other and not with the leader → the leader is wrong", () => {
+test("verdictOf: if a majority agrees on another digest, the leader is wrong", () => {
   const three = [member(2, false, [RIGHT]), member(3, false, [OTHER, RIGHT])];
   assert.deepEqual(verdictOf(three, true), { kind: "self", right: [2n, 3n] });
 });
 
-test("verdict: those that differ were not seen at one index yet, or have not answered → undecided", () => {
+test("verdictOf: undecided while members have not responded or have no reported index in common", () => {
   const apart = [member(2, false, [RIGHT]), member(3, false, [{ ...RIGHT, index: 128 }])];
   assert.deepEqual(verdictOf(apart, true), { kind: "undecided" });
   const missing = [member(2, false, [RIGHT]), member(3, undefined)];
   assert.deepEqual(verdictOf(missing, true), { kind: "undecided" });
 });
 
-test("verdict: no digest has a strict majority → split, with two, three and four voters", () => {
+test("verdictOf: split if no digest has a strict majority, with two, three or four voters", () => {
   assert.deepEqual(verdictOf([member(2, false, [WRONG])], true), { kind: "split" });
   const three = [member(2, false, [WRONG]), member(3, false, [OTHER])];
   assert.deepEqual(verdictOf(three, true), { kind: "split" });

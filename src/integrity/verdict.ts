@@ -1,9 +1,8 @@
 /**
- * Who is right when members differ: a strict majority of the voters at one index (pure).
+ * Decides which members are right when digests differ: a strict majority of the voters (pure).
  *
- * A chain that differs once differs for ever, so that one comparison each is enough to tell whom a
- * member agrees with: the leader, who compares, or not. Those that do not are compared with each
- * other at an index that two of them reported.
+ * Digests that differ once differ forever, so one comparison tells whether a member agrees with the
+ * leader. Members that disagree with it are compared with each other at an index they all reported.
  */
 import { quorumSize } from "../base/index.ts";
 import type { StateDigest } from "../wire/index.ts";
@@ -13,9 +12,9 @@ import { sameDigest } from "./state-chain.ts";
 export interface Standing {
   readonly id: bigint;
   readonly isVoter: boolean;
-  /** With the member that compares; undefined = not compared yet. */
+  /** Whether its digest matches the local one; undefined if not compared yet. */
   readonly agrees: boolean | undefined;
-  /** Its newest reports, newest last; what those that differ are compared by. */
+  /** Its latest reports, oldest first. Used to compare disagreeing members with each other. */
   readonly reports: readonly StateDigest[];
 }
 
@@ -24,14 +23,14 @@ export type Verdict =
   | { readonly kind: "alike" }
   /** Some differ, and it takes more reports to tell who is right. */
   | { readonly kind: "undecided" }
-  /** These are wrong; a strict majority of the voters agrees with the member that compares. */
+  /** A strict majority of the voters agrees with this member; those in `wrong` do not. */
   | { readonly kind: "others"; readonly wrong: readonly bigint[] }
   /** A strict majority of the voters agrees with each other, and not with this member. */
   | { readonly kind: "self"; readonly right: readonly bigint[] }
   /** All voters have been compared, and no digest has a strict majority. */
   | { readonly kind: "split" };
 
-/** `isVoter`: the member that compares is one. */
+/** `isVoter` says whether the local member is a voter. */
 export function verdictOf(others: readonly Standing[], isVoter: boolean): Verdict {
   const wrong = others.filter(({ agrees }) => agrees === false);
   if (wrong.length === 0) return { kind: "alike" };
@@ -48,7 +47,7 @@ export function verdictOf(others: readonly Standing[], isVoter: boolean): Verdic
   return { kind: "split" };
 }
 
-/** Whether `others`, with the member that compares if `isIncluded`, are known to differ. */
+/** Whether any two of `others`, plus the local member if `isIncluded`, are known to differ. */
 export function areKnownToDiffer(others: readonly Standing[], isIncluded: boolean): boolean {
   const differing = others.filter(({ agrees }) => agrees === false);
   if (differing.length === 0) return false;
@@ -56,7 +55,7 @@ export function areKnownToDiffer(others: readonly Standing[], isIncluded: boolea
   return areComparable(differing) && largestGroup(differing).length < differing.length;
 }
 
-/** Ids of the most members that reported one digest at one index. */
+/** IDs of the largest group of members that reported the same digest at the same index. */
 function largestGroup(members: readonly Standing[]): bigint[] {
   let largest: bigint[] = [];
   for (const { reports } of members) {
@@ -70,7 +69,7 @@ function largestGroup(members: readonly Standing[]): bigint[] {
   return largest;
 }
 
-/** Whether all that differ reported at one index. */
+/** Whether there is an index at which all disagreeing members reported a digest. */
 function areComparable(voters: readonly Standing[]): boolean {
   const differing = voters.filter(({ agrees }) => agrees === false);
   return (differing[0]?.reports ?? []).some(({ index }) =>

@@ -1,21 +1,21 @@
 /**
- * What the members of a cluster are known to have promised, and whether one of them still has it on
- * its disk (pure).
+ * Tracks the highest term, vote and log index that each member is known to have made durable, and
+ * checks a member's disk against them (pure).
  *
- * A floor is a set of facts of the past that only grow; so what several members know is merged by
- * taking the higher of each. An acknowledgement alone may be taken back by a leader of a later
- * term, and counts only in its own; what was acknowledged and is committed counts for ever.
+ * Watermarks only rise, so two are merged by taking the maximum of each field. An uncommitted
+ * acknowledgement counts only within its term, since a later leader may overwrite the entries. A
+ * committed one counts forever.
  */
 import type { BootRecord } from "../datadir/index.ts";
 import type { Watermark, BootEpoch, MemberEpoch } from "../wire/index.ts";
 
-/** A promise that was seen; what is missing was not part of it. */
+/** What one message shows its sender to have made durable. */
 export interface Promised {
   readonly term: number;
   readonly isVote?: boolean;
-  /** Acknowledged to the leader of `term`. */
+  /** The index acknowledged to the leader of `term`. */
   readonly match?: number;
-  /** Of it, what is committed. */
+  /** The committed part of `match`. */
   readonly stable?: number;
 }
 
@@ -27,10 +27,10 @@ export interface Holdings {
   readonly lastIndex: number;
 }
 
-/** A message of another life of its sender: of an earlier one, or of a copy that runs as well. */
+/** How a message's boot epoch compares. `stale`: from an earlier boot, or from a running clone. */
 export type Sighting = "known" | "new" | "stale";
 
-/** Of whom something is kept. Beyond: those that come are not members of any real cluster. */
+/** Limit on tracked members, far above the size of any real cluster. */
 export const MEMBERS_MAX = 255;
 
 const NO_BOOT_EPOCH: BootEpoch = { epoch: 0, nonce: 0, base: 0 };
@@ -40,20 +40,20 @@ export class Watermarks {
   readonly #rows = new Map<bigint, Watermark>();
   /** Something changed since it was last set to false. */
   isDirty = false;
-  /** Counts up whenever a member turns out to have been started with its loss accepted. */
+  /** Incremented whenever a member is seen to have started with its data loss accepted. */
   acceptedLosses = 0;
   /** For each member, its row as it was before its epoch rose; see `superseded`. */
   readonly #superseded = new Map<bigint, Watermark>();
   /** Members that have been shown their superseded row. */
   readonly #shown = new Set<bigint>();
-  /** Counts up with each change of who is known, and in which life. */
+  /** Incremented whenever a member is added or dropped, or its boot epoch changes. */
   livesVersion = 0;
 
   constructor(rows: readonly Watermark[] = []) {
     for (const row of rows) this.#rows.set(row.id, row);
   }
 
-  /** Of a member that nothing is known of: one that says so. */
+  /** A member's watermark; all zeros if nothing is known about it. */
   of(id: bigint): Watermark {
     return this.#rows.get(id) ?? { id, ...NO_BOOT_EPOCH, ...NO_PROMISE };
   }
@@ -80,8 +80,8 @@ export class Watermarks {
   }
 
   /**
-   * What was known of a member before its later epochs were. Only this row still says in which
-   * epoch the promises were made, which `earlierLossOf` needs.
+   * A member's watermark from before its boot epoch rose. Only this row still says in which epoch
+   * the promises were made, which `earlierLossOf` needs.
    */
   superseded(id: bigint): Watermark | undefined {
     return this.#superseded.get(id);
@@ -92,11 +92,11 @@ export class Watermarks {
     if (this.#rows.has(id)) this.#shown.add(id);
   }
 
-  /** A member speaks. Promises from before the base of its life are forgotten. */
+  /** Records a sender's boot epoch. A higher base epoch (accepted loss) resets its watermark. */
   sighted(id: bigint, life: BootEpoch): Sighting {
     const row = this.of(id);
     if (life.epoch === row.epoch && life.nonce === row.nonce) return "known";
-    // Told by others already, without its nonce.
+    // The epoch was already learned from other peers, without its nonce.
     const isNamed = life.epoch === row.epoch && row.nonce === 0;
     if (life.epoch <= row.epoch && !isNamed) return "stale";
     this.#set({ ...row, ...(life.base > row.base ? NO_PROMISE : {}), ...life });
@@ -108,8 +108,8 @@ export class Watermarks {
     const isNewer =
       match > 0 && (term > row.ackTerm || (term === row.ackTerm && match > row.match));
     const votedTerm = isVote ? Math.max(term, row.votedTerm) : row.votedTerm;
-    const isNews = isNewer || term > row.term || votedTerm > row.votedTerm || stable > row.stable;
-    if (!isNews) return;
+    const hasRisen = isNewer || term > row.term || votedTerm > row.votedTerm || stable > row.stable;
+    if (!hasRisen) return;
     this.#set({
       id,
       epoch: row.epoch,
@@ -123,7 +123,7 @@ export class Watermarks {
     });
   }
 
-  /** What another member knows of a third one. Whether that has a later life than was known. */
+  /** Merges a peer's watermark of a third member. Returns whether the boot epoch rose. */
   merge(other: Watermark): boolean {
     const row = this.of(other.id);
     const merged = merge(row, other);
@@ -132,7 +132,7 @@ export class Watermarks {
     return merged.epoch > row.epoch;
   }
 
-  /** As merge, when nothing but the epoch is told. */
+  /** Like `merge`, when only the boot epoch is reported. */
   raise({ id, epoch }: MemberEpoch): boolean {
     const row = this.of(id);
     if (epoch <= row.epoch) return false;
@@ -140,7 +140,7 @@ export class Watermarks {
     return true;
   }
 
-  /** Forgets members that are no more. */
+  /** Forgets removed members. */
   forget(isGone: (id: bigint) => boolean): void {
     for (const id of this.#rows.keys()) {
       if (!isGone(id)) continue;
@@ -187,46 +187,46 @@ function sameWatermark(one: Watermark, other: Watermark): boolean {
   );
 }
 
-/** Why a member with `holdings` cannot be all that made the promises of `floor`; for operators. */
-export function lossOf(holdings: Holdings, floor: Watermark): string | undefined {
+/** Describes, for operators, what `holdings` lacks of the watermark; undefined if nothing. */
+export function lossOf(holdings: Holdings, watermark: Watermark): string | undefined {
   const { life, term, votedTerm, lastIndex } = holdings;
-  // Promises that an operator took back.
-  const isCurrent = floor.base >= life.base;
-  if (floor.epoch > life.epoch) {
-    return `peers saw boot epoch ${floor.epoch}, its local epoch is ${life.epoch}`;
+  // A watermark with an older base predates a loss that an operator accepted.
+  const isCurrent = watermark.base >= life.base;
+  if (watermark.epoch > life.epoch) {
+    return `peers saw boot epoch ${watermark.epoch}, its local epoch is ${life.epoch}`;
   }
-  if (floor.epoch === life.epoch && floor.nonce !== 0 && floor.nonce !== life.nonce) {
+  if (watermark.epoch === life.epoch && watermark.nonce !== 0 && watermark.nonce !== life.nonce) {
     return `boot epoch ${life.epoch} was used twice, by two copies of its disk`;
   }
   if (!isCurrent) return undefined;
-  if (floor.stable > lastIndex) {
-    return `it acknowledged index ${floor.stable}, but its log ends at ${lastIndex}`;
+  if (watermark.stable > lastIndex) {
+    return `it acknowledged index ${watermark.stable}, but its log ends at ${lastIndex}`;
   }
-  if (floor.ackTerm === term && floor.match > lastIndex) {
-    return `it acknowledged index ${floor.match} in term ${term}, but its log ends at ${lastIndex}`;
+  if (watermark.ackTerm === term && watermark.match > lastIndex) {
+    return `it acknowledged index ${watermark.match} in term ${term}, but its log ends at ${lastIndex}`;
   }
-  if (floor.term > term) return `peers saw term ${floor.term}, its local term is ${term}`;
-  if (floor.votedTerm > votedTerm) {
-    return `it voted in term ${floor.votedTerm}, but its last recorded vote is in term ${votedTerm}`;
+  if (watermark.term > term) return `peers saw term ${watermark.term}, its local term is ${term}`;
+  if (watermark.votedTerm > votedTerm) {
+    return `it voted in term ${watermark.votedTerm}, but its last recorded vote is in term ${votedTerm}`;
   }
   return undefined;
 }
 
 /**
- * As `lossOf`, for a rollback that later restarts and writes have covered up: compares `floor` with
- * the member's starts. The promises of `floor` were all made in its epoch or before.
+ * Like `lossOf`, for a rollback that later restarts and writes have hidden: checks the watermark
+ * against the member's boot history. All its promises were made in its epoch or earlier.
  */
 export function earlierLossOf(
   life: BootEpoch & { readonly boots?: readonly BootRecord[] },
-  floor: Watermark,
+  watermark: Watermark,
 ): string | undefined {
-  if (floor.base < life.base) return undefined;
+  if (watermark.base < life.base) return undefined;
   for (const { epoch, nonce, lastIndex } of life.boots ?? []) {
-    if (epoch === floor.epoch && floor.nonce !== 0 && floor.nonce !== nonce) {
+    if (epoch === watermark.epoch && watermark.nonce !== 0 && watermark.nonce !== nonce) {
       return `boot epoch ${epoch} was used twice, by two copies of its disk`;
     }
-    if (epoch > floor.epoch && lastIndex < floor.stable) {
-      return `it acknowledged index ${floor.stable}, but later started with its log ending at ${lastIndex}`;
+    if (epoch > watermark.epoch && lastIndex < watermark.stable) {
+      return `it acknowledged index ${watermark.stable}, but later started with its log ending at ${lastIndex}`;
     }
   }
   return undefined;
