@@ -27,7 +27,7 @@ function setUp(before: { kind: string }[] = []) {
     isSpared: false,
     done: [] as string[],
   };
-  const care = new DiskMonitor({
+  const monitor = new DiskMonitor({
     disk: { space: () => Promise.resolve({ ...space }) } as unknown as Disk,
     paths: ["/data"],
     timers: time,
@@ -52,154 +52,159 @@ function setUp(before: { kind: string }[] = []) {
       note: ({ kind }: RepairEvent) => void state.done.push(kind),
     } as unknown as EventLog,
   });
-  const look = async (): Promise<string[]> => {
+  const check = async (): Promise<string[]> => {
     time.advance(1_000);
     for (let turn = 0; turn < 5; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     return state.done.splice(0);
   };
-  return { care, driver, space, state, look };
+  return { monitor, driver, space, state, check };
 }
 
-test("disk care: the disk is nearly full → NOSPACE, once in the journal; room again → it clears itself (QU-02)", async () => {
-  const { care, space, look, state } = setUp();
-  assert.deepEqual(await look(), []);
+test("DiskMonitor: a nearly full disk raises NOSPACE and logs one event, and free space clears it (QU-02)", async () => {
+  const { monitor, space, check, state } = setUp();
+  assert.deepEqual(await check(), []);
   space.freeBytes = GIB / 2;
-  assert.deepEqual(await look(), ["space", "raise"]);
-  assert.deepEqual(await look(), ["raise"], "the alarm may have been refused");
+  assert.deepEqual(await check(), ["space", "raise"]);
+  assert.deepEqual(await check(), ["raise"], "the alarm may have been refused");
   space.freeBytes = 2 * GIB;
-  assert.deepEqual(await look(), ["room"]);
+  assert.deepEqual(await check(), ["room"]);
   state.isCleared = false;
-  care.tick(0);
+  monitor.tick(0);
   state.isCleared = true;
-  care.tick(50);
-  care.tick(10_050);
-  care.tick(10_100);
+  monitor.tick(50);
+  monitor.tick(10_050);
+  monitor.tick(10_100);
   assert.deepEqual(state.done.splice(0), ["clear", "clear", "clear"], "until it stays gone");
   space.freeBytes = 0;
   state.hasQuota = false;
-  await look();
+  await check();
   space.freeBytes = 2 * GIB;
-  assert.deepEqual(await look(), ["room"], "the quota is used up as well: not its alarm");
-  care.tick(200);
+  assert.deepEqual(await check(), ["room"], "the quota is used up as well: not its alarm");
+  monitor.tick(200);
   assert.deepEqual(state.done, []);
-  care.close();
+  monitor.close();
 });
 
-// One full disk made the whole cluster refuse writes; with etcd the other two go on.
-test("disk care: the others can go on without this member → the alarm is its own, and another one leads", async () => {
-  const { care, space, look, state } = setUp();
+// Regression: one full disk made the whole cluster reject writes. With etcd the other two go on.
+test("DiskMonitor: if a quorum remains without this member, the alarm is member-scoped and leadership is transferred", async () => {
+  const { monitor, space, check, state } = setUp();
   state.isSpared = true;
   space.freeBytes = 0;
-  assert.deepEqual(await look(), ["space", "raise for one", "step aside"]);
-  assert.deepEqual(await look(), ["raise for one"]);
+  assert.deepEqual(await check(), ["space", "raise for one", "step aside"]);
+  assert.deepEqual(await check(), ["raise for one"]);
   state.isSpared = false;
-  assert.deepEqual(await look(), ["raise"], "another one is gone");
+  assert.deepEqual(await check(), ["raise"], "another one is gone");
   state.isSpared = true;
   state.hasQuota = false;
-  assert.deepEqual(await look(), ["raise"], "the quota is used up as well");
-  care.close();
+  assert.deepEqual(await check(), ["raise"], "the quota is used up as well");
+  monitor.close();
 });
 
-test("disk care: a restart while the alarm stands → it is cleared when there is room (QU-02)", async () => {
-  const { care, look, state } = setUp([{ kind: "room" }, { kind: "space" }, { kind: "damage" }]);
-  assert.deepEqual(await look(), ["room"]);
-  care.tick(0);
+test("DiskMonitor: an alarm from before a restart is cleared when there is space (QU-02)", async () => {
+  const { monitor, check, state } = setUp([
+    { kind: "room" },
+    { kind: "space" },
+    { kind: "damage" },
+  ]);
+  assert.deepEqual(await check(), ["room"]);
+  monitor.tick(0);
   assert.deepEqual(state.done, ["clear"]);
-  care.close();
+  monitor.close();
 });
 
-// The disk was so full that the journal could not be written, and the process ended of it.
-test("disk care: a restart while the alarm stands, of which the journal knows nothing → it is cleared when there is room (QU-02)", async () => {
-  const { care, look, state } = setUp();
+// Regression: the disk was too full to write the event log, and the process exited.
+test("DiskMonitor: an alarm from before a restart is cleared even if the event log lacks it (QU-02)", async () => {
+  const { monitor, check, state } = setUp();
   state.hasAlarm = true;
-  assert.deepEqual(await look(), ["room"]);
-  care.tick(0);
+  assert.deepEqual(await check(), ["room"]);
+  monitor.tick(0);
   assert.deepEqual(state.done, ["clear"]);
-  care.close();
+  monitor.close();
 });
 
-// It was raised just before, nobody led meanwhile, and it came when nobody looked any more.
-test("disk care: the alarm of before a restart comes after the first look → it is cleared (QU-02)", async () => {
-  const { care, space, look, state } = setUp();
-  assert.deepEqual(await look(), []);
+// Regression: the alarm was proposed just before the restart, and committed late for lack of a
+// leader.
+test("DiskMonitor: an alarm from before a restart that arrives after the first check is cleared (QU-02)", async () => {
+  const { monitor, space, check, state } = setUp();
+  assert.deepEqual(await check(), []);
   state.hasAlarm = true;
-  care.oldAlarm();
-  care.tick(0);
+  monitor.oldAlarm();
+  monitor.tick(0);
   assert.deepEqual(state.done.splice(0), ["clear"]);
   space.freeBytes = 0;
-  await look();
-  care.oldAlarm();
-  care.tick(50);
+  await check();
+  monitor.oldAlarm();
+  monitor.tick(50);
   assert.deepEqual(state.done, [], "the disk is full");
-  care.close();
+  monitor.close();
 });
 
-// Each alarm of the first ten seconds was taken for one of before the restart: that of a quota that
-// was used up, too.
-test("disk care: there is room → an alarm that somebody else raises stays (QU-02)", async () => {
-  const { care, look, state } = setUp();
-  assert.deepEqual(await look(), []);
+// Regression: every alarm in the first ten seconds, even for an exceeded quota, was treated as one
+// from before the restart.
+test("DiskMonitor: an alarm raised for another reason stays although there is space (QU-02)", async () => {
+  const { monitor, check, state } = setUp();
+  assert.deepEqual(await check(), []);
   state.hasAlarm = true;
-  care.tick(0);
+  monitor.tick(0);
   assert.deepEqual(state.done, []);
-  care.close();
+  monitor.close();
 });
 
-// The alarm was in the log of a leader that ended of its full disk, and nobody led for 15 s: when
-// somebody committed it at last, it was looked for no more, and stayed for good (seed 2617).
-test("disk care: nobody leads while the alarm may still come → it is looked for until somebody has led for a while (QU-02)", async () => {
-  const { care, driver, look, state } = setUp([{ kind: "space" }]);
+// Regression (seed 2617): a leader logged the alarm and died of its full disk. After 15 s without a
+// leader the alarm committed, but the monitor had stopped watching and never cleared it.
+test("DiskMonitor: keeps clearing a late alarm until there has been a leader for ten seconds (QU-02)", async () => {
+  const { monitor, driver, check, state } = setUp([{ kind: "space" }]);
   driver.leader = 0n;
-  assert.deepEqual(await look(), ["room"]);
-  for (const nowMs of [0, 5_000, 15_000]) care.tick(nowMs);
+  assert.deepEqual(await check(), ["room"]);
+  for (const nowMs of [0, 5_000, 15_000]) monitor.tick(nowMs);
   driver.leader = 1n;
-  for (const nowMs of [15_050, 25_000, 25_050, 25_100]) care.tick(nowMs);
+  for (const nowMs of [15_050, 25_000, 25_050, 25_100]) monitor.tick(nowMs);
   assert.equal(state.done.length, 6, "not after ten seconds under a leader");
-  care.close();
+  monitor.close();
 });
 
-test("disk care: a leader's write that takes long while the others go on → it hands over, once a minute", () => {
-  const { care, driver, state } = setUp();
-  care.tick(0);
+test("DiskMonitor: a leader whose WAL stalls behind the commit index transfers leadership, at most once a minute", () => {
+  const { monitor, driver, state } = setUp();
+  monitor.tick(0);
   driver.committed = 20;
-  care.tick(100);
-  care.tick(1_900);
+  monitor.tick(100);
+  monitor.tick(1_900);
   assert.deepEqual(state.done, []);
-  care.tick(2_100);
+  monitor.tick(2_100);
   assert.deepEqual(state.done.splice(0), ["slow disk", "step aside"]);
-  care.tick(4_000);
+  monitor.tick(4_000);
   assert.deepEqual(state.done, [], "the others' disks may be the same one");
   driver.ownMatch = 20;
-  care.tick(70_000);
+  monitor.tick(70_000);
   driver.committed = 30;
-  care.tick(71_000);
-  care.tick(74_000);
+  monitor.tick(71_000);
+  monitor.tick(74_000);
   assert.deepEqual(state.done, ["slow disk", "step aside"]);
-  care.close();
+  monitor.close();
 });
 
-/** The store's disk hung, or the log's while it noted that a change of the members is committed. */
-test("disk care: what clients ask for waits for the leader's own disk → it hands over, if there is somebody", () => {
-  const { care, driver, state } = setUp();
+/** The store's disk hung, or the WAL's did while recording the commit of a membership change. */
+test("DiskMonitor: a leader whose disk blocks client requests transfers leadership, unless it is the only voter", () => {
+  const { monitor, driver, state } = setUp();
   driver.heldSinceMs = 1_000;
   state.isAlone = true;
-  care.tick(4_000);
+  monitor.tick(4_000);
   assert.deepEqual(state.done, []);
   state.isAlone = false;
-  care.tick(2_900);
+  monitor.tick(2_900);
   assert.deepEqual(state.done, []);
-  care.tick(3_000);
+  monitor.tick(3_000);
   assert.deepEqual(state.done, ["slow disk", "step aside"]);
-  care.close();
+  monitor.close();
 });
 
-test("disk care: a slow write while nobody else goes on, or of a follower → nothing", () => {
-  const { care, driver, state } = setUp();
+test("DiskMonitor: a slow write causes no transfer on a follower, or while the commit index is not ahead", () => {
+  const { monitor, driver, state } = setUp();
   driver.ownMatch = 15;
-  for (let nowMs = 0; nowMs < 10_000; nowMs += 500) care.tick(nowMs);
+  for (let nowMs = 0; nowMs < 10_000; nowMs += 500) monitor.tick(nowMs);
   driver.isLeader = false;
   driver.committed = 50;
-  for (let nowMs = 10_000; nowMs < 20_000; nowMs += 500) care.tick(nowMs);
+  for (let nowMs = 10_000; nowMs < 20_000; nowMs += 500) monitor.tick(nowMs);
   assert.deepEqual(state.done, []);
-  care.close();
+  monitor.close();
 });

@@ -8,11 +8,11 @@ import type { Disk, Timers } from "../../io/index.ts";
 import type { AlarmRaiser } from "../state/alarm-raiser.ts";
 import type { Driver } from "../replication/driver.ts";
 
-/** A leader whose own disk holds the cluster up for this many election timeouts hands over. */
+/** A leader whose disk stalls for this many election timeouts transfers leadership. */
 const SLOW_ELECTION_TIMEOUTS = 2;
-/** Not again before this: the others' disks may be the same one. */
-const HAND_OVER_REST_MS = 60_000;
-/** An alarm whose raising was given up may still come: it is looked for so long, under a leader. */
+/** Minimum time between transfers, since the members may share one slow disk. */
+const TRANSFER_INTERVAL_MS = 60_000;
+/** A timed-out alarm proposal may still commit. Keep clearing for this long under a leader. */
 const LATE_ALARM_MS = 10_000;
 
 export interface DiskMonitorOptions {
@@ -21,12 +21,12 @@ export interface DiskMonitorOptions {
   readonly timers: Timers;
   readonly driver: Pick<Driver, "committed" | "heldSinceMs" | "isLeader" | "leader" | "ownMatch">;
   readonly alarms: Pick<AlarmRaiser, "hasNoSpace" | "needsOperator" | "noRoom" | "roomBack">;
-  /** Whether the quota leaves room; else the alarm is not this one's to clear. */
+  /** Whether the store is within its quota. If not, this monitor must not clear NOSPACE. */
   readonly hasQuota: () => boolean;
-  /** Enough others go on when this member can take no more writes. */
+  /** Whether a quorum remains if this member can accept no more writes. */
   readonly isDispensable: () => boolean;
   readonly stepAside: () => Promise<void>;
-  /** There is nobody to hand over to. */
+  /** Whether there is no other voter to transfer leadership to. */
   readonly isAlone: () => boolean;
   readonly electionTimeoutMs: number;
   readonly eventLog: EventLog;
@@ -36,15 +36,15 @@ export class DiskMonitor {
   readonly #options: DiskMonitorOptions;
   readonly #space: DiskSpace;
   #isLow: boolean;
-  /** As the last look at the disk found it. */
-  #hasRoom = false;
-  /** The alarm is to go. */
+  /** Whether the last check found enough free space. */
+  #hasSpace = false;
+  /** Whether the NOSPACE alarm is being cleared. */
   #isClearing = false;
-  /** Since when it is gone. */
+  /** Since when the alarm has been absent while there was a leader. */
   #goneSinceMs: number | undefined;
-  #handedOverAtMs = Number.NEGATIVE_INFINITY;
+  #transferredAtMs = Number.NEGATIVE_INFINITY;
   #nowMs = 0;
-  /** What was durable here when it was looked at last, and since when it is that. */
+  /** The local durable index at the last tick, and since when it has been stalled there. */
   #durable = { index: 0, sinceMs: 0 };
 
   constructor(options: DiskMonitorOptions) {
@@ -56,14 +56,14 @@ export class DiskMonitor {
       disk,
       paths,
       timers,
-      // On a full disk the journal may not have taken it.
+      // Assume so, because a full disk may have kept the event out of the event log.
       wasLow: true,
-      onLow: (path, freeBytes, reserveBytes) => this.#low(path, freeBytes, reserveBytes),
-      onBack: () => this.#back(),
+      onLow: (path, freeBytes, reserveBytes) => this.#onLowSpace(path, freeBytes, reserveBytes),
+      onBack: () => this.#onSpaceRecovered(),
     });
   }
 
-  /** Several times a second. */
+  /** Called several times a second. */
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     if (this.#isClearing) this.#clear(nowMs);
@@ -72,7 +72,7 @@ export class DiskMonitor {
 
   #clear(nowMs: number): void {
     const { alarms, driver } = this.#options;
-    // While nobody leads, what is on its way stays there.
+    // Without a leader, a pending alarm proposal can stay uncommitted indefinitely.
     if (!alarms.roomBack() || driver.leader === NONE) {
       this.#goneSinceMs = undefined;
       return;
@@ -83,10 +83,10 @@ export class DiskMonitor {
 
   #watchLeader(nowMs: number): void {
     const { electionTimeoutMs, eventLog, isAlone } = this.#options;
-    const sinceMs = Math.min(this.#behindSinceMs(nowMs), this.#holdsUpSinceMs(nowMs));
+    const sinceMs = Math.min(this.#behindSinceMs(nowMs), this.#blockingSinceMs(nowMs));
     const heldMs = nowMs - sinceMs;
     if (heldMs < SLOW_ELECTION_TIMEOUTS * electionTimeoutMs || isAlone()) return;
-    if (!this.#isHandOverDue) return;
+    if (!this.#mayTransfer) return;
     const { committed, ownMatch } = this.#options.driver;
     eventLog.note({
       kind: "slow disk",
@@ -97,19 +97,19 @@ export class DiskMonitor {
           : "client requests are waiting for the WAL or the store",
       done: "transferring leadership",
     });
-    this.#handOver();
+    this.#transferLeadership();
   }
 
-  get #isHandOverDue(): boolean {
-    return this.#nowMs - this.#handedOverAtMs >= HAND_OVER_REST_MS;
+  get #mayTransfer(): boolean {
+    return this.#nowMs - this.#transferredAtMs >= TRANSFER_INTERVAL_MS;
   }
 
-  #handOver(): void {
-    this.#handedOverAtMs = this.#nowMs;
+  #transferLeadership(): void {
+    this.#transferredAtMs = this.#nowMs;
     void this.#options.stepAside();
   }
 
-  /** A majority without this member has more than this one has written. */
+  /** Since when this leader's WAL has been stalled behind the commit index; else `nowMs`. */
   #behindSinceMs(nowMs: number): number {
     const { isLeader, committed, ownMatch } = this.#options.driver;
     if (!isLeader || ownMatch !== this.#durable.index || ownMatch >= committed) {
@@ -118,8 +118,8 @@ export class DiskMonitor {
     return this.#durable.sinceMs;
   }
 
-  /** Nobody else can go on without what this member has to write first. */
-  #holdsUpSinceMs(nowMs: number): number {
+  /** Since when client requests have been blocked on this leader's disk; else `nowMs`. */
+  #blockingSinceMs(nowMs: number): number {
     const { isLeader, heldSinceMs } = this.#options.driver;
     return isLeader && heldSinceMs !== undefined ? heldSinceMs : nowMs;
   }
@@ -128,10 +128,10 @@ export class DiskMonitor {
     this.#space.close();
   }
 
-  #low(path: string, freeBytes: number, reserveBytes: number): void {
+  #onLowSpace(path: string, freeBytes: number, reserveBytes: number): void {
     const { alarms, eventLog, driver, isDispensable, hasQuota } = this.#options;
-    const isOfOne = isDispensable() && hasQuota();
-    this.#hasRoom = false;
+    const isMemberScoped = isDispensable() && hasQuota();
+    this.#hasSpace = false;
     this.#isClearing = false;
     if (!this.#isLow) {
       this.#isLow = true;
@@ -139,20 +139,20 @@ export class DiskMonitor {
         kind: "space",
         found: `${freeBytes} bytes are free on the disk of ${path}`,
         why: `${reserveBytes} bytes are reserved for deletes, compactions and leases`,
-        done: isOfOne
+        done: isMemberScoped
           ? "the NOSPACE alarm is raised for this member only; a quorum of the others has space"
           : "the NOSPACE alarm is raised: writes that need space are rejected",
       });
     }
-    alarms.noRoom(isOfOne);
-    // It ends when nothing is left, and the others should not have to elect a leader then.
-    if (isOfOne && driver.isLeader && this.#isHandOverDue) this.#handOver();
+    alarms.noRoom(isMemberScoped);
+    // The member exits if the disk fills up. Transfer leadership now to avoid an election then.
+    if (isMemberScoped && driver.isLeader && this.#mayTransfer) this.#transferLeadership();
   }
 
-  /** What was raised before a restart may be committed when the disk has long been looked at. */
+  /** Clears a NOSPACE alarm from before a restart that committed after the first disk check. */
   oldAlarm(): void {
     const { alarms, hasQuota } = this.#options;
-    if (this.#hasRoom && alarms.hasNoSpace) this.#startClearing(hasQuota());
+    if (this.#hasSpace && alarms.hasNoSpace) this.#startClearing(hasQuota());
   }
 
   #startClearing(isOurs: boolean): void {
@@ -160,9 +160,9 @@ export class DiskMonitor {
     this.#goneSinceMs = undefined;
   }
 
-  #back(): void {
+  #onSpaceRecovered(): void {
     const { hasQuota, eventLog, alarms } = this.#options;
-    this.#hasRoom = true;
+    this.#hasSpace = true;
     if (!this.#isLow && (!alarms.hasNoSpace || alarms.needsOperator)) return;
     this.#isLow = false;
     const isOurs = hasQuota() && !alarms.needsOperator;

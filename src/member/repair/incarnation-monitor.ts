@@ -1,6 +1,6 @@
 /**
- * Looks into peers of another incarnation, which integrity/incarnation-filter.ts keeps out. Until
- * both sides have an incarnation, it keeps a restored cluster apart from an empty one itself.
+ * Surveys peers of another incarnation, whose messages integrity/incarnation-filter.ts drops. Until
+ * both sides have an incarnation, it also keeps a restored cluster apart from an empty one.
  *
  * If this member holds data, the conflict is reported and an operator decides. If it has never
  * stored anything, it bootstrapped only because it could not reach its cluster, and it rejoins that
@@ -37,9 +37,9 @@ import {
 import type { CurrentState } from "../state/state-ref.ts";
 
 const SURVEY_PERIOD_MS = 1_000;
-/** Callers whose URLs are remembered. Beyond: the oldest is forgotten. */
+/** Limit on callers whose URLs are remembered. Above it the oldest is dropped. */
 const CALLERS_MAX = 32;
-/** More unapplied entries than this are taken to include a write. */
+/** Unapplied entries larger than this in total are assumed to include a write. */
 const UNAPPLIED_BYTES_MAX = 1024 * 1024;
 
 export interface IncarnationMonitorOptions {
@@ -49,9 +49,9 @@ export interface IncarnationMonitorOptions {
   readonly dataDirectory: string;
   readonly own: () => string | undefined;
   readonly origin: () => ClusterOrigin | undefined;
-  /** Of its --initial-cluster-token. */
+  /** Hash of this member's --initial-cluster-token. */
   readonly tokenId: string | undefined;
-  /** rollback-recovery.ts is bringing it back. */
+  /** Whether rollback-recovery.ts is already replacing this member. */
   readonly isBeingReplaced: () => boolean;
   readonly filter: IncarnationFilter;
   /** Undefined: peers cannot be surveyed, and conflicts are filtered without being reported. */
@@ -62,7 +62,7 @@ export interface IncarnationMonitorOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The member is to be closed and opened again. */
+  /** Asks the owner to close and reopen the member. */
   readonly onReplaced: () => void;
 }
 
@@ -78,13 +78,13 @@ export interface IncarnationConflict {
 export class IncarnationMonitor {
   readonly #options: IncarnationMonitorOptions;
   readonly #callers = new Map<bigint, readonly string[]>();
-  /** Of the last survey: members of other incarnations. */
+  /** Members of other incarnations found by the last survey. */
   #foreign: readonly PeerReport[] = [];
   #surveyAtMs = Number.NEGATIVE_INFINITY;
   #isSurveying = false;
   #afterSurvey: (() => void) | undefined;
   /** Another incarnation that lists this member's URLs under another id, or is about to. */
-  #listedAnewBy: string | undefined;
+  #relistedBy: string | undefined;
   /** A caller of another origin was refused since the last survey began. */
   #hasRefusedOrigin = false;
   #isDone = false;
@@ -107,7 +107,7 @@ export class IncarnationMonitor {
     return filter.admits(id, incarnation) && !isOtherOrigin;
   }
 
-  /** Once both sides have an incarnation, that decides. */
+  /** Origins matter only until both sides have an incarnation. */
   #isOtherOrigin({ incarnation, origin }: Pick<PeerCaller, "incarnation" | "origin">): boolean {
     const { own, origin: ownOrigin } = this.#options;
     if (origin === undefined || (incarnation !== undefined && own() !== undefined)) return false;
@@ -121,7 +121,7 @@ export class IncarnationMonitor {
     const isJoining = own() === undefined && driver.leader !== NONE;
     const meetsOrigin =
       this.#hasRefusedOrigin || this.#foreign.some((one) => this.#isOtherOrigin(one));
-    const meetsIncarnation = filter.others.length > 0 || this.#listedAnewBy !== undefined;
+    const meetsIncarnation = filter.others.length > 0 || this.#relistedBy !== undefined;
     if (isJoining || !(meetsOrigin || meetsIncarnation)) {
       this.#foreign = [];
       return;
@@ -150,7 +150,7 @@ export class IncarnationMonitor {
       .catch((error: unknown) => logger.warn("cannot rejoin yet", { error: errorText(error) }))
       .finally(() => {
         this.#isSurveying = false;
-        if (this.#listedAnewBy === undefined && !this.#isDone) this.#afterSurvey?.();
+        if (this.#relistedBy === undefined && !this.#isDone) this.#afterSurvey?.();
       });
   }
 
@@ -166,7 +166,7 @@ export class IncarnationMonitor {
     const isForeign = (one: PeerReport): boolean =>
       (one.incarnation ?? own()) !== own() || this.#isOtherOrigin(one);
     this.#foreign = reports.filter(isForeign);
-    this.#listedAnewBy = this.#foreign.find((one) => {
+    this.#relistedBy = this.#foreign.find((one) => {
       if (one.incarnation === undefined) return false;
       const row = rowAt(one, discovery.peerUrls);
       return row === undefined ? one.replacing.length > 0 : row.id !== self;
@@ -175,7 +175,7 @@ export class IncarnationMonitor {
     await this.#rejoinIfEmpty(candidates, discovery.peerUrls);
   }
 
-  /** It has stored nothing, and its log holds no write that might have been acknowledged. */
+  /** Whether this member has no data, and no write in its log that may have been acknowledged. */
   #isEmpty(): boolean {
     const { state, storage } = this.#options;
     const { applied, lastIndex } = this.#options.driver;
@@ -190,7 +190,7 @@ export class IncarnationMonitor {
     });
   }
 
-  /** It has this member's cluster ID or knows its token. Earlier releases know no tokens. */
+  /** Whether the peer has this member's cluster ID or token. Earlier releases report no tokens. */
   #isRelated({ clusterId, tokenIds }: PeerReport): boolean {
     const { tokenId } = this.#options;
     if (clusterId === this.#options.clusterId || tokenIds === undefined) return true;
@@ -214,7 +214,7 @@ export class IncarnationMonitor {
     // Under the right id and without a history of its own, it simply has to catch up.
     const canCatchUp = own() === undefined && !this.#isOtherOrigin(report);
     if (canCatchUp && rowAt(report, urls)?.id === id) return undefined;
-    // Of two empty clusters that list each other, only the smaller gives way.
+    // Of two empty clusters that list each other, only the smaller joins the other.
     const isLarger = report.members.length > state.current.machine.members().length;
     return holdsData(report) || own() === undefined || isLarger ? report : undefined;
   }
@@ -239,12 +239,12 @@ export class IncarnationMonitor {
   }
 
   /**
-   * The incarnation that waits for this member, which has a new cluster's first writes and no
-   * incarnation. Any other data, or an empty other side, makes it a conflict instead.
+   * The incarnation that expects this member, if this member holds a new cluster's first writes but
+   * no incarnation. Any other data, or an empty other side, makes it a conflict instead.
    */
   get strandedFrom(): string | undefined {
     const { own, origin, driver, state, isBeingReplaced } = this.#options;
-    const incarnation = this.#listedAnewBy;
+    const incarnation = this.#relistedBy;
     if (incarnation === undefined || own() !== undefined || isBeingReplaced()) return undefined;
     if (driver.leader !== NONE || this.#isEmpty()) return undefined;
     if (!state.current.machine.holdsData) return incarnation;
@@ -269,7 +269,7 @@ export class IncarnationMonitor {
     return this.#foreign.filter(
       (one) =>
         one.incarnation !== undefined &&
-        (this.#isOtherOrigin(one) || one.incarnation === this.#listedAnewBy),
+        (this.#isOtherOrigin(one) || one.incarnation === this.#relistedBy),
     );
   }
 

@@ -36,7 +36,7 @@ export interface MemberRepairOptions {
   readonly rollback: { readonly quarantine: string | undefined };
   readonly wal: GrowingLog;
   readonly eventLog: EventLog;
-  /** Of the WAL and the store, which may be on different disks. */
+  /** The WAL and store directories, which may be on different disks. */
   readonly diskPaths: readonly string[];
   /** Writes the member list to the file that is read when the store is lost. */
   readonly savePeers: (members: readonly PeerMember[]) => Promise<void>;

@@ -7,19 +7,19 @@ import { afterRecording, transition } from "./recovery-state.ts";
 const EPOCH = { epoch: 2, nonce: 7, base: 0 };
 const loss: Loss = { reason: "rolled-back", evidence: "log diverges, in other words" };
 
-test("recovery state: a recorded loss → its reason decides what follows, whatever its text", () => {
+test("afterRecording: the next state depends on the loss's reason, not on its text", () => {
   const next = (one: Loss) => afterRecording(lossIn(withLoss(EPOCH, one)) as Loss).name;
   assert.equal(next(loss), "requesting");
   assert.equal(next({ reason: "diverged", evidence: "reworded" }), "awaiting-operator");
 });
 
-test("recovery state: a loss stored by Holdfast 0.2 → its reason is read from the text", () => {
+test("lossIn: the reason of a loss stored by Holdfast 0.2 is derived from its text", () => {
   const texts = ["its data directory was empty", "log diverges at index 9", "peers saw term 3"];
   const reasons = texts.map((lost) => lossIn({ ...EPOCH, lost })?.reason);
   assert.deepEqual(reasons, ["empty", "diverged", "rolled-back"]);
 });
 
-test("recovery state: a request before the loss is recorded, or for a diverged member → asserted", () => {
+test("transition: illegal steps fail an assertion, such as a request before the loss is recorded or by a diverged member", () => {
   const diverged: Loss = { ...loss, reason: "diverged" };
   const illegal = [
     [{ name: "healthy" }, { name: "requesting", loss }],

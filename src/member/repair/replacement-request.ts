@@ -13,7 +13,7 @@ export type ReplacementOutcome =
   /** `members` lists the successor first. */
   | { readonly kind: "granted"; readonly members: readonly PeerMember[] }
   | { readonly kind: "unknown-member" }
-  /** It asked as a learner, but was promoted after the state that its disk holds. */
+  /** The member asked as a learner, but had been promoted after the state on its disk. */
   | { readonly kind: "was-voter" }
   /** The leader is replacing another member. */
   | { readonly kind: "busy" }

@@ -13,11 +13,11 @@ function memberOf(id: bigint, url: string, isLearner = false): ClusterMember {
 }
 
 /**
- * The leader before this one had raised the alarm and removed the member, and was lost then. This
- * one had both in its log, and had not applied them when the member asked again: the second removal
- * was refused, and the member took itself for one that the cluster does not want any more.
+ * Regression: the previous leader raised the alarm, removed the member and failed. The new leader
+ * had not applied those entries when the member asked again. The second removal was rejected, and
+ * the member concluded that it had been removed for good.
  */
-test("replacements: what the leader before began is applied meanwhile → a learner takes its place all the same", async () => {
+test("Replacements: the learner is still added if the previous leader's removal is applied meanwhile", async () => {
   let members = [memberOf(1n, "http://a:2380"), memberOf(2n, "http://b:2380"), memberOf(3n, URL)];
   const alarms: AlarmMember[] = [];
   const done = { member: undefined, members: [] };
@@ -53,8 +53,8 @@ test("replacements: what the leader before began is applied meanwhile → a lear
   );
 });
 
-/** A leader that had been frozen said so of a member that was added since, which then ended. */
-test("replacements: asked of a leader that is none any more → not that the member was removed", async () => {
+/** Regression: a leader that had been paused reported a newer member as removed, which exited. */
+test("Replacements: a deposed leader does not report an unknown member as removed", async () => {
   const replacements = new Replacements({
     driver: { isLeader: true },
     state: { current: { alarmSet: { list: () => [] }, machine: { members: () => [] } } },
@@ -64,8 +64,8 @@ test("replacements: asked of a leader that is none any more → not that the mem
   await assert.rejects(answer, (error) => error === errors.Timeout);
 });
 
-/** The old machine of a member that had moved was switched on, and the member was removed. */
-test("replacements: who asks is a copy, and the member is heard → nobody is removed", async () => {
+/** Regression: the old machine of a moved member was switched on, and the member was removed. */
+test("Replacements: a request from a duplicate process does not remove a member that is still active", async () => {
   const replacements = new Replacements({
     driver: { isLeader: true },
     state: {

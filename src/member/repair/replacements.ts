@@ -43,14 +43,14 @@ export interface ReplacementsOptions {
 
 export class Replacements {
   readonly #options: ReplacementsOptions;
-  /** One at a time. */
+  /** Only one replacement runs at a time. */
   #isBusy = false;
 
   constructor(options: ReplacementsOptions) {
     this.#options = options;
   }
 
-  /** A rolled-back member may not know the leader, which can have joined after its disk's copy. */
+  /** A rolled-back member may not know the leader, which may have joined after the disk copy. */
   replaceOrForward(lost: LostMember, from: bigint): Promise<readonly PeerMember[]> {
     const { driver, network } = this.#options;
     const { leader, isLeader } = driver;
@@ -59,7 +59,7 @@ export class Replacements {
     return forwarded ?? this.replace(lost);
   }
 
-  /** Answers all members, the new one first. May be asked again at any point of it. */
+  /** Resolves to all members, the new one first. Safe to retry after a failure at any step. */
   async replace(lost: LostMember): Promise<readonly PeerMember[]> {
     if (!this.#options.driver.isLeader) throw errors.NotLeader;
     if (this.#isBusy) throw errors.TooManyRequests;
@@ -73,18 +73,19 @@ export class Replacements {
 
   async #replace(lost: LostMember): Promise<readonly PeerMember[]> {
     const { state, changes, logger, barrier } = this.#options;
-    // Who led before may not know the asker yet, which would take itself for removed.
+    // Catch up first. A stale member list may lack the requester, which would then conclude that it
+    // was removed.
     await promised<void>((waiter) => barrier.readIndex(waiter));
     const row = this.#members().find(({ id }) => id === lost.id);
     const isMarked = state.current.alarmSet
       .list()
       .some(({ alarm, memberId }) => alarm === AlarmType.TIME_TRAVEL && memberId === lost.id);
-    // Removed by an operator: it is not for us to bring it back.
+    // An operator removed it, so it must not be added back.
     if (row === undefined && !isMarked) throw errors.MemberNotFound;
     if (row !== undefined) {
       this.#check(row);
-      // The removal erases the role, so the asker must record it first: the next leader may have
-      // only the asker's word for it.
+      // The removal erases the role, so the requester must record it first: the next leader may
+      // have no other source for it.
       if (lost.staysLearner === true && !row.isLearner) throw errors.MemberNotLearner;
       logger.warn("replacing a member that lost acknowledged state with a learner", {
         "member-id": formatId(lost.id),
@@ -95,7 +96,7 @@ export class Replacements {
       await promised<ApplyResponse>((waiter) =>
         this.#options.proposer.propose({ kind: "alarm", alarm: { action, ...alarm } }, waiter),
       );
-      // What the leader before this one began may have been applied only now.
+      // A removal proposed by the previous leader may have been applied in the meantime.
       if (this.#members().some(({ id }) => id === lost.id)) {
         await promised<MembershipChange>((waiter) => changes.removeLost(lost.id, waiter));
       }
@@ -103,11 +104,11 @@ export class Replacements {
     return this.#add(row ?? lost);
   }
 
-  /** It is removed only if the others can go on without it, and take the new one. */
+  /** Throws unless the member is silent and a quorum is connected without it. */
   #check(row: ClusterMember): void {
     const { id: self, network, detector, settings } = this.#options;
     const { electionTimeoutMs } = settings;
-    // Then a second process is asking, and nothing was lost.
+    // The member is still active in Raft, so the request comes from a duplicate process.
     if (detector.silentMs(row.id) < electionTimeoutMs) throw RUNS_ELSEWHERE;
     const voters = this.#members().filter(({ isLearner }) => !isLearner);
     const others = voters.filter(
@@ -116,7 +117,7 @@ export class Replacements {
     if (others.length < quorumSize(voters.length)) throw errors.Unhealthy;
   }
 
-  /** A learner, which becomes what the lost one was. */
+  /** Adds the successor as a learner. It is promoted later if the lost member was a voter. */
   async #add({ peerUrls, isLearner }: LostMember): Promise<readonly PeerMember[]> {
     const isThere = (member: ClusterMember): boolean =>
       member.peerUrls.some((url) => peerUrls.includes(url));

@@ -15,7 +15,7 @@ import { REPLACE_RETRY_MS } from "../limits.ts";
 
 const SUCCESSOR = { id: 4n, name: "", peerUrls: ["http://c"], clientUrls: [], isLearner: true };
 
-/** Member 3 of three, whose disk went back in time; the others replace it when they are asked. */
+/** Member 3 of three, with a rolled-back disk. Member 1 grants its replacement requests. */
 async function setUp({
   voters = [1n, 2n, 3n],
   knownPeers = [] as object[],
@@ -59,8 +59,8 @@ async function setUp({
   return { recovery, disk, sent, tick };
 }
 
-// What it had to write down before it may ask did not fit on the disk, and it never tried again.
-test("rollback recovery: its quarantine cannot be noted → noted later, and the others are asked then", async () => {
+// Regression: recording the loss failed on a full disk and was never retried.
+test("RollbackRecovery: a failure to record the loss is retried, and the replacement is requested afterwards", async () => {
   const { recovery, disk, tick } = await setUp();
   disk.failNext("writeDurable", "ENOSPC");
   recovery.detector.prove({ reason: "rolled-back", evidence: "an old copy" });
@@ -69,8 +69,8 @@ test("rollback recovery: its quarantine cannot be noted → noted later, and the
   assert.deepEqual(await tick(), []);
 });
 
-// The others had made a place for it, and as whom it comes back did not fit on the disk.
-test("rollback recovery: its new id cannot be noted → the others are asked once more", async () => {
+// Regression: the replacement was granted, but the rejoin note did not fit on the disk.
+test("RollbackRecovery: if the new ID cannot be written to disk, the replacement is requested again", async () => {
   const { recovery, disk, tick } = await setUp();
   recovery.detector.prove({ reason: "rolled-back", evidence: "an old copy" });
   await tick();
@@ -80,29 +80,29 @@ test("rollback recovery: its new id cannot be noted → the others are asked onc
   assert.deepEqual(await tick(), []);
 });
 
-// Its disk went back to the moment of its first start: it had no members yet, and asked nobody.
-test("rollback recovery: an old copy without a log → the members that it was to join are asked", async () => {
+// Regression: a disk rolled back to its first start listed no members, so no peer was asked.
+test("RollbackRecovery: a member whose log lists no members asks the peers in peers.json", async () => {
   const knownPeers = [1n, 3n].map((id) => ({ id, peerUrls: [`http://${id}`] }));
   const { recovery, tick } = await setUp({ voters: [], knownPeers });
   recovery.detector.prove({ reason: "rolled-back", evidence: "an old copy" });
   assert.deepEqual([await tick(), await tick()].flat(), ["asked", "replaced"]);
 });
 
-/** The second greeting found nothing left to write down, and was answered at once. */
-test("rollback recovery: a peer greets twice while its new life is on its way to the disk → no answer before it is there", async () => {
+/** Regression: the second handshake found nothing left to save, and was answered at once. */
+test("RollbackRecovery: a repeated handshake is not answered before the peer's new boot epoch is durable", async () => {
   const gate = Promise.withResolvers<void>();
   let isSlow = false;
   const disk = new SimulatedDisk({ delay: () => (isSlow ? gate.promise : Promise.resolve()) });
   const { recovery, sent } = await setUp({ disk });
   isSlow = true;
   const note = encodePeerNote({ life: { epoch: 5, nonce: 1, base: 0 }, floors: [], epochs: [] });
-  const greeting = { ...emptyRaftMessage(), type: MessageType.HELLO, from: 1n, to: 3n, note };
+  const handshake = { ...emptyRaftMessage(), type: MessageType.HELLO, from: 1n, to: 3n, note };
   const answers = async (): Promise<number> => {
     for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     return sent.filter((type) => type === MessageType.HELLO_RESP).length;
   };
   for (let count = 0; count < 2; count += 1) {
-    recovery.detector.takes(greeting);
+    recovery.detector.takes(handshake);
     assert.equal(await answers(), 0);
   }
   isSlow = false;
@@ -111,10 +111,11 @@ test("rollback recovery: a peer greets twice while its new life is on its way to
 });
 
 /**
- * All were put back from copies of different moments: it was said to wait for the others, and later
- * to start the one with the newest data with the flag. Nobody may be able to accuse that one.
+ * Regression: with all members restored from copies of different ages, the log said to wait, and
+ * later to start the newest member with the flag. No peer may be able to detect that one's
+ * rollback.
  */
-test("rollback recovery: the others answer, and nobody leads for long → the replacement is reported as blocked", async () => {
+test("RollbackRecovery: the replacement is reported as blocked if peers respond but stay without a leader", async () => {
   const { recovery, tick } = await setUp({ voters: [2n, 3n] });
   recovery.detector.prove({
     reason: "rolled-back",

@@ -71,7 +71,7 @@ export interface RollbackRecoveryOptions {
   readonly state: CurrentState<"alarmSet" | "machine">;
   readonly network: Pick<PeerNetwork, "replace" | "send">;
   readonly proposer: Pick<Proposer, "propose">;
-  /** The member is to be closed and opened again. Called once. */
+  /** Asks the owner to close and reopen the member. Called once. */
   readonly onReplaced: () => void;
   readonly onRemoved: () => void;
 }

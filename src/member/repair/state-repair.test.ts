@@ -12,7 +12,7 @@ import { StateRepair } from "./state-repair.ts";
 
 const ID = 2n;
 
-/** A follower, `scoped`: who has the alarm for itself alone. */
+/** A follower. `state.scoped` lists the members with a member-scoped CORRUPT alarm. */
 function setUp() {
   const state = { scoped: [] as bigint[], done: [] as string[], term: 0, targets: [] as bigint[] };
   const local = {
@@ -43,7 +43,7 @@ function setUp() {
     note: ({ kind }: { kind: string }) => void state.done.push(`note ${kind}`),
     recent: () => 0,
   };
-  const care = new StateRepair({
+  const repair = new StateRepair({
     id: ID,
     state: { current: local as unknown as LocalStore },
     driver: driver as unknown as Driver,
@@ -62,67 +62,67 @@ function setUp() {
     appliedLog: {} as AppliedLog,
     logger: {} as Logger,
   });
-  return { care, state, local };
+  return { repair, state, local };
 }
 
-// It took back its alarm at once, again and again, served what was wrong between, and would have no
-// store: for good, or until its next start.
-test("state care: a member that was far behind once, and sent a store, is found wrong later → it wants a store, and takes its alarm back with that alone", () => {
-  const { care, state } = setUp();
-  care.tick(0);
-  care.storeReplaced();
-  care.tick(50);
+// Regression: the member kept clearing its alarm at once, served wrong data in between, and refused
+// a new store, at least until its next start.
+test("StateRepair: an earlier catch-up snapshot does not count as the repair of a later divergence", () => {
+  const { repair, state } = setUp();
+  repair.tick(0);
+  repair.storeReplaced();
+  repair.tick(50);
   state.scoped.push(ID);
-  care.tick(100);
-  assert.equal(care.isQuarantined, true);
-  assert.equal(care.isApplyHeld, true);
-  assert.equal(care.wantsStore, true);
+  repair.tick(100);
+  assert.equal(repair.isQuarantined, true);
+  assert.equal(repair.isApplyHeld, true);
+  assert.equal(repair.wantsStore, true);
   assert.deepEqual(state.done, ["note quarantined"]);
-  care.storeReplaced();
-  care.tick(150);
-  assert.equal(care.isApplyHeld, false);
+  repair.storeReplaced();
+  repair.tick(150);
+  assert.equal(repair.isApplyHeld, false);
   assert.deepEqual(state.done, ["note quarantined", "note replaced", "healed"]);
 });
 
-test("state care: the alarm that led to a store is met when the store is there → it is taken back, without another", () => {
-  const { care, state } = setUp();
-  care.tick(0);
-  care.storeReplaced();
+test("StateRepair: an alarm that is applied just after its replacement store arrived is cleared without another store", () => {
+  const { repair, state } = setUp();
+  repair.tick(0);
+  repair.storeReplaced();
   state.scoped.push(ID);
-  care.tick(50);
-  assert.equal(care.wantsStore, false);
+  repair.tick(50);
+  assert.equal(repair.wantsStore, false);
   assert.deepEqual(state.done, ["note quarantined", "healed"]);
 });
 
-test("state care: it starts with a store that took the place of a wrong one → its alarm is taken back, once the alarm is gone the store is as any other", () => {
-  const { care, state, local } = setUp();
+test("StateRepair: a member that starts with a replacement store clears its alarm, then unmarks the store", () => {
+  const { repair, state, local } = setUp();
   local.isReplacementStore = true;
   state.scoped.push(ID);
-  assert.equal(care.isApplyHeld, false);
-  care.tick(0);
+  assert.equal(repair.isApplyHeld, false);
+  repair.tick(0);
   assert.deepEqual(state.done, ["note quarantined", "healed"]);
   state.scoped.length = 0;
-  care.tick(50);
+  repair.tick(50);
   assert.equal(local.isReplacementStore, false);
 });
 
-test("state care: a record of such a store is damaged → it wants another one, also after a restart", () => {
-  const { care, local } = setUp();
+test("StateRepair: a corrupt replacement store is unmarked, and another is requested", () => {
+  const { repair, local } = setUp();
   local.isReplacementStore = true;
-  care.damaged(new Error("a record is gone"));
-  assert.equal(care.wantsStore, true);
+  repair.damaged(new Error("a record is gone"));
+  assert.equal(repair.wantsStore, true);
   assert.equal(local.isReplacementStore, false);
 });
 
-// Two members had lost their stores, each without knowing of the other. They handed the leadership
-// to each other, twenty times a second, while three sound ones looked on.
-test("state care: a damaged member leads, and others are equally far → another one in each term", () => {
-  const { care, state } = setUp();
+// Regression: two members had each lost their store without knowing of the other, and passed
+// leadership back and forth twenty times a second although three healthy members were available.
+test("StateRepair: a quarantined leader rotates its transfer target by term among the most up-to-date peers", () => {
+  const { repair, state } = setUp();
   state.scoped.push(ID);
   const targets = [5, 6, 7].map((term) => {
     state.term = term;
-    care.tick(term);
-    care.tick(term);
+    repair.tick(term);
+    repair.tick(term);
     return state.targets.splice(0);
   });
   assert.deepEqual(targets, [

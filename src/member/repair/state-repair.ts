@@ -28,10 +28,10 @@ import { ATTEST_WAIT_MS, QUARANTINE_REPEAT_MS, RESYNC_WAIT_MS } from "../limits.
 import type { CurrentState } from "../state/state-ref.ts";
 
 const POLL_MS = 20;
-/** So often within a day another store helps; after that what is wrong is not the data. */
+/** After this many store replacements in a day, the hardware is presumed faulty. */
 export const REPAIRS_PER_DAY_MAX = 3;
 const DAY_MS = 24 * 3_600_000;
-/** Of what is written down about states that differ. */
+/** Limits on the entries in a divergence report. */
 const DIVERGENCE_ENTRIES_MAX = 1_000;
 const DIVERGENCE_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -41,16 +41,16 @@ export interface StateRepairOptions {
   readonly driver: Driver;
   readonly cluster: Pick<ClusterService, "changes" | "voters">;
   readonly alarms: Pick<AlarmRaiser, "allAgree" | "corrupt" | "healed" | "repeat">;
-  /** A store is being put in the place of this one. */
+  /** Whether a received store is being installed. */
   readonly isInstalling: () => boolean;
   /** Sends this member's store to another one. */
   readonly resync: (id: bigint) => void;
-  /** What is wrong with this member's store from the start. */
+  /** Corruption that was found in the store at startup. */
   readonly damage: Error | undefined;
   readonly timers: Timers;
   readonly eventLog: EventLog;
   readonly disk: Disk;
-  /** For files about states that differ. */
+  /** Where divergence reports are written. */
   readonly directory: string;
   readonly appliedLog: AppliedLog;
   readonly logger: Logger;
@@ -82,34 +82,34 @@ export class StateRepair {
           .list()
           .some((row) => row.memberId === 0n && row.alarm === AlarmType.CORRUPT),
       resume: () => alarms.allAgree(),
-      handOver: (to) => this.#handOver(to),
+      handOver: (to) => this.#transferLeadership(to),
       resync,
       note: (event) => eventLog.note(event),
       diverged: (member, range) => void this.#writeDivergence(member, range),
     });
   }
 
-  /** Clients are refused: what this member would answer may be wrong. */
+  /** Whether client requests are rejected, because this member's responses could be wrong. */
   get isQuarantined(): boolean {
-    return this.consistency.isSuspect || this.#isInTrouble;
+    return this.consistency.isSuspect || this.#isFaulty;
   }
 
-  /** It would take another member's store now. */
+  /** Whether this member is waiting for a peer's store. */
   get wantsStore(): boolean {
     return this.isApplyHeld && !this.hasGivenUp;
   }
 
-  /** Its store was replaced again and again: the machine is at fault, and a person is wanted. */
+  /** The store was replaced too often. The hardware is suspect, and an operator must act. */
   get hasGivenUp(): boolean {
     return this.#options.eventLog.recent("replaced", DAY_MS) >= REPAIRS_PER_DAY_MAX;
   }
 
-  /** Nothing is applied to a state that is going to be replaced. */
+  /** Whether applying is paused, because the store is about to be replaced. */
   get isApplyHeld(): boolean {
-    return this.#isInTrouble && !this.#isHealed && !this.#options.isInstalling();
+    return this.#isFaulty && !this.#isRepaired && !this.#options.isInstalling();
   }
 
-  /** A record of this member's store is not what was written, or is gone. */
+  /** Reports a corrupt or missing record in this member's store. */
   damaged(error: Error): void {
     if (this.#damage !== undefined) return;
     this.#damage = error;
@@ -122,12 +122,12 @@ export class StateRepair {
     });
   }
 
-  /** It has another store since it was quarantined. */
-  get #isHealed(): boolean {
+  /** Whether the store has been replaced since the quarantine began. */
+  get #isRepaired(): boolean {
     return this.#options.state.current.isReplacementStore;
   }
 
-  get #isInTrouble(): boolean {
+  get #isFaulty(): boolean {
     return this.#damage !== undefined || this.#isDivergent;
   }
 
@@ -138,30 +138,30 @@ export class StateRepair {
 
   tick(nowMs: number): void {
     this.consistency.tick(nowMs);
-    const isInTrouble = this.#isInTrouble;
-    if (isInTrouble !== this.#wasQuarantined) this.#changed(isInTrouble, nowMs);
-    if (!isInTrouble) {
-      // A store that came long ago, as to any follower that is far behind, heals nothing of now.
+    const isFaulty = this.#isFaulty;
+    if (isFaulty !== this.#wasQuarantined) this.#quarantineChanged(isFaulty, nowMs);
+    if (!isFaulty) {
+      // A snapshot received while healthy must not count as the repair of a later fault.
       this.#options.state.current.isReplacementStore = false;
       return;
     }
     const { driver, alarms, id, cluster } = this.#options;
-    if (this.#isHealed) return alarms.healed();
-    if (driver.isLeader) this.#handOver(cluster.voters.filter((other) => other !== id));
-    // The alarm may have been disarmed where this member cannot see it, since it applies nothing.
+    if (this.#isRepaired) return alarms.healed();
+    if (driver.isLeader) this.#transferLeadership(cluster.voters.filter((other) => other !== id));
+    // Raise the alarm again: this member applies nothing, so it would not see it being disarmed.
     if (this.#repeatAtMs === undefined || nowMs < this.#repeatAtMs) return;
     this.#repeatAtMs = nowMs + QUARANTINE_REPEAT_MS;
     alarms.repeat(id);
   }
 
-  #changed(isInTrouble: boolean, nowMs: number): void {
+  #quarantineChanged(isFaulty: boolean, nowMs: number): void {
     const { eventLog, driver } = this.#options;
     const found = `applied up to index ${driver.applied}`;
-    this.#wasQuarantined = isInTrouble;
-    // Damage is known here alone so far.
+    this.#wasQuarantined = isFaulty;
+    // Only this member knows of local corruption, so raise the alarm at once.
     const delayMs = this.#isDivergent ? QUARANTINE_REPEAT_MS : 0;
-    this.#repeatAtMs = isInTrouble ? nowMs + delayMs : undefined;
-    if (isInTrouble) {
+    this.#repeatAtMs = isFaulty ? nowMs + delayMs : undefined;
+    if (isFaulty) {
       const why = this.#isDivergent
         ? "its state differs from the majority's"
         : "its store is corrupt or missing";
@@ -171,7 +171,7 @@ export class StateRepair {
         why,
         done: "quarantined: serving no clients until a peer's store is installed; still voting",
       });
-      if (this.hasGivenUp) this.#tellHardware();
+      if (this.hasGivenUp) this.#reportFaultyHardware();
       return;
     }
     eventLog.note({
@@ -180,11 +180,11 @@ export class StateRepair {
       why: "a peer's store is installed and the alarm is cleared",
       done: "repair complete; serving clients again",
     });
-    // Entries may have come that were held.
+    // Resume applying the entries that were held back.
     driver.storeCaughtUp();
   }
 
-  #tellHardware(): void {
+  #reportFaultyHardware(): void {
     this.#options.eventLog.note({
       kind: "hardware",
       found: `its store was replaced ${REPAIRS_PER_DAY_MAX} times within a day`,
@@ -195,21 +195,21 @@ export class StateRepair {
     });
   }
 
-  #handOver(to: readonly bigint[]): void {
+  #transferLeadership(to: readonly bigint[]): void {
     const { driver, state } = this.#options;
     const { scoped } = state.current.alarmSet;
     const { progress } = driver;
     const matchOf = (id: bigint): number => progress.get(id)?.match ?? 0;
     const sound = to.filter((id) => !scoped.includes(id));
-    // One that lags would need a store, which nobody takes from this member.
+    // A lagging target could need a snapshot, and this member's store cannot be trusted.
     const furthest = Math.max(...sound.map(matchOf));
     const candidates = sound.filter((id) => matchOf(id) === furthest);
-    // Another one in each term: the first may have lost its store as well, and hand back.
+    // Rotate by term: the target may have lost its store too, and transfer leadership back.
     const target = candidates[driver.term % candidates.length];
     if (target !== undefined) driver.transferLeader(target);
   }
 
-  /** Never rejects: it is for who looks into it later. */
+  /** Never rejects, since the report is only a debugging aid. */
   async #writeDivergence(member: bigint, { after, upTo }: DivergenceRange): Promise<void> {
     const { id, state, disk, directory, appliedLog, logger } = this.#options;
     const effects = state.current.effects.of(after, upTo);
@@ -234,9 +234,10 @@ export class StateRepair {
   }
 
   /**
-   * Settles when others attest what this member had at `index`, or nobody contradicts it; rejects
-   * when somebody does. Who is given a wrong state would be the next to attest it. While the alarm
-   * of all stands somebody has another state: then nobody else may be left to ask.
+   * Guards the sending of a store, since a recipient of a wrong state would then confirm it.
+   * Resolves once a quorum confirms the digest at `index`, or after a timeout if no mismatch is
+   * unresolved; otherwise rejects. Under the cluster-wide CORRUPT alarm some member is known to
+   * differ, so the timeout suffices only if no remaining voter could contradict this state.
    */
   async attested(index: number, to: bigint): Promise<void> {
     const { consistency } = this;
@@ -246,7 +247,7 @@ export class StateRepair {
     throw new Error(`peers report a different state digest at index ${index}`);
   }
 
-  /** Settles when the log here reaches `point`, so that a store of it can be gone on from. */
+  /** Resolves once the log is committed and durable up to a received store's applied index. */
   async reaches({ index }: AppliedPoint): Promise<void> {
     const { driver } = this.#options;
     const isThere = (): boolean => Math.min(driver.committed, driver.durableIndex) >= index;
@@ -256,25 +257,25 @@ export class StateRepair {
     );
   }
 
-  /** Whether `isSo` became true in that time. */
-  #within(waitMs: number, isSo: () => boolean): Promise<boolean> {
+  /** Polls `condition`, and resolves to whether it became true within `waitMs`. */
+  #within(waitMs: number, condition: () => boolean): Promise<boolean> {
     const { timers } = this.#options;
     return new Promise((resolve) => {
       let waitedMs = 0;
-      const look = (): void => {
-        if (isSo()) return resolve(true);
+      const poll = (): void => {
+        if (condition()) return resolve(true);
         waitedMs += POLL_MS;
         if (waitedMs >= waitMs) return resolve(false);
-        timers.after(POLL_MS, look);
+        timers.after(POLL_MS, poll);
       };
-      look();
+      poll();
     });
   }
 
-  /** Another store took the place of this member's. */
+  /** Called after this member's store was replaced. */
   storeReplaced(): void {
-    const staysOut = this.#isInTrouble && this.hasGivenUp;
-    if (this.#isInTrouble) {
+    const staysQuarantined = this.#isFaulty && this.hasGivenUp;
+    if (this.#isFaulty) {
       this.#options.eventLog.note({
         kind: "replaced",
         found: `the new store is at index ${this.#options.state.current.backend.applied.index}`,
@@ -283,8 +284,8 @@ export class StateRepair {
       });
     }
     this.consistency.storeReplaced();
-    // That its log goes on again is all that a new store is for on a machine that is at fault.
-    if (!staysOut) {
+    // On faulty hardware the new store only lets the log advance. The quarantine remains.
+    if (!staysQuarantined) {
       this.#damage = undefined;
       this.#options.state.current.isReplacementStore = true;
     }
