@@ -41,14 +41,14 @@ async function newMachine(): Promise<Machine> {
   return machine;
 }
 
-/** Member 1 leads the voters 1 and 2 and a learner. A test says when a proposal is applied. */
+/** Member 1 leads voters 1 and 2 and a learner. Each test decides when proposals are applied. */
 async function setUp(options: { isStrict?: boolean } = {}) {
   const time = new ManualTime();
   const machine = await newMachine();
   const proposed: ConfChange[] = [];
   const answers: string[] = [];
   const effects: string[] = [];
-  /** What the consensus was told to do. */
+  /** The node IDs of the changes passed to Raft. */
   const reconfigured: (bigint | undefined)[] = [];
   const progress = [1n, 2n, LEARNER].map((id) => [id, { match: 100 }] as const);
   const world = {
@@ -112,26 +112,26 @@ async function setUp(options: { isStrict?: boolean } = {}) {
 }
 
 /**
- * A snapshot had brought the voters 1 to 4 when an older entry, that added 4 as a learner, was
- * applied here: the consensus counted another quorum than the rest, until a restart.
+ * Regression: a snapshot had set voters 1 to 4 when an older entry that added 4 as a learner was
+ * applied. Raft then used a different quorum than the other members until a restart.
  */
-test("changes: one from before a snapshot that the consensus has taken → in the table alone", async () => {
+test("ClusterChanges: a change older than Raft's snapshot updates the member table but not Raft", async () => {
   const { changes, answers, machine, reconfigured, world, waiterOf, applyNext } = await setUp();
   changes.add(["http://m4:2380"], true, waiterOf("add"));
   world.hasSnapshot = true;
   applyNext();
   assert.deepEqual(answers, ["add: http://m4:2380 of 4"]);
   assert.deepEqual(reconfigured, []);
-  // As on all other members at this entry: it is digested.
+  // The stored configuration enters the digest, so it must match other members' at this entry.
   const added = machine.members().find(({ peerUrls }) => peerUrls[0] === "http://m4:2380");
   assert.deepEqual(new Set(machine.confState()?.learners), new Set([LEARNER, added?.id]));
 });
 
 /**
- * The addition of a member whose URL was taken had been refused when it was applied; one that got
- * another member's store, and passed over the entry, counted it as a voter.
+ * Regression: an addition was rejected at apply time because its URL was taken. A member that
+ * received a peer's store and skipped the entry counted the new member as a voter.
  */
-test("changes: a refused addition that a received store is beyond → nobody is added", async () => {
+test("ClusterChanges: a rejected addition that a received store already covers adds no member to Raft", async () => {
   const { changes, machine, reconfigured, entryOf } = await setUp();
   machine.putConfState({ ...emptyConfState(), voters: [1n, 2n], learners: [LEARNER] });
   machine.advance(10, 1);
@@ -147,7 +147,7 @@ test("changes: a refused addition that a received store is beyond → nobody is 
   assert.deepEqual(reconfigured, [2n, undefined]);
 });
 
-test("changes: added, updated, removed → table, consensus and waiter, when it is applied (CL-01, CL-05, CL-06)", async () => {
+test("ClusterChanges: add, update and remove reach the table, Raft and the caller when applied (CL-01, CL-05, CL-06)", async () => {
   const { changes, answers, effects, machine, reconfigured, waiterOf, applyNext } = await setUp({
     isStrict: false,
   });
@@ -166,10 +166,10 @@ test("changes: added, updated, removed → table, consensus and waiter, when it 
   assert.equal(machine.isRemovedMember(2n), true);
 });
 
-test("changes: one that cannot be when it is applied → no change, the mapped error (CL-12)", async () => {
+test("ClusterChanges: a change that is invalid at apply time has no effect and returns its error (CL-12)", async () => {
   const { changes, answers, effects, reconfigured, time, waiterOf, applyNext } = await setUp();
   changes.add(["http://m4:2380"], false, waiterOf("first"));
-  // The id is another one in another second.
+  // A different second gives a different member ID.
   time.advance(1_000);
   changes.add(["http://m4:2380"], false, waiterOf("second"));
   applyNext();
@@ -179,7 +179,7 @@ test("changes: one that cannot be when it is applied → no change, the mapped e
   assert.deepEqual(effects, ["added"]);
 });
 
-test("changes: an entry with anything in it → applied as nothing, never thrown (CL-12)", async () => {
+test("ClusterChanges: a malformed entry is applied as a no-op and never throws (CL-12)", async () => {
   const { changes, machine, reconfigured, effects, entryOf } = await setUp();
   changes.apply(entryOf(Buffer.from("\xff\xff\xff", "latin1")));
   changes.apply(entryOf(Buffer.from("\xff\xff\xff", "latin1"), EntryType.CONF_CHANGE_V2));
@@ -191,7 +191,7 @@ test("changes: an entry with anything in it → applied as nothing, never thrown
   assert.ok(reconfigured.every((id) => id === 0n || id === undefined));
 });
 
-test("changes: never committed → the waiter has its timeout, and it is proposed no more (CL-10)", async () => {
+test("ClusterChanges: an uncommitted change times out and is no longer proposed (CL-10)", async () => {
   const { changes, answers, proposed, time, waiterOf } = await setUp();
   changes.remove(LEARNER, waiterOf("a"));
   time.advance(100);
@@ -204,7 +204,7 @@ test("changes: never committed → the waiter has its timeout, and it is propose
   assert.equal(proposed.length, 0);
 });
 
-test("changes: strict, and too few members are well → refused before it is proposed (CL-02, CL-05)", async () => {
+test("ClusterChanges: strict checks reject a change before proposing it if too few members are healthy (CL-02, CL-05)", async () => {
   const strict = await setUp();
   strict.world.connectedSinceMs = undefined;
   strict.changes.add(["http://m4:2380"], false, strict.waiterOf("add"));
@@ -216,7 +216,7 @@ test("changes: strict, and too few members are well → refused before it is pro
   assert.equal(lax.proposed.length, 1);
 });
 
-test("changes: promoted → unknown, no learner, not in sync: refused and counted; in sync: done (CL-08)", async () => {
+test("ClusterChanges: only a caught-up learner is promoted, and failures are counted (CL-08)", async () => {
   const { changes, answers, world, machine, waiterOf, applyNext } = await setUp();
   changes.promote(9n, waiterOf("unknown"));
   changes.promote(2n, waiterOf("voter"));
@@ -242,9 +242,9 @@ test("changes: promoted → unknown, no learner, not in sync: refused and counte
   assert.equal(changes.promotions, 1);
 });
 
-// A change that was asked for while the member stopped was noted after those that wait had been
-// answered, and with the clocks stopped nothing answered it any more.
-test("changes: the member stops → those that wait are answered, and all that come", async () => {
+// Regression: a change requested during shutdown was queued after the pending ones had been failed.
+// The timers had stopped, so it never got a response.
+test("ClusterChanges: stop() rejects pending and later requests", async () => {
   const { changes, answers, proposed, waiterOf } = await setUp();
   changes.remove(LEARNER, waiterOf("before"));
   changes.stop(errors.Stopped);
@@ -253,7 +253,7 @@ test("changes: the member stops → those that wait are answered, and all that c
   assert.equal(proposed.length, 1);
 });
 
-test("changes: too many that wait → too many requests (FR-10)", async () => {
+test("ClusterChanges: too many pending changes give TooManyRequests (FR-10)", async () => {
   const { changes, answers, proposed, waiterOf } = await setUp();
   for (let count = 0; count <= CHANGES_WAITING_MAX; count += 1)
     changes.remove(LEARNER, waiterOf("x"));
@@ -261,15 +261,15 @@ test("changes: too many that wait → too many requests (FR-10)", async () => {
   assert.equal(proposed.length, CHANGES_WAITING_MAX);
 });
 
-test("changes: the configuration at an index → that of then, as far as it is remembered", async () => {
+test("ClusterChanges: confStateAt returns the configuration at an index, as far back as it is kept", async () => {
   const { changes, waiterOf, applyNext, world } = await setUp({ isStrict: false });
   world.index = 10;
-  const founded = changes.confState;
+  const initial = changes.confState;
   for (const name of ["a", "b"]) {
     changes.update(2n, [`http://${name}:2380`], waiterOf(name));
     applyNext();
   }
-  assert.equal(changes.confStateAt(10), founded);
+  assert.equal(changes.confStateAt(10), initial);
   assert.deepEqual(changes.confStateAt(11).voters, [1n]);
   assert.deepEqual(changes.confStateAt(12).voters, [2n]);
   assert.equal(changes.confState, changes.confStateAt(99));

@@ -52,13 +52,13 @@ export interface ClusterChangesOptions {
   readonly digests: Digests;
   readonly isStrict: boolean;
   readonly learnersMax: number;
-  /** Of the state that is applied. */
+  /** The configuration at the applied index. */
   readonly confState: ConfState;
   readonly newRequestId: () => bigint;
   readonly onEffect: (effect: MembershipEffect) => void;
 }
 
-/** Configurations remembered: a snapshot under way may be of a little while ago. */
+/** Past configurations kept, since a snapshot being sent may be from a slightly earlier index. */
 const CONF_STATES_MAX = 64;
 
 interface Pending {
@@ -69,11 +69,11 @@ interface Pending {
 
 export class ClusterChanges {
   readonly #options: ClusterChangesOptions;
-  /** Oldest first, by the request's id. */
+  /** By request ID, oldest first. */
   readonly #pending = new Map<bigint, Pending>();
-  /** What everybody is told since the end. */
-  #end: EtcdError | undefined;
-  /** The configurations from each index on, the newest at the end. */
+  /** The error for all requests after `stop`. */
+  #stopError: EtcdError | undefined;
+  /** Recent configurations and the indexes at which they took effect, oldest first. */
   #confStates: { readonly index: number; readonly confState: ConfState }[];
   promotions = 0;
   readonly promotionFailures = new Map<string, number>();
@@ -83,18 +83,18 @@ export class ClusterChanges {
     this.#confStates = [{ index: 0, confState: options.confState }];
   }
 
-  /** Of the state that is applied. */
+  /** The configuration at the applied index. */
   get confState(): ConfState {
     return this.confStateAt(Number.POSITIVE_INFINITY);
   }
 
-  /** Of the state as it was at `index`, not long ago. */
+  /** The configuration at `index`, or the oldest one kept if `index` is before that. */
   confStateAt(index: number): ConfState {
     const found = this.#confStates.findLast((row) => row.index <= index) ?? this.#confStates[0];
     return (found as { confState: ConfState }).confState;
   }
 
-  /** The state is that of a snapshot now. */
+  /** Resets the configuration history, as after a snapshot was installed. */
   restore(confState: ConfState): void {
     this.#confStates = [{ index: 0, confState }];
   }
@@ -112,7 +112,7 @@ export class ClusterChanges {
       peerUrls,
       isLearner,
       unixSeconds: clock.wallMs() / 1000,
-      // A replacement takes a place that the cluster already had, whatever other learners it has.
+      // A replacement fills a place that the cluster already had, so it may exceed the limit.
       learnersMax: isReplacement ? Math.max(learnersMax, learners + 1) : learnersMax,
     };
     const check = (view: ReconfigView) => (isReplacement ? undefined : checkAdd(view, isLearner));
@@ -124,7 +124,7 @@ export class ClusterChanges {
     this.#propose(change, (view) => checkRemove(view, id), waiter);
   }
 
-  /** One that serves no purpose any more; the caller has seen that the others are a quorum. */
+  /** Removes a member without strict checks. The caller has verified that a quorum remains. */
   removeLost(id: bigint, waiter: Waiter<MembershipChange>): void {
     this.#propose(planRemove(this.#options.newRequestId(), id), () => undefined, waiter);
   }
@@ -134,7 +134,7 @@ export class ClusterChanges {
     this.#propose(change, () => undefined, waiter);
   }
 
-  /** On the leader: only it knows how far the learner is. */
+  /** Only on the leader, which alone knows the learner's progress. */
   promote(id: bigint, waiter: Waiter<MembershipChange>): void {
     this.#promote(id, {
       done: (change) => {
@@ -170,7 +170,7 @@ export class ClusterChanges {
     check: (view: ReconfigView) => EtcdError | undefined,
     waiter: Waiter<MembershipChange>,
   ): void {
-    if (this.#end !== undefined) return waiter.refused(this.#end);
+    if (this.#stopError !== undefined) return waiter.refused(this.#stopError);
     if (change instanceof EtcdError) return waiter.refused(change);
     if (this.#pending.size >= CHANGES_WAITING_MAX) return waiter.refused(errors.TooManyRequests);
     const { id, clock, network, driver, isStrict } = this.#options;
@@ -187,12 +187,12 @@ export class ClusterChanges {
     driver.proposeConfChange(change);
   }
 
-  /** A committed change of the configuration: whatever it holds, it never throws (CL-12). */
+  /** Applies a committed configuration change. Never throws for an entry's content (CL-12). */
   apply(entry: Entry): void {
     const machine = this.#options.state.current.machine;
-    if (entry.index <= machine.appliedIndex) return this.#passOver(entry);
+    if (entry.index <= machine.appliedIndex) return this.#applyToRaftOnly(entry);
     if (entry.type !== EntryType.CONF_CHANGE) {
-      // Changes of the second kind are never proposed: none has an effect on the table.
+      // Holdfast never proposes a ConfChangeV2, so one is applied as a no-op.
       const change = decodeChange(entry);
       if (change !== undefined) this.#takeEffect({ ...change, changes: [] });
       return machine.advance(entry.index, entry.term);
@@ -215,29 +215,30 @@ export class ClusterChanges {
     pending.waiter.done({ member, members });
   }
 
-  /** A store that came from another member has its effects; the consensus has yet to hear of it. */
-  #passOver(entry: Entry): void {
+  /** Passes to Raft a change whose effects are already in a store received from a peer. */
+  #applyToRaftOnly(entry: Entry): void {
     const change = decodeChange(entry);
     if (change === undefined) return;
-    const isFirstKind = entry.type === EntryType.CONF_CHANGE;
-    // Who was refused, when it was applied elsewhere, is in no configuration since.
+    const isV1 = entry.type === EntryType.CONF_CHANGE;
+    // An addition that was rejected when the peer applied it is not in the store's configuration.
     const known = configOf(this.#options.state.current.machine.confState() ?? this.confState);
     const changes = change.changes.filter(
       ({ type, nodeId }) =>
         type === ConfChangeType.REMOVE_NODE || known === undefined || isMember(known, nodeId),
     );
-    this.restore(this.#takeEffect({ ...change, changes: isFirstKind ? changes : [] }));
-    if (!isFirstKind) return;
+    this.restore(this.#takeEffect({ ...change, changes: isV1 ? changes : [] }));
+    if (!isV1) return;
     const { id } = decodeConfChange(entry.data);
     const pending = this.#pending.get(id);
     this.#pending.delete(id);
-    // It was made or refused elsewhere, and what came of it is not known here.
+    // The change was applied or rejected on the peer, and its outcome is unknown here.
     pending?.waiter.refused(errors.Timeout);
   }
 
   /**
-   * The configuration with a committed change in it. Where the consensus has taken a snapshot it
-   * has a later one, which an entry from before that must not take back: then it is not told.
+   * Applies a committed change and returns the new configuration. If Raft has already accepted a
+   * snapshot, its configuration is newer and must not be reverted by an older entry, so the result
+   * is computed without Raft.
    */
   #takeEffect(change: ConfChange | ConfChangeV2): ConfState {
     const { driver } = this.#options;
@@ -257,9 +258,9 @@ export class ClusterChanges {
     }
   }
 
-  /** Refuses what waits, and all that comes. */
+  /** Rejects all pending and future requests with `error`. */
   stop(error: EtcdError): void {
-    this.#end = error;
+    this.#stopError = error;
     const pending = [...this.#pending.values()];
     this.#pending.clear();
     for (const { waiter } of pending) waiter.refused(error);

@@ -1,6 +1,6 @@
 /**
- * Membership and leadership as this member sees them: serves clients' changes, and follows those
- * that the log brings. The other files of this folder are its components.
+ * Membership and leadership on this member: serves clients' requests to change them, and reacts to
+ * changes from Raft and the log. The other files in this folder are its components.
  */
 import { formatId } from "../../datadir/index.ts";
 import { errors } from "../../errors/index.ts";
@@ -40,7 +40,7 @@ export interface ClusterServiceOptions {
   readonly driver: Driver;
   readonly network: PeerNetwork;
   readonly forwarder: LeaderForwarder;
-  /** Of the state that is applied. */
+  /** The configuration at the applied index. */
   readonly confState: ConfState;
   readonly settings: MemberSettings;
   readonly proposer: Pick<Proposer, "newRequestId" | "proposeAsLeader">;
@@ -55,7 +55,7 @@ export interface ClusterServiceOptions {
   readonly survey: PeerSurvey | undefined;
   /** On the leader: whether these members have different state digests. */
   readonly areKnownToDiffer: (ids: readonly bigint[]) => boolean;
-  /** It may stand for election. */
+  /** Whether rollback protection allows this member to campaign. */
   readonly mayVote: () => boolean;
 }
 
@@ -67,9 +67,9 @@ export class ClusterService implements MemberCluster {
   readonly #options: ClusterServiceOptions;
   readonly #transfers: LeadershipTransfers;
   #isRemoved = false;
-  /** Of this member's own removal; its exit and the response to a client both wait for it. */
+  /** Confirmation of this member's own removal, which its exit and the client's response await. */
   #ownConfirmation: Promise<boolean> | undefined;
-  #isTold = false;
+  #isRemovalReported = false;
   #isStopped = false;
 
   constructor(options: ClusterServiceOptions) {
@@ -87,7 +87,7 @@ export class ClusterService implements MemberCluster {
       electionTicks: electionTicksOf(settings),
       isAdvancing: settings.electionTickAdvance,
       voters,
-      // Time is not passed quickly while it counts for nothing.
+      // Do not fast-forward election ticks while this member may not campaign.
       isConnected: (other) => options.mayVote() && network.connectedSinceMs(other) !== undefined,
     });
     this.#transfers = new LeadershipTransfers(driver, settings.electionTimeoutMs);
@@ -119,7 +119,7 @@ export class ClusterService implements MemberCluster {
     return this.#isRemoved;
   }
 
-  /** Connections to all that are known: of the table, and as a joiner was told. */
+  /** Connects to the members in the member table, and to `knownPeers` from outside the store. */
   connect(knownPeers: readonly PeerMember[]): void {
     const { id, state, network } = this.#options;
     for (const peer of [...knownPeers, ...state.current.machine.members()]) {
@@ -239,7 +239,7 @@ export class ClusterService implements MemberCluster {
     this.#transfers.start(target, clock.monotonicMs(), waiter);
   }
 
-  /** Hands the leadership to the follower that has most of the log, if this member has it. */
+  /** If this member is leader, transfers leadership to the most up-to-date connected voter. */
   stepAside(): Promise<void> {
     const target = this.#bestFollower();
     if (target === undefined) return Promise.resolve();
@@ -255,7 +255,7 @@ export class ClusterService implements MemberCluster {
       ([id, { isLearner }]) =>
         id !== self && !isLearner && network.connectedSinceMs(id) !== undefined,
     );
-    // Just after the leader has asked itself whether it has a quorum, nobody counts as active.
+    // CheckQuorum resets `isRecentlyActive`, so right after it no follower counts as active.
     const active = others.filter(([, { isRecentlyActive }]) => isRecentlyActive);
     const candidates = active.length > 0 ? active : others;
     return candidates.sort(([, a], [, b]) => b.match - a.match)[0]?.[0];
@@ -292,23 +292,23 @@ export class ClusterService implements MemberCluster {
       "member-id": formatId(id),
       "member-peer-urls": urls,
     });
-    if (effect.kind === "added" && id !== self) this.#expect(id, urls);
+    if (effect.kind === "added" && id !== self) this.#prepareForMember(id, urls);
     else if (effect.kind === "updated" && id !== self) network.update(id, urls);
     else if (effect.kind === "removed" && id !== self) network.remove(id);
     else if (effect.kind === "removed") this.#leave();
     this.versions.wake();
   }
 
-  /** A new member is likely to need the store: its key index is written while that one starts. */
-  #expect(id: bigint, peerUrls: readonly string[]): void {
+  /** A new member will likely need a snapshot, so checkpoint the key index while it starts. */
+  #prepareForMember(id: bigint, peerUrls: readonly string[]): void {
     const { network, driver, state } = this.#options;
     network.add(id, peerUrls);
     if (driver.isLeader) void state.current.checkpointer.refresh();
   }
 
   /**
-   * By its own log. What another leader told is on that one's disk; if this member led on to its
-   * own end, nobody else may know, and the others need its vote until one does.
+   * This member has applied its own removal. If another member leads, that one knows of the commit.
+   * Otherwise no one else may know yet, and the others need this member's vote until one does.
    */
   #leave(): void {
     const { id, driver, logger } = this.#options;
@@ -321,26 +321,24 @@ export class ClusterService implements MemberCluster {
     );
   }
 
-  /** A member that remains has applied it. Whoever asked for it here is answered first. */
+  /** A remaining member has applied this member's removal. Pending changes are answered first. */
   toldOfRemoval(): void {
-    this.#isTold = true;
+    this.#isRemovalReported = true;
     if (!this.#options.driver.isChangeWaiting) this.removed();
   }
 
-  /** The cluster goes on without this member. */
+  /** Marks this member as removed, and calls `onRemoved` after any needed confirmation. */
   removed(): void {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
     const { id, onRemoved } = this.#options;
-    // It keeps voting meanwhile. Unconfirmed, it exits all the same: its vote has not helped.
+    // It keeps voting meanwhile. On a timeout it exits anyway, since its vote has not helped.
     const confirmation = this.#confirmRemoval(id);
     if (confirmation === undefined) return onRemoved();
     void confirmation.then(() => this.#isStopped || onRemoved());
   }
 
-  /**
-   * A snapshot became the state: the table is that of the new state; `before` had these members.
-   */
+  /** Updates the peer connections after a snapshot. `before` is the previous member list. */
   restored(confState: ConfState, before: readonly PeerMember[]): void {
     const { id: self, state, network } = this.#options;
     this.changes.restore(confState);
@@ -354,16 +352,16 @@ export class ClusterService implements MemberCluster {
     if (state.current.machine.isRemovedMember(self)) this.removed();
   }
 
-  /* Time, and the end */
+  /* Timeouts and shutdown */
 
-  /** Answers what was asked before `deadlineMs`, and transfers that took too long. */
+  /** Times out changes requested before `deadlineMs`, and overdue leadership transfers. */
   tick(nowMs: number, deadlineMs: number): void {
-    if (this.#isTold) this.toldOfRemoval();
+    if (this.#isRemovalReported) this.toldOfRemoval();
     this.changes.expire(deadlineMs);
     this.#transfers.tick(nowMs);
   }
 
-  /** Nothing will happen any more: everyone who waits is told so. */
+  /** Fails all pending requests with `Stopped`. */
   stop(): void {
     this.versions.close();
     this.#isStopped = true;

@@ -33,30 +33,30 @@ function decide(
   return decideClusterVersion({ clusterVersion, versions, downgrade });
 }
 
-test("cluster version: a new cluster → the lowest, or 3.0.0 when one is unknown (PV-01)", () => {
+test("decideClusterVersion: a new cluster gets the lowest version, or 3.0.0 if one is unknown (PV-01)", () => {
   assert.equal(decide(undefined, ["3.7.1", "3.6.11", "3.7.0"]), "3.6.0");
   assert.equal(decide(undefined, ["3.7.1", undefined]), "3.0.0");
 });
 
-test("cluster version: it rises with the lowest, and never falls by itself (PV-01)", () => {
+test("decideClusterVersion: rises with the lowest member version, and never falls by itself (PV-01)", () => {
   assert.equal(decide("3.0.0", ["3.7.1", "3.10.2"]), "3.7.0");
   assert.equal(decide("3.7.0", ["3.7.1", "3.7.5"]), undefined);
   assert.equal(decide("3.7.0", ["3.6.11", "3.7.1"]), undefined);
 });
 
-test("cluster version: a member that cannot be asked, or says nonsense → no rise (PV-02)", () => {
+test("decideClusterVersion: does not rise while a member's version is unknown or invalid (PV-02)", () => {
   assert.equal(decide("3.6.0", ["3.7.1", undefined]), undefined);
   assert.equal(decide("3.6.0", ["3.7.1", "latest"]), undefined);
 });
 
-test("cluster version: a downgrade takes it down by one, once, and not further (PV-01, MA-09)", () => {
+test("decideClusterVersion: a downgrade lowers it by exactly one minor version (PV-01, MA-09)", () => {
   assert.equal(decide("3.7.0", ["3.7.1", undefined], DOWN_TO_6), "3.6.0");
   assert.equal(decide("3.6.0", ["3.7.1", "3.7.1"], DOWN_TO_6), undefined);
   assert.equal(decide("3.8.0", ["3.8.1"], DOWN_TO_6), undefined);
   assert.equal(decide("3.6.0", ["3.7.1", "3.7.1"], NO_DOWNGRADE), "3.7.0");
 });
 
-test("downgrade: done when every member is known to run the target (MA-09)", () => {
+test("isDowngradeDone: true once every member is known to run the target (MA-09)", () => {
   const facts = (versions: (string | undefined)[], downgrade = DOWN_TO_6) =>
     isDowngradeDone({ clusterVersion: "3.6.0", versions, downgrade });
   assert.equal(facts(["3.6.1", "3.6.11"]), true);
@@ -65,7 +65,7 @@ test("downgrade: done when every member is known to run the target (MA-09)", () 
   assert.equal(facts(["3.6.1"], NO_DOWNGRADE), false);
 });
 
-test("downgrade: the target's form, and which one may be had (MA-09)", () => {
+test("parseDowngradeTarget and checkDowngrade: accept only a well-formed previous minor version (MA-09)", () => {
   assert.equal(parseDowngradeTarget("3.6"), "3.6.0");
   assert.equal(parseDowngradeTarget("3.6.11"), "3.6.0");
   for (const bad of ["", "3", "v3.6", "3.6.x", "3.6.1.2", "latest"]) {
@@ -138,12 +138,12 @@ class Cluster {
   }
 }
 
-/** Promises that need no time are done. */
+/** Lets pending promise callbacks run. */
 async function settled(): Promise<void> {
   for (let round = 0; round < 20; round += 1) await Promise.resolve();
 }
 
-test("monitor: the leader decides at once when all answer, and then is quiet (PV-01)", async () => {
+test("ClusterVersionMonitor: proposes a version once, as soon as all members respond (PV-01)", async () => {
   const cluster = new Cluster();
   cluster.monitor.wake();
   await settled();
@@ -153,7 +153,7 @@ test("monitor: the leader decides at once when all answer, and then is quiet (PV
   assert.equal(cluster.proposed.length, 1);
 });
 
-test("monitor: no incarnation yet → one comes with the first version, and no second one", async () => {
+test("ClusterVersionMonitor: proposes one incarnation, with the first version", async () => {
   const cluster = new Cluster();
   cluster.incarnation = undefined;
   cluster.monitor.wake();
@@ -164,7 +164,7 @@ test("monitor: no incarnation yet → one comes with the first version, and no s
   assert.equal(cluster.proposed.length, 1);
 });
 
-test("monitor: a version and no incarnation → the version again, with one", async () => {
+test("ClusterVersionMonitor: proposes the current version again to add a missing incarnation", async () => {
   const cluster = new Cluster();
   cluster.incarnation = undefined;
   cluster.clusterVersion = "3.7.0";
@@ -174,7 +174,7 @@ test("monitor: a version and no incarnation → the version again, with one", as
   assert.deepEqual(cluster.proposed, [again]);
 });
 
-test("monitor: a member is etcd, or unknown → no incarnation until all are Holdfast", async () => {
+test("ClusterVersionMonitor: proposes no incarnation until all members are known to run Holdfast", async () => {
   const cluster = new Cluster();
   cluster.incarnation = undefined;
   cluster.clusterVersion = "3.7.0";
@@ -186,7 +186,7 @@ test("monitor: a member is etcd, or unknown → no incarnation until all are Hol
   assert.equal(cluster.incarnation, "0707070707070707");
 });
 
-test("monitor: nobody but the leader looks (PV-01)", async () => {
+test("ClusterVersionMonitor: only the leader polls (PV-01)", async () => {
   const cluster = new Cluster();
   cluster.isLeader = false;
   cluster.monitor.wake();
@@ -197,7 +197,7 @@ test("monitor: nobody but the leader looks (PV-01)", async () => {
   assert.equal(cluster.proposed.length, 1);
 });
 
-test("monitor: a founder that comes late is waited for once, then it is 3.0.0 (PV-01, PV-02)", async () => {
+test("ClusterVersionMonitor: waits once for a late bootstrap member, then decides 3.0.0 (PV-01, PV-02)", async () => {
   const cluster = new Cluster();
   cluster.versions.set(3n, undefined);
   cluster.monitor.wake();
@@ -210,7 +210,7 @@ test("monitor: a founder that comes late is waited for once, then it is 3.0.0 (P
   assert.equal(cluster.clusterVersion, "3.7.0");
 });
 
-test("monitor: a peer that never answers holds up nothing (PV-02)", async () => {
+test("ClusterVersionMonitor: a peer that never responds does not block later polls (PV-02)", async () => {
   const cluster = new Cluster();
   cluster.clusterVersion = "3.6.0";
   cluster.versions.set(2n, "silent");
@@ -221,7 +221,7 @@ test("monitor: a peer that never answers holds up nothing (PV-02)", async () => 
   assert.equal(cluster.clusterVersion, "3.7.0");
 });
 
-test("monitor: woken while it looks → it looks again (PV-01)", async () => {
+test("ClusterVersionMonitor: wake() during a poll causes another poll (PV-01)", async () => {
   const cluster = new Cluster();
   cluster.clusterVersion = "3.7.0";
   cluster.monitor.wake();
@@ -230,7 +230,7 @@ test("monitor: woken while it looks → it looks again (PV-01)", async () => {
   assert.equal(cluster.asked, 4);
 });
 
-test("monitor: a downgrade ends by itself when all members run its target (MA-09)", async () => {
+test("ClusterVersionMonitor: a downgrade's target is proposed once, and stays while members run a newer version (MA-09)", async () => {
   const cluster = new Cluster();
   cluster.clusterVersion = "3.7.0";
   cluster.downgrade = DOWN_TO_6;
@@ -241,7 +241,7 @@ test("monitor: a downgrade ends by itself when all members run its target (MA-09
   assert.equal(cluster.proposed.length, 1);
 });
 
-test("monitor: closed → no more looks", async () => {
+test("ClusterVersionMonitor: does not poll after close()", async () => {
   const cluster = new Cluster();
   cluster.monitor.close();
   cluster.monitor.wake();

@@ -1,6 +1,6 @@
 /**
- * The version that the whole cluster may speak: the lowest minor version of its members, decided by
- * the leader and kept in the log (PV-01, PV-02), and the way down to the one before (MA-09).
+ * The cluster version: the lowest minor version among the members, decided by the leader and
+ * replicated through the log (PV-01, PV-02). Also handles downgrades by one minor version (MA-09).
  *
  * The decision is a pure function; `ClusterVersionMonitor` asks the members for their versions and
  * proposes what was decided.
@@ -11,14 +11,14 @@ import type { Entropy, Logger, PeerNetwork, PeerVersions, Timer, Timers } from "
 import type { RaftOperation } from "../../wire/index.ts";
 import type { ClusterMember, Waiter } from "../types.ts";
 
-/** What a cluster decides when it does not know all its members' versions. */
+/** The initial cluster version if some member's version is unknown. */
 const VERSION_MIN = "3.0.0";
-/** Between two looks at the members' versions. */
+/** Interval between polls of the members' versions. */
 const MONITOR_PERIOD_MS = 4_000;
 const ANSWER_TIMEOUT_MS = 3_000;
-/** Writes wait for the first decision, so that one waits less for a silent member. */
+/** Shorter, because writes are held until the first decision. */
 const FIRST_ANSWER_TIMEOUT_MS = 1_000;
-/** A first decision without all members is put off for this long. */
+/** The first decision is delayed once by this long if a member has not responded. */
 const FIRST_DECISION_DELAY_MS = 1_000;
 const VERSION = /^(\d{1,5})\.(\d{1,5})(?:\.\d{1,5})?(?:[-+].*)?$/;
 
@@ -42,10 +42,10 @@ function textOf({ major, minor }: Minor): string {
 }
 
 export interface VersionFacts {
-  /** As the log has it; undefined = not decided yet. */
+  /** The applied cluster version; undefined if not decided yet. */
   readonly clusterVersion: string | undefined;
   readonly downgrade: DowngradeInfo;
-  /** Server version of each member, this one too; undefined = could not be asked. */
+  /** Server version of every member, including this one; undefined if it did not respond. */
   readonly versions: readonly (string | undefined)[];
 }
 
@@ -79,14 +79,14 @@ function lowestOf(versions: readonly (string | undefined)[]): Minor | undefined 
   return lowest;
 }
 
-/** "3.7.0" -> "3.6.0"; undefined where nothing comes before. */
+/** "3.7.0" -> "3.6.0"; undefined if the version is invalid or its minor is 0. */
 function minorBefore(version: string): string | undefined {
   const parsed = parseMinor(version);
   if (parsed === undefined || parsed.minor === 0) return undefined;
   return textOf({ major: parsed.major, minor: parsed.minor - 1 });
 }
 
-/** Whether all members run the target of the downgrade: it is done. */
+/** Whether a downgrade is enabled and all members run its target version. */
 export function isDowngradeDone({ downgrade, versions }: VersionFacts): boolean {
   if (!downgrade.enabled) return false;
   const target = parseMinor(downgrade.targetVersion);
@@ -103,7 +103,7 @@ export function parseDowngradeTarget(version: string): string | EtcdError {
   return minor === undefined ? errors.WrongDowngradeVersionFormat : textOf(minor);
 }
 
-/** Whether the cluster may go to `target` (MA-09), as parsed; undefined = it may. */
+/** Why the cluster may not downgrade to the parsed `target` (MA-09); undefined if it may. */
 export function checkDowngrade(
   target: string,
   clusterVersion: string | undefined,
@@ -121,7 +121,7 @@ export interface ClusterVersionMonitorOptions {
   readonly members: () => readonly ClusterMember[];
   readonly clusterVersion: () => string | undefined;
   readonly downgrade: () => DowngradeInfo;
-  /** Of the cluster; undefined = not decided yet. */
+  /** The cluster's incarnation; undefined if not decided yet. */
   readonly incarnation: () => string | undefined;
   readonly entropy: Entropy;
   readonly isLeader: () => boolean;
@@ -131,14 +131,14 @@ export interface ClusterVersionMonitorOptions {
   readonly logger: Logger;
 }
 
-/** Looks at the members every few seconds while this member leads, and whenever it is woken. */
+/** On the leader, polls the members' versions every few seconds and on each `wake`. */
 export class ClusterVersionMonitor {
   readonly #options: ClusterVersionMonitorOptions;
   readonly #timer: Timer;
   #retry: Timer | undefined = undefined;
-  #isLooking = false;
+  #isPolling = false;
   #wasWoken = false;
-  /** The first decision was put off already. */
+  /** Whether the first decision has already been delayed. */
   #hasWaited = false;
   #isClosed = false;
 
@@ -147,15 +147,15 @@ export class ClusterVersionMonitor {
     this.#timer = options.timers.every(MONITOR_PERIOD_MS, () => this.wake());
   }
 
-  /** Looks now: this member became leader, or the membership or the downgrade changed. */
+  /** Polls now. Called on becoming leader, and when the membership or downgrade state changes. */
   wake(): void {
     if (this.#isClosed || !this.#options.isLeader()) return;
-    if (this.#isLooking) {
+    if (this.#isPolling) {
       this.#wasWoken = true;
       return;
     }
-    this.#isLooking = true;
-    void this.#look();
+    this.#isPolling = true;
+    void this.#poll();
   }
 
   close(): void {
@@ -164,10 +164,10 @@ export class ClusterVersionMonitor {
     this.#retry?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const peers = await this.#askAll();
     const versions = peers.map((peer) => peer?.server);
-    if (this.#isClosed || !this.#options.isLeader()) return this.#looked();
+    if (this.#isClosed || !this.#options.isLeader()) return this.#pollDone();
     const { clusterVersion, downgrade } = this.#options;
     const facts = { clusterVersion: clusterVersion(), downgrade: downgrade(), versions };
     if (isDowngradeDone(facts)) {
@@ -179,7 +179,7 @@ export class ClusterVersionMonitor {
     const addition = this.#newIncarnation(peers, facts.clusterVersion === undefined);
     const repeated = addition.incarnation === undefined ? undefined : facts.clusterVersion;
     const version = decideClusterVersion(facts) ?? repeated;
-    if (version === undefined || this.#putsOff(facts)) return this.#looked();
+    if (version === undefined || this.#delaysFirstDecision(facts)) return this.#pollDone();
     this.#options.logger.info("setting the cluster version", {
       from: facts.clusterVersion ?? "not decided",
       to: version,
@@ -201,8 +201,8 @@ export class ClusterVersionMonitor {
     return { incarnation: entropy.bytes(8).toString("hex") };
   }
 
-  /** A new cluster's members come up at about the same time: once, the late ones are waited for. */
-  #putsOff(facts: VersionFacts): boolean {
+  /** A new cluster's members start at about the same time, so wait once for late ones. */
+  #delaysFirstDecision(facts: VersionFacts): boolean {
     const isFirst = facts.clusterVersion === undefined && facts.versions.includes(undefined);
     if (!isFirst || this.#hasWaited) return false;
     this.#hasWaited = true;
@@ -214,13 +214,13 @@ export class ClusterVersionMonitor {
     const { members, selfId, serverVersion, network } = this.#options;
     const answers = members().map(({ id }): Promise<PeerVersions | undefined> => {
       if (id === selfId) return Promise.resolve({ server: serverVersion, cluster: "" });
-      return this.#bounded(network.versions(id));
+      return this.#withTimeout(network.versions(id));
     });
     return Promise.all(answers);
   }
 
-  /** A peer that says nothing must not hold up the next look. */
-  #bounded(answer: Promise<PeerVersions>): Promise<PeerVersions | undefined> {
+  /** Applies a timeout, so that a silent peer cannot block the next poll. */
+  #withTimeout(answer: Promise<PeerVersions>): Promise<PeerVersions | undefined> {
     return new Promise((resolve) => {
       const { clusterVersion, timers } = this.#options;
       const timeoutMs =
@@ -234,14 +234,14 @@ export class ClusterVersionMonitor {
     });
   }
 
-  /** A refusal needs no answer: the next look decides anew. */
+  /** A failed proposal needs no handling: the next poll decides again. */
   #propose(operation: RaftOperation): void {
-    const settled = () => this.#looked();
+    const settled = () => this.#pollDone();
     this.#options.propose(operation, { done: settled, refused: settled });
   }
 
-  #looked(): void {
-    this.#isLooking = false;
+  #pollDone(): void {
+    this.#isPolling = false;
     if (!this.#wasWoken) return;
     this.#wasWoken = false;
     this.wake();

@@ -39,7 +39,7 @@ function setUp(options: { isAdvancing?: boolean; voters?: bigint[] } = {}) {
   return { time, connected, steps, driver, elections };
 }
 
-test("elections: the only voter → stands at once; one of several, or with a leader → not (RA-01)", () => {
+test("Elections: a member campaigns at once only if it is the sole voter and has no leader (RA-01)", () => {
   const alone = setUp({ voters: [1n] });
   alone.elections.standIfAlone();
   assert.deepEqual(alone.steps, ["campaign"]);
@@ -53,7 +53,7 @@ test("elections: the only voter → stands at once; one of several, or with a le
   assert.deepEqual([...other.steps, ...several.steps], []);
 });
 
-test("elections: a quorum is there after the start → the first timeout is cut short, once (RA-01)", () => {
+test("Elections: the first timeout is fast-forwarded once, when a quorum is connected (RA-01)", () => {
   const { connected, steps, elections } = setUp();
   elections.tick();
   assert.deepEqual(steps, [], "alone it cannot win");
@@ -65,7 +65,7 @@ test("elections: a quorum is there after the start → the first timeout is cut 
   assert.equal(steps.length, ELECTION_TICKS - 2);
 });
 
-test("elections: no cutting short when it is turned off, or a leader is known, or it is late (RA-01)", () => {
+test("Elections: no fast-forward if it is disabled, a leader was seen, or startup is long past (RA-01)", () => {
   const off = setUp({ isAdvancing: false });
   off.connected.add(2n);
   off.elections.tick();
@@ -82,7 +82,7 @@ test("elections: no cutting short when it is turned off, or a leader is known, o
   assert.deepEqual([...off.steps, ...led.steps, ...late.steps], []);
 });
 
-test("elections: the leader's process is gone → forgotten, and it stands within moments", () => {
+test("Elections: when the leader's process is gone, a follower forgets it and campaigns within 30 ms", () => {
   const { time, steps, driver, elections } = setUp();
   driver.leader = 2n;
   elections.processGone(2n);
@@ -94,7 +94,7 @@ test("elections: the leader's process is gone → forgotten, and it stands withi
   assert.deepEqual(steps, ["forget", "campaign"], "somebody leads");
 });
 
-test("elections: nobody wins → it tries a few times more, then leaves it to the timeout", () => {
+test("Elections: without a winner it campaigns four times, then leaves it to the election timeout", () => {
   const { time, steps, driver, elections } = setUp();
   driver.leader = 2n;
   elections.processGone(2n);
@@ -108,7 +108,7 @@ test("elections: nobody wins → it tries a few times more, then leaves it to th
   assert.equal(steps.filter((step) => step === "campaign").length, 5, "the next time anew");
 });
 
-test("elections: the process of another member, or seen by a learner → nothing", () => {
+test("Elections: the exit of a non-leader is ignored, and a learner never campaigns", () => {
   const { time, steps, driver, elections } = setUp();
   driver.leader = 2n;
   elections.processGone(3n);

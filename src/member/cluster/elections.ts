@@ -1,7 +1,7 @@
 /**
- * When a member stands for election before its timeout says so: alone in its cluster, right after a
- * start, and when the leader's process is seen to be gone. Each is only about time: whether it wins
- * is the consensus's matter, and with pre-vote a mistake disturbs nobody.
+ * Starts elections before the election timeout: for a single voter, right after startup, and when
+ * the leader's process is known to be gone. This affects only timing. Raft still decides who wins,
+ * and with pre-vote a needless campaign disrupts nothing.
  */
 import { Prng, quorumSize } from "../../base/index.ts";
 import { NONE } from "../../raft/index.ts";
@@ -19,15 +19,15 @@ export interface ElectionsOptions {
   readonly isConnected: (id: bigint) => boolean;
 }
 
-/** Followers that lost their leader at the same moment should not all stand at the same moment. */
-const SPREAD_MS = 30;
-/** Doubled with each try: votes of members far away may still be on their way. */
+/** Maximum random delay, so that followers that lose the leader together campaign apart. */
+const JITTER_MS = 30;
+/** Doubles with each attempt, since votes from distant members may still be in flight. */
 const RETRY_MS = 100;
-/** The last one comes when the ordinary timeouts have ended. */
+/** By the last attempt, the normal election timeout takes over. */
 const TRIES_MAX = 4;
-/** Ticks that are left of the first timeout, at least. */
+/** Ticks of the first election timeout that remain after fast-forwarding. */
 const TICKS_LEFT = 2;
-/** Ticks after the start in which the first timeout may still be cut short. */
+/** Ticks after startup during which the first timeout may still be fast-forwarded. */
 const START_TICKS = 50;
 
 export class Elections {
@@ -42,7 +42,7 @@ export class Elections {
     if (!options.isAdvancing) this.#startTicks = START_TICKS;
   }
 
-  /** A lone voter has nobody to wait for. */
+  /** Campaigns at once if this member is the only voter. */
   standIfAlone(): void {
     const { driver, id, voters } = this.#options;
     if (driver.leader !== NONE) return;
@@ -50,7 +50,7 @@ export class Elections {
     if (all.length === 1 && all[0] === id) driver.campaign();
   }
 
-  /** Each tick: at first, time is passed quickly as soon as enough members are there to vote. */
+  /** After startup, fast-forwards the election timeout once, as soon as a quorum is connected. */
   tick(): void {
     if (this.#startTicks >= START_TICKS) return;
     this.#startTicks += 1;
@@ -72,7 +72,7 @@ export class Elections {
     driver.forgetLeader();
     if (this.#isTrying) return;
     this.#isTrying = true;
-    this.#tryLater(this.#prng.below(SPREAD_MS), 1);
+    this.#tryLater(this.#prng.below(JITTER_MS), 1);
   }
 
   #tryLater(delayMs: number, attempt: number): void {
@@ -81,8 +81,8 @@ export class Elections {
       this.#isTrying = driver.leader === NONE && attempt <= TRIES_MAX;
       if (!this.#isTrying) return;
       driver.campaign();
-      const restMs = RETRY_MS * 2 ** (attempt - 1);
-      this.#tryLater(restMs + this.#prng.below(restMs), attempt + 1);
+      const backoffMs = RETRY_MS * 2 ** (attempt - 1);
+      this.#tryLater(backoffMs + this.#prng.below(backoffMs), attempt + 1);
     });
   }
 }

@@ -16,7 +16,7 @@ function setUp() {
   return { asked, answers, transfers, start };
 }
 
-test("transfers: the target leads → done; another one does → it goes on waiting (MA-08)", () => {
+test("LeadershipTransfers: a transfer completes only when its target becomes leader (MA-08)", () => {
   const { asked, answers, transfers, start } = setUp();
   start(2n);
   start(3n);
@@ -29,7 +29,7 @@ test("transfers: the target leads → done; another one does → it goes on wait
   assert.deepEqual(answers, ["2", "3"]);
 });
 
-test("transfers: an election timeout has passed → took too long, once (MA-08)", () => {
+test("LeadershipTransfers: a transfer fails once, after an election timeout (MA-08)", () => {
   const { answers, transfers, start } = setUp();
   start(2n, 0);
   start(3n, 500);
@@ -42,9 +42,9 @@ test("transfers: an election timeout has passed → took too long, once (MA-08)"
   assert.deepEqual(answers, ["2: TimeoutLeaderTransfer", "3: TimeoutLeaderTransfer"]);
 });
 
-// A member that was closed stopped its clocks, and with them what ended a transfer: the client that
-// had asked for it never heard of it again.
-test("transfers: the member stops → each is answered (MA-08)", () => {
+// Regression: closing a member stopped the timers that expire transfers, so the client never got a
+// response.
+test("LeadershipTransfers: refuseAll() fails every pending transfer (MA-08)", () => {
   const { answers, transfers, start } = setUp();
   start(2n);
   transfers.refuseAll(errors.Stopped);
@@ -52,7 +52,7 @@ test("transfers: the member stops → each is answered (MA-08)", () => {
   assert.deepEqual(answers, ["2: Stopped"]);
 });
 
-test("transfers: too many at once → too many requests (FR-10)", () => {
+test("LeadershipTransfers: too many pending transfers give TooManyRequests (FR-10)", () => {
   const { asked, answers, start } = setUp();
   for (let count = 0; count <= TRANSFERS_WAITING_MAX; count += 1) start(2n);
   assert.deepEqual(answers, ["2: TooManyRequests"]);

@@ -1,4 +1,4 @@
-/** Leadership on its way to another member, and who waits for it (thesis 3.10, MA-08). */
+/** Pending leadership transfers and the requests that wait for them (Raft thesis 3.10, MA-08). */
 import { type EtcdError, errors } from "../../errors/index.ts";
 import type { Driver } from "../replication/driver.ts";
 import { TRANSFERS_WAITING_MAX } from "../limits.ts";

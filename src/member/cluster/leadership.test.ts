@@ -5,7 +5,7 @@ import { Leadership } from "./leadership.ts";
 
 const ELECTION_MS = 1_000;
 
-/** Member 1 of the voters 1, 2 and 3; `connected` has since when messages flow. */
+/** Member 1 of voters 1, 2 and 3. `connected` holds the time at which each peer connected. */
 function setUp() {
   const connected = new Map<bigint, number>();
   const leadership = new Leadership({
@@ -17,7 +17,7 @@ function setUp() {
   return { connected, leadership };
 }
 
-test("leadership: listeners → told of each other leader and of none, until they go (FR-21)", () => {
+test("Leadership: listeners are told of every leader change and loss, until they unsubscribe (FR-21)", () => {
   const { leadership } = setUp();
   const heard: bigint[] = [];
   const end = leadership.onChange((leader) => heard.push(leader));
@@ -29,7 +29,7 @@ test("leadership: listeners → told of each other leader and of none, until the
   assert.equal(leadership.changes, 3, "leaders that were seen; none is not one");
 });
 
-test("leadership: the leader before was there when the next was heard of → handed over", () => {
+test("Leadership: isHandedOver is set if the previous leader was still connected at the change", () => {
   const { leadership, connected } = setUp();
   connected.set(2n, 0);
   leadership.update(2n, 0);
@@ -41,7 +41,7 @@ test("leadership: the leader before was there when the next was heard of → han
   assert.equal(leadership.isHandedOver, false);
 });
 
-test("timeouts: asked while a leader was lost → due to that; before and after it → not (FR-08)", () => {
+test("Leadership: only a request made during a leader failure gets TimeoutDueToLeaderFail (FR-08)", () => {
   const { leadership, connected } = setUp();
   connected.set(2n, 0);
   leadership.update(2n, 10_000);
@@ -52,12 +52,12 @@ test("timeouts: asked while a leader was lost → due to that; before and after 
   assert.equal(leadership.timeoutError(10_000), errors.Timeout);
 });
 
-test("timeouts: no leader is known → a plain timeout (FR-08)", () => {
+test("Leadership: a request gets a plain Timeout if no leader is known (FR-08)", () => {
   const { leadership } = setUp();
   assert.equal(leadership.timeoutError(20_000), errors.Timeout);
 });
 
-test("timeouts: at a follower → the connection to the leader must be as old as the request (FR-08)", () => {
+test("Leadership: a follower reports a lost connection unless connected to the leader since the request (FR-08)", () => {
   const { leadership, connected } = setUp();
   leadership.update(2n, 0);
   assert.equal(leadership.timeoutError(5_000), errors.TimeoutDueToConnectionLost);
@@ -67,7 +67,7 @@ test("timeouts: at a follower → the connection to the leader must be as old as
   assert.equal(leadership.timeoutError(5_000), errors.Timeout);
 });
 
-test("timeouts: at the leader → so must those to a quorum (FR-08)", () => {
+test("Leadership: a leader reports a lost connection unless connected to a quorum since the request (FR-08)", () => {
   const { leadership, connected } = setUp();
   leadership.update(1n, 0);
   assert.equal(leadership.timeoutError(5_000), errors.TimeoutDueToConnectionLost);

@@ -1,6 +1,6 @@
 /**
- * Who leads, as far as this member knows, and since when; and what a request is told that waited in
- * vain (FR-08): whether a leader was lost, the connection to it, or just time.
+ * Tracks the current leader, and chooses the error for a request that timed out (FR-08): leader
+ * failure, lost connection, or a plain timeout.
  */
 import { quorumSize } from "../../base/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
@@ -9,7 +9,7 @@ import { NONE } from "../../raft/index.ts";
 export interface LeadershipOptions {
   readonly id: bigint;
   readonly electionTimeoutMs: number;
-  /** As PeerNetwork's. */
+  /** See `PeerNetwork.connectedSinceMs`. */
   readonly connectedSinceMs: (id: bigint) => number | undefined;
   readonly voters: () => readonly bigint[];
 }
@@ -18,12 +18,12 @@ export class Leadership {
   readonly #options: LeadershipOptions;
   readonly #listeners = new Set<(leader: bigint) => void>();
   #leader = NONE;
-  /** The last there was, also while there is none. */
-  #newest = NONE;
+  /** The last known leader, kept while there is none. */
+  #lastLeader = NONE;
   #electedAtMs = Number.NEGATIVE_INFINITY;
   /** etcd_server_leader_changes_seen_total. */
   changes = 0;
-  /** The leader before was still there: it passes on to the newest what it was given too late. */
+  /** The previous leader was still connected at the change, so it forwards late proposals. */
   isHandedOver = false;
 
   constructor(options: LeadershipOptions) {
@@ -43,15 +43,15 @@ export class Leadership {
     if (leader === this.#leader) return;
     this.#leader = leader;
     if (leader !== NONE) {
-      this.isHandedOver = this.#options.connectedSinceMs(this.#newest) !== undefined;
-      this.#newest = leader;
+      this.isHandedOver = this.#options.connectedSinceMs(this.#lastLeader) !== undefined;
+      this.#lastLeader = leader;
       this.changes += 1;
       this.#electedAtMs = nowMs;
     }
     for (const run of this.#listeners) run(leader);
   }
 
-  /** For a request of `atMs` whose time is up. */
+  /** The error for a request that was made at `atMs` and has timed out. */
   timeoutError(atMs: number): EtcdError {
     const { id, electionTimeoutMs, connectedSinceMs } = this.#options;
     const leaderLostMs = this.#electedAtMs - 2 * electionTimeoutMs;

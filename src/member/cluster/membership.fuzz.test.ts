@@ -1,4 +1,4 @@
-/** Logs full of changes, sensible and hostile, against the member table and the consensus. */
+/** Applies random valid and malformed configuration changes to the member table and to Raft. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberRecord } from "../../apply/index.ts";
@@ -39,7 +39,7 @@ class Table {
   }
 }
 
-/** Few URLs, ids and seconds, so that changes meet. */
+/** Draws from few URLs, IDs and timestamps, so that changes conflict. */
 class Hostile {
   readonly prng: Prng;
   readonly #table: Table;
@@ -76,7 +76,7 @@ class Hostile {
     return "nodeId" in update ? update : undefined;
   }
 
-  /** The data of an entry: as planned, bent in a field, or with damaged bytes. */
+  /** An entry's data: valid, with one field altered, or with a corrupt byte. */
   entry(): Buffer {
     const { prng } = this;
     const change = this.#planned();
@@ -94,7 +94,7 @@ function sorted(ids: Iterable<bigint>): bigint[] {
   return [...ids].sort((a, b) => (a < b ? -1 : 1));
 }
 
-/** The consensus takes every change that the table took, and ends with the same members. */
+/** Raft must accept every change that the table accepted. */
 function follow(config: Config, change: ConfChange): Config {
   const outcome = applyConfChange(config, asConfChangeV2(change));
   assert.ok(outcome.kind === "changed", "the consensus refuses what the table took");
@@ -113,7 +113,7 @@ function check(table: Table, config: Config): void {
   assert.equal(new Set(urls).size, urls.length, "two members have one URL");
 }
 
-test("membership: any log of changes → table and consensus agree, on each member alike (CL-04, CL-12)", () => {
+test("applyConfChangeEntry: after any sequence of changes, the table and Raft agree on every member (CL-04, CL-12)", () => {
   for (let seed = 1; seed <= RUNS / CHANGES_PER_RUN; seed += 1) {
     const tables = [new Table(), new Table()] as const;
     const founder = { id: 1n, peerUrls: ["http://founder:1"], isLearner: false };

@@ -63,7 +63,7 @@ function made(planned: ConfChange | EtcdError): ConfChange {
   return planned;
 }
 
-test("add: the id comes from the sorted URLs and the seconds, no token (ID-01, CL-01)", () => {
+test("planAdd: the member ID derives from the sorted URLs and the time, without a token (ID-01, CL-01)", () => {
   const change = add(["http://b:1", "http://a:1"]);
   const digest = createHash("sha1").update("http://a:1http://b:11700000000").digest();
   assert.equal(change.nodeId, digest.readBigUInt64BE(0));
@@ -71,7 +71,7 @@ test("add: the id comes from the sorted URLs and the seconds, no token (ID-01, C
   assert.equal(change.type, ConfChangeType.ADD_NODE);
 });
 
-test("contexts: JSON with bare ids, each kind its own (DV-10)", () => {
+test("planAdd, planPromote, planRemove, planUpdate: each writes its own context, with unquoted IDs (DV-10)", () => {
   const voter = add(["http://b:1", "http://a:1"]);
   const id = voter.nodeId;
   const urls = '"peerURLs":["http://a:1","http://b:1"]';
@@ -96,14 +96,14 @@ test("contexts: JSON with bare ids, each kind its own (DV-10)", () => {
   assert.equal(update.context.toString(), '{"id":3,"peerURLs":["http://z:1","http://y:1"]}');
 });
 
-test("add and update: URLs that lead nowhere are never proposed (CL-01, CL-06)", () => {
+test("planAdd, planUpdate: invalid URLs are rejected (CL-01, CL-06)", () => {
   const plan = { requestId: 1n, isLearner: false, unixSeconds: 1, learnersMax: 1 };
   assert.equal(planAdd({ ...plan, peerUrls: [] }, systemDigests), errors.MemberBadURLs);
   assert.equal(planAdd({ ...plan, peerUrls: ["bad"] }, systemDigests), errors.MemberBadURLs);
   assert.equal(planUpdate(1n, 1n, ["bad"]), errors.MemberBadURLs);
 });
 
-test("add: founders into an empty table, then they are there (RA-06)", () => {
+test("planFounder: bootstrap members are added to an empty table (RA-06)", () => {
   const table = new Table();
   table.rows.clear();
   for (const founder of [record(1n), record(2n)]) {
@@ -112,7 +112,7 @@ test("add: founders into an empty table, then they are there (RA-06)", () => {
   assert.deepEqual(table.members(), [record(1n), record(2n)]);
 });
 
-test("add: a voter and a learner, unstarted → in the table (CL-01, CL-03)", () => {
+test("applyConfChangeEntry: adds an unstarted voter or learner to the table (CL-01, CL-03)", () => {
   const table = new Table();
   const voter = add(["http://new:1"]);
   const outcome = table.apply(voter);
@@ -131,7 +131,7 @@ test("add: a voter and a learner, unstarted → in the table (CL-01, CL-03)", ()
   assert.equal(table.rows.get(learner.nodeId)?.isLearner, true);
 });
 
-test("add: a known id, a URL in use, a removed id → refused (CL-04)", () => {
+test("validateConfChange: rejects adding an existing ID, a URL in use or a removed ID (CL-04)", () => {
   const table = new Table();
   const known = { ...add(["http://new:1"]), nodeId: 1n };
   const context = Buffer.from('{"id":1,"peerURLs":["http://new:1"]}');
@@ -142,7 +142,7 @@ test("add: a known id, a URL in use, a removed id → refused (CL-04)", () => {
   assert.equal(validateConfChange(gone, table), errors.MemberNotFound);
 });
 
-test("add: an id that means nobody, or that the consensus keeps to itself → refused (ID-04)", () => {
+test("validateConfChange: rejects ID 0 and Raft's reserved IDs (ID-04)", () => {
   for (const id of [0n, 2n ** 64n - 1n, 2n ** 64n - 2n]) {
     const context = Buffer.from(`{"id":${id},"peerURLs":["http://new:1"]}`);
     const change = { id: 1n, type: ConfChangeType.ADD_NODE, nodeId: id, context };
@@ -150,13 +150,13 @@ test("add: an id that means nobody, or that the consensus keeps to itself → re
   }
 });
 
-test("add: a learner's id without the word promote → it exists (CL-04)", () => {
+test("validateConfChange: adding a learner's ID without isPromote gives MemberExist (CL-04)", () => {
   const context = Buffer.from('{"id":3,"peerURLs":["http://new:1"]}');
   const change = { id: 1n, type: ConfChangeType.ADD_NODE, nodeId: 3n, context };
   assert.equal(validateConfChange(change, new Table()), errors.MemberExist);
 });
 
-test("add: more learners than allowed → refused by the limit in the entry (CL-03)", () => {
+test("validateConfChange: enforces the learner limit carried in the entry (CL-03)", () => {
   const table = new Table();
   assert.equal(validateConfChange(add(["http://l:1"], true), table), errors.TooManyLearners);
   const raised = add(["http://l:1"], true, 2);
@@ -165,14 +165,14 @@ test("add: more learners than allowed → refused by the limit in the entry (CL-
   assert.equal(validateConfChange(add(["http://v:1"], false, 0), table), undefined);
 });
 
-test("promote: a learner becomes a voter and keeps all else (CL-08)", () => {
+test("applyConfChangeEntry: a promoted learner becomes a voter and keeps its other fields (CL-08)", () => {
   const table = new Table();
   const outcome = table.apply(planPromote(1n, 3n));
   assert.equal(outcome.kind, "applied");
   assert.deepEqual(table.rows.get(3n), record(3n));
 });
 
-test("promote: a voter, an unknown, a removed member → refused (CL-08)", () => {
+test("validateConfChange: rejects promoting a voter, or an unknown or removed member (CL-08)", () => {
   const table = new Table();
   assert.equal(validateConfChange(planPromote(1n, 1n), table), errors.MemberNotLearner);
   assert.equal(validateConfChange(planPromote(1n, 4n), table), errors.MemberNotFound);
@@ -181,7 +181,7 @@ test("promote: a voter, an unknown, a removed member → refused (CL-08)", () =>
   assert.equal(validateConfChange(asLearner, table), errors.MemberNotLearner);
 });
 
-test("update: the URLs change and nothing else does, of a learner too (CL-06)", () => {
+test("applyConfChangeEntry: an update changes only the peer URLs, also of a learner (CL-06)", () => {
   const table = new Table();
   for (const id of [1n, 3n]) {
     const before = table.rows.get(id);
@@ -191,7 +191,7 @@ test("update: the URLs change and nothing else does, of a learner too (CL-06)", 
   }
 });
 
-test("update: own URLs again → fine; another's → in use; unknown → not found (CL-06, CL-04)", () => {
+test("validateConfChange: an update may repeat a member's own URLs, but not use another's or name an unknown member (CL-06, CL-04)", () => {
   const table = new Table();
   const update = (id: bigint, url: string) =>
     validateConfChange(made(planUpdate(1n, id, [url])), table);
@@ -200,7 +200,7 @@ test("update: own URLs again → fine; another's → in use; unknown → not fou
   assert.equal(update(4n, "http://m4:2380"), errors.MemberNotFound);
 });
 
-test("remove: it leaves the table and its id is never used again (CL-05, CL-04)", () => {
+test("applyConfChangeEntry: a removed member leaves the table, and its ID stays unusable (CL-05, CL-04)", () => {
   const table = new Table();
   const outcome = table.apply(planRemove(1n, 2n));
   assert.deepEqual(outcome.kind === "applied" && outcome.effect, { kind: "removed", id: 2n });
@@ -210,14 +210,14 @@ test("remove: it leaves the table and its id is never used again (CL-05, CL-04)"
   assert.equal(validateConfChange(planRemove(1n, 4n), table), errors.MemberNotFound);
 });
 
-test("remove: the only voter stays, whatever the checks of the proposer were (CL-05)", () => {
+test("validateConfChange: rejects removing the only voter, even without strict checks (CL-05)", () => {
   const table = new Table();
   table.apply(planRemove(1n, 2n));
   assert.equal(validateConfChange(planRemove(1n, 1n), table), errors.MemberNotEnoughStarted);
   assert.equal(validateConfChange(planRemove(1n, 3n), table), undefined);
 });
 
-test("apply: a refused change → no effect, and nobody's for the consensus (CL-12)", () => {
+test("applyConfChangeEntry: a rejected change leaves the table alone and becomes a no-op for Raft (CL-12)", () => {
   const table = new Table();
   const before = structuredClone(table.members());
   const outcome = table.apply(planPromote(42n, 1n));
@@ -234,7 +234,7 @@ test("apply: a refused change → no effect, and nobody's for the consensus (CL-
   assert.deepEqual(table.members(), before);
 });
 
-test("apply: entries that no member writes → refused, never thrown (CL-12)", () => {
+test("applyConfChangeEntry: malformed entries are rejected and never throw (CL-12)", () => {
   const table = new Table();
   const before = structuredClone(table.members());
   const refused = (data: Buffer) => {

@@ -1,9 +1,9 @@
 /**
- * The rules by which the membership changes: what is proposed, what a committed change may do, and
- * what it does to the member table. Pure but for that table.
+ * Membership change rules: builds proposals, validates committed changes, and applies them to the
+ * member table, which is the only side effect.
  *
- * Whether a change conflicts with the members there are is decided when it is applied, on every
- * member alike: the proposer's own table may be behind.
+ * Conflicts with existing members are checked at apply time, identically on every member, because
+ * the proposer's table may be stale.
  */
 import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "../../apply/index.ts";
 import { MalformedError } from "../../base/index.ts";
@@ -14,9 +14,9 @@ import type { Digests } from "../../io/index.ts";
 import { type ConfChange, ConfChangeType, decodeConfChange } from "../../wire/index.ts";
 import { parsePeerUrls } from "./peer-urls.ts";
 
-/** Learners at once, unless the proposer says otherwise in the change (CL-03). */
+/** Default limit on learners, unless the change carries another (CL-03). */
 const LEARNERS_MAX = 1;
-/** Nobody, and the addresses that the consensus uses within a member. */
+/** ID 0, and the IDs that Raft reserves for a member's local storage threads. */
 const RESERVED_IDS: ReadonlySet<bigint> = new Set([NONE, APPEND_THREAD, APPLY_THREAD]);
 const EMPTY = Buffer.alloc(0);
 
@@ -31,19 +31,19 @@ export interface MembershipTable extends MembershipView {
   removeMember(id: bigint): void;
 }
 
-/** What an applied change did, for the connections to the members to follow. */
+/** The effect of an applied change, used to update the peer connections. */
 export type MembershipEffect =
   | { readonly kind: "added" | "promoted" | "updated"; readonly member: MemberRecord }
   | { readonly kind: "removed"; readonly id: bigint };
 
 export interface AddPlan {
-  /** The request's id: whoever waits for the change finds it by this. */
+  /** Matches the applied change to the waiting request. */
   readonly requestId: bigint;
   readonly peerUrls: readonly string[];
   readonly isLearner: boolean;
-  /** Seconds since the epoch: they make the id new, though the URLs were seen before (ID-01). */
+  /** Unix time, which makes the member ID unique even if the URLs were used before (ID-01). */
   readonly unixSeconds: number;
-  /** The proposer's --max-learners: travels in the change, so that every member judges alike. */
+  /** The proposer's --max-learners, carried in the change so that all members apply one limit. */
   readonly learnersMax: number;
 }
 
@@ -55,22 +55,23 @@ export function planAdd(plan: AddPlan, digests: Digests): ConfChange | EtcdError
   const id = deriveMemberId(peerUrls, String(Math.floor(plan.unixSeconds)), digests);
   const { isLearner, learnersMax } = plan;
   const record = { id, peerUrls, isLearner, name: "", clientUrls: [] };
-  const says = isLearner && learnersMax !== LEARNERS_MAX;
+  const hasCustomLimit = isLearner && learnersMax !== LEARNERS_MAX;
   const text = encodeMemberRecord(record);
   return {
     id: plan.requestId,
     type: isLearner ? ConfChangeType.ADD_LEARNER : ConfChangeType.ADD_NODE,
     nodeId: id,
-    context: Buffer.from(says ? `${text.slice(0, -1)},"maxLearners":${learnersMax}}` : text),
+    context: Buffer.from(
+      hasCustomLimit ? `${text.slice(0, -1)},"maxLearners":${learnersMax}}` : text,
+    ),
   };
 }
 
-/** The context is empty. */
 export function planRemove(requestId: bigint, id: bigint): ConfChange {
   return { id: requestId, type: ConfChangeType.REMOVE_NODE, nodeId: id, context: EMPTY };
 }
 
-/** CL-06: only peer URLs change, and only to such as can be used. */
+/** CL-06: changes only the peer URLs, which must be valid. */
 export function planUpdate(
   requestId: bigint,
   id: bigint,
@@ -87,7 +88,7 @@ export function planUpdate(
   };
 }
 
-/** CL-08; whether the learner is ready was asked before (reconfig-checks.ts). */
+/** CL-08. The caller has checked that the learner has caught up (reconfig-checks.ts). */
 export function planPromote(requestId: bigint, id: bigint): ConfChange {
   return {
     id: requestId,
@@ -97,7 +98,7 @@ export function planPromote(requestId: bigint, id: bigint): ConfChange {
   };
 }
 
-/** A founding member's entry (RA-06): as an addition, but that it was there from the start. */
+/** The entry that adds a bootstrap member (RA-06). It has no request ID. */
 export function planFounder(record: MemberRecord): ConfChange {
   return {
     id: 0n,
@@ -108,8 +109,8 @@ export function planFounder(record: MemberRecord): ConfChange {
 }
 
 /**
- * Why a committed change may not be made (CL-03, CL-04, CL-12); undefined = it may. Depends on the
- * change and the table alone.
+ * Why a committed change must be rejected (CL-03, CL-04, CL-12); undefined if it is valid. Depends
+ * only on the change and the table.
  */
 export function validateConfChange(
   change: ConfChange,
@@ -125,7 +126,7 @@ export function validateConfChange(
       return validateAdd(change, members, target);
     case ConfChangeType.REMOVE_NODE:
       if (target === undefined) return errors.MemberNotFound;
-      // Without strict checks a proposer lets this through; there would be no cluster left.
+      // Without strict checks this can be proposed, but it would leave no voter.
       return isOnlyVoter(target, members) ? errors.MemberNotEnoughStarted : undefined;
     case ConfChangeType.UPDATE_NODE: {
       if (target === undefined) return errors.MemberNotFound;
@@ -177,7 +178,7 @@ interface ChangeContext {
   readonly learnersMax: number;
 }
 
-/** Undefined when it is no such JSON, or about another member than the change. */
+/** Undefined if the context is not a valid member record, or names a different member. */
 function readContext(change: ConfChange): ChangeContext | undefined {
   const text = change.context.toString("utf8");
   const record = decodeMemberRecord(text);
@@ -188,7 +189,7 @@ function readContext(change: ConfChange): ChangeContext | undefined {
   return { record, isPromote: fields["isPromote"] === true, learnersMax };
 }
 
-/** The effect of a change that `validateConfChange` let through on the table. */
+/** Applies a change that passed `validateConfChange` to the table. */
 export function applyConfChange(change: ConfChange, table: MembershipTable): MembershipEffect {
   const id = change.nodeId;
   if (change.type === ConfChangeType.REMOVE_NODE) {
@@ -218,27 +219,27 @@ function changedMember(
   return { kind: "added", member: { ...record, isLearner } };
 }
 
-/** A CONF_CHANGE entry taken to the table. */
+/** The result of applying a CONF_CHANGE entry to the table. */
 export type ConfChangeOutcome =
   | {
       readonly kind: "applied";
       readonly change: ConfChange;
       readonly effect: MembershipEffect;
     }
-  /** `change` has no member any more: it is to be given to the consensus all the same (CL-12). */
+  /** `change` is a no-op with node ID 0, which must still be passed to Raft (CL-12). */
   | { readonly kind: "refused"; readonly change: ConfChange; readonly error: EtcdError };
 
 /**
  * Decodes, validates and applies the data of a CONF_CHANGE entry. The caller advances the machine
- * past the entry and gives `change` to the consensus. Never throws for what the entry holds.
+ * past the entry and passes `change` to Raft. Never throws for an entry's content.
  */
 export function applyConfChangeEntry(data: Buffer, table: MembershipTable): ConfChangeOutcome {
   const change = tryDecode(data);
   const error = change === undefined ? errors.NotCapable : validateConfChange(change, table);
   if (change === undefined || error !== undefined) {
     const { id = 0n } = change ?? {};
-    const nobody = { id, type: ConfChangeType.ADD_NODE, nodeId: 0n, context: EMPTY };
-    return { kind: "refused", change: nobody, error: error ?? errors.NotCapable };
+    const noOp = { id, type: ConfChangeType.ADD_NODE, nodeId: 0n, context: EMPTY };
+    return { kind: "refused", change: noOp, error: error ?? errors.NotCapable };
   }
   return { kind: "applied", change, effect: applyConfChange(change, table) };
 }

@@ -3,17 +3,17 @@ import { test } from "node:test";
 import { errors } from "../../errors/index.ts";
 import { checkPeerUrls, parsePeerUrls } from "./peer-urls.ts";
 
-test("peer URLs: scheme, host and port, or a socket's path → taken as given (CL-01)", () => {
+test("parsePeerUrls: accepts HTTP URLs with host and port, and Unix socket URLs (CL-01)", () => {
   const urls = ["https://[::1]:2380", "http://a.example:1", "unix://run/x.sock:0", "unixs://a"];
   assert.deepEqual(parsePeerUrls(urls), urls);
   assert.equal(checkPeerUrls(urls), undefined);
 });
 
-test("peer URLs: blanks around them and capitals in the scheme → as they are kept (CL-01)", () => {
+test("parsePeerUrls: trims whitespace and lower-cases the scheme (CL-01)", () => {
   assert.deepEqual(parsePeerUrls([" HTTP://a:1\n"]), ["http://a:1"]);
 });
 
-test("peer URLs: none, or one that leads nowhere → MemberBadURLs (CL-01, CL-06, DV-02)", () => {
+test("checkPeerUrls: an empty list or a malformed URL gives MemberBadURLs (CL-01, CL-06, DV-02)", () => {
   const bad = [
     "",
     "bad",

@@ -1,4 +1,4 @@
-/** What a member may give as its peer URLs (CL-01): all else would be an address of nobody. */
+/** Validates and normalizes peer URLs (CL-01). */
 import { type EtcdError, errors } from "../../errors/index.ts";
 
 /** Scheme, host (a name, an IPv4 address or an IPv6 address in brackets), port; and no path. */
@@ -7,8 +7,8 @@ const UNIX_URL = /^(unixs?):\/\/([^\s?#]+)$/i;
 const PORT_MAX = 65_535;
 
 /**
- * The URLs in the order given, without blanks around them and with the scheme in lower case; or
- * MemberBadURLs when there are none or one is not of the form.
+ * Returns the URLs in order, trimmed and with the scheme in lower case. Returns MemberBadURLs if
+ * the list is empty or a URL is malformed.
  */
 export function parsePeerUrls(urls: readonly string[]): string[] | EtcdError {
   if (urls.length === 0) return errors.MemberBadURLs;
@@ -21,7 +21,7 @@ export function parsePeerUrls(urls: readonly string[]): string[] | EtcdError {
   return parsed;
 }
 
-/** The same, asked for the refusal alone. */
+/** Like `parsePeerUrls`, but returns only the error. */
 export function checkPeerUrls(urls: readonly string[]): EtcdError | undefined {
   const parsed = parsePeerUrls(urls);
   return Array.isArray(parsed) ? undefined : parsed;

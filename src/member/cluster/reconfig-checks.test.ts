@@ -10,7 +10,7 @@ const JUST_NOW_MS = NOW_MS - 5_000;
 
 type Kind = "started" | "fresh" | "down" | "unstarted" | "learner";
 
-/** Member 1 asks; the others follow with ids from 2 on. */
+/** The view of member 1. The others get IDs from 2 on. */
 function view(...others: Kind[]) {
   const kinds: Kind[] = ["started", ...others];
   const members: ClusterMember[] = kinds.map((kind, at) => ({
@@ -30,65 +30,65 @@ function view(...others: Kind[]) {
   return { members, selfId: 1n, nowMs: NOW_MS, connectedSinceMs };
 }
 
-test("strict check: a healthy cluster of any size → may grow (CL-02)", () => {
+test("checkAdd: a healthy cluster of any size may grow (CL-02)", () => {
   assert.equal(checkAdd(view(), false), undefined);
   assert.equal(checkAdd(view("started"), false), undefined);
   assert.equal(checkAdd(view("started", "started"), false), undefined);
   assert.equal(checkAdd(view("started", "started", "started", "started"), false), undefined);
 });
 
-test("strict check: one added and not started yet → no second one (CL-02, FR-31)", () => {
+test("checkAdd: a small cluster with an unstarted member may not add another (CL-02, FR-31)", () => {
   assert.equal(checkAdd(view("unstarted"), false), errors.MemberNotEnoughStarted);
   assert.equal(checkAdd(view("started", "unstarted"), false), errors.MemberNotEnoughStarted);
 });
 
-test("strict check: an unstarted one of four → the started three are a quorum of five (CL-02)", () => {
+test("checkAdd: three started voters of four may add a fifth (CL-02)", () => {
   assert.equal(checkAdd(view("started", "started", "unstarted"), false), undefined);
 });
 
-test("strict check: a member down, or not up for 5 s, and the new one → unhealthy (CL-02)", () => {
+test("checkAdd: Unhealthy unless a quorum of the enlarged cluster has been connected for 5 s (CL-02)", () => {
   assert.equal(checkAdd(view("started", "down"), false), errors.Unhealthy);
   assert.equal(checkAdd(view("started", "fresh"), false), errors.Unhealthy);
   assert.equal(checkAdd(view("started", "started", "down"), false), undefined);
 });
 
-test("strict check: a learner needs no started quorum, but a connected one (CL-03)", () => {
+test("checkAdd: a learner needs a connected quorum, but not a started one (CL-03)", () => {
   assert.equal(checkAdd(view("started", "started", "unstarted"), true), undefined);
   assert.equal(checkAdd(view("unstarted"), true), errors.Unhealthy);
   assert.equal(checkAdd(view(), true), undefined);
 });
 
-test("strict check: learners do not count (CL-02, CL-05)", () => {
+test("checkAdd, checkRemove: learners do not count toward the quorum (CL-02, CL-05)", () => {
   assert.equal(checkAdd(view("learner"), false), undefined);
   assert.equal(checkRemove(view("learner"), 2n), undefined);
 });
 
-test("strict check: members of a healthy cluster may be removed, also the one asked (CL-05)", () => {
+test("checkRemove: any member of a healthy cluster may be removed, including the local one (CL-05)", () => {
   assert.equal(checkRemove(view("started"), 2n), undefined);
   assert.equal(checkRemove(view("started", "started"), 1n), undefined);
 });
 
-test("strict check: the last voter stays (CL-05)", () => {
+test("checkRemove: the last voter may not be removed (CL-05)", () => {
   assert.equal(checkRemove(view(), 1n), errors.MemberNotEnoughStarted);
 });
 
-test("strict check: too few started ones would be left → not removed (CL-05)", () => {
+test("checkRemove: rejected if too few started voters would remain (CL-05)", () => {
   assert.equal(checkRemove(view("started", "unstarted"), 2n), errors.MemberNotEnoughStarted);
   assert.equal(checkRemove(view("unstarted"), 2n), undefined);
 });
 
-test("strict check: a member that is down may go, one that holds the quorum may not (CL-05)", () => {
+test("checkRemove: a down member may be removed, but not one needed for the quorum (CL-05)", () => {
   assert.equal(checkRemove(view("started", "down"), 3n), undefined);
   assert.equal(checkRemove(view("started", "down"), 2n), errors.Unhealthy);
   assert.equal(checkRemove(view("started", "down"), 1n), errors.Unhealthy);
   assert.equal(checkRemove(view("started", "fresh"), 2n), errors.Unhealthy);
 });
 
-test("strict check: an unknown member is left to the apply (CL-05)", () => {
+test("checkRemove: an unknown member passes, to be rejected at apply time (CL-05)", () => {
   assert.equal(checkRemove(view("started", "started"), 9n), undefined);
 });
 
-test("strict check: promoting counts the learner as started (CL-08)", () => {
+test("checkPromote: counts the learner as started (CL-08)", () => {
   assert.equal(checkPromote(view("learner").members), undefined);
   assert.equal(checkPromote(view("unstarted", "learner").members), undefined);
   assert.equal(
@@ -97,7 +97,7 @@ test("strict check: promoting counts the learner as started (CL-08)", () => {
   );
 });
 
-test("learner: below 90 % of the leader's log → not ready; unknown → not found (CL-08)", () => {
+test("checkLearnerReady: a learner needs 90% of the leader's log, and an unknown one is not found (CL-08)", () => {
   assert.equal(checkLearnerReady(900, 1000), undefined);
   assert.equal(checkLearnerReady(899, 1000), errors.MemberLearnerNotReady);
   assert.equal(checkLearnerReady(0, 10), errors.MemberLearnerNotReady);

@@ -1,14 +1,13 @@
 /**
- * What the proposer of a change of the membership looks at first, so that the cluster does not
- * lose its quorum by it: --strict-reconfig-check (CL-02, CL-05) and whether a learner has caught up
- * (CL-08). Pure.
+ * Checks made before a membership change is proposed, so that it cannot cost the quorum (pure):
+ * --strict-reconfig-check (CL-02, CL-05), and whether a learner has caught up (CL-08).
  */
 import { quorumSize } from "../../base/index.ts";
 import { formatId } from "../../datadir/index.ts";
 import { Code, EtcdError, errors } from "../../errors/index.ts";
 import type { ClusterMember } from "../types.ts";
 
-/** A member counts as connected once it was so for this long. */
+/** A member counts as healthy once it has been connected for this long. */
 export const HEALTHY_AFTER_MS = 5_000;
 /** A learner below this share of the leader's log is not in sync. */
 const READY_SHARE = 0.9;
@@ -39,7 +38,7 @@ function connectedOf(view: ReconfigView, voters: readonly ClusterMember[]): numb
   return voters.filter(isConnected).length;
 }
 
-/** CL-02: the new member counts as down. A cluster of one may always grow, as when restored. */
+/** CL-02: the new member counts as down. A single voter may always grow, as after a restore. */
 export function checkAdd(view: ReconfigView, isLearner: boolean): EtcdError | undefined {
   const voters = votersOf(view.members);
   const started = startedOf(voters);
@@ -52,7 +51,7 @@ export function checkAdd(view: ReconfigView, isLearner: boolean): EtcdError | un
   return isHealthy ? undefined : errors.Unhealthy;
 }
 
-/** CL-05: learners and members that are down may always go, if enough started ones stay. */
+/** CL-05: a learner may always be removed, and a down voter if enough started voters remain. */
 export function checkRemove(view: ReconfigView, id: bigint): EtcdError | undefined {
   const target = view.members.find((member) => member.id === id);
   if (target?.isLearner === true) return undefined;
@@ -104,8 +103,8 @@ export function checkPromote(members: readonly ClusterMember[]): EtcdError | und
 }
 
 /**
- * CL-08, asked on the leader, whose progress has a match for each member: undefined = unknown.
- * Who is no learner is told so when the change is applied.
+ * CL-08, on the leader. `learnerMatch` is undefined if Raft does not track the member. Whether it
+ * is a learner is checked elsewhere.
  */
 export function checkLearnerReady(
   learnerMatch: number | undefined,
