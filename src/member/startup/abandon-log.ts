@@ -1,10 +1,10 @@
 /**
- * A log that cannot be read has taken with it what this member promised: its votes and what it
- * acknowledged. So it may not go on under its id. It starts once more with an empty log, takes part
- * in nothing, and asks the others to be replaced (rollback-recovery.ts).
+ * Handles a corrupt or lost WAL. The member has lost its votes and acknowledgements, so it must not
+ * continue under its ID. It starts with an empty WAL, stays out of Raft, and asks to be replaced
+ * (rollback-recovery.ts).
  *
- * The order, each step durable before the next: the life says that it is lost; store and log are
- * set aside; an empty log is begun. From the first step on each start ends up here again.
+ * Each step is durable before the next: record the loss in the boot epoch file, move store and WAL
+ * aside, create an empty WAL. After a crash between the steps, the next start repeats them.
  */
 import type { EventLog } from "../../integrity/index.ts";
 import {
@@ -22,7 +22,7 @@ import type { Clock, Disk } from "../../io/index.ts";
 import { createWal, WalCorrupt, walExists, type WalOptions } from "../../wal/index.ts";
 import { quorumSize } from "../../base/index.ts";
 
-/** The log is gone, or ends before what the store has of it. */
+/** The WAL is missing, or ends before the store's applied index. */
 export class LogLost extends DataDirectoryError {}
 
 export function isLogLost(error: unknown): error is Error {
@@ -37,7 +37,7 @@ export interface AbandonLogOptions {
   readonly eventLog: EventLog;
 }
 
-/** Rejects with `cause`, and has changed nothing, where nobody else could take this member back. */
+/** Rejects with `cause`, changing nothing, if the other voters are too few to replace it. */
 export async function abandonLog(options: AbandonLogOptions, cause: Error): Promise<void> {
   const { disk, clock, paths, walOptions, eventLog } = options;
   const known = await readPeers(disk, paths);
@@ -45,7 +45,7 @@ export async function abandonLog(options: AbandonLogOptions, cause: Error): Prom
   const others = voters.filter(({ id }) => id !== known?.id);
   if (known === undefined || others.length < quorumSize(voters.length)) throw cause;
   const at = bootEpochPaths(paths);
-  const life = await lifeOf(disk, at.life, clock);
+  const life = await bootEpochOf(disk, at.life, clock);
   const lost = life.lost ?? cause.message;
   await writeBootEpoch(disk, at.life, { ...life, lost });
   eventLog.note({
@@ -60,20 +60,20 @@ export async function abandonLog(options: AbandonLogOptions, cause: Error): Prom
   await (await createWal(disk, paths.wal, metadata, walOptions)).close();
 }
 
-/** Where that cannot be read either: later than any life that others can know of. */
-async function lifeOf(disk: Disk, path: string, clock: Clock): Promise<StoredBootEpoch> {
+/** If the file is unreadable too, uses the Unix time, which exceeds any epoch that peers know. */
+async function bootEpochOf(disk: Disk, path: string, clock: Clock): Promise<StoredBootEpoch> {
   const epoch = Math.floor(clock.wallMs() / 1_000);
   return (await readBootEpoch(disk, path)) ?? { epoch, nonce: 0, base: 0 };
 }
 
-/** A member that was lost has no log that it might found a cluster with. */
+/** Throws LogLost if a loss is recorded and there is no WAL: the member must not bootstrap. */
 export async function checkLost(disk: Disk, paths: DataDirectory): Promise<void> {
   const lost = await knownLoss(disk, paths);
   if (lost === undefined || (await walExists(disk, paths.wal))) return;
   throw new LogLost(lost);
 }
 
-/** Why this member takes part in nothing, as an earlier start found. */
+/** The loss that an earlier start recorded, if any. */
 export async function knownLoss(disk: Disk, paths: DataDirectory): Promise<string | undefined> {
   return (await readBootEpoch(disk, bootEpochPaths(paths).life))?.lost;
 }

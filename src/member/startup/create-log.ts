@@ -1,4 +1,4 @@
-/** The log of a member that has none: with the founding entries, or empty for one that joins. */
+/** Creates a member's first WAL: with the bootstrap entries, or empty if it joins a cluster. */
 import {
   DataDirectoryError,
   deriveClusterId,
@@ -32,7 +32,7 @@ export async function beginLog(options: BeginLogOptions): Promise<void> {
   const { metadata, founding } =
     beginning.kind === "join"
       ? { metadata: { nodeId: beginning.id, clusterId: beginning.clusterId }, founding: undefined }
-      : found(beginning.founders, options);
+      : planBootstrap(beginning.founders, options);
   const withFounding: CreateWalOptions =
     founding === undefined ? walOptions : { ...walOptions, founding };
   const wal = await createWal(disk, walDirectory, metadata, withFounding);
@@ -43,8 +43,8 @@ export async function beginLog(options: BeginLogOptions): Promise<void> {
   });
 }
 
-/** Every founder writes the same: one change for each, by id, committed by decree (RA-06). */
-function found(
+/** All bootstrap members write the same entries: one per member, by ID, as committed (RA-06). */
+function planBootstrap(
   founders: readonly BootstrapMember[],
   { name, clusterToken, digests }: BeginLogOptions,
 ): { metadata: WalMetadata; founding: NonNullable<CreateWalOptions["founding"]> } {

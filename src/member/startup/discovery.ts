@@ -11,7 +11,7 @@ export interface Discovery {
   readonly survey: PeerSurvey;
 }
 
-/** Asks at `urls` and the hints and, unless a leader responded, the members that those list. */
+/** Queries `urls` and the hints, then, unless a leader responded, the members that they list. */
 export async function discover(
   { peerUrls, hints, survey }: Discovery,
   urls: readonly string[] = [],
@@ -55,7 +55,7 @@ export function holdsData({ holdsData, data }: PeerReport): boolean {
   return holdsData ?? (data?.revision ?? 0) > 1;
 }
 
-/** The reporter has restored data, and a member at `urls` that has yet to start. */
+/** Whether the reporter has restored data and lists a member at `urls` that has not started. */
 export function isRestoredAndAwaits(report: PeerReport, urls: readonly string[]): boolean {
   const row = rowAt(report, urls);
   if (row === undefined || hasServed(row) || !holdsData(report)) return false;
@@ -64,8 +64,8 @@ export function isRestoredAndAwaits(report: PeerReport, urls: readonly string[])
 }
 
 /**
- * How a member without data takes `row`. If the row has served, its votes and acknowledgements are
- * lost, so the member may not continue under that id: it asks to be replaced.
+ * How a member without data joins as `row`. If that member has served before, its votes and
+ * acknowledgements are lost, so it must not continue under that ID: it asks to be replaced.
  */
 export function joinAs(report: PeerReport, row: PeerMember): JoinMode {
   const { clusterId, members, replacing, origin } = report;

@@ -16,7 +16,7 @@ function members(firstId: bigint, hasServed: boolean): PeerReport["members"] {
   }));
 }
 
-/** Of a serving cluster with other IDs than the flags give. */
+/** A report from a serving cluster whose IDs differ from those that the flags give. */
 const SERVING: PeerReport = {
   clusterId: 0xc2n,
   id: 11n,
@@ -56,7 +56,7 @@ function decide(reports: PeerReport[], isNew = true): string {
   return start.kind === "join" ? `${start.recovery ?? "join"} ${start.id}` : start.kind;
 }
 
-test("empty start: a cluster with other IDs → rejoined only if it knows the token", () => {
+test("decideEmptyStart: a cluster with other IDs is rejoined only if it knows the token", () => {
   assert.equal(decide([SERVING]), "replace 13");
   assert.equal(decide([{ ...SERVING, leader: 0n, isLeader: false }]), "replace 13");
   assert.equal(decide([{ ...SERVING, tokenIds: ["bb"] }]), "configured");
@@ -65,7 +65,7 @@ test("empty start: a cluster with other IDs → rejoined only if it knows the to
   assert.equal(decide([{ ...SERVING, ...OF_0_2 }]), "replace 13");
 });
 
-test("empty start: a restored member waits for this one → it never bootstraps", () => {
+test("decideEmptyStart: never bootstraps while a restored member is waiting for this one", () => {
   assert.equal(decide([RESTORED]), "join 13");
   assert.equal(decide([RESTORED], false), "join 13");
   assert.equal(decide([{ ...RESTORED, ...SAME_IDS }]), "join 3");
@@ -75,7 +75,7 @@ test("empty start: a restored member waits for this one → it never bootstraps"
   assert.equal(decide([BOOTSTRAPPED, { ...RESTORED, tokenIds: ["bb"] }]), "awaited");
 });
 
-test("empty start: a late founder of a new cluster → bootstraps as its flags say", () => {
+test("decideEmptyStart: a late bootstrap member of a new cluster follows its flags", () => {
   assert.equal(decide([]), "configured");
   assert.equal(decide([BOOTSTRAPPED]), "configured");
 });

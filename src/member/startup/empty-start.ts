@@ -23,12 +23,12 @@ export interface EmptyMember {
 }
 
 export type EmptyStart =
-  /** No cluster knows better: it bootstraps or joins as its flags say. */
+  /** No running cluster overrides the flags: it bootstraps or joins as configured. */
   | { readonly kind: "configured" }
   | JoinMode
   /** Its cluster runs, and an operator has removed it. */
   | { readonly kind: "removed"; readonly report: PeerReport }
-  /** A restored cluster waits for it, under another token. Bootstrapping would outvote that one. */
+  /** A restored cluster with another token expects it. Bootstrapping would outvote that cluster. */
   | { readonly kind: "awaited"; readonly report: PeerReport }
   /** Its cluster consists of etcd members, which cannot replace a member by themselves. */
   | { readonly kind: "bootstrapped"; readonly row: PeerMember };
@@ -57,7 +57,7 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
   if (report === undefined) return CONFIGURED;
   const row = rowAt(report, peerUrls);
   if (row === undefined) {
-    // A list without a leader may be stale, and one is missing from it while it is being replaced.
+    // A non-leader's list may be stale, and a member is briefly unlisted while being replaced.
     const isRemoved = isOwnCluster(report) && report.isLeader && report.replacing.length === 0;
     return isRemoved ? { kind: "removed", report } : CONFIGURED;
   }
@@ -66,7 +66,8 @@ export function decideEmptyStart(reports: readonly PeerReport[], self: EmptyMemb
     if (reports.some(({ isHoldfast }) => isHoldfast)) return join;
     return bootstrap === undefined ? CONFIGURED : { kind: "bootstrapped", row };
   }
-  // The configured start would bootstrap beside it, or ask for a version that it has yet to decide.
+  // Following the flags would bootstrap a second cluster, or ask the restored one for a cluster
+  // version that it has not decided yet.
   if (awaits(report) && (bootstrap !== undefined || report.incarnation === undefined)) return join;
   const isFirstStart = bootstrap === undefined || row.id === bootstrap.id;
   return isFirstStart && join.replaces === undefined ? CONFIGURED : join;

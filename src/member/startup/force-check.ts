@@ -1,6 +1,6 @@
 /**
- * Refuses `--force-new-cluster` while the cluster that it would abandon has a leader, or a running
- * member that is certainly ahead. A silent peer may be lost or only unreachable, so it is named.
+ * Refuses `--force-new-cluster` while the old cluster has a leader, or a running member that is
+ * certainly ahead. Peers that do not respond may only be unreachable, so a warning names them.
  */
 import { quorumSize } from "../../base/index.ts";
 import { DataDirectoryError, formatId } from "../../datadir/index.ts";
@@ -33,7 +33,7 @@ export async function checkForce(options: ForceCheckOptions): Promise<void> {
     const all = await discover(discovery, peerUrlsOf(knownMembers));
     const reports = all.filter((report) => report.clusterId === (clusterId ?? report.clusterId));
     const isLate = clock.monotonicMs() >= deadlineMs;
-    // A follower names its leader for a while after that one has stopped.
+    // A follower still reports its leader for a while after the leader has stopped.
     const led = reports.find(({ isLeader, leader }) => isLeader || (isLate && leader !== 0n));
     if (led !== undefined) throw refusal(led);
     if (isLate || !mayGetLeader(reports)) {

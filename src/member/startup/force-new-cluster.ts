@@ -1,6 +1,6 @@
 /**
- * `--force-new-cluster`: before it starts, a member's log is made to say that it is alone. What it
- * holds stays, and the others are removed like members are.
+ * `--force-new-cluster`: before Raft starts, appends entries to the WAL that remove all other
+ * members. The member keeps its data.
  */
 import { forceSingle, formatId } from "../../datadir/index.ts";
 import type { Logger } from "../../io/index.ts";
@@ -17,7 +17,7 @@ export interface ForceNewClusterOptions {
   readonly logger: Logger;
 }
 
-/** Settles with the log as it is then, durably. */
+/** Resolves to the resulting log, once it is durable. */
 export async function forceNewCluster(
   options: ForceNewClusterOptions,
 ): Promise<Pick<RaftLogFound, "entries" | "hardState" | "terms">> {

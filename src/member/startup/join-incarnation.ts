@@ -17,7 +17,7 @@ import {
 export interface JoinIncarnationOptions {
   readonly name: string;
   readonly wanted: string;
-  /** The incarnation of the data directory, and whether anything was ever applied there. */
+  /** The data directory's incarnation. `hasData` says whether anything was ever applied there. */
   readonly own: string | undefined;
   readonly hasData: boolean;
   readonly knownMembers: readonly PeerMember[];

@@ -1,4 +1,4 @@
-/** What a start finds of the log: whole, torn, replaced in parts, or begun anew by a snapshot. */
+/** Reads WALs at startup that are intact, torn, partly overwritten, or reset by a snapshot. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../base/index.ts";
@@ -70,7 +70,7 @@ async function recover(
   return { ...found, warnings };
 }
 
-test("log found: entries beyond the store, committed and not → all of them (WL-08, WL-11)", async () => {
+test("readRaftLog: returns all entries after the applied index, committed or not (WL-08, WL-11)", async () => {
   const { disk, wal } = await newLog();
   await wal.append(run(1, 21), state(12));
   await wal.close();
@@ -85,7 +85,7 @@ test("log found: entries beyond the store, committed and not → all of them (WL
   assert.deepEqual(behind.entries, run(5, 21));
 });
 
-test("log found: an end that a later leader replaced → the newest of each index (WL-08)", async () => {
+test("readRaftLog: returns the newest entry at each index if later leaders overwrote the tail (WL-08)", async () => {
   const { disk, wal } = await newLog();
   await wal.append(run(1, 60), state(10));
   await wal.append(run(21, 31, 2), state(15, 2));
@@ -97,7 +97,7 @@ test("log found: an end that a later leader replaced → the newest of each inde
   assert.deepEqual(terms, [1, 1, 2, 2, 4, 4, undefined]);
 });
 
-test("log found: how far back it can be read → as many entries as are kept (RA-05)", async () => {
+test("readRaftLog: at least catchUpEntries entries before the applied index stay readable (RA-05)", async () => {
   const { disk, wal } = await newLog();
   for (let lo = 1; lo < 500; lo += 10) await wal.append(run(lo, lo + 10), state(lo));
   const { segments } = wal;
@@ -115,7 +115,7 @@ test("log found: how far back it can be read → as many entries as are kept (RA
   assert.ok(segments.length > 4);
 });
 
-test("log found: its beginning was purged → readable from the next entry on (WL-10)", async () => {
+test("readRaftLog: a purged WAL is readable from its second remaining entry (WL-10)", async () => {
   const { disk, wal } = await newLog();
   for (let lo = 1; lo < 500; lo += 10) await wal.append(run(lo, lo + 10), state(lo));
   const confState = { ...emptyConfState(), voters: [7n] };
@@ -126,18 +126,18 @@ test("log found: its beginning was purged → readable from the next entry on (W
   assert.ok(firstIndex > 300);
   await wal.close();
   const found = await recover(disk, { index: 460, term: 1 });
-  // Of the first entry only the term counts: it is what the second one follows.
+  // The first remaining entry only supplies the term that precedes the second.
   assert.equal(found.terms.baseIndex, firstIndex);
   assert.deepEqual(found.entries, run(461, 501));
   assert.deepEqual(found.snapshot, { index: 450, term: 1, confState });
   const early = await recover(disk, { index: 455, term: 1 }, 0);
   assert.deepEqual(early.entries, run(456, 501));
-  // The store stands just before what is left.
+  // The store's applied index is just before the first remaining entry.
   const exact = await recover(disk, { index: firstIndex - 1, term: 1 });
   assert.deepEqual([exact.terms.baseIndex, exact.entries[0]?.index], [firstIndex - 1, firstIndex]);
 });
 
-test("log found: a torn end → told, cut, and written on (WL-06)", async () => {
+test("readRaftLog: a torn tail is logged and truncated, and appends continue (WL-06)", async () => {
   const { disk, wal } = await newLog();
   await wal.append(run(1, 9), state(3));
   const path = wal.segments[0]?.path ?? "";
@@ -156,7 +156,7 @@ test("log found: a torn end → told, cut, and written on (WL-06)", async () => 
   assert.deepEqual([after.entries, after.warnings], [run(3, 12), []]);
 });
 
-test("log found: store and log of different moments → refused by name (DB-02)", async () => {
+test("readRaftLog: a store that does not match the WAL is refused with a specific error (DB-02)", async () => {
   const { disk, wal } = await newLog();
   for (let lo = 1; lo < 500; lo += 10) await wal.append(run(lo, lo + 10), state(lo));
   await wal.saveSnapshot({ index: 450, term: 1 });
@@ -170,7 +170,7 @@ test("log found: store and log of different moments → refused by name (DB-02)"
   await assert.rejects(recover(disk, { index: 470, term: 3 }), /term 1 .*wanted term 3/);
 });
 
-test("log begun anew: beyond its end, or in place of an end that was not the leader's (WL-08)", async () => {
+test("readRaftLog: the log continues from an installed snapshot, beyond its end or replacing a conflicting tail (WL-08)", async () => {
   for (const index of [80, 40, 25]) {
     const { disk, wal } = await newLog();
     await wal.append(run(1, 51), state(20));
@@ -190,7 +190,7 @@ test("log begun anew: beyond its end, or in place of an end that was not the lea
   }
 });
 
-test("log begun anew: the store has not got the snapshot yet → refused, the record is found", async () => {
+test("readRaftLog: a store older than the installed snapshot is refused, and the snapshot record is readable", async () => {
   const { disk, wal } = await newLog();
   await wal.append(run(1, 51), state(20));
   await wal.installSnapshot({ index: 80, term: 3 }, state(80, 3));
@@ -207,14 +207,14 @@ test("log begun anew: the store has not got the snapshot yet → refused, the re
 });
 
 /**
- * A snapshot received by a member with a log of its own, the machine stopping at each call of the
- * disk: (1) its image is durable, (2) the log says so, (3) the store is exchanged. A start finishes
- * the exchange if the log knows of the image, and forgets the image if not.
+ * Installs a snapshot on a member with its own log, crashing at each disk call: (1) the snapshot is
+ * durable, (2) the WAL records it, (3) the store is swapped. A restart completes the swap if the
+ * WAL has the record, and discards the snapshot otherwise.
  */
 class Installation {
   readonly disk: SimulatedDisk;
   store: LogPoint = { index: 20, term: 1 };
-  image: LogPoint | undefined;
+  snapshot: LogPoint | undefined;
   acknowledged = 50;
   #calls = 0;
   #stop: (() => void) | undefined;
@@ -256,7 +256,7 @@ class Installation {
 
   async #install(wal: Wal): Promise<void> {
     const point = { index: 90, term: 3 };
-    this.image = point;
+    this.snapshot = point;
     await wal.installSnapshot({ ...point, confState: emptyConfState() }, state(90, 3));
     this.store = point;
     this.acknowledged = 90;
@@ -266,18 +266,18 @@ class Installation {
   }
 
   async start(): Promise<RaftLogFound> {
-    const { image } = this;
-    if (image !== undefined && image.index > this.store.index) {
+    const { snapshot } = this;
+    if (snapshot !== undefined && snapshot.index > this.store.index) {
       const records = await readSnapshots(this.disk.session(), DIRECTORY);
-      if (records.some(({ index, term }) => index === image.index && term === image.term)) {
-        this.store = image;
+      if (records.some(({ index, term }) => index === snapshot.index && term === snapshot.term)) {
+        this.store = snapshot;
       }
     }
     return recover(this.disk, this.store);
   }
 }
 
-test("log begun anew: a crash at each step → the old log or the new one, whole (WL-06, WL-09)", async () => {
+test("readRaftLog: a crash at any step of a snapshot install leaves the old log or the new one intact (WL-06, WL-09)", async () => {
   const seen = new Set<string>();
   let isDone = false;
   for (let stopAt = 1; !isDone; stopAt += 1) {
@@ -297,7 +297,7 @@ test("log begun anew: a crash at each step → the old log or the new one, whole
         assert.equal(found.terms.baseIndex, 90);
         seen.add(last === 90 ? "snapshot" : "new");
       }
-      // And it goes on from there, whatever the crash left.
+      // Appends must work after any crash.
       const again = await found.resume(walOptions);
       await again.append(run(last + 1, last + 4, 5), state(last, 5));
       await again.close();

@@ -1,9 +1,9 @@
 /**
- * The log as a member finds it when it starts: what stands of it, how far back it can be read, and
- * where writing goes on.
+ * Reads the WAL at startup: its valid entries, how far back it is readable, and where appends
+ * resume.
  *
- * What is committed beyond the store's applied index is applied again by the node's ordinary way;
- * the rest is the uncommitted end, which the next leader may replace. Nothing is applied here.
+ * Nothing is applied here. Raft replays the committed entries after the store's applied index as
+ * usual. The rest is the uncommitted tail, which the next leader may overwrite.
  */
 import { DataDirectoryError } from "../../datadir/index.ts";
 import type { Disk, Logger } from "../../io/index.ts";
@@ -26,7 +26,7 @@ import type { Entry, HardState } from "../../wire/index.ts";
 export interface LogRecoveryOptions {
   readonly disk: Disk;
   readonly walDirectory: string;
-  /** Where the store stands. */
+  /** The store's applied index and term. */
   readonly applied: LogPoint;
   /** Entries before `applied` that followers may still ask for (RA-05). */
   readonly catchUpEntries: number;
@@ -35,19 +35,19 @@ export interface LogRecoveryOptions {
 
 export interface RaftLogFound {
   readonly metadata: WalMetadata;
-  /** As Raft is to begin with: what the store has applied is committed, written down or not. */
+  /** Raft's initial HardState, with `commit` raised to at least the applied index. */
   readonly hardState: HardState;
-  /** The newest record of a snapshot that the store holds (WL-08, SN-05); undefined = none. */
+  /** The newest snapshot record at or before the applied index, if any (WL-08, SN-05). */
   readonly snapshot: WalSnapshot | undefined;
-  /** Of the log that stands and can be read: [firstIndex - 1, lastIndex]. */
+  /** The terms of the readable log: [firstIndex - 1, lastIndex]. */
   readonly terms: TermRuns;
-  /** All after `applied`, in order and without gaps. */
+  /** All entries after `applied`, in order and without gaps. */
   readonly entries: Entry[];
-  /** Opens the log for appending; a torn end is cut. Call it once. */
+  /** Opens the WAL for appending, and truncates a torn tail. Call it once. */
   resume(options: WalOptions): Promise<Wal>;
 }
 
-/** Changes nothing on the disk. Throws DataDirectoryError, WalCorrupt, and what the disk does. */
+/** Changes nothing on disk. Throws DataDirectoryError, WalCorrupt or an I/O error. */
 export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogFound> {
   const { disk, walDirectory, applied, catchUpEntries, logger } = options;
   await checkStartMode(disk, walDirectory, applied.index);
@@ -61,7 +61,7 @@ export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogF
   if (metadata === undefined) {
     throw new DataDirectoryError(`the WAL in ${walDirectory} has no member metadata`);
   }
-  checkReach(reader, walDirectory);
+  checkWalReachesStore(reader, walDirectory);
   const torn = tail?.torn;
   if (torn !== undefined) {
     logger.warn("truncated a torn write at the end of the WAL; it was never acknowledged", {
@@ -86,13 +86,12 @@ export async function readRaftLog(options: LogRecoveryOptions): Promise<RaftLogF
   };
 }
 
-/** The log begins after the store's end: the store is missing, or not the newest. */
+/** The WAL begins after the store's applied index: the store is missing or outdated. */
 export class StoreBehindLog extends DataDirectoryError {}
 
 /**
- * The log's beginning is only released once a store holds it: a store from before is not the one
- * that belongs here, though the log is where the gap would show (DB-02). Rejects with
- * StoreBehindLog.
+ * Rejects with StoreBehindLog if there is a gap between the store and the WAL. Segments are purged
+ * only once the store covers them, so a gap means that the store is the wrong one (DB-02).
  */
 export async function checkStartMode(
   disk: Disk,
@@ -111,8 +110,8 @@ export async function checkStartMode(
   );
 }
 
-/** A store that is ahead of its log: one of the two comes from another time or place (DB-02). */
-function checkReach(reader: WalReader, walDirectory: string): void {
+/** Throws LogLost if the store is ahead of the WAL: the two do not belong together (DB-02). */
+function checkWalReachesStore(reader: WalReader, walDirectory: string): void {
   if (reader.lastIndex >= reader.from.index) return;
   throw new LogLost(
     `the WAL in ${walDirectory} ends at index ${reader.lastIndex}, but the store is at index ` +

@@ -7,7 +7,7 @@ import { plainHasher, ManualTime, SimulatedDisk } from "../../testing/index.ts";
 import { LogLost } from "./abandon-log.ts";
 import { openMember, type OpenMemberOptions } from "./open-member.ts";
 
-/** Real ones, and those of them that come again and were not cancelled. */
+/** Real timers, and the set of periodic ones that have not been cancelled. */
 function countedTimers() {
   const periodic = new Set<Timer>();
   const every: Timers["every"] = (periodMs, run) => {
@@ -30,11 +30,11 @@ function countedTimers() {
 }
 
 /**
- * The store was open when the log turned out to be lost, and only its files were closed: what
- * commits and scrubs went on with it. Where a compaction had been interrupted that ended the
- * process a moment later, in the middle of the member's way back to its cluster.
+ * Regression: when the WAL turned out to be lost, only the open store's files were closed, and its
+ * commit and compaction timers kept running. An interrupted compaction then crashed the process
+ * while the member was rejoining its cluster.
  */
-test("open member: it fails when the store is open → nothing goes on with that", async () => {
+test("openMember: a failure after the store was opened leaves none of its timers running", async () => {
   const { timers, periodic } = countedTimers();
   const backend = new MemoryBackend();
   backend.setApplied({ index: 5, term: 1 });

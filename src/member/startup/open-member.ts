@@ -65,20 +65,20 @@ export interface OpenMemberOptions {
   readonly walDirectory: string | undefined;
   readonly name: string;
   readonly clientUrls: readonly string[];
-  /** Asked when there is no log yet, and only then. */
+  /** Called only if there is no WAL yet. */
   readonly beginning: () => Promise<StartMode>;
   readonly clusterToken: string;
-  /** Identifies `clusterToken` to members without data. Missing: the token says nothing. */
+  /** Identifies `clusterToken` to members without data. If missing, no token is published. */
   readonly tokenId?: string | undefined;
-  /** The etcd minor version that it took over with its data, and keeps when it rejoins. */
+  /** The etcd minor version that came with its converted data, and is kept when it rejoins. */
   readonly keptMinorVersion?: number | undefined;
   /** Asks peers about their cluster before this member is part of it. Missing: none is asked. */
   readonly discovery?: Discovery;
   /** Unless the data is of this incarnation, it is moved aside, and the member joins that one. */
   readonly joinIncarnation?: string | undefined;
-  /** The log is made to say that this member is alone, with all that was committed. */
+  /** Removes all other members from the cluster, keeping everything that was committed. */
   readonly forceNewCluster: boolean;
-  /** "3.7.1": what peers are told, and what the cluster's version is decided from. */
+  /** Such as "3.7.1". Reported to peers, and used to decide the cluster version. */
   readonly serverVersion: string;
   readonly progressIntervalMs: number;
   readonly settings: MemberSettings;
@@ -89,7 +89,7 @@ export interface OpenMemberOptions {
   readonly entropy: Entropy;
   readonly digests: Digests;
   readonly logger: Logger;
-  /** Opens the store in a directory: the host's choice of engine. */
+  /** Opens the store in a directory, with the storage engine that the caller chose. */
   readonly openBackend: SnapshotsOptions["openBackend"];
   /** See `finishInstall`. */
   readonly openReadOnly?: (directory: string) => Promise<Backend>;
@@ -121,12 +121,13 @@ export async function openMember(given: OpenMemberOptions): Promise<RaftMember> 
       await eventLog.close();
       return openMember(given);
     }
-    // The process ended while the segments were set aside: those that are left lead nowhere.
-    const isRest = error instanceof StoreBehindLog && (await knownLoss(disk, paths)) !== undefined;
+    // An earlier start crashed while moving the segments aside, and the remaining ones are useless.
+    const isLeftover =
+      error instanceof StoreBehindLog && (await knownLoss(disk, paths)) !== undefined;
     // A member that is forced to run alone has no cluster to rejoin, and one that accepts a
     // rollback must keep the data that it has.
     const isForced = options.forceNewCluster || options.acceptsRollback;
-    if (!(isRest || isLogLost(error)) || isForced) throw error;
+    if (!(isLeftover || isLogLost(error)) || isForced) throw error;
     await abandonLog({ ...options, ...place, walOptions: walOptions(options) }, error);
     return open(options, place);
   }
@@ -148,7 +149,7 @@ async function isForceDue(
   return false;
 }
 
-/** A rejoin note was written: the start begins again, and moves the data aside. */
+/** A rejoin note was written: startup runs again and moves the data aside. */
 class Rejoining extends Error {}
 
 interface OpeningPlace {
@@ -165,7 +166,7 @@ async function open(
   await checkLost(disk, paths);
   await finishInstall({ ...options, disk, paths });
   const inbox = await SnapshotInbox.open(options, paths.snapshots);
-  // Before the log: a disk that is too small for both is told by the store, and not by a signal.
+  // Open the store before the WAL, so that a disk too small for both causes an error, not a signal.
   const opened = await openStore({
     ...options,
     paths,
@@ -174,10 +175,10 @@ async function open(
   });
   let parts: MemberParts;
   try {
-    const incarnation = await followOperator(options, opened, { paths, rejoin });
+    const incarnation = await applyRecoveryFlags(options, opened, { paths, rejoin });
     const mode = await chooseStartMode(options, opened, { paths, rejoin });
     const boot = await beginBootEpoch(options, { paths, rejoin }, mode);
-    const knownPeers = await begin(options, opened, paths, mode);
+    const knownPeers = await createWalIfMissing(options, opened, paths, mode);
     const place = { ...opened, paths, knownPeers, incarnation, inbox, eventLog, boot };
     parts = await recover(options, place);
   } catch (error) {
@@ -191,7 +192,7 @@ async function open(
  * Acts on --force-new-cluster and --join-incarnation, which both depend on what the peers say.
  * Returns the incarnation of the data, which peers.json remembers when the store is lost.
  */
-async function followOperator(
+async function applyRecoveryFlags(
   options: OpenMemberOptions,
   { local }: OpenedStore,
   { paths, rejoin }: Pick<BootState, "paths" | "rejoin">,
@@ -209,7 +210,7 @@ async function followOperator(
     const { clusterId } = known ?? {};
     await checkForce({ ...asking, electionTimeoutMs, clusterId, incarnation: own, revisionMax });
   }
-  // A member that waits to be replaced is asked again: its cluster may have lost the quorum since.
+  // A member that awaits replacement checks again, since its cluster may have lost its quorum.
   const isWaiting = rejoin?.recovery === "replace" && known !== undefined;
   const isUnderway = rejoin !== undefined && own === undefined && !isWaiting;
   if (wanted === undefined || wanted === own || isUnderway) return own;
@@ -224,7 +225,7 @@ async function followOperator(
   throw new Rejoining();
 }
 
-/** An entry raises the revision by one at most. */
+/** An upper bound on the revision after replaying the WAL: each entry adds at most one. */
 async function reachableRevision(
   { disk, logger }: OpenMemberOptions,
   { wal }: DataDirectory,
@@ -265,7 +266,7 @@ async function chooseStartMode(
 }
 
 /** Creates the WAL of a member that has none. Returns the members known from outside the store. */
-async function begin(
+async function createWalIfMissing(
   options: OpenMemberOptions,
   { local: { backend }, loss }: OpenedStore,
   paths: DataDirectory,
@@ -313,7 +314,7 @@ async function beginBootEpoch(
     logger.warn("cannot read the boot epoch file; starting a new epoch", { path: at.life });
   const join = mode?.kind === "join" ? mode : undefined;
   const isForced = acceptsRollback || forceNewCluster || join?.recovery === "accept-loss";
-  const epoch = isForced ? renewed(next, wallMs) : next;
+  const epoch = isForced ? withNewBase(next, wallMs) : next;
   const stored = join?.recovery === "replace" ? withLoss(epoch, EMPTY_DATA_DIRECTORY) : epoch;
   let rejoin = found;
   if (rejoin === undefined && join?.replaces !== undefined) {
@@ -349,7 +350,7 @@ async function openWitness({
 }
 
 /** An epoch above any that peers have seen, which makes them drop their older watermarks. */
-function renewed({ epoch, nonce }: StoredBootEpoch, wallMs: number): StoredBootEpoch {
+function withNewBase({ epoch, nonce }: StoredBootEpoch, wallMs: number): StoredBootEpoch {
   const later = Math.max(epoch, Math.floor(wallMs / 1_000));
   return { epoch: later, nonce, base: later };
 }

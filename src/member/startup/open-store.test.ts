@@ -45,7 +45,7 @@ async function setUp(write: (wal: Wal) => Promise<void>) {
   return { open, eventLog, disk, paths };
 }
 
-test("open store: it is damaged, and the log has every entry → begun anew from the log", async () => {
+test("openStore: a corrupt store is moved aside and rebuilt from a complete WAL", async () => {
   const { open, eventLog, disk } = await setUp(async () => {});
   const { loss } = await open();
   assert.equal(loss?.cause, DAMAGE);
@@ -55,18 +55,18 @@ test("open store: it is damaged, and the log has every entry → begun anew from
   assert.ok((await disk.list("/data/member")).includes("store.damaged-1"));
 });
 
-// A follower had taken a snapshot in the place of the end of its log, and nothing came after it:
-// all entries that there were followed each other, and the state was rebuilt from those alone.
-test("open store: it is damaged, and the log ends with a snapshot that was installed → the others are asked", async () => {
+// Regression: a follower's WAL ended with an installed snapshot. Its entries had no gap, so the
+// state was rebuilt from them alone.
+test("openStore: a corrupt store is rebuilt from a peer if the WAL ends with an installed snapshot", async () => {
   const { open } = await setUp(async (wal) => {
     await wal.installSnapshot({ index: 9, term: 1, confState: VOTERS });
   });
   assert.equal((await open()).loss?.base?.index, 9);
 });
 
-// The store that was begun anew waits for another member's; a second start took the log's beginning
-// for what the empty store is to go on from, and the log for damaged.
-test("open store: begun anew and started again before another's state came → the others are asked again, nothing more is moved", async () => {
+// Regression: after a restart, the empty store that awaited a peer's was taken to continue from the
+// start of the WAL, and the WAL was reported as corrupt.
+test("openStore: after a restart, the empty replacement store still awaits a peer's, and nothing more is moved", async () => {
   const { open, disk } = await setUp(async (wal) => {
     await wal.installSnapshot({ index: 9, term: 1, confState: VOTERS });
   });
@@ -75,7 +75,7 @@ test("open store: begun anew and started again before another's state came → t
   assert.ok(!(await disk.list("/data/member")).includes("store.damaged-2"));
 });
 
-test("open store: it is damaged, and a member alone has not all of its log → the damage is told, nothing is moved", async () => {
+test("openStore: a single member with a corrupt store and an incomplete WAL fails and moves nothing", async () => {
   const { open, disk } = await setUp(async (wal) => {
     const confState = { ...emptyConfState(), voters: [1n] };
     await wal.installSnapshot({ index: 9, term: 1, confState });
@@ -84,8 +84,8 @@ test("open store: it is damaged, and a member alone has not all of its log → t
   assert.ok(!(await disk.list("/data/member")).includes("store.damaged-1"));
 });
 
-// The only voter was there, and the learner did not start: two voters were looked for.
-test("open store: it is damaged, of a learner beside a single voter → that one is asked", async () => {
+// Regression: the check required two voters, so a single voter's learner failed to start.
+test("openStore: a learner's corrupt store is rebuilt from the only voter", async () => {
   const { open, disk, paths } = await setUp(async (wal) => {
     const confState = { ...emptyConfState(), voters: [2n], learners: [1n] };
     await wal.installSnapshot({ index: 9, term: 1, confState });
@@ -94,7 +94,7 @@ test("open store: it is damaged, of a learner beside a single voter → that one
   assert.equal((await open()).loss?.base?.index, 9);
 });
 
-test("open store: it is damaged, and the member is forced to go on alone → the damage is told, nothing is moved", async () => {
+test("openStore: a corrupt store with --force-new-cluster fails and moves nothing", async () => {
   const { open, disk } = await setUp(async (wal) => {
     await wal.installSnapshot({ index: 9, term: 1, confState: VOTERS });
   });

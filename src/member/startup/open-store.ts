@@ -1,6 +1,6 @@
 /**
- * The member's store as it starts, or an empty one where that cannot be used and the state can be
- * had elsewhere: from the log, if that goes back to the beginning, or from the other members.
+ * Opens the store at startup. An unusable store is replaced with an empty one if the state can be
+ * rebuilt, either from a WAL that goes back to the first entry or from a peer.
  */
 import type { Backend } from "../../backend/index.ts";
 import { isDamage, type EventLog } from "../../integrity/index.ts";
@@ -28,37 +28,37 @@ export interface OpenStoreOptions {
   readonly openBackend: (directory: string) => Promise<Backend>;
   readonly openStore: (backend: Backend) => Promise<LocalStore>;
   readonly eventLog: EventLog;
-  /** It goes on alone, whoever belonged to its cluster. */
+  /** Set by --force-new-cluster: the member continues without its peers. */
   readonly forceNewCluster?: boolean;
-  /** It goes on with what it has, whatever it had promised. */
+  /** Set by --accept-rollback: the member continues with its data, despite any lost writes. */
   readonly acceptsRollback?: boolean;
 }
 
 export interface OpenedStore {
   readonly local: LocalStore;
-  /** The store was lost. */
+  /** Set if the store was lost and `local` is empty. */
   readonly loss?: Loss;
 }
 
 export interface Loss {
   readonly cause: Error;
-  /** What the log counts on the store for; undefined when it tells everything itself. */
+  /** The snapshot from which the WAL continues; undefined if the WAL is complete. */
   readonly base: WalSnapshot | undefined;
 }
 
-/** Rejects with what is wrong where nobody else has the state, and changes nothing then. */
+/** If the state cannot be rebuilt, rejects with the original error and changes nothing. */
 export async function openStore(options: OpenStoreOptions): Promise<OpenedStore> {
   const { disk, paths, openBackend, eventLog } = options;
   try {
     const local = await open(options);
-    const loss = await lostBefore(options, local);
+    const loss = await earlierLoss(options, local);
     return loss === undefined ? { local } : { local, loss };
   } catch (cause) {
     if (!isDamage(cause) && !(cause instanceof StoreBehindLog)) throw cause;
     if (!(await walExists(disk, paths.wal))) throw cause;
     const base = (await readSnapshots(disk, paths.wal)).findLast(({ index }) => index > 0);
-    const isWhole = await tellsAll(disk, paths);
-    // Alone it has nobody to ask: an operator has to say what is to be done.
+    const isWhole = await isWalComplete(disk, paths);
+    // With no peer to repair from, an operator must decide.
     if (!isWhole && !(await hasOthers(options, base))) throw cause;
     const place = await setStoreAside(disk, paths);
     eventLog.note({
@@ -88,11 +88,11 @@ async function open(options: OpenStoreOptions): Promise<LocalStore> {
 }
 
 /**
- * Who lost its state and is forced to go on alone would begin an empty cluster under its id; who is
- * to go on with what it has would vote as one that never had anything.
+ * Refuses a forced start with an empty store and an incomplete WAL. --force-new-cluster would start
+ * an empty cluster under the old ID, and --accept-rollback would vote as if it had never had data.
  */
 async function checkWhole({ disk, paths, forceNewCluster }: OpenStoreOptions): Promise<void> {
-  if (await tellsAll(disk, paths)) return;
+  if (await isWalComplete(disk, paths)) return;
   const [what, way] =
     forceNewCluster === true
       ? ["--force-new-cluster", "use the flag on another member"]
@@ -105,11 +105,11 @@ async function checkWhole({ disk, paths, forceNewCluster }: OpenStoreOptions): P
 }
 
 /**
- * An earlier start lost the store and began an empty one, into which nothing has come since: the
- * log does not tell everything, though it begins at the first entry, for a snapshot was installed
- * in it. What is damaged in the log is met by whoever reads all of it.
+ * Detects that an earlier start replaced the store with an empty one that is still empty. The WAL
+ * may begin at the first entry and yet be incomplete, because a snapshot was installed in it. WAL
+ * corruption is left for log recovery to report.
  */
-async function lostBefore(
+async function earlierLoss(
   options: OpenStoreOptions,
   { backend }: LocalStore,
 ): Promise<Loss | undefined> {
@@ -118,7 +118,7 @@ async function lostBefore(
   try {
     const base = (await readSnapshots(disk, paths.wal)).findLast(({ index }) => index > 0);
     if (base === undefined || !(await hasOthers(options, base))) return undefined;
-    if (await tellsAll(disk, paths)) return undefined;
+    if (await isWalComplete(disk, paths)) return undefined;
     const text = `the store is empty, but the WAL in ${paths.wal} needs one at index`;
     return { cause: new StoreBehindLog(`${text} ${base.index}`), base };
   } catch (error) {
@@ -127,7 +127,7 @@ async function lostBefore(
   }
 }
 
-/** Whether somebody else may lead, and give this member its state. */
+/** Whether there is another voter, which could lead and send this member its store. */
 async function hasOthers(
   { disk, paths, forceNewCluster = false }: OpenStoreOptions,
   base: WalSnapshot | undefined,
@@ -139,7 +139,7 @@ async function hasOthers(
 }
 
 /** Whether the log has every entry from the first on. */
-async function tellsAll(disk: Disk, { wal }: DataDirectory): Promise<boolean> {
+async function isWalComplete(disk: Disk, { wal }: DataDirectory): Promise<boolean> {
   const [first] = await listSegments(disk, wal);
   if (first === undefined || first.firstIndex > 1) return false;
   try {
@@ -147,8 +147,8 @@ async function tellsAll(disk: Disk, { wal }: DataDirectory): Promise<boolean> {
     await reader.drain();
     return reader.lastIndex > 0;
   } catch (error) {
-    // A snapshot was installed here once, and what came before it is void. Damage is met again by
-    // whoever reads the log from where that begins.
+    // An installed snapshot invalidates the entries before it, which reads as corruption here. Real
+    // corruption is found again when log recovery reads the WAL.
     if (error instanceof WalCorrupt) return false;
     throw error;
   }

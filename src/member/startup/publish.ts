@@ -12,7 +12,7 @@ export interface PublishOptions {
   readonly id: bigint;
   readonly clusterId: bigint;
   readonly attributes: MemberAttributes;
-  /** Of its --initial-cluster-token, for the cluster to remember. */
+  /** Hash of this member's --initial-cluster-token, which the cluster records. */
   readonly tokenId: string | undefined;
   readonly proposer: Pick<Proposer, "propose">;
   readonly snapshots: { readonly isArriving: boolean };

@@ -1,14 +1,14 @@
-/** How a member begins that has no log yet. Asked for once, and only then. */
+/** How a member without a WAL starts: by bootstrapping a cluster or joining one. */
 import type { ClusterOrigin, PeerMember } from "../../io/index.ts";
 
 export interface BootstrapMember {
   readonly name: string;
-  /** All URLs given for the name in `--initial-cluster`: they make its id (ID-05). */
+  /** All URLs given for the name in `--initial-cluster`, which determine the member ID (ID-05). */
   readonly peerUrls: readonly string[];
 }
 
 export type StartMode =
-  /** A new cluster: every founder is given the same list (RA-06). */
+  /** Bootstraps a new cluster. Every member must be given the same list (RA-06). */
   { readonly kind: "found"; readonly founders: readonly BootstrapMember[] } | JoinMode;
 
 /** Joining a cluster that exists, as its members describe it. `id` is this member's row. */
@@ -21,8 +21,8 @@ export interface JoinMode {
   readonly recovery?: "replace" | "accept-loss";
   /** The row is the learner that the cluster added to replace this id. */
   readonly replaces?: bigint;
-  /** It takes no entries from a cluster of another origin, although that may have the same IDs. */
+  /** The member accepts no entries from a cluster of another origin, even with the same IDs. */
   readonly origin?: ClusterOrigin | undefined;
-  /** The etcd minor version that the cluster's members took over with their data. */
+  /** The etcd minor version that came with the cluster's converted data. */
   readonly keptMinorVersion?: number;
 }
