@@ -19,7 +19,7 @@ function nameOf(alarm: AlarmMember): string {
   return `${alarm.memberId}:${alarm.alarm}`;
 }
 
-test("alarm: GET gives all, or those of a type, whatever the member (MA-01)", () => {
+test("AlarmSet: GET lists all alarms or those of one type, ignoring the member ID (MA-01)", () => {
   const alarms = openAlarms(new MemoryBackend());
   ask(alarms, ACTIVATE, CORRUPT, 1n);
   ask(alarms, ACTIVATE, NOSPACE, 2n ** 64n - 1n);
@@ -28,7 +28,7 @@ test("alarm: GET gives all, or those of a type, whatever the member (MA-01)", ()
   assert.deepEqual(ask(alarms, GET, CORRUPT, 9n), ["1:2"]);
 });
 
-test("alarm: ACTIVATE answers the alarm, again if it is set; with NONE it does nothing (MA-01)", () => {
+test("AlarmSet: ACTIVATE is idempotent and returns the alarm, and does nothing for NONE (MA-01)", () => {
   const alarms = openAlarms(new MemoryBackend());
   assert.deepEqual(ask(alarms, ACTIVATE, NOSPACE, 3n), ["3:1"]);
   assert.deepEqual(ask(alarms, ACTIVATE, NOSPACE, 3n), ["3:1"]);
@@ -36,7 +36,7 @@ test("alarm: ACTIVATE answers the alarm, again if it is set; with NONE it does n
   assert.equal(alarms.list().length, 1);
 });
 
-test("alarm: DEACTIVATE needs exactly member and type (MA-01)", () => {
+test("AlarmSet: DEACTIVATE must match both member and type (MA-01)", () => {
   const alarms = openAlarms(new MemoryBackend());
   ask(alarms, ACTIVATE, NOSPACE, 3n);
   assert.deepEqual(ask(alarms, DEACTIVATE, NOSPACE, 4n), []);
@@ -46,7 +46,7 @@ test("alarm: DEACTIVATE needs exactly member and type (MA-01)", () => {
   assert.deepEqual(ask(alarms, GET, NONE), []);
 });
 
-test("alarm: unknown actions and types are refused and change nothing (MA-01, DV-01)", () => {
+test("AlarmSet: unknown actions and types are rejected and change nothing (MA-01, DV-01)", () => {
   const alarms = openAlarms(new MemoryBackend());
   for (const [action, alarm] of [
     [99, NONE],
@@ -61,7 +61,7 @@ test("alarm: unknown actions and types are refused and change nothing (MA-01, DV
   assert.deepEqual(alarms.list(), []);
 });
 
-test("alarm: one member's alarm counts for all, until the last of its type goes (MA-02)", () => {
+test("AlarmSet: an unscoped alarm affects the cluster until the last of its type is cleared (MA-02)", () => {
   const alarms = openAlarms(new MemoryBackend());
   assert.deepEqual([alarms.isCapped, alarms.isCorrupt], [false, false]);
   ask(alarms, ACTIVATE, NOSPACE, 1n);
@@ -73,7 +73,7 @@ test("alarm: one member's alarm counts for all, until the last of its type goes 
   assert.deepEqual([alarms.isCapped, alarms.isCorrupt], [false, true]);
 });
 
-test("alarm: a member without room that the others can spare → writes go on, until they cannot", () => {
+test("AlarmSet: NOSPACE stops writes only while it is not member-scoped", () => {
   const alarms = openAlarms(new MemoryBackend());
   const raise = (isScoped: boolean): boolean => {
     alarms.apply({ action: ACTIVATE, alarm: NOSPACE, memberId: 1n, isScoped });
@@ -85,7 +85,7 @@ test("alarm: a member without room that the others can spare → writes go on, u
   assert.deepEqual(alarms.list(), []);
 });
 
-test("alarm: the set survives a restart in etcd's rows (MA-02)", async () => {
+test("AlarmSet: alarms are stored in etcd's row format and survive a restart (MA-02)", async () => {
   const backend = new MemoryBackend();
   const alarms = openAlarms(backend);
   ask(alarms, ACTIVATE, NOSPACE, 300n);
@@ -103,7 +103,7 @@ test("alarm: the set survives a restart in etcd's rows (MA-02)", async () => {
   assert.deepEqual([again.isCapped, again.isCorrupt], [true, true]);
 });
 
-test("alarm: the set is bounded", () => {
+test("AlarmSet: holds at most ALARMS_MAX alarms", () => {
   const alarms = openAlarms(new MemoryBackend());
   for (let id = 0n; id < ALARMS_MAX; id += 1n) ask(alarms, ACTIVATE, NOSPACE, id);
   const answer = alarms.apply({ action: ACTIVATE, alarm: NOSPACE, memberId: 999_999n });
@@ -111,7 +111,7 @@ test("alarm: the set is bounded", () => {
   assert.deepEqual(ask(alarms, ACTIVATE, NOSPACE, 5n), ["5:1"]);
 });
 
-test("alarm: a row that is no alarm is passed over", () => {
+test("AlarmSet: malformed rows are ignored", () => {
   const backend = new MemoryBackend();
   for (const hex of ["ff", "0801", "08011009", "00"]) {
     backend.put("alarm", Buffer.from(hex, "hex"), Buffer.alloc(0));

@@ -1,9 +1,9 @@
 /**
  * The replicated set of alarms and its table.
  *
- * A handful of rows at most in a healthy cluster, so a sorted array is the whole structure; but a
- * client may activate an alarm for any member id, so the set has a limit (ALARMS_MAX) that is part
- * of the state machine: every member refuses the same entry.
+ * A healthy cluster has at most a few alarms, so a sorted array suffices. A client may activate an
+ * alarm for any member ID, though, so the set has a limit (ALARMS_MAX). The limit is part of the
+ * state machine: every member rejects the same entry.
  *
  * Covers MA-01 and MA-02. Bucket `alarm`: marshalled AlarmMember -> empty.
  */
@@ -22,7 +22,7 @@ import {
 } from "../wire/index.ts";
 import type { AlarmSet } from "./types.ts";
 
-/** Alarms in the set. Beyond: `too many requests`, on every member alike. */
+/** Maximum number of alarms. Activating more fails with `too many requests`. */
 export const ALARMS_MAX = 1_000;
 const SCAN_ROWS = 1_000;
 const EMPTY = Buffer.alloc(0);
@@ -37,7 +37,7 @@ function encodeRow(alarm: AlarmMember): Buffer {
   return marshal(encodeAlarmMember, alarm);
 }
 
-/** Undefined for a row that is no alarm of a type that exists; it stays where it is. */
+/** Undefined for a malformed row or an unknown alarm type. Such rows stay in the table. */
 function decodeRow(key: Buffer): AlarmMember | undefined {
   try {
     const { memberId, alarm, isScoped = false } = decodeAlarmMember(key);
@@ -63,7 +63,7 @@ function isAlarm(alarm: number): boolean {
   return alarm === NOSPACE || alarm === CORRUPT || alarm === TIME_TRAVEL;
 }
 
-/** Reads the table; the set writes to it from then on. */
+/** Loads the alarms from the table. The returned set writes its changes back to it. */
 export function openAlarms(backend: Backend): AlarmSet {
   const alarms: AlarmMember[] = [];
   let lo: Buffer = EMPTY;
@@ -119,11 +119,11 @@ class StoredAlarms implements AlarmSet {
     const alarm = alarmOf(memberId, type, isScoped);
     const at = this.#find(alarm);
     const known = this.#alarms[at];
-    // NOSPACE changes its scope with the space of the other members. CORRUPT only widens: etcd
-    // members have not seen the scoped alarm, and stop writing at this one.
+    // NOSPACE changes scope as the other members' free space changes. CORRUPT only widens: etcd
+    // members never saw the member-scoped alarm, and need this one to stop writing.
     const mayChange = type === AlarmType.NOSPACE || (type === AlarmType.CORRUPT && !isScoped);
-    const isOther = mayChange && isScoped !== (known?.isScoped ?? false);
-    if (known !== undefined && !isOther) return [alarm];
+    const isScopeChanged = mayChange && isScoped !== (known?.isScoped ?? false);
+    if (known !== undefined && !isScopeChanged) return [alarm];
     if (known !== undefined) this.#remove(at);
     if (this.#alarms.length >= ALARMS_MAX) return errors.TooManyRequests;
     this.#backend.put("alarm", encodeRow(alarm), EMPTY);
@@ -142,7 +142,7 @@ class StoredAlarms implements AlarmSet {
     return [alarm];
   }
 
-  /** As it was raised: whether it is scoped is part of its row. */
+  /** Deletes the row of the stored alarm, whose key includes `isScoped`. */
   #remove(at: number): void {
     this.#backend.delete("alarm", encodeRow(this.#alarms[at] as AlarmMember));
     this.#alarms.splice(at, 1);
@@ -153,10 +153,10 @@ class StoredAlarms implements AlarmSet {
   }
 
   #derive(): void {
-    const isOfAll = (type: number) => (row: AlarmMember) =>
+    const isClusterWide = (type: number) => (row: AlarmMember) =>
       row.alarm === type && row.isScoped !== true;
-    this.isCapped = this.#alarms.some(isOfAll(AlarmType.NOSPACE));
-    this.isCorrupt = this.#alarms.some(isOfAll(AlarmType.CORRUPT));
+    this.isCapped = this.#alarms.some(isClusterWide(AlarmType.NOSPACE));
+    this.isCorrupt = this.#alarms.some(isClusterWide(AlarmType.CORRUPT));
     this.scoped = this.#alarms
       .filter(({ alarm, isScoped }) => alarm === AlarmType.CORRUPT && isScoped)
       .map(({ memberId }) => memberId);
