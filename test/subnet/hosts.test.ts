@@ -143,7 +143,7 @@ describe("subnet hosts", { skip }, () => {
       { ...VXLAN, Backend: { Type: "vxlan", DirectRouting: true } },
       1,
     );
-    a.space.sh("ip route replace default via inet6 fe80::1 dev eth0");
+    a.space.sh("ip -4 route replace 0.0.0.0/0 via inet6 fe80::1 dev eth0");
     await a.agent?.end("SIGTERM");
     await a.start().ready();
     const BackendData = { VNI: 1, VtepMAC: "02:00:00:00:00:99" };
