@@ -6,11 +6,11 @@ import { resolveConfig } from "./config/server-config.ts";
 import { startMember } from "./startup/running-member.ts";
 import type { RunningMember } from "./startup/start-member.ts";
 
-/** Every part has a default but the directory. */
+/** Only `dataDirectory` is required. */
 export interface StartMemberOptions {
-  /** Made when missing; one process at a time uses it. */
+  /** Created if missing. Only one process can use it at a time. */
   readonly dataDirectory: string;
-  /** Default: a free port of this machine. Port 0 asks for a free one. */
+  /** Defaults to a free port on 127.0.0.1. Port 0 selects a free port. */
   readonly listenClientUrls?: readonly string[];
   /** Default: the URLs that are listened on. */
   readonly advertiseClientUrls?: readonly string[];
@@ -31,9 +31,9 @@ const SILENT: Logger = {
 };
 
 /**
- * Starts a member in this process; resolves when it serves. Rejects with an error whose message is
- * for operators (ConfigError, HostError, DataDirectoryError) when it cannot start. The process is
- * the caller's: no signal is handled, nothing ends it, neither environment nor files are read.
+ * Starts a member in this process and resolves once it serves clients. If it cannot start, rejects
+ * with a ConfigError, HostError or DataDirectoryError whose message is meant for operators. It
+ * installs no signal handlers, never exits, and reads no ETCD_* variables or configuration file.
  */
 export async function startEmbedded(options: StartMemberOptions): Promise<RunningMember> {
   const settings = settingsOf(options);
@@ -41,7 +41,7 @@ export async function startEmbedded(options: StartMemberOptions): Promise<Runnin
   const logger = options.logger ?? SILENT;
   for (const warning of warnings) logger.warn(warning);
   const advertiseClientUrls = options.advertiseClientUrls;
-  // A member by itself needs no port for others; flags may ask for one.
+  // A single member needs no peer port, so none is opened unless the flag is given.
   const listenPeerUrls = settings.has("listen-peer-urls") ? config.listenPeerUrls : [];
   const member = await startMember({ ...config, advertiseClientUrls, listenPeerUrls }, logger);
   const failure = await Promise.race([member.serving, member.failed]);

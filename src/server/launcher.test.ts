@@ -17,7 +17,7 @@ import { fileURLToPath } from "node:url";
 const LAUNCHER = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "bin", "holdfast");
 const PROGRAM = "console.log(process.pid, process.argv.slice(2).join('|'), process.cwd());\n";
 
-/** A package of its own with a program that tells how it was called. */
+/** Creates a package with the real launcher and a stub program that prints how it was called. */
 function installed(t: TestContext): string {
   const root = mkdtempSync(join(tmpdir(), "holdfast-launcher-"));
   t.after(() => rmSync(root, { recursive: true }));
@@ -37,7 +37,7 @@ function call(path: string, parts: string[], options: { cwd?: string; path?: str
   return { ...result, out: result.stdout.trim(), err: result.stderr.trim() };
 }
 
-test("launcher: the started process becomes the program, arguments whole, from any directory", (t) => {
+test("launcher: execs the program with its arguments unchanged, from any directory", (t) => {
   const root = installed(t);
   const { pid, out } = call(join(root, "bin", "holdfast"), ["--name", "a b", "", "--x='y'"], {
     cwd: "/",
@@ -54,7 +54,7 @@ test("launcher: called through links, one named etcd → finds its package", (t)
   assert.equal(out, `${pid} --version ${root}`);
 });
 
-test("launcher: links named as etcd's tools and the scripts around them → those programs, others the server", (t) => {
+test("launcher: a link named after an etcd tool or script runs that tool; other names run the server", (t) => {
   const root = installed(t);
   for (const [name, words] of [
     ["etcd", "--x|y"],
@@ -68,7 +68,7 @@ test("launcher: links named as etcd's tools and the scripts around them → thos
   }
 });
 
-test("launcher: a runtime beside the package or on PATH, but none that is too old", (t) => {
+test("launcher: uses Node.js from PATH if the package has none, and rejects one that is too old", (t) => {
   const root = installed(t);
   rmSync(join(root, "node_modules"), { recursive: true });
   const launcher = join(root, "bin", "holdfast");
@@ -85,7 +85,7 @@ test("launcher: a runtime beside the package or on PATH, but none that is too ol
   assert.match(onPath.out, /^\d+ x /);
 });
 
-test("launcher: a release's own runtime → used without one on PATH; not executable → says why", (t) => {
+test("launcher: uses the bundled runtime, and explains when it cannot be executed", (t) => {
   const root = installed(t);
   rmSync(join(root, "node_modules"), { recursive: true });
   mkdirSync(join(root, "runtime", "bin"), { recursive: true });
@@ -102,7 +102,7 @@ test("launcher: a release's own runtime → used without one on PATH; not execut
   assert.match(call(launcher, ["x"]).out, /^\d+ x /);
 });
 
-test("launcher: not built → one line that says how; older than its sources → told", (t) => {
+test("launcher: a missing build is an error, and a stale build is a warning", (t) => {
   const root = installed(t);
   const launcher = join(root, "bin", "holdfast");
   mkdirSync(join(root, "src"));

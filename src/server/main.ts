@@ -1,14 +1,14 @@
 /**
- * The program: a verb is another program, else it is the server. Each is loaded only when it is
- * called, so that the command line tools do not wait for a server that nobody wants.
+ * The entry point: runs a subcommand, or the server if there is none. Each is imported on demand,
+ * so that the command line tools do not pay for loading the server.
  */
 import { enableCompileCache } from "node:module";
 import { join } from "node:path";
 import type { Verb } from "./config/command-line.ts";
 import { printAll, STDERR, STDOUT } from "./process/print.ts";
 
-// What V8 made of the files, kept beside them for the next start; where nothing can be written,
-// each start compiles anew (docs/design/runtime.md).
+// Cache V8's compiled code for the next start. If the directory is read-only, every start compiles
+// again (docs/design/runtime.md).
 enableCompileCache(join(import.meta.dirname, "..", "..", ".cache", "code"));
 
 type Program = (parts: readonly string[]) => Promise<number>;

@@ -1,4 +1,4 @@
-/** The program from outside: as a process, over its sockets, by its output and exit codes. */
+/** Tests the server as a process, through its sockets, output and exit codes. */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -28,7 +28,7 @@ const ADVERTISED = ["--advertise-client-urls", "http://127.0.0.1:2379"];
 
 const running = new Set<Program>();
 
-/** Gone with the test: after its programs, which would put files back meanwhile. */
+/** A temporary directory. Cleanup first kills the processes, which could recreate files in it. */
 function temporary(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-server-"));
   t.after(async () => {
@@ -113,7 +113,7 @@ function start(t: TestContext, directory: string, more: readonly string[] = [], 
   return new Program(t, [...data, ...ANY_PORT, ...ADVERTISED, ...more], options);
 }
 
-/** Exit code and why: the error in the last line of the log, or the line that stands for it. */
+/** The exit code and the error: from the last log line, or the last line itself if it is plain. */
 async function failing(program: Program): Promise<[number | NodeJS.Signals | null, string]> {
   const code = await program.exit();
   const last = program.output.trimEnd().split("\n").at(-1) ?? "";
@@ -150,7 +150,7 @@ test("program: mistakes on the command line → exit 2 with usage; bad values �
   assert.match(absent.output, /^holdfast: --proxy is not supported.*\n$/);
 });
 
-test("program: serves, tells so in the lines that tools wait for, ends with 0 at SIGTERM (FR-13)", async (t) => {
+test("program: logs the readiness lines that tools wait for, and exits 0 on SIGTERM (FR-13)", async (t) => {
   const directory = temporary(t);
   for (const compat of ["3.4", "3.7"]) {
     const program = start(t, directory, ["--compat", compat]);
@@ -189,7 +189,7 @@ test("program: open connections and streams do not delay the stop beyond 5 s (FR
   session.destroy();
 });
 
-test("program: a second signal ends a stop that takes its time", async (t) => {
+test("program: a second signal aborts a slow shutdown", async (t) => {
   const program = start(t, temporary(t));
   const session = http2.connect(await program.url());
   session.on("error", () => {});
@@ -203,22 +203,22 @@ test("program: a second signal ends a stop that takes its time", async (t) => {
     return stream;
   };
   const key = Buffer.from([10, 1, 107]);
-  // 256 KiB, more than a client's window: whoever does not read the answer holds the drain up.
+  // 256 KiB exceeds the client's flow-control window, so the unread response blocks the drain.
   const value = Buffer.concat([Buffer.from([18, 0x80, 0x80, 0x10]), Buffer.alloc(2 ** 18)]);
   await once(call("Put", key, value), "data");
   await once(call("Range", key), "response");
   program.child.kill("SIGTERM");
   await program.line("received signal; shutting down");
-  // The first ones are taken for the same request, come twice.
+  // Signals within the first second count as duplicates of the first.
   const impatience = setInterval(() => program.child.kill("SIGTERM"), 100);
   t.after(() => clearInterval(impatience));
   assert.equal(await program.exit(), "SIGTERM");
   session.destroy();
 });
 
-// coreutils' timeout signals the process and its group: what was to be a stop in good order was a
-// kill.
-test("program: one request that comes as two signals → a stop in good order", async (t) => {
+// Regression: coreutils' timeout signals both the process and its group, which turned a graceful
+// shutdown into a kill.
+test("program: two signals in quick succession → a graceful shutdown", async (t) => {
   const program = start(t, temporary(t));
   await program.url();
   program.child.kill("SIGTERM");
@@ -231,11 +231,11 @@ test("program: one request that comes as two signals → a stop in good order", 
 const AS_PROCESS_1 = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"];
 const hasNamespaces = spawnSync("unshare", [...AS_PROCESS_1.slice(1), "true"]).status === 0;
 
-// The kernel does nothing by itself for process 1 of a container: `docker stop` waited, and killed.
-test("program: process 1 that still starts → ends at SIGTERM", {
+// Signals have no default action for a container's PID 1, so `docker stop` timed out and killed.
+test("program: as PID 1, SIGTERM during the start exits the process", {
   skip: !hasNamespaces && "user namespaces are not available",
 }, async (t) => {
-  // A member to join that takes connections and says nothing.
+  // A peer that accepts connections and never responds, so that the join hangs.
   const silent = createServer().listen(0, "127.0.0.1");
   t.after(() => silent.close());
   await once(silent, "listening");
@@ -255,7 +255,7 @@ test("program: process 1 that still starts → ends at SIGTERM", {
   assert.equal(await program.exit(), 143);
 });
 
-test("program: a failed start is one line: of the log, or plain where the log does not go", async (t) => {
+test("program: a failed start prints one line, in plain text if the log does not go to stderr", async (t) => {
   const directory = temporary(t);
   const bad = ["--data-dir", MAIN, "--log-level", "error"];
   const logged = new Program(t, bad);
@@ -304,7 +304,7 @@ test("program: SIGHUP keeps its default action", async (t) => {
   assert.equal(await program.exit(), "SIGHUP");
 });
 
-test("program: kill -9 → the next start takes the directory and has the data", async (t) => {
+test("program: after kill -9, the next start locks the directory and becomes healthy", async (t) => {
   const directory = temporary(t);
   const first = start(t, directory);
   await first.url();
@@ -323,7 +323,7 @@ test("program: a data directory in use → one line with the other's pid, exit 1
   assert.match(line, new RegExp(`^data directory .* in use by process ${first.child.pid}:`));
 });
 
-test("program: a port in use → one line with the URL, exit 1, nothing founded", async (t) => {
+test("program: a port in use → one line with the URL, exit 1, no member created", async (t) => {
   const first = start(t, temporary(t));
   const url = await first.url();
   const directory = temporary(t);
@@ -335,7 +335,7 @@ test("program: a port in use → one line with the URL, exit 1, nothing founded"
   assert.equal(existsSync(join(directory, "data", "member")), false);
 });
 
-test("program: a newer data version, a file in the way, no directory to write → one line, exit 1", async (t) => {
+test("program: a newer data format or a data directory that cannot be created → one line, exit 1", async (t) => {
   const directory = temporary(t);
   const newer = join(directory, "data");
   mkdirSync(join(newer, "member"), { recursive: true });
@@ -351,7 +351,7 @@ test("program: a newer data version, a file in the way, no directory to write �
 });
 
 test("program: a full disk → one line that says so, exit 1", async (t) => {
-  // Too small for an empty store, and too small for what comes after it.
+  // The first size cannot hold an empty store. The second can, but not the files created next.
   for (const size of ["32k", "136k"]) {
     const directory = temporary(t);
     const mount = `mount -t tmpfs -o size=${size} tmpfs ${directory}`;
@@ -399,7 +399,7 @@ test("program: a unix socket named host:port, in the current directory", async (
   assert.deepEqual(readdirSync(directory).sort(), ["data", "member:1"]);
 });
 
-test("program: metrics URLs serve metrics and health alone; HTTP URLs leave gRPC to the others (HT-11 FR-11)", async (t) => {
+test("program: metrics URLs serve only metrics and health; HTTP URLs make client URLs gRPC-only (HT-11 FR-11)", async (t) => {
   const directory = temporary(t);
   const metrics = `unix://${join(directory, "m")}`;
   const http = `unix://${join(directory, "h")}`;
@@ -418,7 +418,7 @@ test("program: metrics URLs serve metrics and health alone; HTTP URLs leave gRPC
   await assert.rejects(fetch(`${url}/version`), "the client URL is left to gRPC");
 });
 
-test("program: a configuration file replaces flags and environment, and unknown keys are told", async (t) => {
+test("program: a configuration file replaces flags and environment, and unknown keys are reported", async (t) => {
   const directory = temporary(t);
   const file = join(directory, "c.yml");
   const lines = [

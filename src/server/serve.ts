@@ -1,7 +1,7 @@
 /**
- * The server: reads its options, starts a member, and ends it at a signal. Whatever goes wrong is
- * one line on stderr (of the log, if that goes there) and exit code 1; a command line that cannot
- * be read shows the usage and ends with 2.
+ * The server process: reads the options, starts a member, and stops it on a signal. A failure
+ * prints one line on stderr (a log line, if the log goes there) and exits with 1. A command line
+ * that cannot be parsed prints the usage and exits with 2.
  */
 import { readFileSync } from "node:fs";
 import { errorText, userText } from "../base/index.ts";
@@ -22,9 +22,9 @@ import { endAtSignal, ignoreUserSignals, stopAtSignal } from "./process/stop-sig
 import { HOLDFAST_VERSION, serverVersionOf } from "./config/versions.ts";
 import { AGENT_FLAGS } from "./config/flags/agent.ts";
 
-/** From the first signal to the end, whatever hangs (FR-13). */
+/** Deadline for a graceful shutdown, from the first signal (FR-13). */
 const STOP_MS_MAX = 4_500;
-/** What is left of five seconds after that. */
+/** Time for the exit itself after that deadline, to stay under five seconds in all. */
 const LAST_EXIT_SECONDS = 0.4;
 
 interface Plan {
@@ -53,7 +53,7 @@ async function plan(parts: readonly string[], isAgent: boolean): Promise<Plan> {
   return { config, warnings: [...early, ...warnings], isAddressDerived };
 }
 
-/** A file replaces flags and environment; else the two join. */
+/** Reads the configuration file if there is one. Otherwise merges flags and environment. */
 async function allSettings(
   settings: Settings,
   warn: (message: string, key: string) => void,
@@ -119,7 +119,7 @@ async function runAgent({ config, isAddressDerived }: Plan, logger: HostLogger):
 }
 
 async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
-  // Only now: texts and refusals need not wait for everything to be loaded.
+  // Imported late, so that configuration errors are reported without loading the whole server.
   const [{ MemberRemoved }, { startMember }] = await Promise.all([
     import("./startup/start-member.ts"),
     import("./startup/running-member.ts"),
@@ -142,7 +142,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
   if (!(failure instanceof MemberRemoved)) {
     return await giveUp(logger, "member stopped after a fatal error", failure);
   }
-  // As etcd: nothing has failed, and a restart would change nothing.
+  // Exit with 0, as etcd does: nothing has failed, and a restart would not help.
   logger.warn("server error", { error: failure.message });
   logger.warn(
     "this member was removed; keep its data-dir until the remaining cluster is known to have all " +
@@ -152,7 +152,7 @@ async function run(config: ServerConfig, logger: HostLogger): Promise<void> {
   end(member, logger);
 }
 
-/** Closes the member and ends the process with 0, whatever hangs. */
+/** Closes the member and exits with 0, even if closing hangs. */
 function end(member: Pick<RunningMember, "close">, logger: HostLogger): void {
   setTimeout(() => endProcess(0, LAST_EXIT_SECONDS), STOP_MS_MAX);
   void member
@@ -224,14 +224,14 @@ function warnAll(logger: Logger, warnings: readonly string[]): void {
   for (const warning of warnings) logger.warn(warning);
 }
 
-/** Whoever started us is gone when its end of our stdin closes: then as at SIGTERM. */
+/** Treats the end of stdin as SIGTERM, so that the server stops when its parent is gone. */
 function endWithStdin(): void {
   process.stdin.on("end", () => process.kill(process.pid, "SIGTERM"));
   process.stdin.on("error", () => undefined);
   process.stdin.resume();
 }
 
-/** `parts` is the command line without the program; one that asks for a text is texts.ts's. */
+/** `parts` are the command line arguments. texts.ts has already handled --help and --version. */
 export async function serve(parts: readonly string[], isAgent: boolean): Promise<void> {
   endAtSignal();
   ignoreUserSignals();

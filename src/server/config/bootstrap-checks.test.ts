@@ -30,7 +30,7 @@ async function refusal(
   }
 }
 
-test("initial cluster: this member is in it, under the URLs that it advertises â†’ taken", async () => {
+test("checkInitialCluster: accepts a list that has this member with its advertised URLs", async () => {
   assert.equal(await refusal(`a=${PEER},b=http://h:1`), "");
   assert.equal(await refusal(`b=http://h:1, a=${PEER}`), "");
   assert.equal(
@@ -41,7 +41,7 @@ test("initial cluster: this member is in it, under the URLs that it advertises â
   assert.equal(await refusal("a=http://named.example:23802"), "", "the same after the DNS");
 });
 
-test("initial cluster: refused in etcd's words", async () => {
+test("checkInitialCluster: a list that does not match is rejected with etcd's messages", async () => {
   assert.match(
     await refusal(`b=${PEER}`),
     /^couldn't find local name "a" in the initial cluster configuration/,
@@ -69,12 +69,12 @@ test("initial cluster: refused in etcd's words", async () => {
   assert.match(await refusal("a=http://gone.example:1"), /failed to resolve .*gone\.example/);
 });
 
-test("initial cluster: one that joins has told its URLs before, the name must be there all the same", async () => {
+test("checkInitialCluster: a joining member's URLs are not compared, but its name must be listed", async () => {
   assert.equal(await refusal("a=http://h:1,b=http://h:2", [PEER], "existing"), "");
   assert.match(await refusal("b=http://h:2", [PEER], "existing"), /couldn't find local name/);
 });
 
-test("initial cluster: what is no URL of a peer is refused, quoting it", () => {
+test("readInitialCluster: an invalid peer URL is rejected and quoted in the error", () => {
   const reading = (text: string) => () => readInitialCluster(text);
   assert.throws(
     reading("a"),

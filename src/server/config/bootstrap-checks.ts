@@ -39,7 +39,7 @@ export function refuseDiscoveryService(config: ServerConfig): void {
 /** Throws ConfigError. */
 export async function checkInitialCluster(config: Wanted, resolve: Resolve): Promise<void> {
   const { name, initialCluster, initialClusterState } = config;
-  const mine = initialCluster.find((founder) => founder.name === name);
+  const mine = initialCluster.find((member) => member.name === name);
   if (mine === undefined) {
     throw new ConfigError(
       `couldn't find local name "${name}" in the initial cluster configuration (--initial-cluster)`,
@@ -51,7 +51,7 @@ export async function checkInitialCluster(config: Wanted, resolve: Resolve): Pro
       `initial cluster ${showInitialCluster(initialCluster)} has duplicate url (--initial-cluster)`,
     );
   }
-  // One that joins has told the cluster its URLs already (member add).
+  // A joining member's URLs were registered by `member add`, and are checked when it joins.
   if (initialClusterState === "existing") return;
   const difference = await differenceOf(config.advertisePeerUrls, mine.peerUrls, resolve);
   if (difference !== undefined) throw mismatch(config, mine.peerUrls, difference);

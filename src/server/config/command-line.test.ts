@@ -8,7 +8,7 @@ function read(...parts: string[]): Record<string, string> {
   return Object.fromEntries(readCommandLine(parts).settings);
 }
 
-test("command line: every form of Go's flags is understood", () => {
+test("readCommandLine: accepts every flag syntax of Go's flag package", () => {
   assert.deepEqual(read("--name", "a", "-data-dir=d", "--wal-dir=", "-snapshot-count", "7"), {
     name: "a",
     "data-dir": "d",
@@ -25,7 +25,7 @@ test("command line: every form of Go's flags is understood", () => {
   assert.equal(readCommandLine(["--name", "a", "-h", "--bogus"]).isHelpWanted, true);
 });
 
-test("command line: what Go refuses is refused in its words", () => {
+test("readCommandLine: invalid syntax is rejected with Go's messages", () => {
   const refused = (...parts: string[]): string => {
     try {
       readCommandLine(parts);
@@ -55,15 +55,15 @@ test("command line: what Go refuses is refused in its words", () => {
   assert.match(refused("extra"), /^config: 'extra' is not a valid flag/);
 });
 
-// `holdfast --compat 3.4 ctl get a` was told that ctl "comes with a later version".
-test("command line: another program's name behind options → it must be the first word", () => {
+// Regression: `holdfast --compat 3.4 ctl get a` reported that ctl was not available yet.
+test("readCommandLine: a subcommand after flags → error that it must be the first word", () => {
   for (const verb of ["ctl", "dev", "disaster", "health", "utl"]) {
     const message = new RegExp(`^'${verb}' must be the first word: type 'holdfast ${verb}'`);
     assert.throws(() => readCommandLine(["--compat", "3.4", verb, "get", "a"]), { message });
   }
 });
 
-test("environment: variables set flags; one that a flag sets too is fatal; unknown ones are told", () => {
+test("readEnvironment: variables set flags, a conflict with a flag is fatal, unknown ones warn", () => {
   const warned: string[] = [];
   const apply = (environment: Record<string, string>, settings: Settings): Settings => {
     readEnvironment(environment, settings, (message, key) => warned.push(`${message} ${key}`));
@@ -124,9 +124,9 @@ test("flag values: durations, bools, integers and lists as Go reads them", () =>
   assert.deepEqual(readList("b, a,,b"), ["b", "a"]);
 });
 
-// A variable that a unit file had kept from an older etcd ended the start with exit code 2, after
-// which systemd does not try again.
-test("environment: variables that only older versions know → told as unknown, whatever they say", () => {
+// Regression: a variable left in a unit file from an older etcd failed the start with exit code 2,
+// after which systemd does not restart the service.
+test("readEnvironment: variables of older etcd versions → reported as unknown, whatever their value", () => {
   const older = { ETCD_PROXY: "off", ETCD_DEBUG: "x" };
   const experimental = { ETCD_EXPERIMENTAL_MAX_LEARNERS: "2" };
   const read = (environment: Record<string, string>): [string[], string[]] => {

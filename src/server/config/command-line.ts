@@ -9,7 +9,7 @@ export type Settings = Map<string, string>;
 
 const ETCD_VERBS: ReadonlySet<string> = new Set(["gateway", "grpc-proxy"]);
 
-/** The other programs of the family: each is named by the first word alone. */
+/** Subcommands of `holdfast`. One is only recognized as the first argument. */
 export type Verb =
   | "agent"
   | "console"
@@ -32,7 +32,7 @@ export const VERBS: ReadonlySet<string> = new Set<Verb>([
   "utl",
 ]);
 
-/** Holdfast's own, of versions to come. */
+/** Subcommand names reserved for future versions. */
 const LATER_VERBS: ReadonlySet<string> = new Set(["restore"]);
 
 export interface CommandLine {
@@ -41,8 +41,8 @@ export interface CommandLine {
 }
 
 /**
- * `-flag`, `--flag`, `--flag=value`, `--flag value`; a bool takes its value only by `=`. Of a flag
- * given twice the last counts. Throws UsageError.
+ * Parses `-flag`, `--flag`, `--flag=value` and `--flag value`. A bool takes a value only after `=`.
+ * If a flag is repeated, the last value wins. Throws UsageError.
  */
 export function readCommandLine(parts: readonly string[]): CommandLine {
   const settings: Settings = new Map();
@@ -116,13 +116,13 @@ export function variableOf(flagName: string): string {
   return `ETCD_${flagName.toUpperCase().replaceAll("-", "_")}`;
 }
 
-/** Read by other programs of the family, or by etcd itself beside its flags. */
+/** Variables that are read elsewhere, or that etcd reads although they are not flags. */
 const FOREIGN_VARIABLES = /^ETCD_(UNSUPPORTED_ARCH|CONFIG_FILE|VERSION)$/;
 
 /**
- * Adds to `settings` what ETCD_* variables say. One that a flag contradicts, or rather repeats, is
- * fatal as in etcd; an unknown one is reported by `warn`, and so is one that only older versions
- * know, since a unit file outlives an upgrade. Throws ConfigError.
+ * Adds the ETCD_* variables to `settings`. Setting an option both by flag and by variable is fatal,
+ * as in etcd. Unknown variables only cause a warning, as do those of older etcd versions, since
+ * unit files outlive upgrades. Throws ConfigError.
  */
 export function readEnvironment(
   environment: Readonly<Record<string, string | undefined>>,

@@ -1,4 +1,4 @@
-/** The command line cannot be read: shown with the usage, exit code 2. */
+/** The command line cannot be parsed. Printed with the usage; exit code 2. */
 export class UsageError extends Error {
   constructor(message: string) {
     super(message);
@@ -6,7 +6,7 @@ export class UsageError extends Error {
   }
 }
 
-/** An option has a value that cannot be: one line, exit code 1. */
+/** An option has an invalid value. Printed as one line; exit code 1. */
 export class ConfigError extends Error {
   constructor(message: string) {
     super(message);

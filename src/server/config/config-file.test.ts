@@ -78,8 +78,8 @@ test("config file: keys without a value → the defaults, as etcd", () => {
   assert.deepEqual(read('{"name": null, "logger": ""}').settings, { logger: "" });
 });
 
-// It ended the start: at enable-pprof, and at keys that only older versions know.
-test("config file: etcd's own sample → its defaults; what etcd has no more is told, and passed over", () => {
+// Regression: the start failed on enable-pprof and on keys of older etcd versions.
+test("config file: etcd's sample file is accepted; removed keys are ignored with a warning", () => {
   const { settings } = read(`
 name: 'default'
 data-dir:
@@ -115,8 +115,8 @@ tls-min-version: 'TLS1.2'
   assert.equal(resolveConfig(given).config.name, "default");
 });
 
-// Each of these was refused, and etcd starts with it.
-test("config file: yes, no, on and off are switches, and words elsewhere, as in etcd", () => {
+// Regression: each of these was rejected, although etcd accepts it.
+test("config file: yes, no, on and off are booleans for bool keys and strings otherwise, as in etcd", () => {
   const text = "pre-vote: yes\nauto-tls: off\nname: no\nlog-outputs: [on]\nmax-wals: 010\n";
   assert.deepEqual(read(text).settings, {
     ...{ "pre-vote": "true", "auto-tls": "false", name: "no", "log-outputs": "on" },
@@ -125,7 +125,7 @@ test("config file: yes, no, on and off are switches, and words elsewhere, as in 
   assert.throws(() => read("pre-vote: 'yes'\n"), /"pre-vote" must be true or false/);
 });
 
-test("config file: a key given twice → the last one counts, as in etcd, and the first is told", () => {
+test("config file: a duplicate key → the last value wins, as in etcd, with a warning", () => {
   const tls = "client-transport-security:\n";
   const { settings, warned } = read(
     `name: a\n${tls}  cert-file: c\n${tls}  key-file: k\nname: b\n`,
@@ -162,7 +162,7 @@ test("config file: nested too deeply → an error that says so", () => {
   }
 });
 
-test("config file: listen-client-urls alone → the default is advertised, as in etcd, and told", () => {
+test("config file: listen-client-urls alone → the default is advertised, as in etcd, with a warning", () => {
   const given = new Map([["listen-client-urls", "http://127.0.0.1:1"]]);
   const told: string[] = [];
   applyFileRules(given, (_, key) => void told.push(key));
@@ -170,7 +170,7 @@ test("config file: listen-client-urls alone → the default is advertised, as in
   assert.deepEqual(resolveConfig(given).config.advertiseClientUrls, ["http://localhost:2379"]);
 });
 
-test("config file: JSON is read alike", () => {
+test("config file: JSON is accepted too", () => {
   assert.deepEqual(read('{"name": "j", "max-txn-ops": 7, "auto-tls": true}').settings, {
     name: "j",
     "max-txn-ops": "7",
@@ -183,7 +183,7 @@ test("config file: empty, or comments alone → no settings", () => {
   assert.deepEqual(read("# nothing\n").settings, {});
 });
 
-test("config file: unknown keys are told by name and place, not dropped silently", () => {
+test("config file: unknown keys are reported with their name and position", () => {
   const { warned } = read(
     "nmae: x\nclient-transport-security:\n  cert: y\nconfig-file: z\ndiscovery-fallback: proxy\n",
   );
@@ -207,7 +207,7 @@ test("config file: a small duration without a unit → rejected, or a warning fo
   assert.deepEqual(read(`${plausible}compaction-sleep-interval: 10000000\n`).warned, []);
 });
 
-test("config file: mistakes are told with line and column", () => {
+test("config file: errors give the line and column", () => {
   const refused = (text: string, pattern: RegExp): void =>
     assert.throws(
       () => read(text),

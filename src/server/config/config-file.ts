@@ -74,7 +74,7 @@ const NESTED: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
 };
 
-/** Flags that are no keys of etcd's file, though its sample has one of them. */
+/** Flags that etcd does not read from a file, although its sample file has one of them. */
 const NOT_IN_FILES = new Set(["config-file", "version", "discovery-fallback"]);
 
 /** Reads the settings of `text`. Throws ConfigError with path, line and column. */
@@ -91,7 +91,7 @@ export function readConfigFile(
   const document = parseDocument(text.replaceAll(/\r\n?/g, "\n"), {
     lineCounter,
     logLevel: "silent",
-    // As etcd reads it: yes, no, on and off are switches, and a key may come twice.
+    // As in etcd: yes, no, on and off are booleans, and duplicate keys are allowed.
     version: "1.1",
     uniqueKeys: false,
   });
@@ -158,7 +158,7 @@ class Reader {
     }
   }
 
-  /** Of a key that is given twice the last counts, as in etcd. */
+  /** If a key is repeated, the last value wins, as in etcd. */
   #lastOfEach({ items }: Keys): ReadonlyMap<string, KeyAndValue> {
     const last = new Map<string, KeyAndValue>();
     for (const pair of items) {
@@ -226,7 +226,7 @@ function keyOf(pair: KeyAndValue): string {
   return isScalar(pair.key) ? (pair.key.source ?? "") : "";
 }
 
-/** As a flag would be given; undefined when it has no such form. */
+/** The node's value as flag text, or undefined if it does not fit the flag's kind. */
 function textOf(node: Node, flag: Flag): string | undefined {
   if (isSeq(node)) {
     if (flag.kind !== "list" && flag.kind !== "urls") return undefined;
@@ -236,7 +236,7 @@ function textOf(node: Node, flag: Flag): string | undefined {
   if (!isScalar(node)) return undefined;
   const { value } = node;
   if (typeof value === "string") return value;
-  // As it was written: a retention of 08 or 1e3 means what it says to etcd, and a name may be "no".
+  // Use the source text, as etcd does: a retention may be 08 or 1e3, and a name may be "no".
   if (flag.kind === "string" || flag.kind === "list") return node.source;
   if (typeof value === "boolean") return flag.kind === "bool" ? String(value) : node.source;
   if (typeof value !== "number") return undefined;

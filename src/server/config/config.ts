@@ -56,6 +56,6 @@ export interface ServerConfig {
   readonly log: LogOptions;
   /** The etcd minor version to behave as: 4 to 7. */
   readonly minorVersion: number;
-  /** The same, when the data directory remembers it. Known once the directory is locked. */
+  /** Set if the data directory stores the version. Known once the directory is locked. */
   readonly keptMinorVersion?: number;
 }

@@ -35,7 +35,7 @@ function isRefusal(error: unknown): boolean {
   return error instanceof ConfigError || error instanceof UsageError;
 }
 
-test("options fuzz: any command line and environment → a configuration or a refusal", () => {
+test("options fuzz: any command line and environment → a configuration or a configuration error", () => {
   const prng = new Prng(11);
   let accepted = 0;
   for (let run = 0; run < RUNS; run += 1) {
@@ -65,7 +65,7 @@ const SHAPES = [
   ...['"', "'", "#", "\t", "---\n", "...\n", "%YAML 1.1\n", "null", "~", ".nan", "1e400", "0o7"],
 ];
 
-test("options fuzz: any configuration file → settings or a refusal with its place", () => {
+test("options fuzz: any configuration file → settings or a configuration error", () => {
   const prng = new Prng(12);
   for (let run = 0; run < RUNS; run += 1) {
     let text = "";

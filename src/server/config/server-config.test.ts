@@ -61,13 +61,13 @@ test("config: no option at all → etcd's defaults", () => {
   assert.deepEqual(config.log.outputs, ["default"]);
 });
 
-test("config: the name makes the data directory and the cluster", () => {
+test("config: the data directory and the initial cluster default from --name", () => {
   const config = resolve({ name: "m1", "initial-advertise-peer-urls": "http://10.0.0.1:2380" });
   assert.equal(config.dataDirectory, "m1.etcd");
   assert.deepEqual(config.initialCluster, [{ name: "m1", peerUrls: ["http://10.0.0.1:2380"] }]);
 });
 
-test("config: what is said of the cluster, typed, with etcd's defaults", () => {
+test("config: clustering flags are parsed into typed values, with etcd's defaults", () => {
   const config = resolve({});
   assert.deepEqual(config.listenPeerUrls, ["http://localhost:2380"]);
   assert.deepEqual(config.advertisePeerUrls, ["http://localhost:2380"]);
@@ -113,12 +113,12 @@ test("config: what is said of the cluster, typed, with etcd's defaults", () => {
     [false, false, true, false],
   );
   assert.deepEqual([other.flags["max-learners"], other.flags["raft-read-timeout"]], [3, 8000]);
-  // A variable that was not set: three members would be three clusters.
+  // Typically an unset shell variable. With the default, each member would form its own cluster.
   assert.deepEqual(resolve({ "initial-cluster": "" }).initialCluster, []);
   assert.match(refusal({ "initial-cluster-state": "old" }), /unexpected clusterState "old"/);
 });
 
-test("config: peer TLS has its own files, its own pair for calls, and one kind of names (TL-04, TL-06)", () => {
+test("config: peer TLS has its own files and client key pair; CN and hostname lists conflict (TL-04, TL-06)", () => {
   const https = { "listen-peer-urls": "https://127.0.0.1:1" };
   const pair = { "peer-cert-file": "c", "peer-key-file": "k" };
   assert.match(refusal(https), /--peer-cert-file, --peer-key-file\) must be provided for peer url/);
@@ -193,7 +193,7 @@ test("config: listen URLs that take each other's port → an error that names bo
   assert.throws(() => check("unix://a", { "listen-metrics-urls": "unix://a" }), /overlap/);
 });
 
-test("config: https without a certificate is refused, half of one too (TL-06)", () => {
+test("config: https without both a certificate and a key is rejected (TL-06)", () => {
   const https = {
     "listen-client-urls": "https://127.0.0.1:1",
     "advertise-client-urls": "https://127.0.0.1:1",
@@ -216,7 +216,7 @@ test("config: https without a certificate is refused, half of one too (TL-06)", 
   assert.match(mixed.warnings.join(), /the scheme of http:\/\/localhost:2379 is http/);
 });
 
-test("config: backups are on with a location, and their times have defaults", () => {
+test("config: --backup-location enables backups, and their periods have defaults", () => {
   assert.equal(resolve({}).backup, undefined);
   assert.deepEqual(resolve({ "backup-location": "/b" }).backup, {
     location: "/b",
@@ -231,7 +231,7 @@ test("config: backups are on with a location, and their times have defaults", ()
   }
 });
 
-test("config: how often the store commits is the store's own choice, or as told", () => {
+test("config: the backend batch interval and limit default to 0 and can be set", () => {
   const { flags } = resolve({});
   assert.deepEqual([flags["backend-batch-interval"], flags["backend-batch-limit"]], [0, 0]);
   const told = resolve({ "backend-batch-limit": "500", "backend-batch-interval": "0.1s" });
@@ -293,7 +293,7 @@ test("config: an experimental spelling → the current flag and one warning, und
   assert.match(warningsOf(both).join(), /is ignored because --max-learners is also set/);
 });
 
-test("config: zero and small values → what etcd makes of them", () => {
+test("config: zero and small values are adjusted as in etcd", () => {
   const cases = [
     ["snapshot-count", "0", 10_000],
     ["snapshot-catchup-entries", "0", 5000],

@@ -1,10 +1,10 @@
-/** Command lines that ask for a text alone; nothing else is loaded for them. */
+/** Handles --help and --version without loading the server. */
 import { readCommandLine } from "./command-line.ts";
 import { ConfigError, UsageError } from "./config-error.ts";
 import { agentHelpText, helpText, versionText } from "./help.ts";
 import { MINOR_VERSION_DEFAULT } from "./versions.ts";
 
-/** Undefined when a member is wanted, or when `serve` has to say what is wrong. */
+/** Returns undefined if the server should start, or if `serve` must report an invalid flag. */
 export function textFor(parts: readonly string[], isAgent = false): string | undefined {
   try {
     const { settings, isHelpWanted } = readCommandLine(parts);

@@ -16,21 +16,21 @@ const REQUEST: HttpRequest = {
   peer: { address: "127.0.0.1:1", isTls: false },
 };
 
-test("front door: what a client sends before the member serves is kept, in order", () => {
-  const door = new ClientListener();
+test("ClientListener: data sent before the member serves is buffered and delivered in order", () => {
+  const listener = new ClientListener();
   const [client, server] = connectionPair();
-  door.onConnection(server);
+  listener.onConnection(server);
   client.write(Buffer.from("hello"));
   client.deliver();
-  // Clients that had given up filled the port: that they are gone comes behind what they sent.
+  // Keep reading: a disconnect is only seen after the data, and dead clients would fill the port.
   assert.equal(server.isPaused, false);
-  const much = "x".repeat(64 * 1024);
-  client.write(Buffer.from(much));
+  const large = "x".repeat(64 * 1024);
+  client.write(Buffer.from(large));
   client.deliver();
   assert.equal(server.isPaused, true, "a client cannot fill the memory meanwhile");
   client.write(Buffer.from(" there"));
   const seen: string[] = [];
-  door.open((connection: Connection) => {
+  listener.open((connection: Connection) => {
     connection.events = {
       onData: (chunk) => seen.push(chunk.toString()),
       onDrain: () => undefined,
@@ -38,36 +38,35 @@ test("front door: what a client sends before the member serves is kept, in order
     };
   });
   client.deliver();
-  assert.deepEqual(seen, ["hello", much, " there"]);
+  assert.deepEqual(seen, ["hello", large, " there"]);
 });
 
-test("front door: a connection that went away before is not served", () => {
-  const door = new ClientListener();
+test("ClientListener: a connection that closed while it was held is not served", () => {
+  const listener = new ClientListener();
   const [client, server] = connectionPair();
-  door.onConnection(server);
+  listener.onConnection(server);
   client.destroy();
   let served = 0;
-  door.open(() => {
+  listener.open(() => {
     served += 1;
   });
   assert.equal(served, 0);
 });
 
-test("front door: health is answered once there is a member, other pages once it serves", async () => {
-  const door = new ClientListener();
+test("ClientListener: health paths respond once the member exists, other paths once it serves", async () => {
+  const listener = new ClientListener();
   const answered: string[] = [];
   const ask = async (path: string): Promise<void> => {
-    answered.push((await door.http({ ...REQUEST, path })).body.toString());
+    answered.push((await listener.http({ ...REQUEST, path })).body.toString());
   };
   const version = ask("/version");
-  // One check alone once hung until there was a leader, and a probe that asked for it killed
-  // members.
+  // Regression: the paths of single checks hung until there was a leader, so probes killed members.
   const early = ["/health", "/livez/serializable_read", "/readyz/data_corruption"];
   const asked = early.map((path) => ask(path));
-  door.answer((request) => Promise.resolve({ status: 200, headers: {}, body: request.path }));
+  listener.answer((request) => Promise.resolve({ status: 200, headers: {}, body: request.path }));
   await Promise.all(asked);
   assert.deepEqual(answered, early);
-  door.open(() => undefined);
+  listener.open(() => undefined);
   await version;
   assert.deepEqual(answered, [...early, "/version"]);
 });

@@ -1,18 +1,18 @@
 /**
- * The client URLs from the moment they are bound. Binding comes first at a start, so that a port in
- * use is told before anything on the disk is touched; what arrives before the member serves is
- * held. Pages about health are answered as soon as there is a member, be it without a leader.
+ * Handles the client URLs from the moment they are bound. They are bound early, so that a port
+ * conflict is reported before the member opens its data. Connections are held until the member
+ * serves. Health endpoints respond as soon as the member exists, even without a leader.
  */
 import type { Connection, HttpHandler } from "../../io/index.ts";
 
-/** Connections held while the member recovers. Beyond: closed, clients try again. */
+/** Most connections held during recovery. Further ones are closed, and clients retry. */
 const HELD_MAX = 10_000;
-/** What is read of one meanwhile. Beyond: paused. */
+/** A held connection is paused once it has sent this much. */
 const HELD_BYTES_MAX = 64 * 1024;
 
 /**
- * With what is below them (/livez/serializable_read). Tools take an answer of any other page
- * (/version) for a member that serves.
+ * Served early, including their subpaths (/livez/serializable_read). Other paths must wait: tools
+ * take any response from /version to mean that the member is ready.
  */
 const EARLY_PAGES: ReadonlySet<string> = new Set([
   "health",
@@ -45,7 +45,7 @@ export class ClientListener {
       onData: (chunk) => {
         held.chunks.push(chunk);
         held.bytes += chunk.length;
-        // That a client has gone is heard behind all that it sent.
+        // Keep reading up to the limit, since a disconnect is only seen after all data is read.
         if (held.bytes > HELD_BYTES_MAX) connection.pause();
       },
       onDrain: () => undefined,
@@ -55,7 +55,7 @@ export class ClientListener {
     };
   };
 
-  /** For `listen`: plain HTTP, answered when the member is there. */
+  /** For `listen`: plain HTTP requests, which wait until the member exists. */
   readonly http: HttpHandler = async (request) => {
     const handler = await this.#handler.promise;
     const [, page = ""] = request.path.split("/", 2);
@@ -63,12 +63,12 @@ export class ClientListener {
     return handler(request);
   };
 
-  /** The early pages are answered from here on. */
+  /** Starts to serve `EARLY_PAGES`. */
   answer(handler: HttpHandler): void {
     this.#handler.resolve(handler);
   }
 
-  /** Everything is. */
+  /** Starts to serve everything, including the held connections. */
   open(serve: (connection: Connection) => void): void {
     this.#serve = serve;
     this.#opened.resolve();

@@ -1,4 +1,4 @@
-/** The ports for clients and for metrics, bound early, with the doors behind which callers wait. */
+/** Binds the client and metrics ports early in the start. Connections wait in a ClientListener. */
 import {
   ConnectionGate,
   connectionsMaxOf,
@@ -13,19 +13,19 @@ import { ClientListener } from "./client-listener.ts";
 import { httpBodyBytesMax } from "./http-routes.ts";
 import { loadTls } from "./tls-files.ts";
 
-/** What was written last gets this long to leave before connections are cut. */
+/** Time for pending writes to be sent before connections are closed. */
 const LAST_BYTES_MS = 500;
 
 export interface ClientPorts {
   readonly door: ClientListener;
   readonly metricsDoor: ClientListener;
   readonly gate: ConnectionGate;
-  /** With real ports. */
+  /** With port 0 replaced by the bound port. */
   readonly clientUrls: readonly string[];
   readonly metricsUrls: readonly string[];
   readonly tls: TlsMaterial | undefined;
   stopAccepting(): Promise<void>;
-  /** Ends connections too. */
+  /** Also closes open connections. */
   close(): Promise<void>;
 }
 
@@ -46,7 +46,7 @@ export async function bindClientPorts(
   const listeners: Listener[] = [];
   const bind = async (
     urls: readonly string[],
-    doors: Partial<Pick<ListenOptions, "onConnection" | "http" | "gate">>,
+    handlers: Partial<Pick<ListenOptions, "onConnection" | "http" | "gate">>,
   ): Promise<string[]> => {
     const bound = await listen({
       httpBodyBytesMax: httpBodyBytesMax(config),
@@ -56,7 +56,7 @@ export async function bindClientPorts(
       reusePort,
       prefersHttp1,
       ...(tls && { tls }),
-      ...doors,
+      ...handlers,
     });
     listeners.push(...bound);
     return bound.map((listener) => listener.url);
@@ -90,7 +90,7 @@ export async function bindClientPorts(
   }
 }
 
-/** What clients are told: with the real port where port 0 asked for any. */
+/** The client URLs to advertise, with port 0 replaced by the bound port. */
 export function advertised(
   urls: readonly string[] | undefined,
   bound: readonly string[],

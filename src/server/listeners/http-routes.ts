@@ -36,7 +36,7 @@ export function clientHttpHandler(config: ServerConfig, routes: HttpRoutes): Htt
   );
 }
 
-/** Largest HTTP body: room for the largest request in base64. Beyond: status 413. */
+/** Largest HTTP body, enough for the largest request in base64. Larger bodies get status 413. */
 export function httpBodyBytesMax(config: ServerConfig): number {
   return 2 * (config.flags["max-request-bytes"] + GRPC_OVERHEAD_BYTES);
 }

@@ -56,7 +56,7 @@ test("peer exposure: the peer port trusts the clients' CA → reported, unless n
   assert.equal(await problem({ peerTls: named }), "none");
 });
 
-test("peer exposure: the peer port verifies nobody → reported once clients are restricted", async () => {
+test("peer exposure: the peer port does not verify callers → reported once clients are restricted", async () => {
   assert.match(await problem({ peerTls: await trusting("") }), /asks for no certificate/);
   const system = await trusting("", { clientCertAuth: true });
   assert.match(await problem({ peerTls: system }), /every CA of the system/);

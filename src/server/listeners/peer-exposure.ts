@@ -13,7 +13,7 @@ export interface PortSettings {
 const IS_TLS = /^(https|unixs):/;
 const IS_LOCAL = /^unix:|^http:\/\/(localhost|127(\.\d+){3}|\[::1\]):\d+\/?$/;
 
-/** Nothing while the client port admits everyone too. */
+/** Reports nothing if the client port is unrestricted too. */
 export function peerExposure(settings: PortSettings): Finding[] {
   const cause = causeOf(settings);
   return cause === undefined ? [] : [diagnose("peer-port-open", { name: settings.name, cause })];

@@ -44,7 +44,7 @@ async function ask(http: HttpClient, url: string): Promise<[number, string]> {
   return [status, Buffer.concat(chunks).toString()];
 }
 
-test("peer ports: bound before the member is there → 503 until it is, then its answers", async (t) => {
+test("bindPeerPorts: responds 503 until the member has started, then forwards requests to it", async (t) => {
   const peers = await ports(t, { "listen-peer-urls": "http://127.0.0.1:0,http://localhost:0" });
   t.after(() => peers.close());
   assert.equal(peers.urls.length, 2);
@@ -55,7 +55,7 @@ test("peer ports: bound before the member is there → 503 until it is, then its
   await assert.rejects(ask(peers.http, peers.urls[0] as string));
 });
 
-test("peer ports: --peer-auto-tls makes a certificate, and members do not check the others' (TL-05)", async (t) => {
+test("bindPeerPorts: --peer-auto-tls generates a certificate and does not verify peers (TL-05)", async (t) => {
   const flags = { "listen-peer-urls": "https://127.0.0.1:0", "peer-auto-tls": "true" };
   const [one, other] = [await ports(t, flags), await ports(t, flags)];
   t.after(() => Promise.all([one.close(), other.close()]));
@@ -63,7 +63,7 @@ test("peer ports: --peer-auto-tls makes a certificate, and members do not check 
   assert.deepEqual(await ask(other.http, one.urls[0] as string), [200, "tls=true"]);
 });
 
-/** The certificate that is shown at a URL. */
+/** The serial number of the certificate presented at `url`. */
 async function shown(url: string): Promise<string | undefined> {
   const { hostname: host, port } = new URL(url);
   const socket = connect({ host, port: Number(port), rejectUnauthorized: false });
@@ -73,7 +73,7 @@ async function shown(url: string): Promise<string | undefined> {
   return serial;
 }
 
-test("peer ports: files that are replaced are shown to the next member that comes (TL-01)", async (t) => {
+test("bindPeerPorts: replaced certificate files are used for the next connection (TL-01)", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-peer-files-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const [certFile, keyFile] = [join(directory, "cert.pem"), join(directory, "key.pem")];
@@ -101,7 +101,7 @@ test("peer ports: files that are replaced are shown to the next member that come
   assert.notEqual(await shown(url), before);
 });
 
-test("peer ports: 200 connections that say nothing → a member that comes is answered soon", async (t) => {
+test("bindPeerPorts: 200 idle connections do not lock out a peer", async (t) => {
   const peers = await ports(t, { "listen-peer-urls": "http://127.0.0.1:0" });
   t.after(() => peers.close());
   peers.open((_request, response) => response.send(200, {}, "[]"));
@@ -122,7 +122,7 @@ test("peer ports: 200 connections that say nothing → a member that comes is an
   assert.deepEqual(answer, [200, "[]"]);
 });
 
-test("peer ports: one that is taken ends the start, naming the URL", async (t) => {
+test("bindPeerPorts: a port in use fails the start with an error that names the URL", async (t) => {
   const peers = await ports(t, { "listen-peer-urls": "http://127.0.0.1:0" });
   t.after(() => peers.close());
   const url = peers.urls[0] as string;

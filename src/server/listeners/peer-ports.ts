@@ -1,6 +1,6 @@
 /**
- * The peer URLs: bound before anything on the disk is touched, and what a member calls others with.
- * Until the member is there every request is answered with 503; peers come again.
+ * The peer listeners, bound before the member opens its data, and the HTTP client for calling
+ * peers. Requests get 503 until the member has started, and peers retry.
  */
 import {
   ConnectionGate,
@@ -15,17 +15,17 @@ import type { ServerConfig } from "../config/config.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
 import { loadTls } from "./tls-files.ts";
 
-/** A member speaks at once. Whoever says nothing must not keep its place from one. */
+/** Peers send at once, so a silent connection is closed before it can use up a peer's slot. */
 const FIRST_BYTES_TIMEOUT_MS = 5_000;
 
 export interface PeerPorts {
-  /** With real ports. */
+  /** With port 0 replaced by the bound port. */
   readonly urls: readonly string[];
   readonly http: HttpClient;
   /** Another client with the same certificates, which its caller closes. */
   openClient(): HttpClient;
   readonly tls: TlsMaterial | undefined;
-  /** From here on peers are answered. */
+  /** Starts to serve peer requests with `handle`. */
   open(handle: HttpStreamHandler): void;
   /** Ends all connections, in both directions. */
   close(): Promise<void>;

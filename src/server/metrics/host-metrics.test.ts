@@ -22,7 +22,7 @@ const stats = new ServerStats(
   new Map([["/etcdserverpb.KV/Put", new MethodStats("/etcdserverpb.KV/Put", "unary")]]),
 );
 
-/** A member at rest: every metric has a value. */
+/** A stub member that has a value for every metric. */
 function memberAtRest(): Member {
   const histogram = new Histogram([1]);
   return {
@@ -160,7 +160,7 @@ async function metricsPage(): Promise<string> {
   return String((await gateway.handler({ ...request, path: "/metrics" })).body);
 }
 
-test("metrics: docs/reference/metrics.md lists what the page shows, name, type and help (HT-06)", async () => {
+test("metrics: docs/reference/metrics.md lists the name, type and help of every metric (HT-06)", async () => {
   const page = await metricsPage();
   const types = new Map(
     [...page.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name, type]) => [name, type]),
@@ -176,17 +176,17 @@ test("metrics: docs/reference/metrics.md lists what the page shows, name, type a
   assert.deepEqual(listed, shown);
 });
 
-test("metrics: calls are shown by method and code under the names of Go's library (HT-06)", async () => {
+test("metrics: calls are counted by method and code, with grpc-go's code names (HT-06)", async () => {
   stats.methods.get("/etcdserverpb.KV/Put")?.handled.set([3, 2, 1]);
   const page = await metricsPage();
   const labels = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"';
   assert.ok(page.includes(`grpc_server_handled_total{grpc_code="OK",${labels}} 3\n`));
   assert.ok(page.includes(`grpc_server_handled_total{grpc_code="Canceled",${labels}} 2\n`));
-  // So that the first damaged record that is read has a rate.
+  // The series exists from the start, so that rate() sees the first DataLoss error.
   assert.ok(page.includes(`grpc_server_handled_total{grpc_code="DataLoss",${labels}} 0\n`));
 });
 
-test("metrics: the process tells of its own memory, files and time (HT-06)", async () => {
+test("metrics: the process's memory and file descriptors are reported (HT-06)", async () => {
   const page = await metricsPage();
   for (const name of ["process_resident_memory_bytes", "process_open_fds", "os_fd_limit"]) {
     const value = Number(new RegExp(`^${name} (.*)$`, "m").exec(page)?.[1]);
@@ -198,21 +198,21 @@ test("metrics: connections that were refused are counted (FR-07)", async () => {
   assert.ok((await metricsPage()).includes("\nholdfast_connections_refused_total 3\n"));
 });
 
-test("metrics: backups tell of the newest, and are not shown where none are made", async () => {
+test("metrics: the latest backup is reported, and nothing if backups are disabled", async () => {
   const page = await metricsPage();
   assert.ok(page.includes("\nholdfast_backup_images_total 3\n"));
   assert.ok(page.includes("\nholdfast_backup_last_image_timestamp_seconds 1800000000\n"));
   assert.deepEqual(backupMetrics(undefined), []);
 });
 
-test("metrics: the end of the certificate in seconds, and none without TLS (TL-01)", async () => {
+test("metrics: the certificate expiry is in Unix seconds, and absent without TLS (TL-01)", async () => {
   assert.ok(
     (await metricsPage()).includes("\nholdfast_tls_certificate_expiry_seconds 1800000000\n"),
   );
   assert.deepEqual(tlsMetrics(undefined), []);
 });
 
-test("metrics: peers have rows by their ids, histograms too (HT-06)", async () => {
+test("metrics: peer counters and histograms are labelled with the peer's ID (HT-06)", async () => {
   const page = await metricsPage();
   for (const line of [
     'etcd_network_peer_sent_bytes_total{To="abc"} 17',
@@ -227,7 +227,7 @@ test("metrics: peers have rows by their ids, histograms too (HT-06)", async () =
   }
 });
 
-test("metrics: what a cluster tells, refused promotions by their reason (HT-06, CL-08)", async () => {
+test("metrics: leader changes are reported, and failed promotions by reason (HT-06, CL-08)", async () => {
   const page = await metricsPage();
   const reason = "etcdserver: can only promote a learner member which is in sync with leader";
   assert.ok(page.includes(`\netcd_server_learner_promote_failures{Reason="${reason}"} 2\n`));

@@ -56,7 +56,7 @@ export function connectionMetrics(gate: { readonly refused: number }): MetricSou
   ];
 }
 
-/** Nothing without TLS. `expiresAtMs` follows the files that are in use. */
+/** Empty without TLS. `expiresAtMs` changes when the certificate is reloaded. */
 export function tlsMetrics(tls: { readonly expiresAtMs: number } | undefined): MetricSource[] {
   if (tls === undefined) return [];
   return [
@@ -140,7 +140,7 @@ function perMethod(
   return { name, help, type: "counter", samples };
 }
 
-/** Every code, as etcd: a series that began with its first error would have no rate for it. */
+/** Exports every code, as etcd does: rate() would miss an error that creates its series. */
 function handledSamples(method: MethodStats) {
   return CODE_NAMES.map((name, code) => ({
     labels: { grpc_code: name, ...labelsOf(method) },

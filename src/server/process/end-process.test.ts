@@ -11,11 +11,11 @@ async function ended(script: string): Promise<[number | null, NodeJS.Signals | n
   return (await once(child, "exit")) as [number | null, NodeJS.Signals | null];
 }
 
-test("end of the process: nothing hangs → the given code (FR-13)", async () => {
+test("endProcess: exits with the given code (FR-13)", async () => {
   assert.deepEqual(await ended("endProcess(7)"), [7, null]);
 });
 
-test("end of the process: an exit hook never returns → killed all the same (FR-13)", async () => {
+test("endProcess: the process is killed if an exit hook never returns (FR-13)", async () => {
   const hook = 'process.on("exit", () => { for (;;); });\n';
   assert.deepEqual(await ended(`${hook}endProcess(7)`), [null, "SIGKILL"]);
 });

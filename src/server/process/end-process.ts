@@ -1,12 +1,11 @@
 /**
- * Ends the process for certain. `process.exit` first stops threads and runs the exit hooks of
- * native code, and one that waits for a lock of a thread that was stopped never returns: a helper
- * process then ends this one.
+ * Exits the process reliably. `process.exit` stops threads and then runs native exit hooks, which
+ * can wait forever for a lock that a stopped thread holds. A helper process then kills this one.
  */
 import { spawn } from "node:child_process";
 import { IS_LINUX } from "../../host/supervision.ts";
 
-/** An exit takes a few milliseconds, but on a starved machine it must still keep its code. */
+/** An exit takes milliseconds. This is generous so that an overloaded host keeps the exit code. */
 const EXIT_SECONDS_MAX = 3;
 
 /** Container images often lack ps. */
@@ -30,7 +29,7 @@ export function endProcess(code: number, secondsMax = EXIT_SECONDS_MAX): never {
     });
     helper.on("error", () => {});
   } catch {
-    // No process can be started: the exit alone.
+    // The helper cannot be spawned, so exit without it.
   }
   process.exit(code);
 }

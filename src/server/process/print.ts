@@ -1,26 +1,26 @@
-/** What goes to the terminal at once, past every log. */
+/** Synchronous writes to stdout and stderr that bypass the logger. */
 import { writeSync } from "node:fs";
 
 export const STDOUT = 1;
 export const STDERR = 2;
 
-/** As much of it as there is room for: a reader that is slow does not hold up a server. */
+/** Writes only what fits without waiting, so that a slow reader cannot stall the server. */
 export function print(descriptor: number, text: string): void {
   try {
     writeSync(descriptor, text);
   } catch {
-    // Whoever was to read it is gone.
+    // The pipe is full, or its reader is gone.
   }
 }
 
-/** All of it, however slow the reader is: for a tool, whose output that is. */
+/** Writes everything, waiting for a slow reader. For the output of command line tools. */
 export function printAll(descriptor: number, text: string): void {
   const bytes = Buffer.from(text, "utf8");
   for (let at = 0; at < bytes.length; ) {
     try {
       at += writeSync(descriptor, bytes, at);
     } catch (error) {
-      // Anything else: whoever was to read it is gone.
+      // Any other error means that the reader is gone.
       if ((error as NodeJS.ErrnoException).code !== "EAGAIN") return;
       Atomics.wait(NEVER, 0, 0, 1);
     }

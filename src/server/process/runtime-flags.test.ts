@@ -3,15 +3,15 @@ import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { RUNTIME_FLAGS } from "./runtime-flags.ts";
 
-// Set later, a flag that V8 does not know is a line on stderr and nothing else; at the start the
-// runtime refuses it.
-test("the runtime knows every flag", () => {
+// V8 only prints a warning for an unknown flag that is set at run time. On the command line, it is
+// an error.
+test("RUNTIME_FLAGS: V8 accepts every flag", () => {
   const { status, stderr } = spawnSync(process.execPath, [...RUNTIME_FLAGS, "-e", "0"]);
   assert.equal(status, 0, String(stderr));
 });
 
-// The thread that writes asked for a small young heap, and got that of the one that serves.
-test("a thread has the heap that it asks for, whatever the process was started with", () => {
+// Regression: the writer thread asked for a small young generation and got the main thread's.
+test("letThreadsLimitTheirHeaps: a worker's resourceLimits override --max-semi-space-size", () => {
   const path = JSON.stringify(`${import.meta.dirname}/runtime-flags.ts`);
   const code = `require(${path}).letThreadsLimitTheirHeaps();
     new worker_threads.Worker("console.log(require('v8').getHeapStatistics().heap_size_limit)", {

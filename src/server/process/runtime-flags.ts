@@ -1,4 +1,4 @@
-/** What a member asks of V8, beyond what any program gets. */
+/** V8 tuning for the server process. */
 import { flushCompileCache } from "node:module";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
@@ -14,17 +14,17 @@ const COMPILE_LESS = [
 ];
 
 const EXTERNAL_IN_LIMIT = "external-memory-accounted-in-global-limit";
-/** Of the heap limit, which includes the young generation; see `watchExternalMemory`. */
+/** As a fraction of the heap limit, young generation included. See `watchExternalMemory`. */
 const EXTERNAL_SHARE_MAX = 0.75;
 const EXTERNAL_CHECK_MS = 1_000;
 
 /**
- * Messages come and go in buffers outside the heap. V8 takes 8 MB more of them for a reason to go
- * through the whole heap, each second, where next to nothing is garbage (docs/design/runtime.md).
+ * Messages use short-lived buffers outside the heap. By default V8 starts a major GC for every 8 MB
+ * of them, about once a second, and finds almost no garbage (docs/design/runtime.md).
  */
 const COLLECT_LESS = [
   `--${EXTERNAL_IN_LIMIT}`,
-  // With V8's own factor of up to four, what may gather is more than a member has.
+  // V8's default factor of up to four would let garbage exceed a member's memory budget.
   "--heap-growing-percent=25",
 ];
 
@@ -60,9 +60,8 @@ function watchExternalMemory(): void {
 }
 
 /**
- * The young heap that `bin/holdfast` asks for is meant for this thread, which has it by now. V8
- * would give it to each new one as well, whatever its `resourceLimits` say
- * (docs/design/runtime.md).
+ * The young generation size set by `bin/holdfast` is meant for the main thread only. Reset it, or
+ * V8 would apply it to every worker, ignoring `resourceLimits` (docs/design/runtime.md).
  */
 export function letThreadsLimitTheirHeaps(): void {
   setFlagsFromString("--max-semi-space-size=0");

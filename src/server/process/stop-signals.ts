@@ -1,4 +1,4 @@
-/** SIGTERM and SIGINT: a start is cut off, a member that serves is ended in good order. */
+/** SIGTERM and SIGINT abort a start at once, and shut down a running member gracefully. */
 import { endProcess } from "./end-process.ts";
 
 const SIGNALS = ["SIGTERM", "SIGINT"] as const;
@@ -7,8 +7,8 @@ const SIGNALS = ["SIGTERM", "SIGINT"] as const;
 const REPEAT_MS_MAX = 1_000;
 
 /**
- * Until there is a member: a start may end anywhere, as by a crash. Without a handler the kernel
- * would see to it, but not for process 1 of a container.
+ * Exits immediately on a signal, for use until the member has started. A start is crash-safe at
+ * every point. The handler is needed because the kernel's default action skips a container's PID 1.
  */
 export function endAtSignal(): void {
   for (const signal of SIGNALS) process.on(signal, endBySignal);
@@ -22,10 +22,10 @@ export function ignoreUserSignals(): void {
   for (const signal of ["SIGUSR1", "SIGUSR2"]) process.on(signal, () => undefined);
 }
 
-/** Calls `stop` at the first signal. Whoever sends another later does not want to wait. */
+/** Calls `stop` on the first signal. Another one after `REPEAT_MS_MAX` exits immediately. */
 export function stopAtSignal(stop: (signal: NodeJS.Signals) => void): void {
   let firstMs: number | undefined;
-  const hear = (signal: NodeJS.Signals): void => {
+  const onSignal = (signal: NodeJS.Signals): void => {
     const nowMs = performance.now();
     if (firstMs !== undefined && nowMs - firstMs > REPEAT_MS_MAX) return endBySignal(signal);
     if (firstMs !== undefined) return;
@@ -33,12 +33,12 @@ export function stopAtSignal(stop: (signal: NodeJS.Signals) => void): void {
     stop(signal);
   };
   for (const signal of SIGNALS) {
-    process.on(signal, hear);
+    process.on(signal, onSignal);
     process.off(signal, endBySignal);
   }
 }
 
-/** The kernel's own way, which waits for no thread. It passes process 1 by: that one exits. */
+/** Re-raises the signal, whose default action waits for no thread. PID 1 ignores it and exits. */
 function endBySignal(signal: NodeJS.Signals): void {
   process.removeAllListeners(signal);
   process.kill(process.pid, signal);

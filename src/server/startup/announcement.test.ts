@@ -17,7 +17,7 @@ function recorder(): { logger: Logger; lines: string[] } {
   return { logger, lines };
 }
 
-test("announcement: the ready line, and one for each URL", () => {
+test("announce: logs the ready line and one line for each URL", () => {
   const { logger, lines } = recorder();
   announce(["http://127.0.0.1:1", "https://127.0.0.1:2"], logger);
   assert.deepEqual(lines, [
@@ -27,7 +27,7 @@ test("announcement: the ready line, and one for each URL", () => {
   ]);
 });
 
-test("announcement: the cluster version once it is decided, and again when it changes (PV-01)", () => {
+test("announceVersion: logs the cluster version once it is decided and when it changes (PV-01)", () => {
   const time = new ManualTime();
   const { logger, lines } = recorder();
   const member: { clusterVersion: string | undefined } = { clusterVersion: undefined };

@@ -1,4 +1,4 @@
-/** The lines in the log that tools wait for at a start. */
+/** The startup log lines that tools wait for. */
 import type { Logger, Timer, Timers } from "../../io/index.ts";
 
 export function announce(clientUrls: readonly string[], logger: Logger): void {
@@ -13,27 +13,27 @@ export function announce(clientUrls: readonly string[], logger: Logger): void {
 const UNDECIDED_PERIOD_MS = 10;
 const DECIDED_PERIOD_MS = 1_000;
 
-/** Tells the cluster's version once it is decided, and whenever it changes, until the end. */
+/** Logs the cluster version once it is decided and whenever it changes, until closed. */
 export function announceVersion(
   member: { readonly clusterVersion: string | undefined },
   timers: Timers,
   logger: Logger,
 ): { close(): void } {
-  let told: string | undefined;
+  let logged: string | undefined;
   let timer: Timer;
-  const look = (): void => {
+  const poll = (): void => {
     const { clusterVersion } = member;
-    if (clusterVersion !== undefined && clusterVersion !== told) {
-      told = clusterVersion;
+    if (clusterVersion !== undefined && clusterVersion !== logged) {
+      logged = clusterVersion;
       logger.info("enabled capabilities for version", { "cluster-version": clusterVersion });
     }
-    timer = timers.after(told === undefined ? UNDECIDED_PERIOD_MS : DECIDED_PERIOD_MS, look);
+    timer = timers.after(logged === undefined ? UNDECIDED_PERIOD_MS : DECIDED_PERIOD_MS, poll);
   };
-  look();
+  poll();
   return {
     close: () => {
       timer.cancel();
-      look();
+      poll();
       timer.cancel();
     },
   };

@@ -9,7 +9,7 @@ import { refuseSecondCopy } from "./duplicate-member.ts";
 
 const OWN = 0xcafen;
 
-/** What answers at the member's own address there. */
+/** Starts a stub peer that responds with `status` and `memberId`, and returns its URL. */
 async function url(t: TestContext, status: number, memberId?: string): Promise<string> {
   const headers = memberId === undefined ? {} : { "x-holdfast-member-id": memberId };
   const server = createServer((_request, response) => response.writeHead(status, headers).end("x"));
@@ -32,7 +32,7 @@ async function refuse(
   await refuseSecondCopy({ dataDirectory: "/data", disk, http, listening });
 }
 
-test("second copy: the member answers at one of its addresses → refused, and named", async (t) => {
+test("refuseSecondCopy: refuses to start if this member already responds at one of its peer URLs", async (t) => {
   const there = await url(t, 200, "cafe");
   await assert.rejects(refuse(t, ["http://127.0.0.1:1", there]), {
     name: "DataDirectoryError",
@@ -42,7 +42,7 @@ test("second copy: the member answers at one of its addresses → refused, and n
   });
 });
 
-test("second copy: nobody, ourselves, another member or one of etcd answers → it starts", async (t) => {
+test("refuseSecondCopy: allows the start if nobody, this process, another member or etcd responds", async (t) => {
   await refuse(t, ["http://127.0.0.1:1"]);
   await refuse(t, [await url(t, 503, "cafe")]);
   await refuse(t, [await url(t, 200, "cafd"), await url(t, 200)]);

@@ -1,27 +1,27 @@
 /**
- * Whether the member that is about to start runs already, from other data of the same origin: a
- * machine that was cloned, a volume that was copied, an old machine that is switched on again. Two
- * processes that say the same name take each other's messages, and the others hold the one for a
- * later life of the other, which is then removed as a member whose disk went back in time.
+ * Detects that the starting member already runs from a copy of its data: a cloned machine, a copied
+ * volume, or an old host powered on again. Two processes with one ID would take each other's
+ * messages, and peers would mistake them for restarts of one member, detect a disk rollback, and
+ * remove it.
  */
 import { DataDirectoryError, formatId, pathsOf, readPeers } from "../../datadir/index.ts";
 import { fetchMemberId } from "../../peer/index.ts";
 import type { Disk, HttpClient } from "../../io/index.ts";
 
-/** A start is not delayed by more where nothing answers at the member's own address. */
+/** The longest delay of a start when nothing responds at the member's own address. */
 const ANSWER_MS_MAX = 500;
 
 export interface SecondCopyOptions {
   readonly dataDirectory: string;
   readonly disk: Disk;
   readonly http: HttpClient;
-  /** Where this process listens for peers: nobody else answers there. */
+  /** The peer URLs that this process listens on, which need no probe. */
   readonly listening: readonly string[];
 }
 
 /**
- * Asks at the addresses under which the cluster knows this member, before it says a word. Our own
- * peer port, where that is not known to be ours, answers 503 until the member is there.
+ * Probes this member's registered peer URLs before it sends any Raft message. A URL that leads to
+ * this process is harmless, since it responds 503 until the member has started.
  */
 export async function refuseSecondCopy(options: SecondCopyOptions): Promise<void> {
   const { dataDirectory, disk, http, listening } = options;

@@ -5,7 +5,7 @@
 import { callerOf } from "../../peer/index.ts";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 
-/** Beyond: further callers are not remembered. */
+/** Further callers are not recorded. */
 const CALLERS_MAX = 32;
 
 /** Returns a function that lists the callers' peer URLs. Lasts until the next `ports.open`. */

@@ -23,14 +23,14 @@ function directoryWith(t: TestContext, name: string) {
   return { root, adopt };
 }
 
-test("adopt: the stored version is damaged → refused until --compat is given, which then stays", async (t) => {
+test("adoptEtcdData: a damaged stored version is refused until --compat is given, which is then stored", async (t) => {
   const { adopt } = directoryWith(t, "compat");
   await assert.rejects(adopt(), /compat is damaged; start once with --compat/);
   assert.equal(await adopt("--compat", "3.5"), 5);
   assert.equal(await adopt(), 5);
 });
 
-test("adopt: a db that is no bbolt file → an error that names it, and nothing changes", async (t) => {
+test("adoptEtcdData: a db that is not a bbolt file → an error that names it, and nothing changes", async (t) => {
   const { root, adopt } = directoryWith(t, "snap/db");
   await assert.rejects(adopt(), /member\/snap\/db/);
   assert.deepEqual(readdirSync(root, { recursive: true }), [

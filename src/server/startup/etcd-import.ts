@@ -49,7 +49,7 @@ export async function adoptEtcdData(
   return { ...config, minorVersion, keptMinorVersion: minorVersion };
 }
 
-/** The member is to run as another etcd version than it was set up for: the start begins again. */
+/** Restarts the startup sequence because the member has adopted its cluster's etcd version. */
 export class VersionAdopted extends Error {}
 
 /** A joining member without --compat takes over the etcd version that its cluster has kept. */

@@ -20,7 +20,7 @@ function temporary(t: TestContext): string {
   return path;
 }
 
-/** What a member leaves in its directory there: an image of a store without keys. */
+/** Writes a member's backup directory with one snapshot of an empty store. */
 async function backUp(location: string): Promise<string> {
   const backend = new MemoryBackend();
   backend.setApplied({ index: 9, term: 2 });
@@ -70,11 +70,11 @@ async function idsOf(dataDirectory: string) {
 }
 
 /**
- * The restored cluster had the ids of the lost one, which come from URLs and token. A member of the
- * lost one that came back was taken for one of its own, and the restored member for a liar: it
- * answered `corrupt cluster` from then on.
+ * Regression: the restored cluster derived the lost cluster's IDs from the same URLs and token.
+ * When an old member came back, it was accepted, and the restored member was marked as divergent
+ * and responded `corrupt cluster` from then on.
  */
-test("initial restore: the flags of the lost cluster → other ids than it had; kept at later starts", async (t) => {
+test("restoreInitially: generates new IDs from the same flags, and keeps them at later starts", async (t) => {
   const root = temporary(t);
   await backUp(`${root}/backups`);
   const [first, second] = [`${root}/first`, `${root}/second`];
@@ -89,10 +89,10 @@ test("initial restore: the flags of the lost cluster → other ids than it had; 
 });
 
 /**
- * Nobody was at hand, and the member stayed down: its data directory was a volume with lost+found,
- * or the directory above belonged to root, or a restore had been killed there.
+ * Regression: an unattended member stayed down if its data directory was a volume with lost+found,
+ * its parent belonged to root, or a restore had been killed there.
  */
-test("initial restore: a volume, what a killed restore left → begins all the same", async (t) => {
+test("restoreInitially: succeeds despite lost+found or the leftovers of a killed restore", async (t) => {
   const root = temporary(t);
   await backUp(`${root}/backups`);
   const data = `${root}/data`;

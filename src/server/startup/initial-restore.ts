@@ -1,7 +1,6 @@
 /**
- * A first member that finds its data directory empty and backups at a place that it is told
- * (`--initial-restore-from`): it begins with their state. What a new host does after all were lost,
- * without anybody at hand.
+ * `--initial-restore-from`: a cluster's first member restores from backups if its data directory is
+ * empty. This lets a new host recover unattended after all members were lost.
  */
 import { openLmdbBackend } from "../../backend/index.ts";
 import { hasBackups, restoreBackups } from "../../backup/index.ts";
@@ -19,12 +18,11 @@ import { ConfigError } from "../config/config-error.ts";
 import { isFounded } from "../config/bootstrap-checks.ts";
 
 /**
- * Does nothing when there is a member already, when it joins others, or when there are no backups
- * yet: then the cluster is as new as it looks. Backups that cannot be restored are refused, since
- * an empty cluster in place of a lost one would be worse than none.
- *
- * Members that restore by themselves might come to different states: so only one may, and the
- * others join it.
+ * Does nothing if the member already has data, joins an existing cluster, or finds no backups.
+ * Fails if backups exist but cannot be restored: an empty cluster in place of the lost one would be
+ * worse than none.
+ * Only a single-member cluster may restore, because members that restored separately could reach
+ * different states. The others join it afterwards.
  */
 export async function restoreInitially(config: ServerConfig, logger: Logger): Promise<void> {
   const { initialCluster, dataDirectory } = config;
@@ -33,7 +31,7 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
   const isUnfinished = await isRestoreUnfinished(hostDisk, dataDirectory);
   if (isFounded(dataDirectory) && !isUnfinished) return;
   if (!(await hasBackups(hostDisk, location))) {
-    // A part of the lost cluster is no new one: the start refuses it.
+    // A partial restore must not become a new cluster. Opening the data directory will reject it.
     if (isUnfinished) return;
     logger.info("no backups found; bootstrapping a new cluster", { location });
     return;
@@ -56,7 +54,7 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
     revisionBump: undefined,
     acceptsOpenAccess: false,
     members: initialCluster,
-    // Other ids than the lost cluster's: a member of it that comes back is a stranger.
+    // A random token gives new IDs, so that returning members of the lost cluster are rejected.
     clusterToken: `restored-${systemEntropy.bytes(8).toString("hex")}`,
     clock: systemClock,
     timers: systemTimers,

@@ -1,4 +1,4 @@
-/** From the configuration and the ports to what a member is opened with. */
+/** Builds the options for `openMember` from the configuration and the bound ports. */
 import { getHeapStatistics } from "node:v8";
 import { openLmdbBackend, openStoreReadOnly } from "../../backend/index.ts";
 import { deriveTokenId } from "../../datadir/index.ts";
@@ -28,7 +28,7 @@ export interface MemberEnds {
   readonly onRemoved: () => void;
 }
 
-/** `peers` is there once the member has asked for its network. */
+/** `network.peers` is set once the member has called `openNetwork`. */
 export function memberOptions(
   config: ServerConfig,
   logger: Logger,
@@ -99,7 +99,7 @@ export function memberOptions(
   return { options, network };
 }
 
-/** A member that joins needs no token, so there the default is not one of its cluster's. */
+/** A joining member needs no token, so the default token says nothing about its cluster. */
 function tokenIdOf({ clusterToken, initialClusterState }: ServerConfig): string | undefined {
   const isDefault = clusterToken === FLAG_BY_NAME.get("initial-cluster-token")?.default;
   if (isDefault && initialClusterState === "existing") return undefined;

@@ -1,7 +1,6 @@
 /**
- * A member for as long as its owner wants it: one whose disk went back in time is closed and
- * started again in the same process, as whom the cluster has made a place for
- * (docs/design/integrity.md).
+ * Keeps a member running. After a disk rollback it is closed and restarted in the same process,
+ * under the new ID that the cluster has added for it (docs/design/integrity.md).
  */
 import type { Logger } from "../../io/index.ts";
 import type { ServerConfig } from "../config/config.ts";

@@ -1,8 +1,8 @@
-/** Whether two lists of peer URLs mean the same places, as text or after asking the DNS. */
+/** Compares two lists of peer URLs, as text and then by resolved address. */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 
-/** How long names are asked for, again and again, as in etcd. */
+/** How long a failing DNS lookup is retried, as in etcd. */
 const RESOLVE_MS_MAX = 30_000;
 const RETRY_MS = 1_000;
 
@@ -21,7 +21,7 @@ export const systemResolve: Resolve = async (host) => {
   }
 };
 
-/** Undefined when they are the same; else why not, in etcd's words. */
+/** Returns undefined if the lists are equivalent, or else the difference in etcd's wording. */
 export async function differenceOf(
   left: readonly string[],
   right: readonly string[],
@@ -50,7 +50,7 @@ async function resolved(urls: readonly string[], resolve: Resolve): Promise<stri
     if (parts === null) return url;
     const [, scheme = "", host = "", port = ""] = parts;
     const name = host.replace(/^\[(.*)\]$/, "$1");
-    // As in etcd: "localhost" is nobody else's address.
+    // As in etcd, "localhost" is not resolved, so it does not equal 127.0.0.1.
     if (name === "localhost" || isIP(name) !== 0) return url;
     const address = await resolve(name);
     return `${scheme}${isIP(address) === 6 ? `[${address}]` : address}${port}`;

@@ -61,9 +61,9 @@ export interface RunningMember {
   /** Lowercase hex, as in `member list`. */
   readonly memberId: string;
   readonly clusterId: string;
-  /** Settles when clients are answered: in a cluster, once it has a leader. */
+  /** Resolves once clients are served, which in a cluster requires a leader. */
   readonly serving: Promise<void>;
-  /** Settles with the error when the member cannot go on; it is to be closed then. */
+  /** Resolves with the error if the member cannot continue. The caller must then close it. */
   readonly failed: Promise<Error>;
   /** Completes open requests, syncs the data, and releases the directory and the ports. */
   close(): Promise<void>;

@@ -21,7 +21,7 @@ interface Row {
 interface Remote {
   readonly rows: readonly Row[];
   readonly version?: string;
-  /** Of the program: one of etcd. */
+  /** The etcd server version that the remote member reports. */
   readonly etcd?: string;
   readonly isDowngrading?: boolean;
 }
@@ -96,7 +96,7 @@ const ROWS: readonly Row[] = [
 ];
 const ALL = `a=${A},b=${B},c=${C}`;
 
-test("beginning: founders all get the same list, whoever else is up (RA-06)", async () => {
+test("beginCluster: bootstrap uses the configured members, whichever of them are up (RA-06)", async () => {
   const wanted = {
     kind: "found",
     founders: [
@@ -105,13 +105,13 @@ test("beginning: founders all get the same list, whoever else is up (RA-06)", as
       { name: "c", peerUrls: [C] },
     ],
   };
-  const founding = { initialClusterState: "new" as const };
-  assert.deepEqual(await begin(ALL, {}, founding), wanted);
+  const bootstrap = { initialClusterState: "new" as const };
+  assert.deepEqual(await begin(ALL, {}, bootstrap), wanted);
   const young = { id: deriveMemberId([C], "token", digests), url: C };
-  assert.deepEqual(await begin(ALL, { [A]: { rows: [young] } }, founding), wanted);
+  assert.deepEqual(await begin(ALL, { [A]: { rows: [young] } }, bootstrap), wanted);
 });
 
-test("beginning: an empty member that has served among etcd members, which cannot replace it → refused", async () => {
+test("beginCluster: an already bootstrapped member without data is refused among etcd members", async () => {
   const id = deriveMemberId([C], "token", digests);
   const remote = { rows: [{ id, url: C, clientUrl: "http://10.0.0.3:2379" }] };
   await assert.rejects(
@@ -120,24 +120,24 @@ test("beginning: an empty member that has served among etcd members, which canno
   );
 });
 
-test("beginning: one that joins takes ids from the first member that answers (PV-04, PV-05)", async () => {
-  const beginning = await begin(ALL, { [B]: { rows: ROWS } });
-  assert.equal(beginning.kind, "join");
-  assert.ok(beginning.kind === "join");
-  assert.equal(beginning.clusterId, 0xcafen);
-  assert.equal(beginning.id, 7n);
+test("beginCluster: a joining member takes the IDs from the first peer that responds (PV-04, PV-05)", async () => {
+  const mode = await begin(ALL, { [B]: { rows: ROWS } });
+  assert.equal(mode.kind, "join");
+  assert.ok(mode.kind === "join");
+  assert.equal(mode.clusterId, 0xcafen);
+  assert.equal(mode.id, 7n);
   assert.deepEqual(
-    beginning.members.map(({ id, peerUrls }) => [id, ...peerUrls]),
+    mode.members.map(({ id, peerUrls }) => [id, ...peerUrls]),
     ROWS.map(({ id, url }) => [id, url]),
   );
 });
 
-test("beginning: peer URLs are the same after asking the DNS (PV-04)", async () => {
-  const beginning = await begin(`a=${A},b=${B},c=http://c.example:2380`, { [A]: { rows: ROWS } });
-  assert.ok(beginning.kind === "join" && beginning.id === 7n);
+test("beginCluster: peer URLs are compared after DNS resolution (PV-04)", async () => {
+  const mode = await begin(`a=${A},b=${B},c=http://c.example:2380`, { [A]: { rows: ROWS } });
+  assert.ok(mode.kind === "join" && mode.id === 7n);
 });
 
-test("beginning: a list that is not the cluster's is refused in etcd's words (PV-04)", async () => {
+test("beginCluster: a member list that differs from the cluster's is refused with etcd's messages (PV-04)", async () => {
   const remotes = { [A]: { rows: ROWS } };
   await assert.rejects(begin(`a=${A},c=${C}`, remotes), (error: Error) => {
     assert.match(
@@ -159,7 +159,7 @@ test("beginning: a list that is not the cluster's is refused in etcd's words (PV
   await assert.rejects(begin(`a=${A}`, remotes), /couldn't find local name "c"/);
 });
 
-test("beginning: a cluster of a newer version takes no older member, unless it goes down (PV-03, PV-04)", async () => {
+test("beginCluster: an older member can join a newer cluster only during a downgrade (PV-03, PV-04)", async () => {
   const newer = { rows: ROWS, version: "3.7.0" };
   await assert.rejects(
     begin(ALL, { [A]: newer }, { minorVersion: 6 }),
@@ -172,7 +172,7 @@ test("beginning: a cluster of a newer version takes no older member, unless it g
   await assert.rejects(begin(ALL, { [A]: young }), /no member reported the cluster version/);
 });
 
-test("beginning: more learners than --max-learners allows here are refused (CL-03)", async () => {
+test("beginCluster: a cluster with more learners than --max-learners is refused (CL-03)", async () => {
   const rows = ROWS.map((row) => ({ ...row, isLearner: row.id !== 1n }));
   await assert.rejects(begin(ALL, { [A]: { rows } }), /too many learner members in cluster/);
   assert.equal(
@@ -181,8 +181,8 @@ test("beginning: more learners than --max-learners allows here are refused (CL-0
   );
 });
 
-/** Each of them ended on the first entry of ours, and again at its next start. */
-test("beginning: a cluster of etcd 3.4 → refused, with the way there (PV-04)", async () => {
+/** Regression: etcd 3.4 members crashed on Holdfast's first entry, and again at every restart. */
+test("beginCluster: joining etcd 3.4 is refused, with upgrade advice (PV-04)", async () => {
   const old = { rows: ROWS, version: "3.4.0", etcd: "3.4.23" };
   await assert.rejects(
     begin(ALL, { [A]: old }),

@@ -31,7 +31,7 @@ const CALLERS_WAIT_MS = 300;
 const LOCAL_URL = /^(unixs?:|https?:\/\/(localhost|127\.[\d.]+|\[::1\]):)/;
 const MEMBERS_MS_MAX = 5_000;
 const MINOR_VERSION_MIN = 0;
-/** Members of etcd before it end on entries that Holdfast writes. */
+/** Older etcd members crash on entries that Holdfast writes. */
 const ETCD_MINOR_MIN = 5;
 
 export interface StartModeParts {
@@ -199,7 +199,7 @@ async function join(parts: StartModeParts): Promise<JoinMode> {
   return { kind: "join", clusterId, id, members };
 }
 
-/** Every member there is one of initial-cluster here, by its peer URLs. Answers our own id. */
+/** Matches the cluster's members to --initial-cluster by peer URL. Returns this member's ID. */
 async function match(
   { config, resolve }: StartModeParts,
   members: readonly PeerMember[],
@@ -216,9 +216,9 @@ async function match(
   for (const member of members) {
     let last = "";
     let name: string | undefined;
-    for (const founder of config.initialCluster) {
-      const difference = await differenceOf(member.peerUrls, founder.peerUrls, resolve);
-      if (difference === undefined) name = founder.name;
+    for (const configured of config.initialCluster) {
+      const difference = await differenceOf(member.peerUrls, configured.peerUrls, resolve);
+      if (difference === undefined) name = configured.name;
       if (difference === undefined) break;
       last = difference;
     }
@@ -244,7 +244,7 @@ function shownCluster(clusterId: bigint, members: readonly PeerMember[]): string
   return `{ClusterID:${formatId(clusterId)} Members:[${rows.join(" ")}] RemovedMemberIDs:[]}`;
 }
 
-/** The cluster must be of a version that this one can be a member of (PV-03, PV-04). */
+/** Checks that this member's version is compatible with the cluster version (PV-03, PV-04). */
 async function checkVersions(
   parts: StartModeParts,
   members: readonly PeerMember[],
@@ -267,7 +267,7 @@ async function checkVersions(
         "(holdfast utl snapshot restore)",
     );
   }
-  // While the cluster goes down a version, one below it may join already.
+  // During a downgrade, a member one minor version below the cluster may join.
   const isLowerAllowed = (await Promise.all(isDowngrading)).includes(true);
   const minorMax = config.minorVersion + (isLowerAllowed ? 1 : 0);
   let isAnyGood = false;
