@@ -7,9 +7,9 @@ const HEADERS_CHECK_PERIOD_MS_MAX = 10_000;
 
 export interface AcceptedServerOptions {
   readonly headersTimeoutMs: number;
-  /** For a whole request; 0 = none. */
+  /** Timeout for a whole request. 0 disables it. */
   readonly requestTimeoutMs: number;
-  /** Answers who ends its own side behind the request, as `printf ... | nc` does. */
+  /** Still respond to a client that half-closes after its request, as `printf ... | nc` does. */
   readonly allowsHalfOpen: boolean;
   /** Takes over the connection of a request for a WebSocket. Other upgrades are ignored. */
   readonly onWebSocket?: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
@@ -33,7 +33,7 @@ export class AcceptedServer {
         onWebSocket !== undefined && headers.upgrade?.toLowerCase() === "websocket",
     });
     if (onWebSocket !== undefined) this.#server.on("upgrade", onWebSocket);
-    // Not among Node's declarations.
+    // This property is missing from Node's type declarations.
     Object.assign(this.#server, { httpAllowHalfOpen: allowsHalfOpen });
     this.#server.on("request", onRequest);
     // The server never listens itself, and starts its header timeouts only at this event.
@@ -51,7 +51,7 @@ export class AcceptedServer {
     this.#server.closeIdleConnections();
   }
 
-  /** Ends the header timeouts; connections are their listener's to close. */
+  /** Stops the header timeouts. The listener closes the connections. */
   close(): void {
     this.#server.close(() => {});
   }

@@ -12,13 +12,13 @@ export interface ConnectOptions {
   /** For https and unixs URLs; ALPN is set to h2. */
   readonly tls?: ConnectionOptions;
   readonly timeoutMs?: number;
-  /** Gives up at once when aborted. */
+  /** Aborts the connection attempt. */
   readonly signal?: AbortSignal;
 }
 
 const CONNECT_TIMEOUT_MS = 5_000;
 
-/** Shared, since all clients of a process wait for the same few look-ups of the system. */
+/** Shared, because the system resolver runs only a few lookups at a time for the whole process. */
 const names = new NameLookup();
 
 /** Building a context parses every trusted certificate, so it is done once per set of options. */
@@ -73,7 +73,7 @@ export function connect(
       limit.cancel();
       signal?.removeEventListener("abort", giveUp);
       socket.setNoDelay(true);
-      // Not before `start`: what arrives early waits.
+      // Data that arrives before `start` stays buffered.
       socket.pause();
       resolve(new SocketConnection(socket, true));
     });

@@ -5,12 +5,12 @@ import { IS_LINUX } from "./platform.ts";
 
 /** Descriptors for files, threads, listeners and connections to other members. */
 const DESCRIPTORS_RESERVED = 80;
-/** Connections kept waiting, unread, when all places are taken. Beyond: closed at once. */
+/** Connections kept waiting, unread, at the connection limit. Further ones are closed at once. */
 const WAITING_MAX = 64;
-/** Refusals are logged together, this often at most. */
+/** Minimum interval between log lines about rejected connections. */
 const WARN_INTERVAL_MS = 1_000;
 
-/** Soft limit of open files; Infinity when it cannot be told. */
+/** The soft limit on open files, or Infinity if it is unknown. */
 export function descriptorLimit(): number {
   if (!IS_LINUX) return Number.POSITIVE_INFINITY;
   try {
@@ -45,7 +45,7 @@ function shareOf(open: number): ConnectionShare {
 }
 
 /**
- * Counts the connections of all listeners of one kind and lets only so many in at once (FR-07).
+ * Limits the number of open connections across all listeners of one kind (FR-07).
  *
  * Sockets arrive paused. Node cannot stop accepting without closing the listener, so the next few
  * are held unread, which a client cannot tell from waiting in the kernel's queue; the rest are
@@ -53,7 +53,7 @@ function shareOf(open: number): ConnectionShare {
  */
 export class ConnectionGate {
   readonly connectionsMax: number;
-  /** Connections turned away. */
+  /** Number of rejected connections. */
   refused = 0;
   readonly #open = new Set<Socket>();
   #onEmpty: (() => void) | undefined;
@@ -75,19 +75,19 @@ export class ConnectionGate {
 
   arrived(socket: Socket, admit: (socket: Socket) => void): void {
     if (this.#open.size < this.connectionsMax) {
-      this.#let(socket, admit);
+      this.#admit(socket, admit);
     } else if (this.#waiting.length < this.#waitingMax) {
       socket.on("error", ignore);
       this.#waiting.push({ socket, admit });
     } else {
       this.refused += 1;
-      this.#tell(socket.remoteAddress);
+      this.#logRejections(socket.remoteAddress);
       socket.destroy();
     }
   }
 
-  /** At once the first time, then what has come together in each second. */
-  #tell(address: string | undefined): void {
+  /** Logs the first rejection at once, and then one summary per second. */
+  #logRejections(address: string | undefined): void {
     if (this.#isQuiet || this.refused === this.#refusedLogged) return;
     this.#logger?.warn(
       "rejected connections: too many are open; raise the open file limit (ulimit -n)",
@@ -101,12 +101,12 @@ export class ConnectionGate {
     this.#isQuiet = true;
     const end = (): void => {
       this.#isQuiet = false;
-      this.#tell(address);
+      this.#logRejections(address);
     };
     setTimeout(end, WARN_INTERVAL_MS).unref();
   }
 
-  #let(socket: Socket, admit: (socket: Socket) => void): void {
+  #admit(socket: Socket, admit: (socket: Socket) => void): void {
     this.#open.add(socket);
     socket.once("close", () => {
       this.#open.delete(socket);
@@ -121,7 +121,7 @@ export class ConnectionGate {
       const next = this.#waiting.shift();
       if (next === undefined) return;
       next.socket.off("error", ignore);
-      if (!next.socket.destroyed) this.#let(next.socket, next.admit);
+      if (!next.socket.destroyed) this.#admit(next.socket, next.admit);
     }
   }
 

@@ -16,7 +16,7 @@ import { readRevokedSerials } from "./revocations.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2000);
 
-/** A list as an authority would sign it, with `serials` revoked. */
+/** A certificate revocation list in which `serials` are revoked. */
 function revocationList(serials: readonly Buffer[]): Buffer {
   const algorithm = derSequence(derOid("1.2.840.10045.4.3.2"));
   const now = derTime(new Date(1_700_000_000_000));
@@ -33,7 +33,7 @@ function revocationList(serials: readonly Buffer[]): Buffer {
   return derSequence(toBeSigned, algorithm, der(DerTag.BIT_STRING, Buffer.of(0)));
 }
 
-test("revocations: serials are found in DER and in PEM, none is made up", () => {
+test("readRevokedSerials: returns exactly the listed serials, from DER and from PEM", () => {
   const serials = [Buffer.of(1), Buffer.of(0xff, 0, 2), Buffer.alloc(20, 0x7a)];
   const wanted = ["1", "ff0002", "7a".repeat(20)];
   const list = revocationList(serials);

@@ -1,5 +1,5 @@
 /**
- * The little of ASN.1 DER (X.690) that certificates and revocation lists need.
+ * The subset of ASN.1 DER (X.690) that certificates and revocation lists need.
  *
  * Writing builds nested buffers; reading walks a buffer that an operator gave us, so every length
  * is checked and a malformed one throws DerError.
@@ -71,7 +71,7 @@ export interface DerElement {
   readonly content: Buffer;
 }
 
-/** The elements that stand one after the other in `bytes`. Throws DerError. */
+/** Parses the consecutive elements in `bytes`. Throws DerError. */
 export function readDer(bytes: Buffer): DerElement[] {
   const elements: DerElement[] = [];
   let offset = 0;

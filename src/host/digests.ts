@@ -1,4 +1,4 @@
-/** io/Digests by node:crypto. */
+/** Implements `Digests` with node:crypto. */
 import { createCipheriv, createHash } from "node:crypto";
 import type { Digest, Digests } from "../io/index.ts";
 

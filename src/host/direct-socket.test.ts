@@ -44,7 +44,7 @@ function chunksOf(socket: Socket): Buffer[] {
   return chunks;
 }
 
-test("direct socket: with this version of Node → a small message meets no stream at either end", async (t) => {
+test("direct socket: on this Node version, a small message bypasses the stream at both ends", async (t) => {
   const { near, far } = await pair(t);
   const streamed = [t.mock.method(far, "write"), t.mock.method(near, "push")];
   const chunks = chunksOf(near);
@@ -70,7 +70,7 @@ test("direct socket: TLS → writes are encrypted, reads bypass the stream, and 
   assert.ok(Buffer.concat(chunks).equals(sent));
 });
 
-test("direct socket: chunks of all sizes are kept → none changes, none holds much more than itself", async (t) => {
+test("direct socket: retained chunks are never overwritten and pin little extra memory", async (t) => {
   const { near, far } = await pair(t);
   const chunks = chunksOf(near);
   const sent = [1, 4_096, 4_095, 2, 4_097, 3_000, 3_000, 3_000, 200_000].map((n) => randomBytes(n));
@@ -82,7 +82,7 @@ test("direct socket: chunks of all sizes are kept → none changes, none holds m
   for (const chunk of chunks) assert.ok(chunk.buffer.byteLength <= Math.max(8_192, chunk.length));
 });
 
-test("direct socket: a reader that pauses again and again → gets nothing, holds little; later all, then the end", async (t) => {
+test("direct socket: a paused reader gets nothing and buffers little, then gets everything on resume", async (t) => {
   const { near, far } = await pair(t);
   const chunks = chunksOf(near);
   near.pause();
@@ -113,7 +113,7 @@ test("direct socket: more is written than the kernel takes → back-pressure, an
   assert.ok((await received).equals(Buffer.concat(sent)));
 });
 
-test("direct socket: the kernel takes not one byte → they wait", async (t) => {
+test("direct socket: a write to a full kernel buffer is queued", async (t) => {
   const { near, far } = await pair(t);
   const { fd } = (near as unknown as { _handle: { fd: number } })._handle;
   const fill = (): void => {
@@ -125,7 +125,7 @@ test("direct socket: the kernel takes not one byte → they wait", async (t) => 
   assert.equal((await buffer(far)).subarray(-4).toString(), "last");
 });
 
-test("direct socket: bytes wait in the stream → they are not overtaken", async (t) => {
+test("direct socket: a write does not overtake bytes buffered in the stream", async (t) => {
   const { near, far } = await pair(t);
   near.cork();
   near.write("head ");
@@ -143,7 +143,7 @@ test("direct socket: the other side has reset → the socket fails, and the writ
   assert.equal(((await failed)[0] as NodeJS.ErrnoException).code, "ECONNRESET");
 });
 
-test("direct socket: closed, and another one has its descriptor → nothing is written there", async (t) => {
+test("direct socket: a write after close does not reach a socket that reuses the descriptor", async (t) => {
   const old = await pair(t);
   const writer = new DirectWriter(old.near);
   await Promise.all([once(old.near.destroy(), "close"), once(old.far.destroy(), "close")]);

@@ -1,10 +1,9 @@
 /**
- * Socket reads and writes that bypass Node's streams, whose objects and buffers cost a twentieth of
- * a put (docs/design/runtime.md). The stream still handles writes that must wait or be encrypted,
- * errors, and the end of the connection.
- *
- * Node has no public way to either for a socket that it has made itself. This file knows the inside
- * of one major version; with any other, all goes through the stream.
+ * Socket reads and writes that bypass Node's streams, whose objects and buffers cost 5 % of a put
+ * (docs/design/runtime.md). The stream still handles writes that must wait or be encrypted, errors,
+ * and the end of the connection.
+ * Node has no public API for this on sockets that it creates, so this file uses internals of one
+ * major version. On any other version, everything goes through the stream.
  */
 import { writeSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -18,7 +17,7 @@ interface Handle {
   useUserBuffer?(buffer: Buffer): void;
 }
 
-/** By its mark, so that programs without TLS need not load it. */
+/** Checks a property instead of the class, so that programs without TLS need not load node:tls. */
 export function isTlsSocket(socket: Socket): socket is TLSSocket {
   return (socket as TLSSocket).encrypted === true;
 }
@@ -31,13 +30,13 @@ function handleOf(socket: Socket): Handle | undefined {
 
 /* Writing */
 
-/** For more the stream costs little, and its back-pressure gives others their turn. */
+/** Larger writes use the stream: its overhead is small there, and its back-pressure is fair. */
 const DIRECT_WRITE_BYTES_MAX = 16 * 1024;
 
-/** Of a connected socket, which may be written to in other ways as well. */
+/** Writes to a connected socket. May be mixed with ordinary `socket.write` calls. */
 export class DirectWriter {
   readonly #socket: Socket;
-  /** The socket's only while that is writable; -1 = none. */
+  /** Valid only while the socket is writable. -1 if direct writes are not possible. */
   readonly #descriptor: number;
 
   constructor(socket: Socket) {
@@ -45,7 +44,7 @@ export class DirectWriter {
     this.#descriptor = isTlsSocket(socket) ? -1 : (handleOf(socket)?.fd ?? -1);
   }
 
-  /** As the socket's `write`, but that after its end `bytes` are dropped. */
+  /** Like `socket.write`, except that `bytes` are dropped once the socket has ended. */
   write(bytes: Uint8Array): boolean {
     const socket = this.#socket;
     if (!socket.writable) return false;
@@ -64,9 +63,11 @@ export class DirectWriter {
 
 /* Reading */
 
-/** Every socket of the thread is read into it; as large as Node's own reads. */
-const landing = Buffer.allocUnsafeSlow(64 * 1024);
-/** Small chunks share one. Who keeps a view of a chunk keeps its slab: so not Node's 64 KiB. */
+/** The read buffer shared by all sockets of this thread. It has the size of Node's own reads. */
+const readBuffer = Buffer.allocUnsafeSlow(64 * 1024);
+/**
+ * Small chunks share a slab. A retained chunk pins its slab, so this is less than Node's 64 KiB.
+ */
 const SLAB_BYTES = 8 * 1024;
 let slab = new ArrayBuffer(SLAB_BYTES);
 let slabUsedBytes = 0;
@@ -82,9 +83,8 @@ function allocate(sizeBytes: number): Buffer {
 }
 
 /**
- * As `socket.on("data", onData)` for its only reader. A chunk is never written to again.
- *
- * Source: what the option `onread` of net.Socket does, for a socket that exists.
+ * Like `socket.on("data", onData)`, for the socket's only reader. Chunks are never overwritten.
+ * Source: this applies net.Socket's `onread` option to an existing socket.
  */
 export function readDirectly(socket: Socket, onData: (chunk: Buffer) => void): void {
   socket.on("data", onData);
@@ -95,13 +95,13 @@ export function readDirectly(socket: Socket, onData: (chunk: Buffer) => void): v
   if (handle?.useUserBuffer === undefined || buffer === undefined || callback === undefined) return;
   const onRead = (sizeBytes: number): boolean => {
     const chunk = allocate(sizeBytes);
-    landing.copy(chunk, 0, 0, sizeBytes);
+    readBuffer.copy(chunk, 0, 0, sizeBytes);
     if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(chunk);
     onData(chunk);
     return true;
   };
-  // With `onread` a socket's own three would read on however much waits in the stream.
+  // With `onread`, Socket's versions of these keep reading however much the stream has buffered.
   const { pause, resume, read } = Readable.prototype;
-  Object.assign(socket, { [buffer]: landing, [callback]: onRead, pause, resume, read });
-  handle.useUserBuffer(landing);
+  Object.assign(socket, { [buffer]: readBuffer, [callback]: onRead, pause, resume, read });
+  handle.useUserBuffer(readBuffer);
 }

@@ -20,7 +20,7 @@ for await (const directory of (await import("node:readline")).createInterface(pr
 
 interface Starter {
   readonly process: ChildProcess;
-  /** Asks for the lock; resolves to "held" or the refusal. */
+  /** Tries to take the lock. Resolves to "held" or the error message. */
   start(directory: string): Promise<string>;
 }
 
@@ -45,7 +45,7 @@ function temporary(t: TestContext): string {
   return directory;
 }
 
-test("directory lock: held → a second process is refused and told the pid; released → free", async (t) => {
+test("lockDirectory: a second process is refused with the holder's PID until the lock is released", async (t) => {
   const directory = temporary(t);
   const lock = await lockDirectory(directory);
   assert.equal(
@@ -58,7 +58,7 @@ test("directory lock: held → a second process is refused and told the pid; rel
   assert.equal(await starter(t).start(directory), "held");
 });
 
-test("directory lock: within one process it excludes too", async (t) => {
+test("lockDirectory: a second lock within one process is refused too", async (t) => {
   const directory = temporary(t);
   const lock = await lockDirectory(directory);
   await assert.rejects(lockDirectory(directory), { name: "HostError" });
@@ -66,7 +66,7 @@ test("directory lock: within one process it excludes too", async (t) => {
   await (await lockDirectory(directory)).release();
 });
 
-test("directory lock: kill -9 of the holder → free at once, no files pile up", async (t) => {
+test("lockDirectory: kill -9 of the holder frees the lock at once, and no files accumulate", async (t) => {
   const directory = temporary(t);
   for (let round = 0; round < 3; round += 1) {
     const holder = starter(t);
@@ -79,7 +79,7 @@ test("directory lock: kill -9 of the holder → free at once, no files pile up",
   await lock.release();
 });
 
-test("directory lock: a stopped holder still holds", async (t) => {
+test("lockDirectory: a holder stopped by SIGSTOP keeps the lock", async (t) => {
   const directory = temporary(t);
   const holder = starter(t);
   assert.equal(await holder.start(directory), "held");
@@ -87,19 +87,19 @@ test("directory lock: a stopped holder still holds", async (t) => {
   await assert.rejects(lockDirectory(directory), new RegExp(`process ${holder.process.pid}`));
 });
 
-test("directory lock: simultaneous starters → exactly one holds, in every round", async (t) => {
+test("lockDirectory: exactly one of several concurrent processes gets the lock", async (t) => {
   const starters = [starter(t), starter(t), starter(t)];
   const rounds = Math.max(20, Math.min(Number(process.env["FUZZ_RUNS"] ?? 40), 2000));
   for (let round = 0; round < rounds; round += 1) {
     const directory = temporary(t);
-    // What a killed process left must not disturb.
+    // A lock directory left by a killed process must not matter.
     mkdirSync(join(directory, "lock"), { recursive: true });
     const answers = await Promise.all(starters.map((one) => one.start(directory)));
     assert.equal(answers.filter((answer) => answer === "held").length, 1, answers.join("\n"));
   }
 });
 
-test("directory lock: a long path is no obstacle; an unwritable one is told", async (t) => {
+test("lockDirectory: a long path works, and an unwritable one is an error that names it", async (t) => {
   const directory = join(temporary(t), "x".repeat(120), "y".repeat(120));
   mkdirSync(directory, { recursive: true });
   const lock = await lockDirectory(directory);
@@ -111,7 +111,7 @@ test("directory lock: a long path is no obstacle; an unwritable one is told", as
   );
 });
 
-test("directory lock: a locked directory → can be copied, and the copy is not locked", async (t) => {
+test("lockDirectory: a locked directory can be copied, and the copy is not locked", async (t) => {
   const [directory, copy] = [temporary(t), temporary(t)];
   const lock = await lockDirectory(directory);
   const entries = readdirSync(directory, { recursive: true, withFileTypes: true });
@@ -123,7 +123,7 @@ test("directory lock: a locked directory → can be copied, and the copy is not 
   await lock.release();
 });
 
-test("directory lock: the socket of Holdfast 0.1 → refuses while it listens, then removed", async (t) => {
+test("lockDirectory: Holdfast 0.1's socket blocks the lock while it listens, and is removed once stale", async (t) => {
   const directory = temporary(t);
   const place = join(directory, "lock");
   mkdirSync(place);

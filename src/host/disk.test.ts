@@ -11,7 +11,7 @@ function temporary(): { path: string; [Symbol.dispose](): void } {
   return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true }) };
 }
 
-test("disk: what was written, durably or not, is read back at its offset", async () => {
+test("hostDisk: plain and durable writes are read back at their offsets", async () => {
   using directory = temporary();
   const path = join(directory.path, "a");
   const file = await hostDisk.open(path, "create");
@@ -29,7 +29,7 @@ test("disk: what was written, durably or not, is read back at its offset", async
   assert.equal(statSync(path).mode & 0o777, 0o600);
 });
 
-test("disk: durable writes go to the opened file after it was renamed", async () => {
+test("hostDisk: durable writes go to the opened file after it was renamed", async () => {
   using directory = temporary();
   const file = await hostDisk.open(join(directory.path, "new.tmp"), "create");
   await hostDisk.rename(join(directory.path, "new.tmp"), join(directory.path, "new"));
@@ -39,7 +39,7 @@ test("disk: durable writes go to the opened file after it was renamed", async ()
   assert.equal((await hostDisk.readFile(join(directory.path, "new"))).toString(), "x");
 });
 
-test("disk: past the cache, over what a reader has cached → it reads what is new", async () => {
+test("hostDisk: a read after an O_DIRECT write returns the new data, not cached pages", async () => {
   using directory = temporary();
   const file = await hostDisk.open(join(directory.path, "a"), "create");
   const pages = alignedBuffer(8192);
@@ -52,7 +52,7 @@ test("disk: past the cache, over what a reader has cached → it reads what is n
   await file.close();
 });
 
-test("disk: past the cache, but not in whole pages → written all the same", async () => {
+test("hostDisk: an unaligned writeUncached still writes its data", async () => {
   using directory = temporary();
   const file = await hostDisk.open(join(directory.path, "a"), "create");
   await file.writeUncached?.(Buffer.from("abc"), 1);
@@ -61,7 +61,7 @@ test("disk: past the cache, but not in whole pages → written all the same", as
   assert.equal(readFileSync(join(directory.path, "a"), "latin1"), "\0abcde");
 });
 
-test("disk: open modes → create refuses what exists, write and read need it", async () => {
+test("hostDisk: mode create fails if the file exists, and read and write fail if it does not", async () => {
   using directory = temporary();
   const path = join(directory.path, "a");
   await assert.rejects(hostDisk.open(path, "write"), { code: "ENOENT" });
@@ -76,7 +76,7 @@ test("disk: open modes → create refuses what exists, write and read need it", 
   await hostDisk.syncDirectory(directory.path);
 });
 
-test("disk: directories are made with their parents; where that cannot be, it is told", async () => {
+test("hostDisk: makeDirectory creates parents, and rejects a path that cannot be a directory", async () => {
   using directory = temporary();
   const path = join(directory.path, "a/b/c");
   await hostDisk.makeDirectory(path);
@@ -88,7 +88,7 @@ test("disk: directories are made with their parents; where that cannot be, it is
   await assert.rejects(hostDisk.makeDirectory(join(path, "f/g")), { code: "ENOTDIR" });
 });
 
-test("disk: a large write and read are whole", async () => {
+test("hostDisk: a large write and read are complete", async () => {
   using directory = temporary();
   const bytes = Buffer.alloc(9_000_001, "0123456789");
   const file = await hostDisk.open(join(directory.path, "big"), "create");
@@ -99,7 +99,7 @@ test("disk: a large write and read are whole", async () => {
   await file.close();
 });
 
-test("disk: without sync → the same bytes, and nothing is asked of the medium", async () => {
+test("withoutSync: writes the same bytes but never syncs", async () => {
   using directory = temporary();
   const asked: string[] = [];
   const disk = withoutSync({
@@ -136,8 +136,8 @@ test("disk: without sync → the same bytes, and nothing is asked of the medium"
   assert.deepEqual(asked, ["write"]);
 });
 
-// A member whose start ended at a bad sector said "EIO: i/o error, read", and not of which file.
-test("disk: a file that cannot be opened, or not be read → it is named", async () => {
+// Regression: a start that hit a bad sector reported "EIO: i/o error, read" without a path.
+test("hostDisk: an error from opening or reading a file names the file", async () => {
   using directory = temporary();
   const missing = join(directory.path, "missing");
   for (const path of [missing, directory.path]) {

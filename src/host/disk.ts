@@ -1,13 +1,10 @@
 /**
- * The real file system behind io/Disk.
- *
- * Every call is one hop through the thread pool. A durable write is one hop as well: it goes
- * through a second descriptor opened with O_DSYNC, so that the kernel does the write and the
- * fdatasync in one system call. Measured on this project's machine, 512 B at a time into a
- * preallocated file: 0.14 to 0.16 ms against 0.15 to 0.23 ms for write and fdatasync as two hops
- * (docs/design/transport.md).
- *
- * Other systems get those two hops. They cannot reopen a file that has been renamed, and on macOS
+ * Implements `Disk` on the real file system.
+ * Every call is one round trip through the thread pool. So is a durable write: it uses a second
+ * descriptor opened with O_DSYNC, which writes and syncs in one system call. For 512 B writes to a
+ * preallocated file, this measured 0.14 to 0.16 ms, against 0.15 to 0.23 ms for a write followed by
+ * fdatasync (docs/design/transport.md).
+ * Systems other than Linux use write and fdatasync. They cannot reopen a renamed file, and on macOS
  * only Node's fdatasync flushes the drive's cache; O_DSYNC does not.
  */
 import * as fs from "node:fs";
@@ -19,11 +16,11 @@ const DURABLE = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
 
 type Done = (error: Error | null) => void;
 
-/** A failure names `path`. */
+/** Runs a callback-style call as a promise, and adds `path` to its error. */
 function settle(path: string, run: (done: Done) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     run((error) =>
-      error === null || error === undefined ? resolve() : reject(placed(error, path)),
+      error === null || error === undefined ? resolve() : reject(withPath(error, path)),
     );
   });
 }
@@ -36,7 +33,7 @@ function openDescriptor(path: string, flags: number): Promise<number> {
   });
 }
 
-/** Writes until all is written: the kernel may take less, for instance at a signal. */
+/** Retries short writes, which happen for example when a signal arrives. */
 function writeAll(fd: number, bytes: Uint8Array, from: number, offset: number, done: Done): void {
   fs.write(fd, bytes, from, bytes.length - from, offset, (error, written) => {
     if (error) done(error);
@@ -46,7 +43,7 @@ function writeAll(fd: number, bytes: Uint8Array, from: number, offset: number, d
   });
 }
 
-/** The same file once more, with other flags; opened when it is first needed. */
+/** A second descriptor for the same file with other flags, opened on first use. */
 class Reopened {
   /** -1 until `open` has settled. */
   descriptor = -1;
@@ -64,7 +61,7 @@ class Reopened {
     const [first, second] = this.#paths;
     this.#opening ??= openDescriptor(first, this.#flags)
       .catch((error: NodeJS.ErrnoException) => {
-        // The flags are refused, which the path does not change, and it may be an old one.
+        // The flags are unsupported. Opening by path would not help, and the path may be stale.
         if (error.code === "EINVAL") throw error;
         return openDescriptor(second, this.#flags);
       })
@@ -73,7 +70,7 @@ class Reopened {
   }
 
   async close(): Promise<void> {
-    // Whoever wanted to write was told of a failure.
+    // A failed open was already reported to the writer.
     await this.#opening?.catch(() => undefined);
     if (this.descriptor >= 0)
       await settle(this.#paths[1], (done) => fs.close(this.descriptor, done));
@@ -123,9 +120,9 @@ class HostFile implements OpenFile {
     });
   }
 
-  /** Not on this file system, or not aligned as it wants: through the cache from here on. */
+  /** EINVAL means that O_DIRECT is unsupported or misaligned: use the page cache from now on. */
   #writeRefused(error: NodeJS.ErrnoException, bytes: Uint8Array, offset: number): Promise<void> {
-    if (error.code !== "EINVAL") return Promise.reject(placed(error, this.path));
+    if (error.code !== "EINVAL") return Promise.reject(withPath(error, this.path));
     this.#isUncachedRefused = true;
     return this.writeDurable(bytes, offset);
   }
@@ -143,7 +140,7 @@ class HostFile implements OpenFile {
   #readOnce(into: Uint8Array, filled: number, offset: number): Promise<number> {
     return new Promise((resolve, reject) => {
       fs.read(this.#descriptor, into, filled, into.length - filled, offset, (error, count) =>
-        error ? reject(placed(error, this.path)) : resolve(count),
+        error ? reject(withPath(error, this.path)) : resolve(count),
       );
     });
   }
@@ -169,7 +166,7 @@ class HostFile implements OpenFile {
   }
 }
 
-/** Node's own recursive mkdir never returns where the kernel answers ENOENT for good (/proc). */
+/** Node's recursive mkdir loops forever where the kernel always returns ENOENT (/proc). */
 async function makeDirectories(path: string, mode: number): Promise<void> {
   try {
     await fs.promises.mkdir(path, mode);
@@ -187,7 +184,7 @@ async function makeDirectories(path: string, mode: number): Promise<void> {
 }
 
 /** Node names the file only in errors of calls that take a path, not a descriptor. */
-function placed(error: NodeJS.ErrnoException, path: string): Error {
+function withPath(error: NodeJS.ErrnoException, path: string): Error {
   if (error.path !== undefined) return error;
   error.message += ` '${path}'`;
   error.path = path;
@@ -232,7 +229,7 @@ export const hostDisk: Disk = {
     try {
       return await fs.promises.readFile(path);
     } catch (error) {
-      throw placed(error as NodeJS.ErrnoException, path);
+      throw withPath(error as NodeJS.ErrnoException, path);
     }
   },
   async space(path) {
@@ -243,7 +240,7 @@ export const hostDisk: Disk = {
   fetchedBytes: () => 512 * process.resourceUsage().fsRead,
 };
 
-/** `disk` without durability (`--unsafe-no-fsync`): a power cut may take what was written last. */
+/** `disk` without syncs (`--unsafe-no-fsync`). A power failure may lose the latest writes. */
 export function withoutSync(disk: Disk): Disk {
   return {
     ...disk,

@@ -2,6 +2,6 @@ import type { Entropy } from "../io/index.ts";
 
 /** The kernel's generator, through OpenSSL. */
 export const systemEntropy: Entropy = {
-  // Loaded when it is wanted: a short command does without.
+  // Loaded on demand, since most short commands do not need it.
   bytes: (count) => process.getBuiltinModule("node:crypto").randomBytes(count),
 };

@@ -1,6 +1,6 @@
 /**
- * What an operator has to mend: a port in use, a bad certificate, a locked directory. The message
- * is one line: what was tried, what was found, what to do. It is shown without a stack.
+ * A problem that the operator must fix: a port in use, a bad certificate, a locked directory. The
+ * message is one line that says what failed, why, and what to do. It is printed without a stack.
  */
 export class HostError extends Error {
   constructor(message: string, cause?: unknown) {

@@ -1,4 +1,4 @@
-/** Bodies that node:http reads, as io/HttpBody. */
+/** Implements `HttpBody` on a node:http message. */
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
 import type { HttpBody, HttpBodyEvents } from "../io/index.ts";
@@ -6,7 +6,7 @@ import { readDirectly } from "./direct-socket.ts";
 
 export class IncomingBody implements HttpBody {
   readonly #message: IncomingMessage;
-  /** What is paused and resumed. */
+  /** The stream to pause and resume: the message, or its socket once the parser is bypassed. */
   #source: Readable;
 
   constructor(message: IncomingMessage) {
@@ -34,7 +34,7 @@ export class IncomingBody implements HttpBody {
       if (!isOver) events.onData(chunk);
     };
     message.on("data", onData);
-    if (isAllThatComes(message)) this.#leaveOutParser(onData);
+    if (isUnframed(message)) this.#bypassParser(onData);
     message.on("end", () => {
       if (isOver) return;
       stop();
@@ -54,16 +54,16 @@ export class IncomingBody implements HttpBody {
   }
 
   /**
-   * Messages of members come this way, each of them waited for: node:http takes as long for one as
-   * we do. Once it has given out what it had, the connection's bytes go to `onData` directly. Its
-   * end is still node:http's to tell.
+   * Raft messages arrive this way, and node:http's parser would double the time spent on each. Once
+   * the parser has emitted what it buffered, the socket's bytes go to `onData` directly. node:http
+   * still reports the end of the body.
    */
-  #leaveOutParser(onData: (chunk: Buffer) => void): void {
+  #bypassParser(onData: (chunk: Buffer) => void): void {
     const message = this.#message;
     message.once("data", () => {
       setImmediate(() => {
         if (message.destroyed || message.readableEnded) return;
-        if (message.readableLength > 0 || message.isPaused()) return this.#leaveOutParser(onData);
+        if (message.readableLength > 0 || message.isPaused()) return this.#bypassParser(onData);
         const { socket } = message;
         socket.removeAllListeners("data");
         readDirectly(socket, onData);
@@ -85,8 +85,8 @@ export class IncomingBody implements HttpBody {
   }
 }
 
-/** An answer whose body ends with its connection: there is nothing between its bytes. */
-function isAllThatComes({ statusCode, headers }: IncomingMessage): boolean {
+/** Whether the response body has no framing and ends when the connection closes. */
+function isUnframed({ statusCode, headers }: IncomingMessage): boolean {
   const isFramed = "transfer-encoding" in headers || "content-length" in headers;
   return statusCode === 200 && !isFramed;
 }

@@ -1,4 +1,4 @@
-/** io/HttpClient by node:http: requests of a member to other members' peer URLs. */
+/** Implements `HttpClient` with node:http, for a member's requests to its peers. */
 import type { ClientRequest, ClientRequestArgs, IncomingMessage } from "node:http";
 import { connect as connectSocket, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -13,9 +13,9 @@ import { Agent, request as openRequest } from "./node-http.ts";
 import type { TlsMaterial } from "./tls-material.ts";
 
 export interface HttpClientOptions {
-  /** For https and unixs URLs: shown to whoever asks for a certificate, and whom to trust. */
+  /** For https and unixs URLs: the client certificate and the trusted CAs. */
   readonly tls?: TlsMaterial;
-  /** The other side's certificate is not checked: it signed it itself (--peer-auto-tls). */
+  /** Do not verify the server's certificate, which is self-signed (--peer-auto-tls). */
   readonly isUnverified?: boolean;
   /** The name that a server's certificate must have, instead of the host in its URL. */
   readonly serverName?: string | undefined;
@@ -23,13 +23,13 @@ export interface HttpClientOptions {
 
 const KEEP_ALIVE_DELAY_MS = 10_000;
 /**
- * Connections kept for the next request to one member. Beyond: closed after use. A follower passes
- * on the renewals of its clients' leases, one request each: a new connection for most of them takes
- * longer than the answer, and a port that the system keeps for a minute.
+ * Idle connections kept per peer; further ones are closed after use. A follower forwards each lease
+ * renewal as one request. A new connection would take longer than the request itself, and leave a
+ * port in TIME_WAIT for a minute.
  */
 const IDLE_CONNECTIONS_MAX = 64;
 
-/** Of a streamed body, sent before everything else of the event loop has its turn. */
+/** Bytes of a streamed body that are sent before yielding to the event loop. */
 const TURN_BYTES = 256 * 1024;
 
 /** Node hands these through to `createConnection`. */
@@ -44,7 +44,7 @@ export function openHttpClient(options: HttpClientOptions = {}): HttpClient {
   const alone = new PeerAgent(options, names, false);
   return {
     request: async (request) => {
-      // A streamed body may be answered before its end: nothing can follow it then.
+      // The response to a streamed body may come early, which leaves the connection unusable.
       const agent = request.isAlone === true || !isWhole(request.body) ? alone : kept;
       try {
         return await exchange(agent, request);
@@ -60,7 +60,7 @@ export function openHttpClient(options: HttpClientOptions = {}): HttpClient {
   };
 }
 
-/** A kept connection that the other side had closed meanwhile: worth another try. */
+/** The server had closed a pooled connection. The request can be retried on a new one. */
 class StaleConnection extends Error {}
 
 class PeerAgent extends Agent {
@@ -224,8 +224,8 @@ function isWhole(body: HttpClientRequest["body"]): body is Buffer | undefined {
 }
 
 /**
- * Writes the body as fast as it is taken, until an answer comes, welcome or not. A chunk is done
- * with when the next is asked for: what is so small that it may still wait then is copied.
+ * Writes the body with back-pressure, and stops as soon as any response arrives. The source may
+ * reuse a chunk once the next is requested, so small chunks, which may still be queued, are copied.
  */
 async function pump(
   outgoing: ClientRequest,

@@ -1,4 +1,4 @@
-/** io/HttpStreamHandler by node:http, for connections that the listener accepted and sniffed. */
+/** Implements `HttpStreamHandler` with node:http, for connections accepted by the listener. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type {
   HttpHeaders,
@@ -24,7 +24,7 @@ export interface HttpStreamServerOptions {
 }
 
 export class HttpStreamServer {
-  /** Takes connections, and is closed, by the listener. */
+  /** The listener passes connections to it and closes it. */
   readonly server: AcceptedServer;
   readonly #handler: HttpStreamHandler;
   readonly #logger: Logger;
@@ -34,7 +34,7 @@ export class HttpStreamServer {
     this.#handler = handler;
     this.#logger = options.logger;
     this.#isCrowded = options.isCrowded;
-    // A body may last for hours; its reader bounds the silence in it.
+    // A body may last for hours. Its reader applies an idle timeout instead.
     const requestTimeoutMs = 0;
     const { headersTimeoutMs } = options;
     this.server = new AcceptedServer(
@@ -74,7 +74,7 @@ function neutral(message: IncomingMessage, target: URL): HttpStreamRequest {
   };
 }
 
-/** Known before the end of the request was seen, which is right behind the head without one. */
+/** Decided from the headers, because `complete` is not set yet even if there is no body. */
 function hasBody({ headers }: IncomingMessage): boolean {
   return headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) > 0;
 }
@@ -95,7 +95,7 @@ class StreamResponse implements HttpStreamResponse {
   send(status: number, headers: HttpHeaders, body: Buffer | string = ""): void {
     const answer = this.#answer;
     if (answer.destroyed || answer.headersSent) return;
-    // What was not read of the request is not read to find the next one.
+    // Close the connection instead of draining the unread body to reach the next request.
     if (!this.#message.complete && hasBody(this.#message)) answer.setHeader("connection", "close");
     answer.writeHead(status, { ...headers, "content-length": Buffer.byteLength(body) });
     answer.end(body);
@@ -103,7 +103,7 @@ class StreamResponse implements HttpStreamResponse {
 
   writeHead(status: number, headers: HttpHeaders): void {
     const answer = this.#answer;
-    // The body ends with the connection, so that a write is its bytes and nothing else.
+    // No chunked encoding: the body ends with the connection, so writes need no framing.
     answer.useChunkedEncodingByDefault = false;
     answer.shouldKeepAlive = false;
     answer.writeHead(status, headers);
@@ -111,7 +111,7 @@ class StreamResponse implements HttpStreamResponse {
     answer.socket?.on("drain", () => this.events?.onDrain());
   }
 
-  /** Past node:http, which would hold it back until everything else of the turn is done. */
+  /** Bypasses node:http, which would buffer the write until the current callback has finished. */
   write(bytes: Buffer): boolean {
     const { socket } = this.#answer;
     if (socket === null) return false;

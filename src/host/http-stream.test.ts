@@ -1,4 +1,4 @@
-/** HTTP/1.1 with bodies as streams, both sides of it against each other. */
+/** Tests the streaming HTTP/1.1 client and server against each other. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -70,7 +70,7 @@ function read(
   });
 }
 
-test("exchange: path, query, headers and body → the handler's, and its answer back", async (t) => {
+test("HttpClient: path, query, headers and body reach the handler, and its response comes back", async (t) => {
   const seen: HttpStreamRequest[] = [];
   const { url } = await serve(t, async (request, response) => {
     seen.push(request);
@@ -89,7 +89,7 @@ test("exchange: path, query, headers and body → the handler's, and its answer 
   assert.equal(seen[0]?.headers["x-ask"], "1");
 });
 
-test("GET with a body, as members ask for hashes → read like any other", async (t) => {
+test("HttpClient: a GET can carry a body, as hash requests between members do", async (t) => {
   const { url } = await serve(t, async (request, response) => {
     response.send(200, {}, (await read(request.body)).text);
   });
@@ -97,7 +97,7 @@ test("GET with a body, as members ask for hashes → read like any other", async
   assert.equal((await read(answer.body)).text, "{}");
 });
 
-test("streamed body: chunks and trailers → arrive, as fast as they are read", async (t) => {
+test("streamed body: all chunks and the trailers arrive", async (t) => {
   const { url } = await serve(t, async (request, response) => {
     const { text, trailers } = await read(request.body);
     response.send(200, {}, `${text.length} ${trailers["x-sum"]}`);
@@ -115,7 +115,7 @@ test("streamed body: chunks and trailers → arrive, as fast as they are read", 
   assert.equal((await read(answer.body)).text, "1000000 all");
 });
 
-test("streamed body: its source fails → the request rejects with that, the server sees it broken", async (t) => {
+test("streamed body: a failing source rejects the request, and the server sees an error", async (t) => {
   const broken = Promise.withResolvers<unknown>();
   const begun = Promise.withResolvers<void>();
   const { url } = await serve(t, (request) => {
@@ -132,7 +132,7 @@ test("streamed body: its source fails → the request rejects with that, the ser
   assert.ok((await broken.promise) instanceof Error);
 });
 
-test("streamed body: answered before its end → the answer counts, the source is given up", async (t) => {
+test("streamed body: an early response is returned, and the source is closed", async (t) => {
   const { url } = await serve(t, (_request, response) => response.send(412, {}, "no"));
   const over = Promise.withResolvers<void>();
   async function* body(): AsyncGenerator<Buffer> {
@@ -151,7 +151,7 @@ test("streamed body: answered before its end → the answer counts, the source i
   await over.promise;
 });
 
-test("long answer: head at once, writes as they are made, end by either side → told", async (t) => {
+test("streamed response: headers and writes arrive at once, and the server sees the client close", async (t) => {
   const closed = Promise.withResolvers<void>();
   const { url } = await serve(t, (_request, response) => {
     response.events = { onDrain() {}, onClose: closed.resolve };
@@ -169,9 +169,9 @@ test("long answer: head at once, writes as they are made, end by either side →
   await closed.promise;
 });
 
-// A follower got its leader's messages only when the leader had applied a whole batch: node:http
-// holds back what is written until the end of the turn.
-test("long answer: a write → with the kernel before anything else is done", async (t) => {
+// Regression: node:http buffered writes, so a follower got the leader's messages only after the
+// leader had applied a whole batch.
+test("streamed response: a write reaches the kernel synchronously", async (t) => {
   const buffered = Promise.withResolvers<number>();
   const { url } = await serve(t, (_request, response) => {
     response.writeHead(200, {});
@@ -183,7 +183,7 @@ test("long answer: a write → with the kernel before anything else is done", as
   answer.body.destroy();
 });
 
-test("long answer: many parts, a reader that pauses between them → all bytes in order, the end", async (t) => {
+test("streamed response: a reader that pauses repeatedly gets all bytes in order, then the end", async (t) => {
   const parts = 200;
   const asked = Promise.withResolvers<() => void>();
   const { url } = await serve(t, (_request, response) => {
@@ -215,7 +215,7 @@ test("long answer: many parts, a reader that pauses between them → all bytes i
   assert.equal(count, parts * 1000);
 });
 
-test("long answer: a reader that pauses → write says no, then drains", async (t) => {
+test("streamed response: write returns false while the client is not reading, then onDrain fires", async (t) => {
   const drained = Promise.withResolvers<number>();
   const { url } = await serve(t, (_request, response) => {
     response.writeHead(200, {});
@@ -230,7 +230,7 @@ test("long answer: a reader that pauses → write says no, then drains", async (
   answer.body.destroy();
 });
 
-test("silence: in an answer's body or a request's → ended with ETIMEDOUT", async (t) => {
+test("HttpBody: an idle response or request body fails with ETIMEDOUT", async (t) => {
   const { url } = await serve(t, (request, response) => {
     if (request.method === "GET") return response.writeHead(200, {});
     read(request.body, 50).catch((error: { code?: string }) =>
@@ -247,7 +247,7 @@ test("silence: in an answer's body or a request's → ended with ETIMEDOUT", asy
   await assert.rejects(http.request(get(url, { method: "POST", body: body() })));
 });
 
-test("limits: no connection, no answer, nobody there, given up → rejected with its code", async (t) => {
+test("HttpClient: timeouts, failed connections, bad URLs and aborts reject with their error", async (t) => {
   const { url } = await serve(t, () => undefined);
   const http = client(t);
   await assert.rejects(http.request(get(url, { answerTimeoutMs: 30 })), { code: "ETIMEDOUT" });
@@ -273,14 +273,14 @@ test("streamed body: the other side reads nothing → ended with ETIMEDOUT after
   await assert.rejects(client(t).request(request), { code: "ETIMEDOUT" });
 });
 
-test("kept connection: closed by the other side between two requests → the second is asked anew", async (t) => {
+test("HttpClient: a request on a pooled connection that the server closed is retried", async (t) => {
   const sockets: Socket[] = [];
   let answers = 0;
   const server = createServer((socket) => {
     sockets.push(socket);
     socket.on("data", () => {
       answers += 1;
-      // The second request on a connection is answered with its end.
+      // Close the first connection at its second request.
       if (sockets.length === 1 && answers === 2) return void socket.destroy();
       socket.write("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok");
     });
@@ -301,8 +301,8 @@ test("kept connection: closed by the other side between two requests → the sec
   assert.equal(sockets.length, 2);
 });
 
-test("kept connections: many requests at once, and as many again → no new connection", async (t) => {
-  // Renewals of leases that a follower passes on: four were kept, and all others made anew.
+test("HttpClient: a second burst of concurrent requests reuses the pooled connections", async (t) => {
+  // Regression: only four were pooled, so most forwarded lease renewals opened a new connection.
   const addresses = new Set<string>();
   const { url } = await serve(t, (request, response) => {
     addresses.add(request.peer.address);
@@ -320,7 +320,7 @@ test("kept connections: many requests at once, and as many again → no new conn
   assert.equal(addresses.size, before);
 });
 
-test("unix socket: asked like any other URL", async (t) => {
+test("HttpClient: works over a unix socket", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-http-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const { url } = await serve(
@@ -332,7 +332,7 @@ test("unix socket: asked like any other URL", async (t) => {
   assert.equal((await read(answer.body)).text, "localhost");
 });
 
-test("handler: what it throws → 500 while nothing was sent, a cut connection after", async (t) => {
+test("HttpStreamServer: a handler that throws → 500, or a closed connection once headers are sent", async (t) => {
   const { url } = await serve(t, (request, response) => {
     if (request.path === "/late") response.writeHead(200, {});
     throw new Error("a fault");
@@ -346,7 +346,7 @@ test("handler: what it throws → 500 while nothing was sent, a cut connection a
   assert.equal((await read(late.body)).text, "");
 });
 
-test("streamed body: however fast it is taken → the event loop has its turns meanwhile", async (t) => {
+test("streamed body: yields to the event loop even when there is no back-pressure", async (t) => {
   const { url } = await serve(t, async (request, response) => {
     await read(request.body);
     response.send(204, {});
@@ -373,7 +373,7 @@ test("streamed body: however fast it is taken → the event loop has its turns m
   assert.ok(turns.size >= chunks / 5, `${chunks} chunks in ${turns.size} turns`);
 });
 
-test("server: enough idle keep-alive connections to fill it → all served, half stay open", async (t) => {
+test("HttpStreamServer: idle keep-alive connections take at most half of the connection limit", async (t) => {
   const { url, gate } = await serve(t, (_request, response) => response.send(200, {}, "ok"));
   let kept = 0;
   for (let count = 0; count < gate.connectionsMax; count += 1) {

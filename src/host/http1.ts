@@ -21,13 +21,13 @@ const EMPTY = Buffer.alloc(0);
 
 export interface Http1Options {
   readonly headersTimeoutMs: number;
-  /** Also for a WebSocket message. Beyond: 413, and the connection is closed without reading on. */
+  /** Also limits WebSocket messages. A larger body gets 413 and a closed connection. */
   readonly bodyBytesMax?: number | undefined;
   readonly logger: Logger;
 }
 
 export class Http1Server {
-  /** Takes connections, and is closed, by the listener. */
+  /** The listener passes connections to it and closes it. */
   readonly server: AcceptedServer;
   readonly #handler: HttpHandler;
   readonly #logger: Logger;
@@ -144,7 +144,7 @@ function readBody(
   message.on("end", () => done(chunks.length === 1 ? chunks[0] : Buffer.concat(chunks, length)));
 }
 
-/** Requests of each connection that wait to hear that their client is gone. */
+/** The `onGone` callbacks of each connection's pending requests. */
 const waiting = new WeakMap<Socket, Set<() => void>>();
 
 /**

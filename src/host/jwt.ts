@@ -73,7 +73,7 @@ function claimsOf(payload: Uint8Array, nowMs: number): TokenClaims | TokenReject
   if (nowMs >= expiresAtMs) return { cause: "it has expired" };
   if (nowMs < Math.floor(nbf) * 1_000) return { cause: 'it is not valid yet ("nbf")' };
   if (typeof username !== "string") return { cause: 'it has no "username" claim' };
-  // What Go makes of a negative one depends on the processor.
+  // Go's conversion of a negative number to uint64 depends on the CPU architecture.
   if (typeof revision !== "number" || revision < 0) {
     return { cause: 'its "revision" claim is missing, negative or not a number' };
   }

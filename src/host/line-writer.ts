@@ -1,11 +1,10 @@
 import { openSync, write } from "node:fs";
 
 /**
- * Appends lines to a descriptor away from the event loop: one write at a time, what comes meanwhile
- * goes out with the next one, in order.
- *
- * At most `backlogBytesMax` wait; what comes beyond is dropped and counted, because a stuck reader
- * of the log must not stop a member. Write errors (a closed pipe, a full disk) drop the lines too.
+ * Appends lines to a descriptor without blocking the event loop. One write is in flight at a time,
+ * and lines that arrive meanwhile are batched into the next, in order.
+ * Lines beyond `backlogBytesMax` are dropped and counted, because a stuck log reader must not stall
+ * the member. Write errors (a closed pipe, a full disk) also drop lines.
  */
 export class LineWriter {
   droppedLines = 0;
@@ -15,13 +14,13 @@ export class LineWriter {
   #isWriting = false;
   #idleWaiters: (() => void)[] = [];
 
-  /** `descriptor` may be a function, which is asked before each batch of whole lines. */
+  /** `descriptor` may be a function, which is called before each batch of whole lines. */
   constructor(descriptor: number | ((bytes: number) => number), backlogBytesMax: number) {
     this.#descriptorFor = typeof descriptor === "number" ? () => descriptor : descriptor;
     this.#backlogBytesMax = backlogBytesMax;
   }
 
-  /** Opens, or makes with mode 0600, the file at `path`. */
+  /** Opens the file at `path` for appending, creating it with mode 0600. */
   static open(path: string, backlogBytesMax: number): LineWriter {
     return new LineWriter(openSync(path, "a", 0o600), backlogBytesMax);
   }
@@ -35,7 +34,7 @@ export class LineWriter {
     if (!this.#isWriting) this.#start();
   }
 
-  /** Resolves when all that was written so far is with the kernel, or after `limitMs`. */
+  /** Resolves when all lines so far have reached the kernel, or after `limitMs`. */
   async flush(limitMs: number): Promise<void> {
     if (!this.#isWriting) return;
     await new Promise<void>((resolve) => {
@@ -47,7 +46,7 @@ export class LineWriter {
     });
   }
 
-  /** Lines of one turn of the event loop leave together. */
+  /** Batches the lines of one event-loop iteration into one write. */
   #start(): void {
     this.#isWriting = true;
     setImmediate(() => this.#next());

@@ -4,7 +4,7 @@ import { Prng } from "../base/index.ts";
 import { HostError } from "./host-error.ts";
 import { parseListenUrl } from "./listen-url.ts";
 
-test("listen url: each form that etcd binds is understood", () => {
+test("parseListenUrl: accepts every URL form that etcd binds", () => {
   const tcp = (url: string): unknown => {
     const { kind, isTls, ...rest } = parseListenUrl(url);
     return [kind, isTls, kind === "tcp" && "host" in rest ? [rest.host, rest.port] : undefined];
@@ -22,7 +22,7 @@ test("listen url: each form that etcd binds is understood", () => {
   assert.equal(parseListenUrl("unixs:///run/a.sock").isTls, true);
 });
 
-test("listen url: what cannot be bound is refused by name", () => {
+test("parseListenUrl: rejects URLs that cannot be bound", () => {
   for (const url of [
     "",
     "127.0.0.1:2379",
@@ -38,7 +38,7 @@ test("listen url: what cannot be bound is refused by name", () => {
   }
 });
 
-test("listen url: random text → an address or a HostError, nothing else", () => {
+test("parseListenUrl: random text → an address or a HostError, nothing else", () => {
   const prng = new Prng(7);
   const alphabet = "htps:/unix0127.[]@?#a ";
   const rounds = Number(process.env["FUZZ_RUNS"] ?? 2000);

@@ -15,9 +15,8 @@ export type ListenAddress =
 const URL_FORM = /^(https?|unixs?):\/\/(.*)$/;
 
 /**
- * Reads a URL that a server can bind: `http://`, `https://` with host and port, `unix://`,
- * `unixs://` with what is then a path ("unix://name:1" is the socket file "name:1" in the current
- * directory). Throws HostError.
+ * Parses a listen URL: `http://` or `https://` with host and port, or `unix://` or `unixs://` with
+ * a path ("unix://name:1" is the socket file "name:1" in the current directory). Throws HostError.
  */
 export function parseListenUrl(url: string): ListenAddress {
   const match = URL_FORM.exec(url);
@@ -59,7 +58,7 @@ function splitAuthority(url: string, rest: string): { host: string; port: number
   return { host: match[1] ?? match[2] ?? "", port };
 }
 
-/** What a TLS client tells of whom it wants, as Go's does: names, not addresses (RFC 6066, 3). */
+/** The TLS server name (SNI). As in Go, only host names are sent, not addresses (RFC 6066, 3). */
 export function serverNameOf(address: ListenAddress): { readonly servername?: string } {
   const isName = address.kind === "tcp" && address.host !== "" && isIP(address.host) === 0;
   return isName ? { servername: address.host } : {};

@@ -99,7 +99,7 @@ function get(url: string): Promise<{ status: number; body: string }> {
   });
 }
 
-test("listen: HTTP/1.1 and the HTTP/2 preface on one port → each to its own side (FR-11)", async (t) => {
+test("listen: serves HTTP/1.1 and HTTP/2 on one port (FR-11)", async (t) => {
   const { urls, connections } = await running(t, {});
   const url = urls[0] as string;
   assert.notEqual(portOf(url), 0);
@@ -113,7 +113,7 @@ test("listen: HTTP/1.1 and the HTTP/2 preface on one port → each to its own si
   socket.destroy();
 });
 
-test("listen: the preface one byte at a time, and a method that begins with P → told apart (FR-11)", async (t) => {
+test("listen: detects a preface sent byte by byte, and does not mistake PUT for it (FR-11)", async (t) => {
   const { urls, connections } = await running(t, {});
   const port = portOf(urls[0] as string);
   const slow = connectSocket({ port, host: "127.0.0.1", noDelay: true });
@@ -132,7 +132,7 @@ test("listen: the preface one byte at a time, and a method that begins with P �
   put.destroy();
 });
 
-test("listen: node:http2 and curl reach both sides (FR-11)", async (t) => {
+test("listen: works with node:http2 and with curl (FR-11)", async (t) => {
   const { urls } = await running(t, {
     onConnection: (connection) => {
       connection.events = {
@@ -159,8 +159,8 @@ test("listen: several requests of one HTTP/1.1 connection, pipelined → answere
   socket.destroy();
 });
 
-test("listen: a client that ends its side behind the request, as `printf ... | nc` → is answered", async (t) => {
-  // /health of a cluster takes a round with the others; whoever asked so was told nothing.
+test("listen: a client that half-closes after its request, like `printf ... | nc`, gets a response", async (t) => {
+  // Regression: /health needs a round trip to the peers, and such a client got no response.
   const answered = Promise.withResolvers<void>();
   const http: HttpHandler = async (request) => {
     await answered.promise;
@@ -172,12 +172,12 @@ test("listen: a client that ends its side behind the request, as `printf ... | n
   socket.on("data", (chunk: Buffer) => (text += chunk.toString()));
   socket.end("GET /health HTTP/1.0\r\n\r\n");
   await once(socket, "finish");
-  // Its end arrives before the answer is given: some turns of the loop that both sides share.
+  // Run a few event-loop iterations, so that the client's FIN arrives before the response.
   for (let turn = 0; turn < 5; turn += 1) await nextTurn();
   answered.resolve();
   await once(socket, "end");
   assert.match(text, /^HTTP\/1\.1 200 OK[^]*GET \/health/);
-  // Who ends its side and wants nothing, by whatever protocol, keeps no place.
+  // A client that half-closes without a request must not keep its slot, whatever its protocol.
   for (const begun of ["", "PR", "PRI * HTTP/2.0"]) {
     const idle = connectSocket({ port: portOf(urls[0] as string), allowHalfOpen: true });
     idle.resume();
@@ -307,7 +307,7 @@ test("listen: unix sockets, also named as host:port, a stale file replaced, a li
   );
 });
 
-test("listen: several URLs → all bound or none; a port in use is told with its URL", async (t) => {
+test("listen: several URLs → all bound or none; a port in use is reported with its URL", async (t) => {
   const { urls } = await running(t, { urls: ["http://127.0.0.1:0", "http://localhost:0"] });
   assert.equal(urls.length, 2);
   assert.notEqual(portOf(urls[0] as string), portOf(urls[1] as string));
@@ -328,7 +328,7 @@ test("listen: 0.0.0.0 → reached by IPv4 and, where there is IPv6, by IPv6", as
   assert.equal((await get(`http://127.0.0.1:${portOf(urls[0] as string)}/x`)).status, 200);
 });
 
-test("connect: writes, reads, end and close are told to the owner once", async (t) => {
+test("connect: delivers data, reports the close, and drops writes after it", async (t) => {
   const { urls } = await running(t, {});
   const connection = await connect(urls[0] as string);
   const seen: string[] = [];
@@ -353,8 +353,8 @@ test("connect: writes, reads, end and close are told to the owner once", async (
   await assert.rejects(connect("http://127.0.0.1:1"), /cannot connect to http:\/\/127.0.0.1:1: /);
 });
 
-// `connectTimeoutMs: Infinity`, or `--dial-timeout 720h`, left a millisecond.
-test("connect: more time than Node can count → is not over at once", async (t) => {
+// Regression: `connectTimeoutMs: Infinity` and `--dial-timeout 720h` timed out after 1 ms.
+test("connect: a timeout beyond setTimeout's range does not fire at once", async (t) => {
   const { urls } = await running(t, {});
   mock.timers.enable({ apis: ["setTimeout"] });
   t.after(() => mock.timers.reset());
@@ -363,9 +363,9 @@ test("connect: more time than Node can count → is not over at once", async (t)
   (await connecting).destroy();
 });
 
-// A stopped member's last answers were cut off where the client was far away: it gives window while
-// it reads, and the kernel answers what comes to a closed socket with a reset.
-test("connection: ended while the other side still writes → it gets all that was sent", async (t) => {
+// Regression: a stopping member's last responses to a distant client were cut off. The client sends
+// window updates as it reads, and the kernel answers data for a closed socket with a reset.
+test("SocketConnection: end delivers all data even if the peer is still writing", async (t) => {
   const { urls, connections } = await running(t, {});
   const socket = connectSocket({ port: portOf(urls[0] as string), host: "127.0.0.1" });
   socket.write("PRI x");
@@ -382,7 +382,7 @@ test("connection: ended while the other side still writes → it gets all that w
   assert.equal(length, 4_000_000);
 });
 
-test("connection: ended, and the other side does not end its own → closed all the same", async (t) => {
+test("SocketConnection: end closes the socket even if the peer never closes its side", async (t) => {
   const { urls, connections } = await running(t, {});
   const port = portOf(urls[0] as string);
   const socket = connectSocket({ port, host: "127.0.0.1", allowHalfOpen: true });
@@ -396,7 +396,7 @@ test("connection: ended, and the other side does not end its own → closed all 
   });
 });
 
-test("connection: ended, and the other side talks on without end → closed all the same", async (t) => {
+test("SocketConnection: end closes the socket even if the peer keeps sending", async (t) => {
   const { urls, connections } = await running(t, {});
   const port = portOf(urls[0] as string);
   const socket = connectSocket({ port, host: "127.0.0.1", allowHalfOpen: true });
@@ -417,7 +417,7 @@ test("connection: ended, and the other side talks on without end → closed all 
   socket.destroy();
 });
 
-test("connection: a reader that stops → write tells to wait, drain follows when it reads on", async (t) => {
+test("SocketConnection: write signals back-pressure, and onDrain fires once the peer reads", async (t) => {
   const { urls, connections } = await running(t, {});
   const socket = connectSocket({ port: portOf(urls[0] as string), host: "127.0.0.1" });
   socket.write("PRI x");

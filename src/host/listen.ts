@@ -1,9 +1,8 @@
 /**
  * Listeners for client and peer URLs: HTTP/2 and HTTP/1.1, plain and TLS, on one port (FR-11).
- *
- * A port that both http and https URLs name takes both: a TLS ClientHello is told from plain text
- * by its first byte. Inside, the HTTP/2 preface decides; ALPN only offers. HTTP/2 connections are
- * handed over as io/Connection, everything else goes to node:http and one HttpHandler.
+ * A port named by both an http and an https URL accepts both; the first byte identifies a TLS
+ * ClientHello. The HTTP version is then decided by the HTTP/2 preface, not by ALPN. HTTP/2
+ * connections are passed on as a `Connection`, and all others go to node:http.
  */
 import { rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
@@ -21,9 +20,7 @@ import { type TlsMaterial } from "./tls-material.ts";
 
 /** As etcd's (FR-12). Also bounds the wait for the first bytes of a connection. */
 export const HEADERS_TIMEOUT_MS = 5 * 60 * 1000;
-/**
- * Most of a TLS handshake is round trips; a client that takes longer only holds a place (FR-12).
- */
+/** A handshake takes only a few round trips. A slower client just occupies a slot (FR-12). */
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_DELAY_MS = 30_000;
 const BACKLOG = 4096;
@@ -52,53 +49,53 @@ export interface ListenOptions {
 }
 
 /** URLs that share one address, and so one socket. */
-interface Place {
+interface Binding {
   readonly address: ListenAddress;
   readonly urls: string[];
   isPlain: boolean;
   isTls: boolean;
 }
 
-/** Binds all URLs or none. Throws HostError with the URL that cannot be had and why. */
+/** Binds all URLs or none. Throws a HostError that names the URL and the reason. */
 export async function listen(options: ListenOptions): Promise<Listener[]> {
-  const front = new Front(options);
+  const acceptor = new Acceptor(options);
   const listeners: Listener[] = [];
   try {
-    for (const place of placesOf(options.urls)) {
-      if (place.isTls && options.tls === undefined) {
+    for (const binding of bindingsOf(options.urls)) {
+      if (binding.isTls && options.tls === undefined) {
         throw new HostError(
-          `${place.urls.join(", ")}: a TLS listener needs --cert-file and --key-file, or --auto-tls`,
+          `${binding.urls.join(", ")}: a TLS listener needs --cert-file and --key-file, or --auto-tls`,
         );
       }
-      listeners.push(...(await front.bind(place)));
+      listeners.push(...(await acceptor.bind(binding)));
     }
   } catch (error) {
     await Promise.all(listeners.map((listener) => listener.close()));
-    front.stop();
+    acceptor.stop();
     throw error;
   }
   return listeners;
 }
 
-function placesOf(urls: readonly string[]): Place[] {
-  const places = new Map<string, Place>();
+function bindingsOf(urls: readonly string[]): Binding[] {
+  const bindings = new Map<string, Binding>();
   let unnamed = 0;
   for (const url of urls) {
     const address = parseListenUrl(url);
     let key = address.kind === "unix" ? address.path : `${boundHost(address.host)}:${address.port}`;
-    // Port 0 asks for a port of its own each time.
+    // Each URL with port 0 gets its own port.
     if (address.kind === "tcp" && address.port === 0) key += `#${unnamed++}`;
-    const place = places.get(key) ?? { address, urls: [], isPlain: false, isTls: false };
-    place.urls.push(url);
-    if (address.isTls) place.isTls = true;
-    else place.isPlain = true;
-    places.set(key, place);
+    const binding = bindings.get(key) ?? { address, urls: [], isPlain: false, isTls: false };
+    binding.urls.push(url);
+    if (address.isTls) binding.isTls = true;
+    else binding.isPlain = true;
+    bindings.set(key, binding);
   }
-  return [...places.values()];
+  return [...bindings.values()];
 }
 
-/** What stands behind the sockets of one set of URLs. */
-class Front {
+/** Binds a set of URLs and routes each accepted connection by its protocol. */
+class Acceptor {
   readonly #options: ListenOptions;
   readonly #http1: AcceptedServer | undefined;
   #boundCount = 0;
@@ -114,31 +111,31 @@ class Front {
       this.#http1 = new Http1Server(http, { headersTimeoutMs, bodyBytesMax, logger }).server;
   }
 
-  async bind(place: Place): Promise<Listener[]> {
+  async bind(binding: Binding): Promise<Listener[]> {
     const server = createServer({
       noDelay: true,
       keepAlive: true,
       keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
       pauseOnConnect: true,
-      // Peers' streams have no end but that of the connection.
+      // Peer streams have no framing, so a FIN must close the connection.
       allowHalfOpen: this.#options.streams === undefined,
     });
     server.on("connection", (socket) =>
-      this.#options.gate.arrived(socket, () => this.#admit(socket, place)),
+      this.#options.gate.arrived(socket, () => this.#admit(socket, binding)),
     );
-    await bindServer(server, place, this.#options.reusePort ?? false);
+    await bindServer(server, binding, this.#options.reusePort ?? false);
     this.#boundCount += 1;
     server.on("error", (error) =>
       this.#options.logger.error("listener failed", { error: error.message }),
     );
-    return listenersOf(server, place, () => {
+    return listenersOf(server, binding, () => {
       this.#boundCount -= 1;
       if (this.#boundCount === 0) this.stop();
     });
   }
 
-  #admit(socket: Socket, place: Place): void {
-    if (place.isPlain) this.#sniff(socket, place.isTls);
+  #admit(socket: Socket, binding: Binding): void {
+    if (binding.isPlain) this.#sniff(socket, binding.isTls);
     else void this.#secure(socket);
   }
 
@@ -174,7 +171,7 @@ class Front {
     });
   }
 
-  /** Ends what is not a connection; HTTP/1.1 connections without a request too. */
+  /** Closes idle HTTP/1.1 connections and stops the HTTP server's timers. */
   stop(): void {
     this.#http1?.closeIdle();
     this.#http1?.close();
@@ -182,14 +179,14 @@ class Front {
 }
 
 /** One per URL; the socket closes with the last of them. */
-function listenersOf(server: Server, place: Place, onClosed: () => void): Listener[] {
-  let openCount = place.urls.length;
-  return place.urls.map((given) => ({
+function listenersOf(server: Server, binding: Binding, onClosed: () => void): Listener[] {
+  let openCount = binding.urls.length;
+  return binding.urls.map((given) => ({
     url: realUrl(given, server),
     close: async (): Promise<void> => {
       openCount -= 1;
       if (openCount !== 0) return;
-      // Does not wait for connections: they are the gate's.
+      // Does not wait for open connections, which the ConnectionGate owns.
       server.close();
       onClosed();
     },
@@ -202,8 +199,8 @@ function realUrl(given: string, server: Server): string {
   return given.replace(/:0(\/?)$/, `:${address.port}$1`);
 }
 
-async function bindServer(server: Server, place: Place, reusePort: boolean): Promise<void> {
-  const { address } = place;
+async function bindServer(server: Server, binding: Binding, reusePort: boolean): Promise<void> {
+  const { address } = binding;
   if (address.kind === "unix") {
     await removeStaleSocket(address.path, address.url);
     return start(server, address.url, { path: address.path });
@@ -252,7 +249,7 @@ function reasonOf(error: NodeJS.ErrnoException): string {
   }
 }
 
-/** A socket file that nobody listens on is what a killed process left. */
+/** Removes a socket file that nobody listens on, as a killed process leaves behind. */
 async function removeStaleSocket(path: string, url: string): Promise<void> {
   const code = await new Promise<string | undefined>((resolve) => {
     const probe = connect({ path });

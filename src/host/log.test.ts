@@ -35,19 +35,19 @@ test("log: a line is JSON with level, ts, caller, msg and then the fields, in th
   assert.equal((lines[1] as string).split('"caller"').length, 2, "caller stands once");
 });
 
-test("log: the level leaves out what is below it", async () => {
+test("log: lines below the level are omitted", async () => {
   assert.equal((await logged("debug", "json")).length, 3);
   assert.equal((await logged("warn", "json")).length, 1);
 });
 
-test("log: console format → tab separated for people", async () => {
+test("log: the console format is tab-separated", async () => {
   assert.match(
     (await logged("info", "console"))[0] as string,
     /Z\tinfo\tserver\tready to serve.*\t\{"address"/,
   );
 });
 
-test("line writer: a reader that does not read → lines beyond the backlog are dropped, in order", async () => {
+test("LineWriter: lines beyond the backlog are dropped, and the rest stay in order", async () => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-log-"));
   const path = join(directory, "out.log");
   const writer = LineWriter.open(path, 25);

@@ -1,8 +1,6 @@
 /**
- * Log lines in the shape of etcd's: one JSON object with level, ts, caller, msg and the fields.
- *
- * Lines are written away from the event loop (LineWriter). `flush` waits for them, for the last
- * lines of a process.
+ * Logs in etcd's format: one JSON object per line with level, ts, caller, msg and the fields.
+ * LineWriter writes the lines asynchronously. Call `flush` before the process exits.
  */
 import { createRequire } from "node:module";
 import type { pino } from "pino";
@@ -10,7 +8,7 @@ import type { LogFields, Logger, LogLevel } from "../io/index.ts";
 import { LineWriter } from "./line-writer.ts";
 import { type LogRotation, RotatingFile } from "./rotating-file.ts";
 
-/** Bytes that may wait for one output. Beyond: lines are dropped. */
+/** Bytes that may be queued for one output. Further lines are dropped. */
 const LOG_BACKLOG_BYTES_MAX = 4 * 1024 * 1024;
 
 export const LOG_LEVELS: readonly LogLevel[] = ["debug", "info", "warn", "error", "panic", "fatal"];
@@ -25,7 +23,7 @@ export interface LogOptions {
 }
 
 export interface HostLogger extends Logger {
-  /** Resolves when what was logged is written, or cannot be within half a second. Never rejects. */
+  /** Resolves when all lines are written, or after half a second. Never rejects. */
   flush(): Promise<void>;
   /** Whether lines come out on stderr. */
   readonly isOnStderr: boolean;
@@ -35,7 +33,7 @@ const FLUSH_LIMIT_MS = 500;
 
 let anchorMs = Date.now() - performance.now();
 
-/** Microseconds of the wall clock, which Date alone does not give; follows its jumps. */
+/** The wall-clock time with microseconds, which Date lacks. Follows jumps of the system clock. */
 function microsecondStamp(): string {
   const wall = Date.now();
   let now = anchorMs + performance.now();
@@ -77,8 +75,7 @@ interface Outputs {
 }
 
 /**
- * Loaded with the first log: the command line tools have none, and it would be a third of the time
- * that they take to start.
+ * Loaded on demand: the command line tools do not log, and pino would be a third of their start.
  */
 function loadPino(): typeof pino {
   return (createRequire(import.meta.url)("pino") as { readonly pino: typeof pino }).pino;

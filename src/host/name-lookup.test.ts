@@ -1,6 +1,6 @@
 /**
- * A member in another data centre was gone together with its name server. Each try to reach it
- * began a look-up that outlived the try, and soon the healthy members' names waited behind those.
+ * Regression: a remote member went down together with its DNS server. Each dial left a pending
+ * lookup behind, and soon the lookups of healthy members were queued behind them.
  */
 import assert from "node:assert/strict";
 import type { LookupAddress } from "node:dns";
@@ -13,7 +13,7 @@ type Answer = (error: NodeJS.ErrnoException | null, addresses: LookupAddress[]) 
 const HERE = { address: "10.0.0.1", family: 4 };
 const HERE_6 = { address: "fd00::1", family: 6 };
 
-/** Look-ups that are answered by the test. */
+/** A NameLookup whose system lookups are answered by the test. */
 class Names {
   readonly asked: string[] = [];
   readonly answers: Answer[] = [];
@@ -39,7 +39,7 @@ class Names {
   }
 }
 
-test("names: wanted many times at once → looked up once, and anew the next time", async () => {
+test("NameLookup: concurrent requests share one lookup, and a later request starts a new one", async () => {
   const names = new Names();
   const found = [names.find("a"), names.find("a", { all: true }), names.find("a", { family: 6 })];
   assert.deepEqual(names.asked, ["a"]);
@@ -51,7 +51,7 @@ test("names: wanted many times at once → looked up once, and anew the next tim
   assert.equal(names.asked.length, 2);
 });
 
-test("names: no answer, or none for the moment → the last one serves; a name that is gone is gone", async () => {
+test("NameLookup: uses the last result if a lookup is slow or fails temporarily, but not on ENOTFOUND", async () => {
   const names = new Names();
   const first = names.find("a");
   names.answer(HERE);
@@ -71,9 +71,9 @@ test("names: no answer, or none for the moment → the last one serves; a name t
   await assert.rejects(other, { code: "ENOTFOUND" });
 });
 
-// Each try to reach an endpoint whose name nobody answers for left a look-up behind, until those of
-// the other endpoints had no turn any more: a client never reached the members that were well.
-test("connect: tries to reach a name that nobody answers for → one look-up of it", async (t) => {
+// Regression: each dial of an unresolvable endpoint left a pending lookup behind. They starved the
+// lookups of the other endpoints, so the client never reached the healthy members.
+test("connect: repeated dials of a name whose lookup hangs share one lookup", async (t) => {
   const lookup = mock.method(process.getBuiltinModule("node:dns"), "lookup", () => undefined);
   t.after(() => lookup.mock.restore());
   for (let attempt = 0; attempt < 3; attempt += 1) {

@@ -1,17 +1,15 @@
 /**
- * Look-ups of host names for connections that are tried again and again.
- *
- * The system looks up few names at a time, and one that no name server answers for takes far longer
- * than whoever dials waits. So there is one look-up of a name at a time, whoever wants it, and
- * where it is slow or fails for the moment the last answer serves: names that cannot be looked up
- * keep nobody from those that could.
+ * Host name lookups for connections that are redialed repeatedly.
+ * The system resolves few names at a time, and an unanswered lookup far outlasts a dial timeout. So
+ * each name has at most one lookup in flight, and its last result is used if the lookup is slow or
+ * fails temporarily. Unresolvable names then cannot block the others.
  */
 import type { LookupAddress, LookupOptions } from "node:dns";
 import type { LookupFunction } from "node:net";
 
-/** Beyond: the last answer is taken. */
-const PATIENCE_MS = 500;
-/** Whose answers are kept; the oldest goes for a new one. */
+/** After this long, the last result is used. */
+const WAIT_MS_MAX = 500;
+/** Number of cached names. The oldest is evicted first. */
 const NAMES_MAX = 256;
 
 type Callback = Parameters<LookupFunction>[2];
@@ -21,7 +19,7 @@ type System = (
   callback: (error: NodeJS.ErrnoException | null, addresses: LookupAddress[]) => void,
 ) => void;
 
-/** Loaded with the first name: short commands that are given addresses need none of it. */
+/** Loads node:dns on demand, since commands that are given IP addresses do not need it. */
 const lookupOnce: System = (name, options, callback) =>
   process.getBuiltinModule("node:dns").lookup(name, options, callback);
 
@@ -59,7 +57,7 @@ export class NameLookup {
     const known = this.#known.get(name);
     if (known === undefined) return running;
     return new Promise((resolve, reject) => {
-      const limit = setTimeout(() => resolve(known), PATIENCE_MS);
+      const limit = setTimeout(() => resolve(known), WAIT_MS_MAX);
       running
         .then(resolve, (error: NodeJS.ErrnoException) => {
           if (error.code === "EAI_AGAIN") resolve(known);

@@ -1,7 +1,6 @@
 /**
- * Node's `node:http` without what an import of it brings. To import a builtin module, Node reads
- * every name that it exports, and one of these loads the whole of fetch: 38 ms of processor time
- * and 14 MB in a bare process (Node 24.21), 4 MB in a member.
+ * `node:http` without the cost of importing it. An import reads every export, and one of them loads
+ * all of fetch: 38 ms of CPU time and 14 MB in a bare process (Node 24.21), 4 MB in a member.
  */
 const http = process.getBuiltinModule("node:http");
 

@@ -1,6 +1,6 @@
 /**
- * The room's side door, for programs that only call out: what a client needs of the machine,
- * without the servers, certificates and logs that nobody there wants to wait for.
+ * The entry point for programs that only make outgoing connections. It omits the servers,
+ * certificates and logging, which are slow to load.
  */
 export { bootClock } from "./boot-clock.ts";
 export { systemClock } from "./clock.ts";

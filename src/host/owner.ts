@@ -1,10 +1,10 @@
-/** Files that an operator's command makes belong to whom the service runs as. */
+/** Gives files created by an operator's command to the user that the service runs as. */
 import { chownSync, existsSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 /**
- * Gives `target`, and all below it, the owner of `model`; nothing when it has that already. Only
- * root can give files away: run by the service's own user, there is nothing to do.
+ * Recursively gives `target` the owner of `model`. Does nothing unless run as root: only root can
+ * change owners, and the service's own user does not need to.
  */
 export function giveOwner(model: string, target: string): void {
   if (process.getuid?.() !== 0 || !existsSync(model) || !existsSync(target)) return;
@@ -12,7 +12,7 @@ export function giveOwner(model: string, target: string): void {
   giveTo(target, uid, gid);
 }
 
-/** Links stay as they are, and are not followed. */
+/** Symbolic links are neither changed nor followed. */
 function giveTo(path: string, uid: number, gid: number): void {
   const found = lstatSync(path);
   if (found.isDirectory()) {

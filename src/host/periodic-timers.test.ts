@@ -31,7 +31,7 @@ function world() {
   return { time, alarms, timers, passTo, record };
 }
 
-test("periodic timers: started at different moments → never early, and on shared wake-ups", () => {
+test("PeriodicTimers: timers started at different times share wake-ups and never fire early", () => {
   const { time, passTo, record } = world();
   const slow = record(200);
   passTo(7);
@@ -45,7 +45,7 @@ test("periodic timers: started at different moments → never early, and on shar
   assert.equal(time.wakeUps, 7);
 });
 
-test("periodic timers: a stall → one call, not one for each missed period", () => {
+test("PeriodicTimers: a stall → one call, not one for each missed period", () => {
   const { time, passTo, record } = world();
   const { calls } = record(100);
   time.nowMs = 1_020;
@@ -53,7 +53,7 @@ test("periodic timers: a stall → one call, not one for each missed period", ()
   assert.deepEqual(calls, [1_021, 1_100, 1_200]);
 });
 
-test("periodic timers: cancelled by another of the same wake-up → not called, and no alarm stays", () => {
+test("PeriodicTimers: a timer cancelled during the same wake-up does not run, and no timeout remains", () => {
   const { alarms, timers, passTo, record } = world();
   const first = timers.every(50, () => {
     first.cancel();

@@ -1,6 +1,6 @@
 /**
- * Periodic timers that wake the process together. A member has about ten. Each with a phase of its
- * own, they woke an idle one over 50 times a second, and a wake-up costs more than their work.
+ * Periodic timers that share wake-ups. A member has about ten. With independent phases they woke an
+ * idle member over 50 times a second, and a wake-up costs more than their work.
  */
 import type { Timer } from "../io/index.ts";
 
@@ -51,7 +51,7 @@ export class PeriodicTimers {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const periodic of this.#periodics) {
       if (periodic.dueMs <= nowMs) {
-        // Calls that a stall has missed are not made up for.
+        // Calls missed during a stall are skipped.
         periodic.dueMs = slotMs + periodic.periodMs;
         due.push(periodic);
       }

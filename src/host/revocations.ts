@@ -1,12 +1,11 @@
 import { DerError, type DerElement, DerTag, readDer, readPem } from "./der.ts";
 
 /**
- * The serial numbers that certificate revocation lists name, as lower-case hex without leading
- * zeros. `bytes` hold one list in DER or any number in PEM (RFC 5280 section 5.1).
- *
- * As etcd does, a certificate counts as revoked when its serial number is listed; the list's own
- * signature and dates are not judged, for the operator put the file there, and a list that is past
- * its nextUpdate must not lock everybody out. Throws DerError.
+ * Returns the serial numbers in certificate revocation lists, as lower-case hex without leading
+ * zeros. `bytes` holds one list in DER or any number in PEM (RFC 5280 section 5.1).
+ * As in etcd, a certificate is revoked if its serial number is listed. The list's signature and
+ * dates are not checked: the operator supplied the file, and a list past its nextUpdate must not
+ * lock everyone out. Throws DerError.
  */
 export function readRevokedSerials(bytes: Buffer): Set<string> {
   const lists =
@@ -32,7 +31,7 @@ function addSerials(serials: Set<string>, list: Buffer): void {
   }
 }
 
-/** Serial numbers as they are compared, from any hex form. */
+/** Normalizes a hex serial number for comparison. */
 export function serialKey(hex: string): string {
   return hex.toLowerCase().replace(/^0+(?=.)/, "");
 }

@@ -46,7 +46,7 @@ export function resetSignalActions(ignored: bigint): void {
   }
 }
 
-/** Calls `handle` from the event loop for the rest of the process's life, and unblocks them. */
+/** Unblocks `signals`, and calls `handle` for them from the event loop until the process exits. */
 export function handleSignals(signals: readonly number[], handle: (signal: number) => void): void {
   // An exception must not unwind through libuv.
   const callback = signalCallback((signal) => setImmediate(handle, signal));

@@ -25,9 +25,9 @@ function protocolOf(bytes: Buffer, mayBeTls: boolean): Protocol | undefined {
 }
 
 /**
- * Reads the first bytes of a connection and tells which protocol they begin. The socket is paused
- * when `found` is called, and `bytes` are no longer in it. Within `deadlineMs` or the socket is
- * destroyed; a socket that closes before is never reported.
+ * Reads the first bytes of a connection to detect its protocol. When `found` is called, the socket
+ * is paused and `bytes` have been consumed. The socket is destroyed if this takes longer than
+ * `deadlineMs`. `found` is not called for a socket that closes first.
  */
 export function sniff(
   socket: Socket,

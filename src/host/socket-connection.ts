@@ -4,11 +4,11 @@ import { DirectWriter, isTlsSocket, readDirectly } from "./direct-socket.ts";
 import { systemTimers } from "./timers.ts";
 
 /**
- * A connection that is being closed may be silent for so long with bytes to hand over, and may be
- * talked to for so long when it has handed over all.
+ * For a closing connection: the idle timeout while data is still unsent, and the longest time that
+ * it keeps reading after everything is sent.
  */
 const LINGER_MS = 10_000;
-/** All is handed over and the peer says nothing for so long: it need not close its side first. */
+/** Once everything is sent, close after this much idle time without waiting for the peer's FIN. */
 const LAST_SILENCE_MS = 1_000;
 
 const IPV4_IN_IPV6 = "::ffff:";
@@ -29,8 +29,8 @@ export function peerOf(socket: Socket): PeerInfo {
 }
 
 /**
- * A socket, plain or TLS, as io/Connection. One `write` is one write to the kernel; what is read
- * is never written to again.
+ * Implements `Connection` on a plain or TLS socket. Each `write` is one write to the kernel, and
+ * received chunks are never overwritten.
  */
 export class SocketConnection implements Connection {
   readonly peer: PeerInfo;
@@ -42,7 +42,7 @@ export class SocketConnection implements Connection {
   #error: Error | undefined;
   #isPausedByOwner = false;
 
-  /** `isDialled`: by us, who have all answers when we end it. */
+  /** `isDialled`: we are the client, so no responses are outstanding when we call `end`. */
   constructor(socket: Socket, isDialled = false) {
     this.#socket = socket;
     this.#writer = new DirectWriter(socket);
@@ -93,8 +93,8 @@ export class SocketConnection implements Connection {
     const socket = this.#socket;
     this.#linger();
     if (this.#isDialled) return socket.destroySoon();
-    // Read until the peer closes too: what comes to a closed socket is answered with a reset, and
-    // that takes from the peer what is still on its way.
+    // Keep reading until the peer closes too. Data for a closed socket triggers a reset, which
+    // makes the peer lose what is still in flight.
     socket.end(() => {
       socket.setTimeout(LAST_SILENCE_MS);
       const limit = systemTimers.after(LINGER_MS, () => socket.destroy());
@@ -107,7 +107,7 @@ export class SocketConnection implements Connection {
     this.#socket.destroy();
   }
 
-  /** A peer that takes nothing more must not keep a closing connection alive. */
+  /** A peer that stops reading must not keep a closing connection alive. */
   #linger(): void {
     this.#socket.setTimeout(LINGER_MS, () => this.#socket.destroy());
   }

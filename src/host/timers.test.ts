@@ -4,8 +4,8 @@ import { holdingTimers, systemTimers } from "./timers.ts";
 
 const DAY_MS = 86_400_000;
 
-// Backups every 30 days were made one after the other, without a pause.
-test("timers: a delay longer than Node can count → it runs then, once, or not when cancelled", (t) => {
+// Regression: with a backup period of 30 days, backups ran back to back.
+test("systemTimers: a delay beyond setTimeout's range fires once and on time, unless cancelled", (t) => {
   mock.timers.enable({ apis: ["setTimeout"] });
   t.after(() => mock.timers.reset());
   const ran: string[] = [];
@@ -18,8 +18,8 @@ test("timers: a delay longer than Node can count → it runs then, once, or not 
   assert.deepEqual(ran, ["kept"]);
 });
 
-// `holdfast ctl --command-timeout 720h` gave up after a millisecond.
-test("timers: a long delay that keeps the process alive → runs then, and no sooner", (t) => {
+// Regression: `holdfast ctl --command-timeout 720h` timed out after 1 ms.
+test("holdingTimers: a delay beyond setTimeout's range does not fire early", (t) => {
   mock.timers.enable({ apis: ["setTimeout"] });
   t.after(() => mock.timers.reset());
   const ran: string[] = [];

@@ -1,7 +1,7 @@
 import type { Timer, Timers } from "../io/index.ts";
 import { GRID_MS, PeriodicTimers } from "./periodic-timers.ts";
 
-/** Some 24 days. Node takes a longer delay for one of a millisecond. */
+/** About 24 days. Node treats a longer delay as 1 ms. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
 class TimeoutTimer implements Timer {
@@ -20,7 +20,7 @@ class TimeoutTimer implements Timer {
 
 type After = Timers["after"];
 
-/** Of any delay, in steps that Node can count. */
+/** Supports any delay by chaining timeouts of at most `DELAY_MS_MAX`. */
 class LongTimer implements Timer {
   readonly #after: After;
   #step: Timer;
@@ -50,7 +50,7 @@ function ofAnyDelay(after: After): After {
 const unheldAfter = ofAnyDelay((delayMs, run) => new TimeoutTimer(setTimeout(run, delayMs)));
 const periodic = new PeriodicTimers(() => performance.now(), unheldAfter);
 
-/** Node's timers. None keeps the process alive; `soon` runs after the input of this turn. */
+/** Node's timers. They do not keep the process alive. `soon` runs after pending I/O callbacks. */
 export const systemTimers: Timers = {
   after: unheldAfter,
   every: (periodMs, run) =>

@@ -58,7 +58,7 @@ interface Loaded {
 export class TlsMaterial {
   readonly asksForCertificate: boolean;
   readonly checksClientAddress: boolean;
-  /** Beyond it, rejected connections are logged at debug level. */
+  /** Limits the warnings about rejected connections. The rest are logged at debug level. */
   readonly rejectionWarnings = new LogBudget();
   readonly #options: TlsOptions;
   readonly #logger: Logger;

@@ -176,7 +176,7 @@ function client(name: string): ConnectionOptions {
   return { cert: pki.read(`${name}.pem`), key: pki.read(`${name}.key`) };
 }
 
-test("tls: HTTP/1.1 without ALPN, h2 by ALPN → each to its own side (FR-11)", async (t) => {
+test("tls: serves HTTP/1.1 without ALPN, and HTTP/2 with ALPN h2 (FR-11)", async (t) => {
   const { port, connections } = await secured(t, serverFiles());
   assert.match((await ask(port)).text, /^HTTP\/1\.1 200 OK\r\n[^]*hello nobody tls=true/);
   assert.equal(connections.length, 0);
@@ -187,7 +187,7 @@ test("tls: HTTP/1.1 without ALPN, h2 by ALPN → each to its own side (FR-11)", 
   session.destroy();
 });
 
-/** Two URLs of port 0 would get two ports: one that was free a moment ago, or the next such one. */
+/** Two URLs with port 0 would get two ports, so this finds a free port and retries on a race. */
 async function sharedPort(t: TestContext): Promise<{ urls: string[]; port: number }> {
   for (let attempt = 0; ; attempt += 1) {
     const probe = createServer().listen(0, "127.0.0.1");
@@ -228,7 +228,7 @@ test("tls: certificate and key replaced → the next handshake shows the new one
   assert.match((await ask(port)).certificate?.subject ?? "", /CN=server$/);
 
   copyFileSync(pki.path("server2.pem"), certFile);
-  // The key is still the former one: what was good stays in use, and it is told.
+  // The key does not match yet, so the old pair stays in use and an error is logged.
   assert.match((await ask(port)).certificate?.subject ?? "", /CN=server$/);
   assert.ok(logged.some((line) => line.includes("cannot be used")));
 
@@ -236,7 +236,7 @@ test("tls: certificate and key replaced → the next handshake shows the new one
   assert.match((await ask(port)).certificate?.subject ?? "", /CN=server2$/);
 });
 
-test("tls: a file is gone → told once, not at each handshake, and again the next time (TL-01)", async () => {
+test("tls: a missing file is logged once each time it disappears, not at every handshake (TL-01)", async () => {
   const [certFile, keyFile] = [pki.path("going.pem"), pki.path("going.key")];
   copyFileSync(pki.path("server.pem"), certFile);
   copyFileSync(pki.path("server.key"), keyFile);
@@ -251,7 +251,7 @@ test("tls: a file is gone → told once, not at each handshake, and again the ne
   }
 });
 
-test("tls: CA bundle replaced → clients of the new authority are let in, of the old no more (TL-01)", async (t) => {
+test("tls: after the CA bundle is replaced, only clients of the new CA are accepted (TL-01)", async (t) => {
   const trustedCaFile = pki.path("bundle.pem");
   copyFileSync(pki.path("ca2.pem"), trustedCaFile);
   const { port } = await secured(t, { ...serverFiles(), trustedCaFile });
@@ -342,7 +342,7 @@ test("tls: versions and cipher suites by Go's names; unknown ones refused by nam
   );
 });
 
-test("tls: https without material is refused at the start (TL-06)", async () => {
+test("tls: an https URL without a certificate is refused at startup (TL-06)", async () => {
   await assert.rejects(
     listen({ urls: ["https://127.0.0.1:0"], gate: new ConnectionGate(9), logger }),
     /needs --cert-file and --key-file/,
@@ -392,7 +392,7 @@ test("tls: a client that does not finish its handshake is closed (FR-12)", async
   assert.match((await ask(port)).text, /hello/);
 });
 
-test("self-signed: good for its names, with openssl and node:tls, and kept over restarts (TL-05)", async (t) => {
+test("self-signed: valid for its hosts in openssl and node:tls, and kept across restarts (TL-05)", async (t) => {
   const directory = pki.path("fixtures");
   const hosts = ["localhost", "127.0.0.1", "::1", "fe80::1:2"];
   const options = { hosts, validYears: 3, now: new Date() };
@@ -437,7 +437,7 @@ test("self-signed: expired, or about to → renewed, and used from the next hand
   assert.ok(logged.some((line) => line.includes("renewing it")));
 });
 
-test("tls: a certificate or CA near or past its end → a warning with its file", async () => {
+test("tls: a certificate or CA that has expired or soon will → a warning that names its file", async () => {
   const options = { ...serverFiles(), trustedCaFile: pki.path("ca.pem") };
   const material = await TlsMaterial.load(options, logger);
   const warningsAfter = (days: number): string[] => {
