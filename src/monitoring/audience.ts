@@ -1,4 +1,4 @@
-/** Who asks for a page that shows more to some callers than to others. */
+/** Identifies the caller of an endpoint whose content depends on the caller's privileges. */
 import { type Caller, parseBasicAuth } from "../auth/index.ts";
 import { errors } from "../errors/index.ts";
 import type { HttpRequest } from "../io/index.ts";

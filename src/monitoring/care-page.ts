@@ -5,9 +5,9 @@ import type { Member } from "../member/index.ts";
 import type { Audience } from "./audience.ts";
 
 /**
- * A stranger gets what response headers, /version, /metrics and /readyz show too. As over gRPC, the
- * members need a user and hashes of the store need root; repair events may quote hashes and keys.
- * `needs` names who would see more.
+ * An unauthenticated caller sees only what response headers, /version, /metrics and /readyz show.
+ * As over gRPC, the member list needs a user and store hashes need root, as do repair events, which
+ * may quote hashes and keys. `needs` names the privilege that would show more.
  */
 export function careOf(member: Member, audience: Audience, warnings: readonly Finding[]): object {
   const open = {

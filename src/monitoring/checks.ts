@@ -4,14 +4,14 @@ import { AlarmType } from "../wire/index.ts";
 import { alarmsOf, linearizableRead, type Probe, serializableRead } from "./probe.ts";
 import { findingText, type StateName } from "../diagnosis/index.ts";
 
-/** Undefined = ok, else the reason. */
+/** Returns the reason for a failure, or undefined if the check passes. */
 type Check = (probe: Probe) => Promise<string | undefined> | string | undefined;
 export type Checks = ReadonlyMap<string, Check>;
 
-/** Is the process worth keeping? */
+/** Liveness: a failure means that the process should be restarted. */
 export const LIVE_CHECKS: Checks = new Map<string, Check>([["serializable_read", localRead]]);
 
-/** Should it be sent traffic? */
+/** Readiness: a failure means that the member should get no traffic. */
 export const READY_CHECKS: Checks = new Map<string, Check>([
   ["data_corruption", dataCorruption],
   ["time_travel", timeTravel],
@@ -21,7 +21,7 @@ export const READY_CHECKS: Checks = new Map<string, Check>([
   ["non_learner", nonLearner],
 ]);
 
-/** A member that waits for a sound store refuses reads, and is to be left alone until then. */
+/** A quarantined member rejects reads while it waits for a new store, and must not be restarted. */
 function localRead(probe: Probe): string | undefined {
   return probe.member.isQuarantined ? undefined : serializableRead(probe);
 }
@@ -60,7 +60,7 @@ function nonLearner({ member }: Probe): string | undefined {
   return member.status().isLearner ? "the local member is a learner" : undefined;
 }
 
-/** How each check went the last time and how often it went so: etcd_server_healthcheck(s_total). */
+/** Each check's last result and its totals, for etcd_server_healthcheck(s_total). */
 export class CheckCounts {
   readonly last = new Map<string, boolean>();
   readonly totals = new Map<string, number>();
@@ -96,7 +96,7 @@ export async function runChecks(
     hasFailed ||= failure !== undefined;
     lines.push(failure === undefined ? `[+]${name} ok` : `[-]${name} failed: ${failure}`);
   }
-  // What needs attention but is no reason to send clients elsewhere.
+  // Non-blocking findings are listed, but do not fail the check.
   const findings = checks === READY_CHECKS ? probe.member.findings() : [];
   const warnings = findings.filter(({ isBlocking }) => !isBlocking);
   for (const finding of warnings) lines.push(`[!]${finding.state}: ${findingText(finding)}`);

@@ -1,16 +1,16 @@
-/** GET /health (HT-01 to HT-03): JSON, one word and a reason. */
+/** GET /health (HT-01 to HT-03): the health status and a reason, as JSON. */
 import type { HttpRequest, HttpResponse } from "../io/index.ts";
 import { alarmName } from "../wire/index.ts";
 import { alarmsOf, linearizableRead, type Probe, serializableRead } from "./probe.ts";
 
 export interface HealthOptions extends Probe {
-  /** 3.4 answers without a reason. */
+  /** False for etcd 3.4, whose response has no reason field. */
   readonly hasReason: boolean;
 }
 
 export class HealthPage {
   readonly #options: HealthOptions;
-  /** Answers since the start. */
+  /** Response counts since the start. */
   successes = 0;
   failures = 0;
 
@@ -32,7 +32,7 @@ export class HealthPage {
   }
 }
 
-/** The first thing that is wrong, in etcd's words. */
+/** The first problem found, in etcd's wording. */
 async function problem(
   options: HealthOptions,
   query: URLSearchParams,
@@ -48,7 +48,7 @@ async function problem(
   if (!isSerializable && member.status().leader === 0n) return "RAFT NO LEADER";
   const failure = isSerializable ? serializableRead(options) : await linearizableRead(options);
   if (failure !== undefined) return `RANGE ERROR:${failure}`;
-  // Its clients expect the voter that it was, and a learner rejects their requests.
+  // Clients still treat a rejoining member as a voter, but as a learner it rejects their requests.
   const isRejoining = member.findings().some(({ state }) => state === "rejoining");
   return isRejoining && !isSerializable ? "REJOINING AS LEARNER" : undefined;
 }

@@ -10,7 +10,7 @@ export interface MemberMetricsOptions {
   readonly serverVersion: string;
 }
 
-/** For one scrape: the member's measures are taken once, here. */
+/** Call once per scrape: it reads `member.measures` once. */
 export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts): MetricSource[] {
   const { member } = options;
   const { measures } = member;
@@ -23,7 +23,7 @@ export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts
     ...diskMetrics(measures),
     ...watchMetrics(measures),
     ...leaseMetrics(measures),
-    ...careMetrics(member, measures),
+    ...integrityMetrics(member, measures),
     ...checkMetrics(checks),
   ];
 }
@@ -103,7 +103,7 @@ function proposalMetrics(member: Member, measures: MemberMetrics): MetricSource[
   ];
 }
 
-/** A member by itself has seen one leader, itself, and nothing else of this. */
+/** Without cluster metrics, reports one leader change (its own election) and zeros. */
 function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
   return [
     counter(
@@ -145,8 +145,8 @@ function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
   ];
 }
 
-/** What no etcd has: integrity/ (docs/design/integrity.md). */
-function careMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
+/** Integrity and repair metrics, which etcd does not have (docs/design/integrity.md). */
+function integrityMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
   return [
     gauge("holdfast_quarantined", "1 while this member is quarantined.", () =>
       member.isQuarantined ? 1 : 0,

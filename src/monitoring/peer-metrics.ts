@@ -1,4 +1,4 @@
-/** What goes on between the members, under etcd's names: one row a peer. */
+/** Peer network metrics under etcd's names, with one series per peer. */
 import type { Histogram } from "../base/index.ts";
 import type { PeerMetrics } from "../io/index.ts";
 import type { Labels, MetricSource } from "./exposition.ts";
@@ -8,7 +8,7 @@ type LabelsOf = (row: PeerMetrics) => Labels;
 const to: LabelsOf = ({ id }) => ({ To: id.toString(16) });
 const from: LabelsOf = ({ id }) => ({ From: id.toString(16) });
 
-/** `localId` stands in labels; `read` answers a row for each member known now. */
+/** `localId` is used in labels. `read` returns the metrics of each currently known peer. */
 export function peerMetrics(localId: bigint, read: () => readonly PeerMetrics[]): MetricSource[] {
   const both: LabelsOf = ({ id }) => ({ Local: localId.toString(16), Remote: id.toString(16) });
   return [

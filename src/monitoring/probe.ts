@@ -1,11 +1,11 @@
-/** What the health pages ask of a member, each answer bounded in time. */
+/** The checks that the health endpoints run against a member, each with a time limit. */
 import { errorText } from "../base/index.ts";
 import { errors } from "../errors/index.ts";
 import type { Member } from "../member/index.ts";
 import type { Timers } from "../io/index.ts";
 import { type AlarmMember, emptyRangeRequest } from "../wire/index.ts";
 
-/** A probe that gets no answer says so before its caller gives up. */
+/** A read that hangs is reported as a timeout before the HTTP client gives up. */
 const READ_TIMEOUT_MS = 5_000;
 
 export interface Probe {
@@ -13,14 +13,14 @@ export interface Probe {
   readonly timers: Timers;
 }
 
-/** Those that concern this member: another one's own trouble is no reason to leave this one out. */
+/** The alarms that affect this member. Alarms scoped to another member do not make it unhealthy. */
 export function alarmsOf(member: Member): readonly AlarmMember[] {
   return member
     .alarms()
     .filter(({ isScoped, memberId }) => isScoped !== true || memberId === member.id);
 }
 
-/** Undefined when the read succeeds, else why not. */
+/** Returns the reason for a failure, or undefined if the read succeeds. */
 export function serializableRead(probe: Probe): string | undefined {
   try {
     const response = probe.member.kv.range({

@@ -18,17 +18,17 @@ export interface GatewayOptions {
   readonly timers: Timers;
   /** "3.7.1". */
   readonly serverVersion: string;
-  /** Minor version that we answer as: pages came and changed with it. */
+  /** The etcd minor version to behave as. It selects the fields of /health and /version. */
   readonly minorVersion: number;
-  /** Of the program itself, beside etcd's compatible version. */
+  /** Holdfast's own version, reported next to the etcd version. */
   readonly holdfastVersion: string;
-  /** Beside those of the member: the host's, the transport's. */
+  /** Metrics to export in addition to the member's, such as process and transport metrics. */
   readonly metrics: readonly MetricSource[];
   /** Extra fields of /debug/vars. */
   readonly variables: () => Readonly<Record<string, unknown>>;
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
   readonly trustsCertificates?: boolean;
-  /** Unsafe settings, for /care. They do not affect health, and strangers do not see them. */
+  /** Unsafe settings for /care. They do not affect health, and only users can see them. */
   readonly warnings?: () => readonly Finding[];
 }
 
@@ -46,9 +46,9 @@ const CHECK_PAGES: readonly (readonly [string, Checks])[] = [
 type Route = (request: HttpRequest) => Promise<HttpResponse>;
 
 export interface Gateway {
-  /** Everything: for the client URLs. */
+  /** All routes, for the client URLs. */
   readonly handler: HttpHandler;
-  /** /metrics and the health pages alone (HT-11). */
+  /** Only /metrics and the health endpoints (HT-11). */
   readonly metricsHandler: HttpHandler;
 }
 
@@ -119,7 +119,7 @@ function byAudience(options: GatewayOptions, page: (audience: Audience) => unkno
   };
 }
 
-/** HT-07, and our own version beside it. */
+/** GET /version (HT-07), with Holdfast's version added. */
 function version({ member, serverVersion, minorVersion, holdfastVersion }: GatewayOptions) {
   const cluster = member.clusterVersion ?? "not_decided";
   return json({
