@@ -1,4 +1,4 @@
-/** What a look at a cluster means: a row for each member, and what is wrong. */
+/** Interprets the status collected from a cluster: one row per member, and a list of findings. */
 import { quorumSize } from "../base/index.ts";
 import { type Finding, findingText } from "../diagnosis/index.ts";
 import { clusterFindings, memberFindings } from "./findings.ts";
@@ -7,15 +7,15 @@ import { clusterVerdict } from "./member-check.ts";
 import { type MemberRow, type Role, rowOf } from "./member-row.ts";
 
 export interface Assessment {
-  /** "healthy", "degraded", "unavailable", "unhealthy"; "unknown" when nobody could be asked. */
+  /** "healthy", "degraded", "unavailable", "unhealthy", or "unknown" if TLS blocked all queries. */
   readonly verdict: string;
   readonly isHealthy: boolean;
   readonly leader: string | undefined;
   readonly voters: number;
   readonly answeringVoters: number;
-  /** Voters that run and cannot be asked; they count as there in `spare`. */
+  /** Voters that are running but fail the TLS handshake. `spare` counts them as available. */
   readonly unknownVoters: number;
-  /** How many more voters may fail; below 0: as many are missing for a majority. */
+  /** How many more voters can fail. If negative, how many are missing for a quorum. */
   readonly spare: number;
   readonly rows: readonly MemberRow[];
   readonly findings: readonly Finding[];
@@ -23,7 +23,7 @@ export interface Assessment {
   readonly troubles: readonly string[];
 }
 
-/** Counters are measured since `before`, an earlier look, if there is one. */
+/** Counters are measured since `before`, the previous poll, if there is one. */
 export function assess(look: Look, minor: number, before?: Look): Assessment {
   const committed = committedOf(look);
   const earlier = new Map(before?.members.map((one) => [one.member.id, one.metrics]));
@@ -35,7 +35,7 @@ export function assess(look: Look, minor: number, before?: Look): Assessment {
   const led = count("leader", "follower", "learner");
   const unknownVoters = count("unknown");
   const needed = quorumSize(voting.length);
-  // Without a leader, a voter counts only while no majority follows one: else it is cut off.
+  // A leaderless voter counts only if no quorum follows a leader. Otherwise it is partitioned.
   const counting = led + unknownVoters + (led + unknownVoters < needed ? count("no leader") : 0);
   const spare = counting - needed;
   const answeringVoters = led + count("no leader", "recovering");
@@ -80,7 +80,7 @@ function hasConflict({ report }: MemberLook): boolean {
   return report?.findings.some(({ state }) => state === "incarnation-conflict") === true;
 }
 
-/** Members that the others should be connected to, by id. */
+/** The IDs of the members that the others should be connected to. */
 function connectableOf({ members }: Look): ReadonlySet<string> {
   const present = members.filter((one) => one.status !== undefined && !hasConflict(one));
   return new Set(present.map(({ member }) => member.id.toString(16)));

@@ -1,4 +1,4 @@
-/** Picks the rows of the table of states (diagnosis/) that apply to a look at a cluster. */
+/** Selects the states defined in diagnosis/ that apply to the status collected from a cluster. */
 import { diagnose, type Finding } from "../diagnosis/index.ts";
 import type { Look, MemberLook } from "./look.ts";
 import type { MetricsPage } from "./metrics-page.ts";
@@ -8,7 +8,7 @@ import { CLOCK_METRIC, type MemberRow, secondsText } from "./member-row.ts";
 const FSYNC_SECONDS_MAX = 0.1;
 const CLOCK_SECONDS_MAX = 1;
 const SHARE_MAX = 0.8;
-/** More than are committed between the requests to two members. */
+/** Exceeds what is normally committed between the Status requests to two members. */
 const LAG_ENTRIES_MAX = 1_000;
 
 const ACTIVE_PEERS = "etcd_network_active_peers";
@@ -71,7 +71,7 @@ export interface Surroundings {
   readonly names: ReadonlyMap<string, string>;
   /** The ids of those that responded. */
   readonly present: ReadonlySet<string>;
-  /** This member's metrics at the previous look. */
+  /** This member's metrics from the previous poll. */
   readonly before: MetricsPage | undefined;
 }
 
@@ -126,7 +126,7 @@ function presenceFindings(look: MemberLook, { id, name, role }: MemberRow): Find
 
 function alarmFindings(alarm: string, row: MemberRow, own: readonly Finding[]): Finding[] {
   const { name, quotaShare = 1 } = row;
-  // Compaction does not help where the quota has room.
+  // If the quota is not nearly used, the disk must be full, and compaction would not help.
   if (alarm === "NOSPACE") {
     return [diagnose(quotaShare < SHARE_MAX ? "disk-full" : "quota-exceeded", { name })];
   }

@@ -1,6 +1,6 @@
 /**
- * One look at a cluster: every member's status pages, Status and metrics are requested at once.
- * What does not arrive in time is missing, and no member delays another.
+ * Polls a cluster once, requesting every member's status pages, Status and metrics concurrently.
+ * Responses that time out are left out, and no member delays another.
  */
 import {
   type Client,
@@ -19,21 +19,21 @@ import { tlsTroubleOf } from "./tls-trouble.ts";
 export interface MemberLook {
   readonly member: ClusterMember;
   readonly health: MemberHealth;
-  /** Undefined: no answer. */
+  /** Undefined if the member did not respond. */
   readonly status: StatusResponse | undefined;
-  /** It runs, and TLS keeps it from being asked: what to do. Undefined where Status answers. */
+  /** The remedy if the member runs but the TLS handshake fails. Undefined if Status responded. */
   readonly tlsTrouble: string | undefined;
-  /** Who answers at its address, when that is a member of another cluster. */
+  /** Describes the member of another cluster that responds at this member's address, if any. */
   readonly stranger?: string;
   readonly metrics: MetricsPage | undefined;
   readonly report?: SelfReport | undefined;
-  /** Checks of its /readyz that fail, each with its reason: `time_travel: it acknowledged ...`. */
+  /** Its failing /readyz checks, each with the reason: `time_travel: it acknowledged ...`. */
   readonly notReady: readonly string[];
 }
 
 export interface Look {
   readonly members: readonly MemberLook[];
-  /** Of all members, as the first that answered knows them. */
+  /** The alarms of all members, from the first member that responded. */
   readonly alarms: readonly MemberAlarm[];
 }
 
@@ -47,20 +47,20 @@ class CredentialsNeeded extends Error {
   }
 }
 
-/** How a look asks; a test hands in answers of its own. */
+/** The requests that `lookAt` makes. Tests supply their own implementation. */
 export interface Asker {
   readonly minor: number;
-  /** The members as the first endpoint to answer knows them. Rejects when none does. */
+  /** The member list from the first endpoint that responds. Rejects if none does. */
   list(): Promise<MemberListResponse>;
-  /** The body of a page; rejects, in Go's words, when there is none in time. */
+  /** The response body. Rejects with Go's error text if the request fails or times out. */
   get(url: string): Promise<string>;
   status(endpoint: string): Promise<StatusResponse>;
   alarms(endpoint: string): Promise<readonly MemberAlarm[]>;
 }
 
 /**
- * Rejects when the members cannot be listed, and for nothing else. A member that has had no leader
- * since its start serves no gRPC; with `endpoints`, their status pages are used for the list then.
+ * Rejects only if the members cannot be listed. A member that has had no leader since it started
+ * serves no gRPC; in that case the list comes from the status pages of `endpoints`.
  */
 export async function lookAt(asker: Asker, endpoints: readonly string[] = []): Promise<Look> {
   const { clusterId, members } = await listMembers(asker, endpoints);
@@ -133,11 +133,11 @@ async function lookAtMember(
   if (status === undefined) {
     return { member, health: checked, status, tlsTrouble, metrics, notReady, report };
   }
-  if (status.header.clusterId !== clusterId) return lookAtStranger(member, status);
+  if (status.header.clusterId !== clusterId) return lookAtForeignMember(member, status);
   const look = { member, status, tlsTrouble: undefined, metrics, notReady, report };
   if (checked.verdict !== "unreachable") return { ...look, health: checked };
   if (metrics === undefined) return { ...look, health: healthByStatus(member, status) };
-  // It serves HTTP, so its /health is waiting for a read, which Status knows nothing of.
+  // It serves HTTP, so its /health must be blocked on a read, which Status does not reveal.
   const why = "no response from /health";
   const line = `member ${member.id.toString(16)} is unhealthy: ${why}\n`;
   return {
@@ -147,8 +147,8 @@ async function lookAtMember(
   };
 }
 
-/** What a member of another cluster says of itself says nothing of this one. */
-function lookAtStranger(member: ClusterMember, { header }: StatusResponse): MemberLook {
+/** The responder belongs to another cluster, so its status is discarded. */
+function lookAtForeignMember(member: ClusterMember, { header }: StatusResponse): MemberLook {
   const stranger = `member ${header.memberId.toString(16)} of cluster ${header.clusterId.toString(16)}`;
   const line = `member ${member.id.toString(16)} is unreachable: ${stranger} answers in its place\n`;
   return {
@@ -169,8 +169,8 @@ function failedChecks(page: string): string[] {
 }
 
 /**
- * Lists by all endpoints at once, so that a silent one costs nothing. Rejects with an
- * AggregateError whose message has the reasons.
+ * Asks all endpoints concurrently for the member list, so that an unresponsive one causes no delay.
+ * Rejects with an AggregateError whose message has the reasons.
  */
 export async function listByFirst(client: Client, timeoutMs: number): Promise<MemberListResponse> {
   const asked = client.endpoints.map((endpoint) =>
@@ -183,8 +183,8 @@ export async function listByFirst(client: Client, timeoutMs: number): Promise<Me
 }
 
 /**
- * Lists as a majority knows the members: one that is cut off from it still knows those of before,
- * and may be the first to answer. As `listByFirst` where no majority answers.
+ * Lists the members with a linearizable read, because a partitioned member may respond first with a
+ * stale list. Falls back to `listByFirst` without a quorum.
  */
 export async function listByMajority(
   client: Client,
@@ -198,12 +198,12 @@ export async function listByMajority(
   return await Promise.any(asked).catch(() => known);
 }
 
-/** Members that run and serve nobody: they do not list the others before a majority is there. */
+/** Describes members that are running but cannot list the cluster because they lack a quorum. */
 export async function waitingMembers(
   asker: Asker,
   endpoints: readonly string[],
 ): Promise<string[]> {
-  const told = endpoints.map(async (url) => {
+  const messages = endpoints.map(async (url) => {
     const page = await asker.get(`${url}/health`).catch(() => "");
     const reason = /"reason":"([^"]+)"/.exec(page)?.[1];
     if (reason === undefined) return [];
@@ -214,5 +214,5 @@ export async function waitingMembers(
     const next = reason.startsWith("TIME TRAVEL") ? "see its log" : "start the other members";
     return [`${url} is running and waiting for a quorum: ${reason}; ${next}`];
   });
-  return (await Promise.all(told)).flat();
+  return (await Promise.all(messages)).flat();
 }

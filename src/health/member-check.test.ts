@@ -12,8 +12,8 @@ const MEMBER: ClusterMember = {
 };
 const REFUSED = "dial tcp 10.10.1.12:2379: connect: connection refused";
 
-/** What is printed of a member whose pages are `pages`; text fails, in Go's words, after "!". */
-async function told(pages: Record<string, string>, minor = 7, member = MEMBER): Promise<string> {
+/** The output for a member that serves `pages`. A page that starts with "!" is a request error. */
+async function printed(pages: Record<string, string>, minor = 7, member = MEMBER): Promise<string> {
   const get = (url: string): Promise<string> => {
     const page = pages[url] ?? "!no page";
     return page.startsWith("!") ? Promise.reject(new Error(page.slice(1))) : Promise.resolve(page);
@@ -23,37 +23,37 @@ async function told(pages: Record<string, string>, minor = 7, member = MEMBER): 
 
 const URL = "https://10.10.1.12:2379/health";
 
-test("cluster-health: a member that says so → healthy, its id without leading zeros", async () => {
+test("checkMember: a healthy response → healthy, with the ID printed without leading zeros", async () => {
   const line =
     "member 7432a80b1896e97 is healthy: got healthy result from https://10.10.1.12:2379\n";
   const pages = ['{"health":"true"}', '{"health": "true"}', '{"health":true}'];
   pages.push('{"health":"true","reason":""}');
-  for (const page of pages) assert.equal(await told({ [URL]: page }), line, page);
+  for (const page of pages) assert.equal(await printed({ [URL]: page }), line, page);
 });
 
-test("cluster-health: a member without a leader → unhealthy", async () => {
+test("checkMember: a member without a leader → unhealthy", async () => {
   const line =
     "member 7432a80b1896e97 is unhealthy: got unhealthy result from https://10.10.1.12:2379\n";
   for (const page of ['{"health":"false","reason":"RAFT NO LEADER"}', '{"health":false}']) {
-    assert.equal(await told({ [URL]: page }), line, page);
+    assert.equal(await printed({ [URL]: page }), line, page);
   }
 });
 
-test("cluster-health: nobody listens → unreachable, in the words of the etcdctl wanted", async () => {
+test("checkMember: connection refused → unreachable, worded as in the selected etcdctl version", async () => {
   const last =
     "member 7432a80b1896e97 is unreachable: [https://10.10.1.12:2379] are all unreachable\n";
   const begin =
     "failed to check the health of member 7432a80b1896e97 on https://10.10.1.12:2379: Get ";
   assert.equal(
-    await told({ [URL]: `!${REFUSED}` }, 2),
+    await printed({ [URL]: `!${REFUSED}` }, 2),
     `${begin}${URL}: dial tcp 10.10.1.12:2379: getsockopt: connection refused\n${last}`,
   );
-  assert.equal(await told({ [URL]: `!${REFUSED}` }, 4), `${begin}"${URL}": ${REFUSED}\n${last}`);
+  assert.equal(await printed({ [URL]: `!${REFUSED}` }, 4), `${begin}"${URL}": ${REFUSED}\n${last}`);
 });
 
-test("cluster-health: the first URL that answers decides", async () => {
+test("checkMember: the first URL that responds decides", async () => {
   const clientUrls = ["http://a:1", "http://b:2", "http://c:3"];
-  const text = await told(
+  const text = await printed(
     { "http://a:1/health": "!EOF", "http://b:2/health": '{"health":"false"}' },
     7,
     { ...MEMBER, clientUrls },
@@ -65,21 +65,21 @@ test("cluster-health: the first URL that answers decides", async () => {
   );
 });
 
-test("cluster-health: whatever answers is no member → unreachable, no crash", async () => {
+test("checkMember: a response that is not a health page → unreachable", async () => {
   for (const page of ["", "<html>", "null", "[]", '{"health":7}', "{}"]) {
-    const text = await told({ [URL]: page });
+    const text = await printed({ [URL]: page });
     assert.match(text, /^failed to check .*\nmember .* are all unreachable\n$/, page);
   }
 });
 
-test("cluster-health: never started → no available published client urls", async () => {
+test("checkMember: never started → no available published client urls", async () => {
   assert.equal(
-    await told({}, 7, { ...MEMBER, clientUrls: [] }),
+    await printed({}, 7, { ...MEMBER, clientUrls: [] }),
     "member 7432a80b1896e97 is unreachable: no available published client urls\n",
   );
 });
 
-test("cluster-health: the last line and what it means up to 3.2 and since 3.3", () => {
+test("clusterVerdict: one healthy member is enough up to etcdctl 3.2, and all are needed since 3.3", () => {
   const cases: [Verdict[], string, string][] = [
     [["healthy", "healthy"], "healthy", "healthy"],
     [["healthy", "unreachable"], "healthy", "degraded"],

@@ -1,7 +1,7 @@
 /**
- * The health of each member as etcdctl of the second API told it: `GET <client URL>/health`, the
- * first URL that answers decides. Members are asked all at once, each with its own bound, so that
- * one that is frozen holds up nobody.
+ * Checks a member's health as the v2 `etcdctl cluster-health` did: `GET <client URL>/health`, where
+ * the first URL that responds decides. Callers check all members concurrently, each with its own
+ * timeout, so that a frozen member delays no other.
  */
 import type { ClusterMember, StatusResponse } from "../client/index.ts";
 
@@ -10,18 +10,18 @@ export type Verdict = "healthy" | "unhealthy" | "unreachable" | "unpublished";
 export interface MemberHealth {
   readonly member: ClusterMember;
   readonly verdict: Verdict;
-  /** In etcdctl's words, each with its newline. */
+  /** etcdctl's output lines, each ending in a newline. */
   readonly lines: readonly string[];
 }
 
 export interface HealthStyle {
-  /** Y of the etcdctl 3.Y whose words are wanted. */
+  /** The minor version of the etcdctl whose output to reproduce. */
   readonly minor: number;
-  /** The body of a page; rejects, in Go's words, when there is none in time. */
+  /** The response body. Rejects with Go's error text if the request fails or times out. */
   readonly get: (url: string) => Promise<string>;
 }
 
-/** From this etcdctl on the last line tells a cluster that has lost members from a whole one. */
+/** Since this etcdctl minor version, a cluster with unhealthy members is reported as degraded. */
 const DEGRADED_SINCE = 3;
 
 export async function checkMember(
@@ -49,7 +49,7 @@ export async function checkMember(
   return { member, verdict: "unreachable", lines };
 }
 
-/** Of a member whose client URLs serve gRPC alone: its Status knows what the page would say. */
+/** For a member whose client URLs serve only gRPC: derives its health from Status. */
 export function healthByStatus(
   member: ClusterMember,
   { leader, errors }: StatusResponse,
@@ -59,7 +59,7 @@ export function healthByStatus(
   return { member, verdict, lines: [line] };
 }
 
-/** Throws when it is no answer of a member. Old ones sent a bool. */
+/** Throws if `body` is not a /health response. Old etcd versions sent a boolean. */
 function isHealthyPage(body: string): boolean {
   let page: unknown;
   try {
@@ -75,14 +75,14 @@ function isHealthyPage(body: string): boolean {
 
 class NotHealthPage extends Error {}
 
-/** Since Go 1.14, with which etcdctl 3.4 and later are built, the URL stands in quotes. */
+/** Go's error text. Go 1.14, used by etcdctl 3.4 and later, began to quote the URL. */
 function goGetText(url: string, error: Error, minor: number): string {
   if (error instanceof NotHealthPage) return error.message;
   if (minor > DEGRADED_SINCE) return `Get "${url}": ${error.message}`;
   return `Get ${url}: ${error.message.replace(": connect: ", ": getsockopt: ")}`;
 }
 
-/** The last line, and the exit code that goes with it: 0, or 5. */
+/** The summary line, and whether the cluster is healthy (exit code 0, otherwise 5). */
 export function clusterVerdict(
   verdicts: readonly Verdict[],
   minor: number,

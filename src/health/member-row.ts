@@ -24,16 +24,16 @@ export interface MemberRow {
   /** Entries that the leader has committed and this member has not applied. */
   readonly lagEntries: number | undefined;
   readonly dbBytes: number | undefined;
-  /** Of the quota, 0 to 1. */
+  /** The fraction of the quota in use, from 0 to 1. */
   readonly quotaShare: number | undefined;
-  /** 99 of 100 syncs of the log took no longer. */
+  /** The 99th percentile of WAL fsync latency. */
   readonly fsyncSeconds: number | undefined;
   /** The largest difference to another member's clock. */
   readonly clockSeconds: number | undefined;
   readonly alarms: readonly string[];
 }
 
-/** With fewer fsyncs between two looks, all since the member's start are used. */
+/** With fewer fsyncs between two polls, the percentile covers all since the member's start. */
 const FSYNCS_MIN = 100;
 const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
 export const CLOCK_METRIC = "holdfast_peer_clock_difference_seconds";

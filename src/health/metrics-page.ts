@@ -1,11 +1,11 @@
-/** What is asked of a member's /metrics: numbers by name, and shares of a histogram. */
+/** Parses a member's /metrics page into values by name and histogram quantiles. */
 
 interface Sample {
   readonly labels: ReadonlyMap<string, string>;
   readonly value: number;
 }
 
-/** Lines of a page that are read; whoever sends more is no member. */
+/** Further lines are ignored. No real member sends this many. */
 const LINES_MAX = 100_000;
 const LINE = /^([A-Za-z_:][A-Za-z0-9_:]*)(?:\{(.*)\})? (\S+)/;
 const LABEL = /([A-Za-z_][A-Za-z0-9_]*)="((?:[^"\\]|\\.)*)"/g;
@@ -13,7 +13,7 @@ const LABEL = /([A-Za-z_][A-Za-z0-9_]*)="((?:[^"\\]|\\.)*)"/g;
 export class MetricsPage {
   readonly #samples = new Map<string, Sample[]>();
 
-  /** The Prometheus text format; a line that is none of it is passed over. */
+  /** Parses the Prometheus text format, ignoring invalid lines. */
   constructor(text: string) {
     for (const line of text.split("\n", LINES_MAX)) {
       const [, name, labels = "", value] = line.startsWith("#") ? [] : (LINE.exec(line) ?? []);
@@ -43,15 +43,15 @@ export class MetricsPage {
     return found.reduce((sum, { value }) => sum + value, 0);
   }
 
-  /** The values of one label of samples that are `wanted`. */
+  /** The values of `label` for the samples whose value is `wanted`. */
   labelsWhere(name: string, label: string, wanted: number): string[] {
     const found = (this.#samples.get(name) ?? []).filter(({ value }) => value === wanted);
     return found.flatMap(({ labels }) => labels.get(label) ?? []);
   }
 
   /**
-   * The upper bound of the bucket that holds the quantile, without what `before` had counted
-   * already; undefined when nothing was counted, Infinity beyond the last bucket.
+   * The upper bound of the bucket that holds the quantile, excluding observations already in
+   * `before`. Undefined if there are none, and Infinity beyond the last bucket.
    */
   quantile(name: string, share: number, before?: MetricsPage): number | undefined {
     const buckets = this.#buckets(name, before);
@@ -60,7 +60,7 @@ export class MetricsPage {
     return buckets.find(({ count }) => count >= share * total)?.bound;
   }
 
-  /** How often a histogram has counted. */
+  /** The number of observations in a histogram. */
   count(name: string): number {
     return this.value(`${name}_count`) ?? 0;
   }

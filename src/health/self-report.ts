@@ -1,4 +1,4 @@
-/** A member's own account of itself: its /care page, which it serves even without a leader. */
+/** Parses the state that a member reports on /care, which it serves even without a leader. */
 import type { ClusterMember } from "../client/index.ts";
 import { type Finding, parseFindings } from "../diagnosis/index.ts";
 
@@ -11,7 +11,9 @@ export interface SelfReport {
   readonly findings: readonly Finding[];
   /** Unsafe settings. */
   readonly warnings: readonly Finding[];
-  /** Who would be shown more. For "user" the request had no credentials, and lists no members. */
+  /**
+   * The privilege that would show more. "user" means no credentials were sent: no members shown.
+   */
   readonly needs: "user" | "root" | undefined;
   /** Members that hold another incarnation. */
   readonly foreign: readonly Address[];

@@ -1,13 +1,13 @@
-/** A TLS connection that fails for what the caller has or lacks says nothing against the server. */
+/** Recognizes TLS failures, which often mean wrong client flags rather than an unhealthy server. */
 
-/** The server's certificate: OpenSSL's names for a chain that ends at nobody known here. */
+/** OpenSSL's codes for a server certificate that does not chain to a trusted CA. */
 const UNKNOWN_AUTHORITY = /SELF_SIGNED_CERT|UNABLE_TO_GET_ISSUER|UNABLE_TO_VERIFY_LEAF|UNTRUSTED/;
-/** The caller's certificate: what a server tells who shows none, or one that it does not trust. */
+/** Alerts that a server sends when the client's certificate is missing or untrusted. */
 const REFUSED_BY_SERVER = /_ALERT_(.*CERTIFICATE|UNKNOWN_CA|HANDSHAKE_FAILURE|ACCESS_DENIED)/;
-/** The server's certificate is known, and does not hold. */
+/** The server's certificate is invalid, for example expired or issued for another name. */
 const NOT_VALID = /^CERT_|ALTNAME_INVALID/;
 
-/** What to give, or what is wrong with the certificate; undefined when TLS is not the reason. */
+/** The flag to pass or the certificate's problem. Undefined if the error is not about TLS. */
 export function tlsTroubleOf(error: Error & { code?: string }): string | undefined {
   const code = error.code ?? "";
   if (UNKNOWN_AUTHORITY.test(code)) {
@@ -19,9 +19,9 @@ export function tlsTroubleOf(error: Error & { code?: string }): string | undefin
   return NOT_VALID.test(code) ? error.message : undefined;
 }
 
-/** What to add to the text of a call that failed, which ends with the code of its connection. */
+/** A hint to append to a failed call's message, which ends with the connection's error code. */
 export function tlsHintOf(message: string): string {
-  // A port with TLS hangs up on who speaks without.
+  // A TLS port closes plaintext connections.
   if (message.endsWith('"connection lost"')) {
     return "; if it uses TLS, use an https:// endpoint with --cacert, --cert and --key";
   }
