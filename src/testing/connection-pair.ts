@@ -1,6 +1,6 @@
 /**
- * Two ends of a byte stream in memory. What is written at one end waits until `deliver`, so that a
- * test says when bytes travel, in which pieces, and how much an end that does not read may hold up.
+ * One end of an in-memory byte stream. Written data is buffered until `deliver`, so a test controls
+ * when bytes arrive, how they are split, and how much back-pressure builds up.
  */
 import type { Connection, ConnectionEvents, PeerInfo } from "../io/index.ts";
 
@@ -8,7 +8,7 @@ export class PairedConnection implements Connection {
   readonly peer: PeerInfo = { address: "127.0.0.1:1", isTls: false };
   events: ConnectionEvents = { onData() {}, onDrain() {}, onClose() {} };
   other: PairedConnection | undefined = undefined;
-  /** Bytes waiting from which on `write` answers false. */
+  /** `write` returns false once this many bytes are buffered. */
   highBytes = 64 * 1024;
   isPaused = false;
   isEnding = false;
@@ -59,7 +59,7 @@ export class PairedConnection implements Connection {
     this.events.onClose();
   }
 
-  /** Takes all that waits here without handing it to anyone. */
+  /** Removes and returns the buffered bytes without delivering them. */
   takeWritten(): Buffer {
     const bytes = Buffer.concat(this.#waiting);
     this.#waiting = [];
@@ -67,15 +67,13 @@ export class PairedConnection implements Connection {
     return bytes;
   }
 
-  /**
-   * Hands what waits here to the other end, whole or in pieces; says whether there was anything.
-   */
+  /** Delivers the buffered bytes in chunks of `pieceBytes`. Returns whether there were any. */
   deliver(pieceBytes = Number.POSITIVE_INFINITY): boolean {
     const { other } = this;
     if (other === undefined || other.isPaused || this.isClosed) return false;
     const bytes = this.takeWritten();
     for (let at = 0; at < bytes.length && !other.isClosed; at += pieceBytes) {
-      // A copy, because an owner of a chunk may keep it.
+      // Copy, because the receiver may keep the chunk.
       other.events.onData(Buffer.from(bytes.subarray(at, Math.min(bytes.length, at + pieceBytes))));
     }
     if (this.#needsDrain && !this.isClosed) {

@@ -1,8 +1,8 @@
-/** What a simulated disk holds: files and directories, each with what a crash leaves of them. */
+/** The files and directories of a simulated disk, each with its durable and its unsynced state. */
 import type { Prng } from "../base/index.ts";
 
 export const SECTOR_BYTES = 512;
-/** File systems give room by 4 KiB. */
+/** File systems allocate space in blocks of 4 KiB. */
 const BLOCK_SECTORS = 8;
 const ZEROS = Buffer.alloc(SECTOR_BYTES);
 
@@ -11,11 +11,11 @@ const MANY_ZEROS = Buffer.alloc(1024 * 1024);
 /** Contents of one file, whatever its names. */
 export class FileNode {
   readonly kind = "file";
-  /** The same in every image of this file, another one in a file that took its name. */
+  /** Like an inode number: kept by copies from `image`, but not by a new file of the same name. */
   readonly identity: symbol;
-  /** Sectors on the medium; one that is missing is zero. */
+  /** Sectors on stable storage. Missing ones read as zeros. */
   readonly durable = new Map<number, Buffer>();
-  /** Sectors that were changed since; these are what is read. */
+  /** Sectors changed since they were last synced. Reads see these first. */
   readonly dirty = new Map<number, Buffer>();
   durableSize = 0;
   size = 0;
@@ -24,14 +24,14 @@ export class FileNode {
     this.identity = identity;
   }
 
-  /** How many sectors hold something. */
+  /** The number of allocated sectors. */
   get sectors(): number {
     let count = this.durable.size;
     for (const number of this.dirty.keys()) if (!this.durable.has(number)) count += 1;
     return count;
   }
 
-  /** How many a write needs room for: none in a block that the file has a sector of. */
+  /** How many sectors a write must allocate. Those in an already allocated block are free. */
   missingSectors(offset: number, count: number): number {
     let missing = 0;
     const end = Math.ceil((offset + count) / SECTOR_BYTES);
@@ -55,7 +55,7 @@ export class FileNode {
 
   change(number: number, lo: number, bytes: Uint8Array): void {
     if (bytes.length === SECTOR_BYTES && ZEROS.equals(bytes)) {
-      // Zeros where there is nothing, as logs are laid out ahead: nothing to remember.
+      // Zeros over a hole, as in WAL preallocation, need not be stored.
       if (this.durable.has(number) || this.dirty.has(number)) this.dirty.set(number, ZEROS);
       return;
     }
@@ -65,7 +65,7 @@ export class FileNode {
   }
 
   write(bytes: Uint8Array, offset: number): void {
-    if (this.#isNothing(bytes, offset)) {
+    if (this.#isZerosOverHole(bytes, offset)) {
       this.size = Math.max(this.size, offset + bytes.length);
       return;
     }
@@ -78,8 +78,8 @@ export class FileNode {
     this.size = Math.max(this.size, offset + bytes.length);
   }
 
-  /** Zeros where there is nothing, as logs are laid out ahead. */
-  #isNothing(bytes: Uint8Array, offset: number): boolean {
+  /** Whether this is a long write of zeros over a hole, as in WAL preallocation. */
+  #isZerosOverHole(bytes: Uint8Array, offset: number): boolean {
     const isLong = bytes.length > 16 * SECTOR_BYTES && bytes.length <= MANY_ZEROS.length;
     if (!isLong || MANY_ZEROS.compare(bytes, 0, bytes.length, 0, bytes.length) !== 0) return false;
     const first = Math.floor(offset / SECTOR_BYTES);
@@ -98,7 +98,7 @@ export class FileNode {
     this.size = size;
   }
 
-  /** Puts dirty sectors in [lo, hi) on the medium, and the size. */
+  /** Makes the dirty sectors in the byte range [lo, hi), and the file size, durable. */
   settle(lo = 0, hi = Number.MAX_SAFE_INTEGER): void {
     if (hi - lo > this.dirty.size * SECTOR_BYTES) {
       for (const number of [...this.dirty.keys()]) {
@@ -147,7 +147,7 @@ export class FileNode {
     if (lo < hi) into.set(sector.subarray(lo, hi), start + lo);
   }
 
-  /** What is on the medium, as a file of its own. */
+  /** A copy of the file's durable state. */
   image(): FileNode {
     const copy = new FileNode(this.identity);
     for (const [number, sector] of this.durable) copy.durable.set(number, sector);
@@ -156,7 +156,7 @@ export class FileNode {
     return copy;
   }
 
-  /** Answers how many sectors were lost. */
+  /** Keeps or loses each dirty sector at random. Returns how many were lost. */
   crash(prng: Prng): number {
     const isSizeKept = prng.chance(0.5);
     for (const number of [...this.dirty.keys()].sort((a, b) => a - b)) {
@@ -166,7 +166,7 @@ export class FileNode {
     this.dirty.clear();
     if (isSizeKept) this.durableSize = this.size;
     this.size = this.durableSize;
-    // What lies beyond the end is gone, as a file system gives zeros when a file grows.
+    // Clear the data beyond the end, since a file that grows again must read zeros there.
     this.truncate(this.size);
     this.settle();
     return lost;
@@ -192,7 +192,7 @@ export class DirectoryNode {
     this.#pending = [];
   }
 
-  /** As FileNode's. */
+  /** A recursive copy of the directory's durable state. */
   image(): DirectoryNode {
     const copy = new DirectoryNode();
     for (const [name, node] of this.durable) {

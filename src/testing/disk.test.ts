@@ -7,7 +7,7 @@ async function text(disk: SimulatedDisk, path: string): Promise<string> {
   return (await disk.readFile(path)).toString("latin1");
 }
 
-test("simulated disk: a crash → what was synced stays, the rest is any mix of sectors", async () => {
+test("SimulatedDisk: a crash keeps synced data, and any subset of the unsynced sectors", async () => {
   const seen = new Set<string>();
   for (let seed = 0; seed < 64; seed += 1) {
     const disk = new SimulatedDisk();
@@ -25,7 +25,7 @@ test("simulated disk: a crash → what was synced stays, the rest is any mix of 
   assert.deepEqual([...seen].sort(), ["nnnn", "nnoo", "oonn", "oooo"]);
 });
 
-test("simulated disk: a durable write → survives with the size, and alone", async () => {
+test("SimulatedDisk: writeDurable persists its own data and the size, but not other writes", async () => {
   let others = 0;
   for (let seed = 0; seed < 32; seed += 1) {
     const disk = new SimulatedDisk();
@@ -41,7 +41,7 @@ test("simulated disk: a durable write → survives with the size, and alone", as
   assert.ok(others > 0 && others < 32);
 });
 
-test("simulated disk: names → a crash keeps a first part of what was not synced", async () => {
+test("SimulatedDisk: a crash keeps a prefix of the unsynced directory changes", async () => {
   const seen = new Set<string>();
   for (let seed = 0; seed < 64; seed += 1) {
     const disk = new SimulatedDisk();
@@ -57,7 +57,7 @@ test("simulated disk: names → a crash keeps a first part of what was not synce
   assert.deepEqual([...seen].sort(), ["a", "b", "b,c"]);
 });
 
-test("simulated disk: truncate → the bytes beyond read as zero when the file grows again", async () => {
+test("SimulatedDisk: truncated bytes read as zeros when the file grows again", async () => {
   const disk = new SimulatedDisk();
   const file = await disk.open("/a", "create");
   await file.write(Buffer.alloc(2000, "x"), 0);
@@ -66,7 +66,7 @@ test("simulated disk: truncate → the bytes beyond read as zero when the file g
   assert.equal(await text(disk, "/a"), "x".repeat(10) + "\0".repeat(590));
 });
 
-test("simulated disk: faults → the chosen call fails, a full disk refuses growth", async () => {
+test("SimulatedDisk: failNext fails the chosen call, and a full disk refuses growth", async () => {
   const disk = new SimulatedDisk({ capacityBytes: 4096 });
   const file = await disk.open("/a", "create");
   disk.failNext("sync", "EIO", 1);
@@ -82,7 +82,7 @@ test("simulated disk: faults → the chosen call fails, a full disk refuses grow
   assert.equal((await text(disk, "/a")).slice(2, 5), "yxy");
 });
 
-test("simulated disk: a crash inside a durable write → the call rejects", async () => {
+test("SimulatedDisk: a crash during a durable write rejects the call", async () => {
   const release: { now?: () => void } = {};
   const disk = new SimulatedDisk({
     delay: () =>
@@ -93,14 +93,14 @@ test("simulated disk: a crash inside a durable write → the call rejects", asyn
   });
   const file = await disk.open("/a", "create");
   const write = file.writeDurable(Buffer.from("abc"), 0);
-  // Lets the call reach the medium, then loses power under it.
+  // Let the write start, then crash before it completes.
   await Promise.resolve();
   disk.crash(new Prng(1));
   release.now?.();
   await assert.rejects(write, DiskCrashed);
 });
 
-test("simulated disk: power lost inside the third change → it rejects, what was before stays", async () => {
+test("SimulatedDisk: interruptNext can crash inside a later write, and earlier writes survive", async () => {
   const disk = new SimulatedDisk();
   const file = await disk.open("/a", "create");
   await disk.syncDirectory("/");
@@ -122,7 +122,7 @@ test("simulated disk: power lost inside the third change → it rejects, what wa
   await again.writeDurable(Buffer.from("two"), 0);
 });
 
-test("simulated disk: a bit flips in what was written → and back, unless it was written anew", async () => {
+test("SimulatedDisk: unflip restores a flipped bit, unless the byte has changed or the file is gone", async () => {
   const disk = new SimulatedDisk();
   const file = await disk.open("/a", "create");
   assert.equal(
@@ -144,8 +144,8 @@ test("simulated disk: a bit flips in what was written → and back, unless it wa
   assert.ok(!disk.unflip(flip));
 });
 
-test("simulated disk: a flipped bit, then another file of that name → left as it is", async () => {
-  // A member came back under another id with a new log, in which the "flipped" byte was its own.
+test("SimulatedDisk: unflip leaves a new file of the same name alone", async () => {
+  // Regression: a replaced member's new WAL had the flipped value at that offset, and was damaged.
   const disk = new SimulatedDisk();
   const before = await disk.open("/a", "create");
   await before.writeDurable(Buffer.alloc(512, "x"), 0);
@@ -161,7 +161,7 @@ test("simulated disk: a flipped bit, then another file of that name → left as 
   assert.equal((await text(disk, "/a"))[flip.offset], "x");
 });
 
-test("simulated disk: calls and their failures → told and counted", async () => {
+test("SimulatedDisk: onCall reports every call, and injected failures are counted", async () => {
   const disk = new SimulatedDisk();
   const calls: string[] = [];
   disk.onCall = (operation, path, offset, bytes) => {

@@ -1,16 +1,12 @@
 /**
- * A disk in memory that loses what a crash loses (io/Disk).
- *
- * Model: a file is sectors of 512 bytes. A write changes the cached sectors; `sync` puts all of
- * them on the medium, `writeDurable` those that it touches, each with the size. A crash decides for
- * every sector that is not on the medium, one by one, whether it got there, so writes are lost,
- * torn and reordered. Names are kept per directory: a crash keeps some first part of the creations,
- * renames and removals made since the last `syncDirectory`.
- * Files that were open at a crash are dead: all their calls reject with DiskCrashed; so do those
- * of a `session` taken before it.
- *
- * Use: `disk.crash(prng)` and go on with the same disk. Faults: `failNext`, `capacityBytes`,
- * `flip`.
+ * An in-memory `Disk` that loses unsynced data in a crash, like a real one.
+ * A file consists of 512-byte sectors. A write changes cached sectors. `sync` makes all of them
+ * durable, `writeDurable` only those that it touches, and both persist the size. A crash keeps or
+ * loses each unsynced sector independently, so writes are lost, torn and reordered. In each
+ * directory, it keeps a prefix of the creations, renames and removals since `syncDirectory`. Calls
+ * on files opened, or a `session` taken, before a crash reject with DiskCrashed.
+ * Call `disk.crash(prng)` and keep using the same disk. Inject faults with `failNext`,
+ * `capacityBytes` and `flip`.
  */
 import type { Prng } from "../base/index.ts";
 import type { Disk, DiskSpaceFound, OpenFile } from "../io/index.ts";
@@ -71,7 +67,7 @@ class SimulatedFile implements OpenFile {
     this.#disk.enter(operation, this.path, offset, bytes);
   }
 
-  /** `finish` comes in the same step as the check: no crash fits between. */
+  /** `finish` runs synchronously after the crash check, so no crash can come between them. */
   async #leave(finish?: () => void): Promise<void> {
     await this.#disk.delay();
     if (this.#epoch !== this.#disk.epoch) throw new DiskCrashed();
@@ -140,11 +136,11 @@ export class SimulatedDisk implements Disk {
   readonly delay: () => Promise<void>;
   /** May be changed at any time. */
   capacityBytes: number;
-  /** Counts crashes; a file opened in an earlier one is dead. */
+  /** The number of crashes so far. Files opened in an earlier epoch are unusable. */
   epoch = 0;
   /** Operations by kind, to choose moments for faults. */
   readonly counts = new Map<DiskOperation, number>();
-  /** Told of every call, for a trace. */
+  /** Called for every operation, for tracing. */
   onCall:
     | ((operation: DiskOperation, path: string, offset: number, bytes: number) => void)
     | undefined;
@@ -161,14 +157,14 @@ export class SimulatedDisk implements Disk {
     this.capacityBytes = options.capacityBytes ?? Number.MAX_SAFE_INTEGER;
   }
 
-  /** The call of this kind that comes after `after` others rejects with `code`. */
+  /** Makes a call of this kind reject with `code`, after letting `after` such calls pass. */
   failNext(operation: DiskOperation, code: string, after = 0): void {
     this.#failures.push({ operation, code, after });
   }
 
   /**
-   * Runs something inside a later call that changes a file, the one after `after` others: when its
-   * bytes are on their way and not on the medium.
+   * Calls `run` in the middle of a later modifying call, after letting `after` such calls pass. At
+   * that point the call's data is cached but not yet durable.
    */
   interruptNext(after: number, run: () => void): void {
     this.#interruption = { after, run };
@@ -188,7 +184,7 @@ export class SimulatedDisk implements Disk {
     planned.run();
   }
 
-  /** The machine loses power: see the head of this file. */
+  /** Simulates a power failure, as described at the top of this file. */
   crash(prng: Prng): void {
     this.epoch += 1;
     this.#failures = [];
@@ -196,14 +192,14 @@ export class SimulatedDisk implements Disk {
     this.sectorsLost += this.#root.crash(prng);
   }
 
-  /** What a power cut now would leave, at least; nothing that happens later changes it. */
+  /** A copy of the durable state: the least that a power failure now would leave. */
   image(): DiskImage {
     return this.#root.image();
   }
 
   /**
-   * The whole disk is again what `image` was taken of; what was open is dead. Directories of the
-   * root that are named in `kept` are on other disks.
+   * Rolls the disk back to `image` and invalidates open files. The top-level directories named in
+   * `kept` count as separate disks and are not rolled back.
    */
   putBack(image: DiskImage, kept: readonly string[] = []): void {
     const now = this.#root.image();
@@ -219,14 +215,14 @@ export class SimulatedDisk implements Disk {
     }
   }
 
-  /** Changes one bit on the medium. */
+  /** Flips one bit on stable storage. */
   flip(path: string, offset: number, bit: number): void {
     const node = this.#file(path);
     node.write(Buffer.of(this.#byteAt(path, offset) ^ (1 << bit)), offset);
     node.settle();
   }
 
-  /** Changes the bit back, unless the file or what is written there is another one now. */
+  /** Flips the bit back, unless the file was replaced or the byte was overwritten. */
   unflip({ path, file, offset, bit, flipped }: Flip): boolean {
     const node = this.#find(path);
     if (node?.kind !== "file" || node.identity !== file) return false;
@@ -241,7 +237,7 @@ export class SimulatedDisk implements Disk {
     return into[0] as number;
   }
 
-  /** Changes any bit of any written sector; undefined when no wanted file has one. */
+  /** Flips a random bit in a durable sector. Undefined if no wanted file has a suitable one. */
   flipAnywhere(prng: Prng, isWanted: (path: string) => boolean): Flip | undefined {
     const written: { path: string; sector: number }[] = [];
     this.#eachFile(this.#root, "", (path, node) => {
@@ -270,7 +266,7 @@ export class SimulatedDisk implements Disk {
     }
   }
 
-  /** Puts a whole file on the medium, its name as well; its directory must be there. */
+  /** Durably creates a file and its directory entry. The directory must exist. */
   place(path: string, bytes: Uint8Array): void {
     const { parent, name } = this.#locate(path);
     const node = new FileNode();
@@ -280,7 +276,7 @@ export class SimulatedDisk implements Disk {
     parent.settle();
   }
 
-  /** Called by files: throws the fault that was asked for. */
+  /** Called by files: counts the operation, and throws if `failNext` has selected it. */
   enter(operation: DiskOperation, path: string, offset = 0, bytes = 0): void {
     this.onCall?.(operation, path, offset, bytes);
     this.counts.set(operation, (this.counts.get(operation) ?? 0) + 1);
@@ -304,8 +300,8 @@ export class SimulatedDisk implements Disk {
   }
 
   /**
-   * Called by files before a write: sectors that hold nothing yet need room, zeros written ahead of
-   * time give none, as on file systems that never write in place.
+   * Called by files before a write. Throws ENOSPC if its new sectors do not fit. Preallocating with
+   * zeros reserves no space, as on copy-on-write file systems.
    */
   allocate(node: FileNode, count: number, offset: number): void {
     if (this.capacityBytes === Number.MAX_SAFE_INTEGER) return;
@@ -317,8 +313,8 @@ export class SimulatedDisk implements Disk {
   }
 
   /**
-   * The disk as one life of a process sees it: after the next crash its calls reject with
-   * DiskCrashed, so that what is left of that process can do no harm to its successor.
+   * The disk as one run of a process sees it. After the next crash its calls reject with
+   * DiskCrashed, so that leftover callbacks of that process cannot affect its successor.
    */
   session(): Disk {
     const epoch = this.epoch;
@@ -339,7 +335,7 @@ export class SimulatedDisk implements Disk {
     };
   }
 
-  /** `finish` comes in the same step as the check: no crash fits between. */
+  /** `finish` runs synchronously after the crash check, so no crash can come between them. */
   async #delayed<T>(finish: () => T): Promise<T> {
     const epoch = this.epoch;
     this.interrupt();

@@ -1,6 +1,5 @@
 /**
- * HTTP/2 frames as plain bytes, made and read without http2/, so that its tests do not prove it by
- * itself.
+ * Builds and parses raw HTTP/2 frames without using http2/, as an independent check for its tests.
  */
 
 export interface RawFrame {

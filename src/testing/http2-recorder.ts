@@ -1,4 +1,6 @@
-/** What an HTTP/2 connection tells its owner, as lines of text, with data of one stream joined. */
+/**
+ * Records an HTTP/2 connection's events as lines of text, joining each stream's consecutive data.
+ */
 
 interface AnyStream {
   readonly id: number;

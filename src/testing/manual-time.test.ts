@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "./manual-time.ts";
 
-test("time: a timer that plans itself for the same instant → said, not run for ever", () => {
-  // A simulated cluster never ended: it waited for less than the clock can tell (seed 80894).
+test("ManualTime: advance throws if a timer keeps rescheduling itself for the same instant", () => {
+  // Regression: a simulation hung on a delay below the clock's resolution (seed 80894).
   const time = new ManualTime();
   const again = (): void => void time.after(1e-12, again);
   again();

@@ -1,14 +1,14 @@
-/** Time that moves only when a test says so: a Clock and Timers of one instant. */
+/** A Clock and Timers whose time moves only when the test advances it. */
 import { Heap } from "../base/index.ts";
 import type { Clock, Timer, Timers } from "../io/index.ts";
 
-/** So many timers at one instant are one that plans itself again and again. */
+/** This many timers at one instant mean that a timer keeps rescheduling itself. */
 const AT_ONCE_MAX = 1_000_000;
 
 interface Due {
   atMs: number;
   readonly order: number;
-  /** Asked anew each time, since a clock may drift. */
+  /** Evaluated for every period, since a simulated clock's rate may change. */
   readonly periodMs: (() => number) | undefined;
   readonly run: () => void;
   position: number;
@@ -42,12 +42,12 @@ export class ManualTime implements Clock, Timers {
     return this.#nowMs;
   }
 
-  /** When the next timer is due; undefined = none is planned. */
+  /** When the next timer is due, or undefined if there is none. */
   get nextDueMs(): number | undefined {
     return this.#due.peek()?.atMs;
   }
 
-  /** Whether something was put off to the end of the turn. */
+  /** Whether any `soon` callbacks are pending. */
   get hasSoon(): boolean {
     return this.#soon.length > 0;
   }
@@ -72,15 +72,13 @@ export class ManualTime implements Clock, Timers {
     return { cancel: () => this.#due.remove(due) };
   }
 
-  /** Forgets all that was planned: what a crash does to it. */
+  /** Drops all timers and pending callbacks, as a crash does. */
   crash(): void {
     this.#due.clear();
     this.#soon = [];
   }
 
-  /**
-   * Runs what was put off to the end of the turn, and what that puts off, until nothing is left.
-   */
+  /** Runs the pending `soon` callbacks, and those that they add, until none is left. */
   turn(): void {
     while (this.#soon.length > 0) {
       const runs = this.#soon;
@@ -90,8 +88,8 @@ export class ManualTime implements Clock, Timers {
   }
 
   /**
-   * Moves time on, running everything due in its order, each at its own instant. Throws when that
-   * never ends.
+   * Advances time, running each due timer in order at its own instant. Throws if timers keep firing
+   * without time moving.
    */
   advance(byMs: number): void {
     const endMs = this.#nowMs + byMs;

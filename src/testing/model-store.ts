@@ -1,6 +1,6 @@
 /**
- * The multi-version store as an array of everything that ever happened: slow, obviously right, and
- * the measure for rooms above the store. It has the shape of mvcc's `Store` without importing it.
+ * A slow but obviously correct MVCC store that keeps its entire history in arrays. It is the
+ * reference for testing modules above the store, and matches mvcc's `Store` without importing it.
  */
 import type { Key } from "../base/index.ts";
 import { type EncodedKeyValue, marshalKeyValue } from "../wire/index.ts";

@@ -4,13 +4,13 @@ import type { Message } from "../wire/index.ts";
 import type { ManualTime } from "./manual-time.ts";
 import type { SimulatedProcess } from "./simulated-process.ts";
 
-/** What one direction of a link is like. Rates are chances in [0, 1]. */
+/** The behavior of one direction of a link. Rates are probabilities in [0, 1]. */
 export interface LinkConditions {
   readonly delayMinMs: number;
   readonly delayMaxMs: number;
   readonly lossRate: number;
   readonly duplicateRate: number;
-  /** Messages that may overtake others; all else arrives in the order of sending. */
+  /** The probability that a message may overtake earlier ones. All others arrive in order. */
   readonly reorderRate: number;
   /** For each chunk of a snapshot: the chance that its connection breaks there. */
   readonly snapshotBreakRate: number;
@@ -20,7 +20,7 @@ export interface LinkConditions {
 export type NetworkFate = "sent" | "delivered" | "lost" | "refused";
 
 export interface OpenEndpointOptions {
-  /** Names its links. */
+  /** The host name, which identifies its links. */
   readonly host: string;
   /** Where it listens for peers. */
   readonly urls: readonly string[];
@@ -36,7 +36,9 @@ export class SimulatedLink {
   isCut = false;
   changedMs: number;
   inFlight = 0;
-  /** Nothing that keeps its order arrives before what was sent before it. */
+  /**
+   * The latest arrival time of an in-order message. Later in-order ones do not arrive before it.
+   */
   lastArrivalMs = 0;
 
   constructor(from: string, to: string, conditions: LinkConditions, nowMs: number) {
@@ -47,11 +49,11 @@ export class SimulatedLink {
   }
 }
 
-/** A member that listens, in one life of its process. */
+/** A listening member, for one run of its process. */
 export interface Endpoint extends OpenEndpointOptions {
   readonly openedMs: number;
   readonly peers: Map<bigint, readonly string[]>;
-  /** Who was heard from and is no member here: they say where they are reached. */
+  /** The URLs of senders that are not in `peers`, learned from their messages. */
   readonly remotes: Map<bigint, readonly string[]>;
   isListening: boolean;
 }

@@ -18,8 +18,8 @@ import { SimulatedNetwork } from "./simulated-network.ts";
 import { SimulatedProcess } from "./simulated-process.ts";
 import type { LinkConditions } from "./network-fabric.ts";
 
-/** A member that only takes notes. */
-class Station implements PeerHandler {
+/** A stub member that records what it receives. */
+class StubMember implements PeerHandler {
   readonly id: bigint;
   readonly clusterId = 7n;
   readonly host: string;
@@ -116,18 +116,18 @@ class Station implements PeerHandler {
   }
 }
 
-class Stage {
+class Fixture {
   readonly time = new ManualTime();
   readonly network: SimulatedNetwork;
-  readonly stations: Station[];
+  readonly stations: StubMember[];
 
   constructor(link: Partial<LinkConditions> = {}, seed = 1) {
     this.network = new SimulatedNetwork({ time: this.time, prng: new Prng(seed), digests, link });
-    this.stations = [1, 2, 3].map((id) => new Station(id, this.time));
+    this.stations = [1, 2, 3].map((id) => new StubMember(id, this.time));
     for (const station of this.stations) this.open(station);
   }
 
-  open(station: Station): void {
+  open(station: StubMember): void {
     const { host, process } = station;
     const urls = [`http://${host}:2380`];
     station.network = this.network.open({ host, urls, process, handler: station });
@@ -136,8 +136,8 @@ class Stage {
     }
   }
 
-  station(id: number): Station {
-    return this.stations[id - 1] as Station;
+  station(id: number): StubMember {
+    return this.stations[id - 1] as StubMember;
   }
 
   async pass(ms: number): Promise<void> {
@@ -147,7 +147,7 @@ class Stage {
     }
   }
 
-  /** Sends numbered messages from station 1 to 2, and tells which arrived, in order. */
+  /** Sends numbered messages from member 1 to member 2, and returns the numbers as they arrived. */
   async send(count: number): Promise<number[]> {
     for (let number = 1; number <= count; number += 1) {
       this.station(1).network.send(heartbeat(number));
@@ -188,15 +188,15 @@ function snapshotMessage(): Message {
 
 const ORDERED = Array.from({ length: 200 }, (_, at) => at + 1);
 
-test("simulated network: a quiet link → all messages, in order, none shared", async () => {
-  const stage = new Stage({ delayMinMs: 0, delayMaxMs: 20 });
-  assert.deepEqual(await stage.send(200), ORDERED);
-  assert.deepEqual(stage.station(1).notes, []);
+test("SimulatedNetwork: a link without faults delivers all messages in order", async () => {
+  const fixture = new Fixture({ delayMinMs: 0, delayMaxMs: 20 });
+  assert.deepEqual(await fixture.send(200), ORDERED);
+  assert.deepEqual(fixture.station(1).notes, []);
 });
 
-test("simulated network: loss, duplication, reordering → each seen, repeatable", async () => {
+test("SimulatedNetwork: loss, duplication and reordering all occur, and repeat with the same seed", async () => {
   const link = { lossRate: 0.1, duplicateRate: 0.1, reorderRate: 0.3, delayMaxMs: 20 };
-  const arrived = await new Stage(link, 5).send(200);
+  const arrived = await new Fixture(link, 5).send(200);
   assert.ok(
     ORDERED.some((number) => !arrived.includes(number)),
     "some are lost",
@@ -206,112 +206,112 @@ test("simulated network: loss, duplication, reordering → each seen, repeatable
     arrived.some((number, at) => number < (arrived[at - 1] ?? 0)),
     "some overtake",
   );
-  assert.deepEqual(await new Stage(link, 5).send(200), arrived);
-  assert.notDeepEqual(await new Stage(link, 6).send(200), arrived);
+  assert.deepEqual(await new Fixture(link, 5).send(200), arrived);
+  assert.notDeepEqual(await new Fixture(link, 6).send(200), arrived);
 });
 
-test("simulated network: one direction cut → the other still carries", async () => {
-  const stage = new Stage();
-  stage.network.cutOneWay("h1", "h2");
-  assert.deepEqual(await stage.send(3), []);
-  assert.deepEqual(stage.station(1).notes, ["unreachable 2", "unreachable 2", "unreachable 2"]);
-  assert.equal(stage.station(1).network.connectedSinceMs(2n), undefined);
-  stage.station(2).network.send({ ...heartbeat(9), from: 2n, to: 1n });
-  await stage.pass(5);
-  assert.equal(stage.station(1).messages.length, 1);
-  stage.network.heal();
-  assert.equal(stage.station(1).network.connectedSinceMs(2n), stage.time.monotonicMs());
-  assert.deepEqual(await stage.send(3), [1, 2, 3]);
+test("SimulatedNetwork: cutting one direction leaves the other working", async () => {
+  const fixture = new Fixture();
+  fixture.network.cutOneWay("h1", "h2");
+  assert.deepEqual(await fixture.send(3), []);
+  assert.deepEqual(fixture.station(1).notes, ["unreachable 2", "unreachable 2", "unreachable 2"]);
+  assert.equal(fixture.station(1).network.connectedSinceMs(2n), undefined);
+  fixture.station(2).network.send({ ...heartbeat(9), from: 2n, to: 1n });
+  await fixture.pass(5);
+  assert.equal(fixture.station(1).messages.length, 1);
+  fixture.network.heal();
+  assert.equal(fixture.station(1).network.connectedSinceMs(2n), fixture.time.monotonicMs());
+  assert.deepEqual(await fixture.send(3), [1, 2, 3]);
 });
 
-test("simulated network: partition → groups apart, within them as before", async () => {
-  const stage = new Stage();
-  stage.network.partition([["h1"], ["h2", "h3"]]);
-  stage.station(2).network.send({ ...heartbeat(1), from: 2n, to: 3n });
-  stage.station(2).network.send({ ...heartbeat(1), from: 2n, to: 1n });
-  await stage.pass(5);
+test("SimulatedNetwork: a partition blocks messages between groups, but not within one", async () => {
+  const fixture = new Fixture();
+  fixture.network.partition([["h1"], ["h2", "h3"]]);
+  fixture.station(2).network.send({ ...heartbeat(1), from: 2n, to: 3n });
+  fixture.station(2).network.send({ ...heartbeat(1), from: 2n, to: 1n });
+  await fixture.pass(5);
   assert.deepEqual(
-    stage.stations.map(({ messages }) => messages.length),
+    fixture.stations.map(({ messages }) => messages.length),
     [0, 0, 1],
   );
 });
 
-test("simulated network: a paused process → what came waits, timers too", async () => {
-  const stage = new Stage();
-  const { process, messages } = stage.station(2);
+test("SimulatedNetwork: a paused process gets its messages and timers when it resumes", async () => {
+  const fixture = new Fixture();
+  const { process, messages } = fixture.station(2);
   let ticks = 0;
   process.every(1, () => {
     ticks += 1;
   });
   process.pause();
-  assert.deepEqual(await stage.send(3), []);
+  assert.deepEqual(await fixture.send(3), []);
   assert.equal(ticks, 0);
   process.resume();
-  stage.time.turn();
+  fixture.time.turn();
   assert.equal(messages.length, 3);
   assert.equal(ticks, 1, "a timer that came due many times comes once");
 });
 
-test("simulated network: a process ends → refused, peers hear that it is gone", async () => {
-  const stage = new Stage();
-  const endpoint = stage.network.endpointOf("h2");
+test("SimulatedNetwork: when a process ends, peers are notified and their requests are refused", async () => {
+  const fixture = new Fixture();
+  const endpoint = fixture.network.endpointOf("h2");
   assert.ok(endpoint !== undefined);
-  stage.network.announceGone(endpoint);
+  fixture.network.announceGone(endpoint);
   endpoint.process.end();
-  assert.deepEqual(await stage.send(1), []);
-  assert.deepEqual(stage.station(1).notes, ["gone 2", "unreachable 2"]);
-  await assert.rejects(within(stage, stage.station(1).network.versions(2n)), /refused/);
+  assert.deepEqual(await fixture.send(1), []);
+  assert.deepEqual(fixture.station(1).notes, ["gone 2", "unreachable 2"]);
+  await assert.rejects(within(fixture, fixture.station(1).network.versions(2n)), /refused/);
 });
 
-test("simulated network: refused as sender removed → the sender is told", async () => {
-  const stage = new Stage();
-  stage.station(2).receipt = "senderRemoved";
-  await stage.send(1);
-  assert.deepEqual(stage.station(1).notes, ["removed"]);
+test("SimulatedNetwork: a removed member learns of its removal from a rejected message", async () => {
+  const fixture = new Fixture();
+  fixture.station(2).receipt = "senderRemoved";
+  await fixture.send(1);
+  assert.deepEqual(fixture.station(1).notes, ["removed"]);
 });
 
-test("simulated network: questions → answers, known errors, no answer", async () => {
-  const stage = new Stage();
-  const { network } = stage.station(1);
-  assert.equal(await within(stage, network.keepAlive(2n, 1n)), 60);
-  await assert.rejects(within(stage, network.keepAlive(2n, 2n)), errors.NotPrimaryLessor);
-  assert.deepEqual(await within(stage, network.versions(3n)), {
+test("SimulatedNetwork: peer requests return results or etcd errors, time out, or fail on a cut", async () => {
+  const fixture = new Fixture();
+  const { network } = fixture.station(1);
+  assert.equal(await within(fixture, network.keepAlive(2n, 1n)), 60);
+  await assert.rejects(within(fixture, network.keepAlive(2n, 2n)), errors.NotPrimaryLessor);
+  assert.deepEqual(await within(fixture, network.versions(3n)), {
     server: "3.7.1",
     cluster: "3.7.0",
   });
-  await assert.rejects(within(stage, network.hashKv(2n, 1)), /in time/);
+  await assert.rejects(within(fixture, network.hashKv(2n, 1)), /in time/);
   const asked = network.hashKv(2n, 1);
   asked.catch(() => undefined);
-  await stage.pass(2);
-  stage.network.cut("h1", "h2");
-  await assert.rejects(within(stage, asked), /broke/);
+  await fixture.pass(2);
+  fixture.network.cut("h1", "h2");
+  await assert.rejects(within(fixture, asked), /broke/);
 });
 
-function within<T>(stage: Stage, promise: Promise<T>): Promise<T> {
+function within<T>(fixture: Fixture, promise: Promise<T>): Promise<T> {
   promise.catch(() => undefined);
-  return stage.pass(1_100).then(() => promise);
+  return fixture.pass(1_100).then(() => promise);
 }
 
-test("simulated network: a snapshot that breaks → goes on where it broke", async () => {
-  const stage = new Stage();
+test("SimulatedNetwork: an interrupted snapshot transfer resumes at its offset", async () => {
+  const fixture = new Fixture();
   const bytes = new Prng(3).bytes(100_000);
   const image = imageOf(bytes);
-  stage.network.breakNextSnapshot(50_000);
-  stage.station(1).network.sendSnapshot(snapshotMessage(), image);
-  await stage.pass(200);
-  assert.deepEqual(stage.station(1).notes, ["snapshot 2 done"]);
-  const [snapshot] = stage.station(2).snapshots;
+  fixture.network.breakNextSnapshot(50_000);
+  fixture.station(1).network.sendSnapshot(snapshotMessage(), image);
+  await fixture.pass(200);
+  assert.deepEqual(fixture.station(1).notes, ["snapshot 2 done"]);
+  const [snapshot] = fixture.station(2).snapshots;
   assert.ok(snapshot !== undefined && snapshot.offset > 0 && snapshot.isIntact);
   assert.ok(snapshot.bytes.equals(bytes));
   assert.ok(image.isClosed);
 });
 
-test("simulated network: the receiver dies in a snapshot → the sender is told", async () => {
-  const stage = new Stage();
-  stage.station(1).network.sendSnapshot(snapshotMessage(), imageOf(Buffer.alloc(200_000)));
-  await stage.pass(3);
-  assert.ok(stage.station(2).kept.length > 0);
-  stage.station(2).process.end();
-  await stage.pass(500);
-  assert.deepEqual(stage.station(1).notes, ["snapshot 2 failed"]);
+test("SimulatedNetwork: the sender is notified if the receiver dies during a snapshot transfer", async () => {
+  const fixture = new Fixture();
+  fixture.station(1).network.sendSnapshot(snapshotMessage(), imageOf(Buffer.alloc(200_000)));
+  await fixture.pass(3);
+  assert.ok(fixture.station(2).kept.length > 0);
+  fixture.station(2).process.end();
+  await fixture.pass(500);
+  assert.deepEqual(fixture.station(1).notes, ["snapshot 2 failed"]);
 });

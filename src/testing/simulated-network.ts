@@ -1,11 +1,9 @@
 /**
- * The network between members in one process (io/peers.ts), on simulated time and from a seed:
- * delay, loss, duplication, reordering, links cut one way or both ways, members that are gone.
- *
- * Model: every host has links to every other one, each direction on its own. What is sent is
- * encoded at once and decoded at its arrival, so that members share no object. Links, unlike
- * members, outlive crashes: they are named by host. Snapshots travel in chunks and can break
- * anywhere; the sender then asks where to go on, some times.
+ * A seeded, in-process peer network (io/peers.ts) on simulated time, with delay, loss, duplication,
+ * reordering, one-way and two-way cuts, and dead members.
+ * Every pair of hosts has one link per direction. Messages are encoded when sent and decoded on
+ * arrival, so members share no objects. Links are keyed by host, so they outlive crashes. Snapshots
+ * are sent in chunks and can break anywhere; the sender then resumes a few times.
  */
 import type { Prng } from "../base/index.ts";
 import {
@@ -50,7 +48,7 @@ export interface NetworkEvent {
   readonly from: string;
   readonly to: string;
   readonly message: Message;
-  /** Counts what was sent; one that was doubled arrives twice under its number. */
+  /** The message's sequence number. A duplicate arrives with the same number. */
   readonly number: number;
 }
 
@@ -62,13 +60,13 @@ export interface SimulatedNetworkOptions {
   readonly observe?: (event: NetworkEvent) => void;
 }
 
-/** Messages on their way in one direction. Beyond: dropped, and the sender told. */
+/** Most messages in flight in one direction. Further ones are dropped. */
 const IN_FLIGHT_MAX = 4_096;
-/** How long after a cut, or after the end of a process, the other side takes notice. */
+/** How long a member takes to notice a cut link or a dead peer. */
 const NOTICE_MS = 5;
 const FORWARD_TIMEOUT_MS = 1_000;
 
-/** Ends what two endpoints have open when a link, a process or a test breaks it. */
+/** A request in progress between two hosts. It fails if the link is cut or a process ends. */
 export interface OpenExchange {
   readonly hosts: readonly [string, string];
   fail(error: Error): void;
@@ -92,7 +90,7 @@ export class SimulatedNetwork implements NetworkFabric {
   readonly #endpoints = new Set<Endpoint>();
   readonly #exchanges = new Set<OpenExchange>();
   #sent = 0;
-  /** Messages, and snapshots, that met with something on their way. */
+  /** Counts of the faults that affected messages and snapshots. */
   readonly counts = { lostByRate: 0, lostByCut: 0, doubled: 0, overtaken: 0, broken: 0 };
   #snapshotBreakAtByte: number | undefined;
 
@@ -131,7 +129,7 @@ export class SimulatedNetwork implements NetworkFabric {
     return link;
   }
 
-  /** Changes what both directions between two hosts are like. */
+  /** Changes the conditions of both directions between two hosts. */
   setConditions(one: string, other: string, conditions: Partial<LinkConditions>): void {
     for (const link of [this.link(one, other), this.link(other, one)]) {
       link.conditions = { ...link.conditions, ...conditions };
@@ -148,7 +146,7 @@ export class SimulatedNetwork implements NetworkFabric {
     this.cutOneWay(other, one);
   }
 
-  /** Hosts of different groups do not reach each other; one in no group reaches all. */
+  /** Cuts all links between different groups. A host in no group still reaches everyone. */
   partition(groups: readonly (readonly string[])[]): void {
     for (const [at, group] of groups.entries()) {
       for (const other of groups.slice(at + 1).flat()) {
@@ -157,17 +155,17 @@ export class SimulatedNetwork implements NetworkFabric {
     }
   }
 
-  /** One direction carries again. */
+  /** Restores one direction of a link. */
   mendOneWay(from: string, to: string): void {
     this.#setCut(this.link(from, to), false);
   }
 
-  /** What both directions between two hosts were like at the beginning. */
+  /** Restores the initial conditions of both directions between two hosts. */
   resetConditions(one: string, other: string): void {
     this.setConditions(one, other, this.#link);
   }
 
-  /** All links carry again, as at the beginning. */
+  /** Restores all links and their initial conditions. */
   heal(): void {
     for (const link of this.#links.values()) {
       this.#setCut(link, false);
@@ -182,7 +180,7 @@ export class SimulatedNetwork implements NetworkFabric {
     if (isCut) this.#breakExchanges(link.from, link.to);
   }
 
-  /** The next snapshot on its way breaks once this many of its bytes are there. */
+  /** Breaks the next snapshot transfer once this many bytes have arrived. */
   breakNextSnapshot(atByte: number): void {
     this.#snapshotBreakAtByte = atByte;
   }
@@ -200,7 +198,7 @@ export class SimulatedNetwork implements NetworkFabric {
     return isBroken;
   }
 
-  /** How long something takes from here to there. */
+  /** A random one-way delay for the link. */
   delayMs(link: SimulatedLink): number {
     const { delayMinMs, delayMaxMs } = link.conditions;
     return delayMinMs + (this.prng.uint32() / 0x1_0000_0000) * (delayMaxMs - delayMinMs);
@@ -208,7 +206,7 @@ export class SimulatedNetwork implements NetworkFabric {
 
   /* Endpoints */
 
-  /** Who listens on one of the URLs at present. */
+  /** The endpoint that currently listens on one of the URLs. */
   listener(urls: readonly string[]): Endpoint | undefined {
     for (const endpoint of this.#endpoints) {
       if (endpoint.isListening && endpoint.urls.some((url) => urls.includes(url))) return endpoint;
@@ -222,7 +220,7 @@ export class SimulatedNetwork implements NetworkFabric {
     this.#breakExchanges(endpoint.host, undefined);
   }
 
-  /** The machine still answers, its process does not: all who reach it are told. */
+  /** Notifies all connected peers that the process is gone while its host is still up. */
   announceGone(endpoint: Endpoint): void {
     for (const other of this.#endpoints) {
       if (other === endpoint || !other.peers.has(endpoint.handler.id)) continue;
@@ -263,7 +261,7 @@ export class SimulatedNetwork implements NetworkFabric {
       return;
     }
     this.#carry(from, link, { to: message.to, urls, bytes, number });
-    // Streams deliver once: what the consensus takes twice is doubled, but never a proposal.
+    // Raft tolerates duplicates of everything but proposals, which real streams never duplicate.
     const isDoubled = this.#happens(link.conditions.duplicateRate);
     if (isDoubled && message.type !== MessageType.PROP) {
       this.counts.doubled += 1;
@@ -275,13 +273,13 @@ export class SimulatedNetwork implements NetworkFabric {
     return rate > 0 && this.prng.chance(rate);
   }
 
-  /** For one more message. */
+  /** The next message sequence number. */
   nextNumber(): number {
     this.#sent += 1;
     return this.#sent;
   }
 
-  /** The host behind some URLs; the first of them when nobody listens. */
+  /** The host that listens on `urls`, or the first URL if there is none. */
   hostOf(urls: readonly string[]): string {
     return this.listener(urls)?.host ?? urls[0] ?? "nowhere";
   }
@@ -313,7 +311,7 @@ export class SimulatedNetwork implements NetworkFabric {
   #deliver(from: Endpoint, target: Endpoint, what: NumberedMessage): void {
     const { message } = what;
     if (!target.isListening) return this.tell("lost", from.host, target.host, what);
-    // A stranger's message comes with the headers of a request; a member's on an open stream.
+    // Only an unknown sender goes through the admission check. A peer's stream is already open.
     const isRefused = !target.peers.has(from.handler.id) && !target.handler.admits(callerOf(from));
     const isOther = isRefused || target.handler.clusterId !== from.handler.clusterId;
     if (!isOther) target.remotes.set(from.handler.id, from.urls);
@@ -334,16 +332,14 @@ export class SimulatedNetwork implements NetworkFabric {
     });
   }
 
-  /** For whoever observes. */
+  /** Reports an event to the `observe` callback. */
   tell(fate: NetworkFate, from: string, to: string, { number, message }: NumberedMessage): void {
     this.#observe?.({ fate, from, to, message, number });
   }
 
   /* Exchanges */
 
-  /**
-   * Runs something that needs the two hosts to stay connected: rejects when they no longer are.
-   */
+  /** Runs `run`, and rejects if the two endpoints are disconnected before it finishes. */
   async exchange<T>(from: Endpoint, to: Endpoint, run: () => Promise<T>): Promise<T> {
     let exchange: OpenExchange | undefined;
     const broken = new Promise<never>((_, reject) => {
@@ -363,7 +359,7 @@ export class SimulatedNetwork implements NetworkFabric {
     }
   }
 
-  /** Whether either direction is. */
+  /** Whether either direction is cut. */
   isCut(one: string, other: string): boolean {
     return this.link(one, other).isCut || this.link(other, one).isCut;
   }
@@ -377,7 +373,7 @@ export class SimulatedNetwork implements NetworkFabric {
     }
   }
 
-  /** Time passes on the wire, whoever stands still meanwhile. */
+  /** Waits on the network's time, which passes even while processes are paused. */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => void this.time.after(ms, resolve));
   }
@@ -386,7 +382,7 @@ export class SimulatedNetwork implements NetworkFabric {
     return FORWARD_TIMEOUT_MS;
   }
 
-  /** When messages began to flow from a host to another, as far as is known now. */
+  /** When the current connection to `urls` was established, or undefined if there is none. */
   connectedSinceMs(from: Endpoint, urls: readonly string[]): number | undefined {
     const target = this.listener(urls);
     if (target === undefined) return undefined;
@@ -437,7 +433,7 @@ class EndpointNetwork implements PeerNetwork {
     this.#endpoint.remotes.delete(id);
   }
 
-  /** Every message leaves by itself here, when its link's delay says so. */
+  /** Nothing to do: the simulation does not batch messages. */
   flush(): void {}
 
   send(message: Message): void {

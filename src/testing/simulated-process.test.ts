@@ -11,13 +11,13 @@ function startProcess(): { time: ManualTime; process: SimulatedProcess; ticks: n
   return { time, process, ticks };
 }
 
-test("simulated process: a clock that runs twice as fast → timers come in half the time", () => {
+test("SimulatedProcess: at twice the clock rate, timers fire in half the time", () => {
   const { time, process, ticks } = startProcess();
   time.advance(100);
   process.setRate(2);
   time.advance(100);
   assert.equal(process.monotonicMs(), 1_000_300);
-  // The one that was planned comes as planned; those after it at the new rate.
+  // The timer already scheduled fires on time. Later ones use the new rate.
   assert.deepEqual(ticks, [100, 200]);
   time.advance(100);
   assert.deepEqual(ticks, [100, 200, 250, 300]);
@@ -26,7 +26,7 @@ test("simulated process: a clock that runs twice as fast → timers come in half
   assert.equal(process.monotonicMs(), 1_000_501);
 });
 
-test("simulated process: paused → what comes is held, in order, and counted", () => {
+test("SimulatedProcess: while paused, callbacks are queued in order and counted", () => {
   const { time, process, ticks } = startProcess();
   const ran: string[] = [];
   process.pause();
@@ -34,14 +34,14 @@ test("simulated process: paused → what comes is held, in order, and counted", 
   process.enter(() => ran.push("b"));
   time.advance(350);
   assert.deepEqual([ran, ticks], [[], []]);
-  // A timer that comes due several times meanwhile comes once.
+  // A periodic timer that is due several times during the pause fires once.
   assert.equal(process.heldRuns, 3);
   process.resume();
   time.turn();
   assert.deepEqual([ran, ticks], [["a", "b"], [350]]);
 });
 
-test("simulated process: ended → nothing runs, and whoever waits for the end hears of it once", () => {
+test("SimulatedProcess: after end, no timers run and onEnd callbacks are called once", () => {
   const { time, process, ticks } = startProcess();
   const ends: string[] = [];
   process.onEnd(() => ends.push("a"));
@@ -55,7 +55,7 @@ test("simulated process: ended → nothing runs, and whoever waits for the end h
   assert.deepEqual(ends, ["a", "late"]);
 });
 
-test("simulated process: a wrong wall clock → told with its error, and counted", () => {
+test("SimulatedProcess: wallOffsetMs skews the wall clock, and skewed reads are counted", () => {
   const { process } = startProcess();
   assert.equal(process.wallMs(), 1_000_000);
   process.wallOffsetMs = -5_000;

@@ -1,26 +1,25 @@
 /**
- * One life of a process on shared simulated time: its timers can be held (SIGSTOP) and end with it.
- *
- * A process that has ended runs nothing any more; its successor is a new one on the same time.
+ * One run of a process on shared simulated time. Its timers can be paused (SIGSTOP) and end with
+ * it. A restart is a new SimulatedProcess on the same ManualTime.
  */
 import type { Clock, Timer, Timers } from "../io/index.ts";
 import type { ManualTime } from "./manual-time.ts";
 
 export class SimulatedProcess implements Clock, Timers {
   readonly #time: ManualTime;
-  /** What came while it was paused, in order. */
+  /** Callbacks queued during a pause, in order. */
   #held: (() => void)[] = [];
   #isPaused = false;
   #hasEnded = false;
   readonly #endRuns = new Set<() => void>();
-  /** Added to the wall clock: how wrong this host's is. */
+  /** This host's wall clock skew. */
   wallOffsetMs = 0;
-  /** Runs that had to wait for the process to go on. */
+  /** The number of callbacks that were delayed by a pause. */
   heldRuns = 0;
-  /** Times that the wall clock was looked at while it was wrong. */
+  /** The number of wall clock reads while it was skewed. */
   wrongWallReads = 0;
   #rate = 1;
-  /** Where its monotonic clock stood when the rate was last set, and what time it was then. */
+  /** Its own monotonic time and the true time when the rate was last set. */
   #rateSet = { ownMs: 0, trueMs: 0 };
 
   constructor(time: ManualTime) {
@@ -35,7 +34,7 @@ export class SimulatedProcess implements Clock, Timers {
     return this.#hasEnded;
   }
 
-  /** Whole milliseconds, as hosts tell them. */
+  /** Whole milliseconds, like a real host's clock. */
   wallMs(): number {
     if (this.wallOffsetMs !== 0) this.wrongWallReads += 1;
     return Math.floor(this.#time.wallMs() + this.wallOffsetMs);
@@ -46,7 +45,7 @@ export class SimulatedProcess implements Clock, Timers {
     return ownMs + (this.#time.monotonicMs() - trueMs) * this.#rate;
   }
 
-  /** Its clock runs this much faster than the true one from now on, its timers too: 1.01, 0.9. */
+  /** From now on its clock and timers run at `rate` times the true speed, such as 1.01 or 0.9. */
   setRate(rate: number): void {
     this.#rateSet = { ownMs: this.monotonicMs(), trueMs: this.#time.monotonicMs() };
     this.#rate = rate;
@@ -59,7 +58,7 @@ export class SimulatedProcess implements Clock, Timers {
       () => periodMs / this.#rate,
       () => {
         if (this.#hasEnded) return timer.cancel();
-        // One that comes due several times while the process stands still comes once.
+        // A timer that is due several times during a pause fires once.
         if (isHeld) return;
         isHeld = this.#isPaused;
         this.enter(() => {
@@ -93,7 +92,7 @@ export class SimulatedProcess implements Clock, Timers {
     this.#time.soon(() => this.enter(run));
   }
 
-  /** Runs something that comes from outside: at once, when it goes on, or never. */
+  /** Runs a callback in this process: now, after a pause, or never if the process has ended. */
   enter(run: () => void): void {
     if (this.#hasEnded) return;
     if (!this.#isPaused) return run();
@@ -106,7 +105,7 @@ export class SimulatedProcess implements Clock, Timers {
     return new Promise((resolve) => void this.after(ms, resolve));
   }
 
-  /** It stands still and knows nothing of it. */
+  /** Suspends the process, like SIGSTOP. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -118,14 +117,16 @@ export class SimulatedProcess implements Clock, Timers {
     for (const run of held) this.#time.soon(() => this.enter(run));
   }
 
-  /** Called when the process ends; at once when it has. Answers how to take it back. */
+  /**
+   * Calls `run` when the process ends, or now if it has. Returns a function that unregisters it.
+   */
   onEnd(run: () => void): () => void {
     if (this.#hasEnded) run();
     else this.#endRuns.add(run);
     return () => this.#endRuns.delete(run);
   }
 
-  /** Nothing that it planned runs any more. */
+  /** Ends the process. None of its timers or queued callbacks will run. */
   end(): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;

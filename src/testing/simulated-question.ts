@@ -1,9 +1,9 @@
-/** A member asks another one something and gets its answer, over simulated links. */
+/** Request and response between two members over simulated links. */
 import { EtcdError } from "../errors/index.ts";
 import type { PeerCaller, PeerHandler } from "../io/index.ts";
 import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
 
-/** Rejects as `PeerNetwork` says. The answer is a copy. */
+/** Rejects as documented in `PeerNetwork`. The result is a copy. */
 export async function askPeer<T>(
   network: NetworkFabric,
   from: Endpoint,
@@ -55,7 +55,7 @@ export function callerOf({ handler, urls }: Endpoint): PeerCaller {
   };
 }
 
-/** The listener that a connection from here gets to; rejects when there is none. */
+/** Connects to `urls` and returns the endpoint there. Rejects if it cannot be reached. */
 export async function reach(
   network: NetworkFabric,
   from: Endpoint,
@@ -72,7 +72,7 @@ export async function reach(
   return target;
 }
 
-/** What the target answers, as its process gets to it. */
+/** Runs `question` in the target's process, and resolves with its result or its error. */
 export function settledIn<T>(
   target: Endpoint,
   question: (handler: PeerHandler) => T | Promise<T>,

@@ -1,4 +1,4 @@
-/** MsgSnap and its image on their way to another member, over simulated links. */
+/** Sends a MsgSnap and its snapshot data to another member over simulated links. */
 import { TransferChecksum } from "../base/index.ts";
 import type { SnapshotArrival, SnapshotImage } from "../io/index.ts";
 import { decodeRaftMessage, encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
@@ -8,8 +8,8 @@ import { callerOf, reach, settledIn } from "./simulated-question.ts";
 /** Connections tried before the sender is told that it failed. */
 const ATTEMPTS_MAX = 4;
 const RETRY_MS = 50;
-/** What arrives at once; a connection can break after each. */
-const PIECE_BYTES = 8 * 1024;
+/** The chunk size. A connection can break after any chunk. */
+const CHUNK_BYTES = 8 * 1024;
 
 export function sendSimulatedSnapshot(
   network: NetworkFabric,
@@ -46,7 +46,7 @@ async function send(network: NetworkFabric, from: Endpoint, parcel: Parcel): Pro
   return true;
 }
 
-/** Rejects, or says so, when the connection broke; else what the receiver said. */
+/** One transfer attempt. A broken connection rejects or returns "broken". */
 async function attemptOnce(
   network: NetworkFabric,
   from: Endpoint,
@@ -70,38 +70,38 @@ async function attemptOnce(
   });
 }
 
-interface Course {
+interface Route {
   readonly from: Endpoint;
   readonly target: Endpoint;
   readonly message: Message;
   readonly offset: number;
 }
 
-/** One connection's worth of a snapshot, as the receiver meets it. */
+/** The part of a snapshot that is sent over one connection, as the receiver sees it. */
 class Transfer implements SnapshotArrival {
   readonly message: Message;
   readonly offset: number;
   readonly chunks: AsyncIterable<Buffer>;
   isBroken = false;
   readonly #network: NetworkFabric;
-  readonly #course: Course;
+  readonly #route: Route;
   readonly #image: SnapshotImage;
   #checksum: Buffer | undefined;
 
-  constructor(network: NetworkFabric, course: Course, parcel: Parcel) {
+  constructor(network: NetworkFabric, route: Route, parcel: Parcel) {
     this.#network = network;
-    this.#course = course;
+    this.#route = route;
     this.#image = parcel.image;
-    this.message = course.message;
-    this.offset = course.offset;
-    this.chunks = { [Symbol.asyncIterator]: () => this.#pieces() };
+    this.message = route.message;
+    this.offset = route.offset;
+    this.chunks = { [Symbol.asyncIterator]: () => this.#readChunks() };
   }
 
   checksum(): Buffer | undefined {
     return this.#checksum;
   }
 
-  async *#pieces(): AsyncGenerator<Buffer> {
+  async *#readChunks(): AsyncGenerator<Buffer> {
     const checksum = new TransferChecksum(this.#network.digests);
     let at = 0;
     for await (const chunk of this.#prefix()) {
@@ -112,8 +112,8 @@ class Transfer implements SnapshotArrival {
     for (;;) {
       const next = await this.#overWire(at, () => source.next());
       if (next.done === true) break;
-      for (let lo = 0; lo < next.value.length; lo += PIECE_BYTES) {
-        const piece = Buffer.from(next.value.subarray(lo, lo + PIECE_BYTES));
+      for (let lo = 0; lo < next.value.length; lo += CHUNK_BYTES) {
+        const piece = Buffer.from(next.value.subarray(lo, lo + CHUNK_BYTES));
         await this.#overWire(at, () => Promise.resolve());
         checksum.update(piece);
         at += piece.length;
@@ -123,7 +123,7 @@ class Transfer implements SnapshotArrival {
     this.#checksum = checksum.end();
   }
 
-  /** What the receiver has already: the checksum is of the whole file. */
+  /** The bytes that the receiver already has, needed because the checksum covers the whole file. */
   async *#prefix(): AsyncGenerator<Buffer> {
     let left = this.offset;
     if (left === 0) return;
@@ -134,10 +134,10 @@ class Transfer implements SnapshotArrival {
     }
   }
 
-  /** Does something at the sender, lets the receiver know: throws where the connection breaks. */
+  /** Runs `run` at the sender and waits for the link's delay. Throws if the connection breaks. */
   async #overWire<T>(at: number, run: () => Promise<T>): Promise<T> {
     const network = this.#network;
-    const { from, target } = this.#course;
+    const { from, target } = this.#route;
     const link = network.link(from.host, target.host);
     try {
       if (network.breaksSnapshot(link, at)) throw new Error(`the connection broke at byte ${at}`);
@@ -154,7 +154,7 @@ class Transfer implements SnapshotArrival {
   }
 }
 
-/** Done by the endpoint's process: later when it stands still, never when it is gone. */
+/** Runs `run` in the endpoint's process: delayed while it is paused, and never if it has ended. */
 function inProcess<T>(endpoint: Endpoint, run: () => Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     endpoint.process.enter(() => void run().then(resolve, reject));

@@ -1,6 +1,6 @@
 /**
- * A Watch stream's sink that keeps what it is told, decoded, in order. It has the shape of watch's
- * `WatchSink` without importing it.
+ * A watch sink that records decoded responses in order. It matches watch's `WatchSink` without
+ * importing it.
  */
 import type { Key } from "../base/index.ts";
 import { decodeKeyValue, decodeWatchResponse, type WatchId } from "../wire/index.ts";
@@ -35,7 +35,7 @@ export type Recorded =
 
 export class WatchRecorder {
   readonly log: Recorded[] = [];
-  /** Responses that still fit; each one taken uses one up. */
+  /** How many more responses it accepts before it signals back-pressure. */
   room = Number.POSITIVE_INFINITY;
   /** Runs after each response. */
   onResponse: (response: Recorded) => void = () => {};
