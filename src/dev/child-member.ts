@@ -1,4 +1,4 @@
-/** One member as a child process. Its log goes to a file; it ends when we are gone. */
+/** One member as a child process. It logs to a file, and exits when this process does. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import type { PlannedMember } from "./plan.ts";
@@ -9,7 +9,7 @@ export type ChildState = "running" | "frozen" | "down";
 const STOP_MS_MAX = 7_000;
 const LOG_TAIL_BYTES = 8 * 1024;
 
-/** Holdfast itself: its members are the same program without a verb. */
+/** The Holdfast program itself, which runs a member if it is given no subcommand. */
 const MAIN = process.argv[1] as string;
 
 export class ChildMember {
@@ -19,7 +19,7 @@ export class ChildMember {
   #isFrozen = false;
   #isWanted = false;
 
-  /** `onExit` is told of every end, wanted or not. */
+  /** `onExit` is called for every exit, whether requested or not. */
   constructor(plan: PlannedMember, onExit: (member: ChildMember, how: string) => void) {
     this.plan = plan;
     this.#onExit = onExit;
@@ -38,7 +38,7 @@ export class ChildMember {
     return this.#isFrozen ? "frozen" : "running";
   }
 
-  /** Whether the last end was asked for here. */
+  /** Whether the last exit was requested through this object. */
   get isEndWanted(): boolean {
     return this.#isWanted;
   }
@@ -48,7 +48,7 @@ export class ChildMember {
     this.#isWanted = false;
     this.#isFrozen = false;
     const log = openSync(this.plan.logFile, "a", 0o600);
-    // A group of its own, so that Ctrl-C at the terminal reaches us alone.
+    // Use a separate process group, so that Ctrl-C at the terminal reaches only this process.
     const child = spawn(process.execPath, [...process.execArgv, MAIN, ...this.plan.flags], {
       env: memberEnvironment(),
       detached: true,
@@ -56,7 +56,7 @@ export class ChildMember {
     });
     closeSync(log);
     this.#child = child;
-    // The pipe closes when we end, however we end; the member takes that for SIGTERM.
+    // The pipe closes however this process ends, and the member treats that as SIGTERM.
     child.stdin?.on("error", () => undefined);
     child.on("error", (error) => this.#ended(child, error.message));
     child.on("exit", (code, signal) => this.#ended(child, signal ?? `exit code ${code}`));
@@ -82,7 +82,7 @@ export class ChildMember {
     if (this.#child?.kill("SIGCONT") === true) this.#isFrozen = false;
   }
 
-  /** Settles when it has ended; SIGKILL if it must be. */
+  /** Sends SIGTERM, then SIGKILL after a timeout. Resolves when the process has exited. */
   async stop(): Promise<void> {
     const child = this.#child;
     if (child === undefined) return;
@@ -95,7 +95,7 @@ export class ChildMember {
     clearTimeout(limit);
   }
 
-  /** Why it ended, as the last line of its log says; behind a wrong flag there is the usage. */
+  /** The exit reason from the last log or error line. Skips the usage that follows a flag error. */
   get lastWords(): string {
     if (!existsSync(this.plan.logFile)) return "";
     const text = readFileSync(this.plan.logFile).subarray(-LOG_TAIL_BYTES).toString("utf8");
@@ -110,7 +110,7 @@ export class ChildMember {
   }
 }
 
-/** Flags alone say what a member does: ETCD_ variables would contradict them. */
+/** Members are configured only by flags. Inherited ETCD_ variables would conflict with them. */
 function memberEnvironment(): NodeJS.ProcessEnv {
   const env: NodeJS.ProcessEnv = {};
   for (const [name, value] of Object.entries(process.env)) {

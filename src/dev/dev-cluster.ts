@@ -12,8 +12,8 @@ import { leaderOf, type Row, Screen } from "./screen.ts";
 import type { FleetStatus } from "../agent/index.ts";
 import { askFleet, isSettled, newDecisions } from "./fleet-status.ts";
 
-const LOOK_PERIOD_MS = 500;
-/** A cluster that has not found a leader by then is told so, once. */
+const POLL_PERIOD_MS = 500;
+/** A hint is printed once if the cluster has no leader after this long. */
 const READY_MS_MAX = 30_000;
 
 /** Runs until Ctrl-C or SIGTERM. Resolves with the exit code. */
@@ -76,11 +76,11 @@ class DevCluster {
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, stop);
     this.#readKeys();
     for (const member of this.#members) member.start();
-    const looking = this.#look();
+    const polling = this.#poll();
     const code = await this.#stopped.promise;
     clearInterval(this.#killing);
     this.#releaseKeys();
-    await looking;
+    await polling;
     await webConsole.close();
     for (const client of this.#clients.values()) client.close();
     await Promise.all(this.#members.map((member) => member.stop()));
@@ -96,9 +96,9 @@ class DevCluster {
     this.#stopped.resolve(code);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const giveUpAtMs = performance.now() + READY_MS_MAX;
-    let isSlowTold = false;
+    let hasWarnedSlow = false;
     while (!this.#isStopping) {
       await Promise.all(
         this.#members.map(async (member) => {
@@ -107,7 +107,7 @@ class DevCluster {
           this.#statuses.set(member.name, status);
         }),
       );
-      if (this.#plan.isFleet) await this.#lookAtFleet();
+      if (this.#plan.isFleet) await this.#pollFleet();
       if (this.#isStopping) return;
       const rows = this.#rows();
       const isBuilt = !this.#plan.isFleet || isSettled(this.#fleet);
@@ -116,20 +116,20 @@ class DevCluster {
         rows.every(
           ({ status, isStandby }) => isStandby || (status !== undefined && status.leader !== 0n),
         );
-      if (!this.#isReady && areAllUp) this.#tellReady();
-      if (!this.#isReady && !isSlowTold && performance.now() > giveUpAtMs) {
-        isSlowTold = true;
+      if (!this.#isReady && areAllUp) this.#announceReady();
+      if (!this.#isReady && !hasWarnedSlow && performance.now() > giveUpAtMs) {
+        hasWarnedSlow = true;
         this.#screen.say(`no leader yet; see the logs in ${this.#plan.directory}`);
       }
       this.#screen.show(rows, this.#footer());
       await Promise.race([
         this.#stopped.promise,
-        new Promise((resolve) => setTimeout(resolve, LOOK_PERIOD_MS)),
+        new Promise((resolve) => setTimeout(resolve, POLL_PERIOD_MS)),
       ]);
     }
   }
 
-  async #lookAtFleet(): Promise<void> {
+  async #pollFleet(): Promise<void> {
     const running = this.#members.filter(({ state }) => state === "running");
     const fleet = await askFleet(running.map(({ plan }) => plan.clientPort));
     if (fleet === undefined) return;
@@ -154,7 +154,7 @@ class DevCluster {
     return pending === undefined ? KEYS_HELP : `${pending} which member? 1-${this.#members.length}`;
   }
 
-  #tellReady(): void {
+  #announceReady(): void {
     this.#isReady = true;
     const pids = this.#members.map(({ name, pid }) => `${name} ${pid}`).join(", ");
     this.#screen.say(
@@ -163,7 +163,7 @@ class DevCluster {
         (this.#plan.isFleet ? "  holdfast ctl fleet status\n" : "") +
         `\n  console: ${this.#consoleUrl}\n`,
     );
-    // Before, a slow machine would never have all members up at once.
+    // Start killing only now, or a slow machine would never have all members up at once.
     if (this.#killLeaderEveryMs === 0) return;
     this.#killing = setInterval(() => this.#killLeader(), this.#killLeaderEveryMs);
   }
@@ -175,7 +175,7 @@ class DevCluster {
       return;
     }
     this.#screen.say(`${member.name} exited unexpectedly (${how}): ${member.lastWords}`);
-    // Before the cluster was ever there it is a mistake in the flags, or in the directory.
+    // An exit before the cluster was ever ready means bad flags or a bad data directory.
     if (!this.#isReady) this.#stop(1);
   }
 
@@ -198,7 +198,7 @@ class DevCluster {
     this.#screen.say(`${member.name} restarted (pid ${member.pid})`);
   }
 
-  #obey(command: Command): void {
+  #execute(command: Command): void {
     if (command.kind === "stop") return this.#stop(0);
     if (command.kind === "killLeader") return this.#killLeader();
     const member = this.#members[command.member - 1];
@@ -216,7 +216,7 @@ class DevCluster {
     process.stdin.on("data", (keys: string) => {
       for (const key of keys) {
         const command = this.#keys.press(key);
-        if (command !== undefined && !this.#isStopping) this.#obey(command);
+        if (command !== undefined && !this.#isStopping) this.#execute(command);
       }
       if (!this.#isStopping) this.#screen.show(this.#rows(), this.#footer());
     });

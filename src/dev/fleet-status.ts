@@ -15,12 +15,12 @@ export async function askFleet(ports: readonly number[]): Promise<FleetStatus | 
   return statuses.find(({ leader }) => leader !== undefined);
 }
 
-/** It has all the voters that its hosts allow. */
+/** Whether the fleet has as many voters as its hosts allow. */
 export function isSettled(fleet: FleetStatus | undefined): boolean {
   return fleet?.plan.state === "converged" || fleet?.plan.rule === "no-standby";
 }
 
-/** The decisions since `before`; none at the first look. */
+/** The decisions since `before`. Empty on the first poll. */
 export function newDecisions(before: FleetStatus | undefined, now: FleetStatus): string[] {
   const known = new Set((before ?? now).events.map(({ at, text }) => at + text));
   return now.events.filter(({ at, text }) => !known.has(at + text)).map(({ text }) => text);

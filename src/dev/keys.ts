@@ -21,7 +21,7 @@ const CTRL_D = "\x04";
 export class KeyReader {
   #verb: Verb | undefined;
 
-  /** The letter that waits for its number, to be shown. */
+  /** The command that is waiting for a member number, for display. */
   get pending(): string | undefined {
     return this.#verb;
   }

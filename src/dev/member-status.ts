@@ -1,4 +1,4 @@
-/** What a member says of itself: Maintenance.Status, asked over gRPC as any client asks. */
+/** Fetches a member's status with the gRPC call Maintenance.Status. */
 import { type ClientHttp2Session, connect, constants } from "node:http2";
 import { decodeMessage, StatusResponseSchema } from "../wire/index.ts";
 
@@ -14,11 +14,11 @@ export interface MemberStatus {
 
 const ANSWER_MS_MAX = 800;
 const ANSWER_BYTES_MAX = 1024 * 1024;
-/** A gRPC message: not compressed, of no bytes. */
+/** An empty, uncompressed gRPC message. */
 const EMPTY_MESSAGE = Buffer.alloc(5);
 const PREFIX_BYTES = 5;
 
-/** One question after the other to one member, over one connection while that lasts. */
+/** Sends sequential Status requests to one member, reusing the connection. */
 export class StatusClient {
   readonly #port: number;
   #session: ClientHttp2Session | undefined;

@@ -7,14 +7,14 @@ function read(...parts: string[]) {
 }
 
 /** Exit code and text of a command line that runs nothing. */
-async function told(...parts: string[]): Promise<[unknown, string]> {
+async function outputOf(...parts: string[]): Promise<[unknown, string]> {
   let text = "";
   const print = (more: string): void => void (text += more);
   const exitCode = await readDevOptions(parts, { stdout: print, stderr: print });
   return [exitCode, text];
 }
 
-test("dev options: none → undefined, so that a kept directory can say; all of them", async () => {
+test("readDevOptions: omitted options are undefined, and given ones are parsed", async () => {
   assert.deepEqual(await read(), {
     members: undefined,
     dataDirectory: undefined,
@@ -35,13 +35,13 @@ test("dev options: none → undefined, so that a kept directory can say; all of 
   );
 });
 
-test("dev options: --help → 0 and examples; a mistake → 2 and what is wanted", async () => {
-  const [code, help] = await told("--help");
+test("readDevOptions: --help exits 0 with examples, and an invalid option exits 2 with an error", async () => {
+  const [code, help] = await outputOf("--help");
   assert.equal(code, 0);
   assert.match(help, /holdfast dev --members 5 --data-dir/);
   const mistakes = [["--members", "10"], ["--members", "x"], ["--bogus"], ["--base-port", "65530"]];
   for (const parts of [...mistakes, ["--kill-leader-every", "0"]]) {
-    const [mistaken, text] = await told(...parts);
+    const [mistaken, text] = await outputOf(...parts);
     assert.equal(mistaken, 2, parts.join(" "));
     assert.match(text, /^Error: /);
   }

@@ -9,13 +9,13 @@ import {
 } from "../cli/index.ts";
 
 export interface DevOptions {
-  /** Undefined: as the data directory says, or 3. */
+  /** Defaults to the number stored in the data directory, or 3. */
   readonly members: number | undefined;
-  /** The members are agents' hosts; undefined: as the data directory says, or not. */
+  /** Set to run the members as fleet agents. If undefined, the data directory decides. */
   readonly fleet?: { readonly size: number | undefined } | undefined;
-  /** Undefined: a temporary one, removed at the end. */
+  /** Defaults to a temporary directory that is removed on exit. */
   readonly dataDirectory: string | undefined;
-  /** Undefined: as the data directory says, or 2379. Two ports a member from here on. */
+  /** The first port; each member takes two. Defaults to the data directory's value, or 2379. */
   readonly basePort: number | undefined;
   /** 0 = never. */
   readonly killLeaderEveryMs: number;

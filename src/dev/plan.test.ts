@@ -20,7 +20,7 @@ function temporary(t: TestContext): string {
   return directory;
 }
 
-test("dev plan: nothing said → three members on ports from 2379, in a new directory", (t) => {
+test("makePlan: defaults to three members on ports from 2379, in a temporary directory", (t) => {
   const plan = makePlan({ ...NOTHING, memberFlags: ["--log-level", "debug"] });
   t.after(() => rmSync(plan.directory, { recursive: true }));
   assert.equal(plan.isTemporary, true);
@@ -40,11 +40,11 @@ test("dev plan: nothing said → three members on ports from 2379, in a new dire
   assert.deepEqual(flags.slice(-2), ["--log-level", "debug"], "last, so that they count");
 });
 
-test("dev plan: a kept directory remembers its members and ports, and is not bent", (t) => {
+test("makePlan: a data directory remembers its members and ports, and rejects different ones", (t) => {
   const dataDirectory = join(temporary(t), "cluster");
   const first = makePlan({ ...NOTHING, dataDirectory, members: 5, basePort: 21_000 });
   assert.equal(first.isTemporary, false);
-  // Until members start there it can still be another one: a port may have been taken.
+  // Until the plan is saved, other ports can still be chosen, for example if one was in use.
   assert.equal(makePlan({ ...NOTHING, dataDirectory, basePort: 22_000 }).basePort, 22_000);
   keepPlan(first);
   assert.deepEqual(makePlan({ ...NOTHING, dataDirectory }), first);
@@ -57,7 +57,7 @@ test("dev plan: a kept directory remembers its members and ports, and is not ben
   assert.throws(() => makePlan({ ...NOTHING, dataDirectory }), /dev\.json is damaged/);
 });
 
-test("dev plan: a directory that cannot be → told", (t) => {
+test("makePlan: a directory that cannot be created → PlanError", (t) => {
   const file = join(temporary(t), "file");
   writeFileSync(file, "");
   assert.throws(

@@ -1,6 +1,6 @@
 /**
- * Which members there are, where they live and with which flags they start. A kept data directory
- * remembers it: members find each other by the ports that they began with.
+ * Plans the members of a dev cluster: their names, directories, ports and flags. A persistent data
+ * directory stores the count and the ports, because members keep the peer URLs they started with.
  */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,7 @@ const MEMBERS_DEFAULT = 3;
 const BASE_PORT_DEFAULT = 2379;
 /** Short enough to watch a replacement. */
 const DEAD_AFTER = "5s";
-const MEMORY = "dev.json";
+const STATE_FILE = "dev.json";
 
 export interface PlannedMember {
   /** "m1" */
@@ -34,7 +34,7 @@ export interface Plan {
   readonly endpoints: string;
 }
 
-/** A wish that cannot be fulfilled; the message is for people. */
+/** The requested cluster cannot be set up. The message is meant for the user. */
 export class PlanError extends Error {
   constructor(message: string) {
     super(message);
@@ -48,7 +48,7 @@ interface Shape {
   readonly basePort: number;
 }
 
-/** Makes the directory; `keepPlan` is for when the members start. Throws PlanError. */
+/** Creates the directory. Call `keepPlan` before starting the members. Throws PlanError. */
 export function makePlan(options: DevOptions): Plan {
   const isTemporary = options.dataDirectory === undefined;
   const directory = isTemporary
@@ -80,7 +80,7 @@ export function makePlan(options: DevOptions): Plan {
       ...["--join", places.map(({ peerPort }) => urlOf(peerPort)).join(",")],
       ...["--bootstrap-expect", String(shape.members), "--dead-after", DEAD_AFTER],
     ];
-    const founding = ["--initial-cluster", cluster, "--initial-cluster-token", "holdfast-dev"];
+    const bootstrap = ["--initial-cluster", cluster, "--initial-cluster-token", "holdfast-dev"];
     const flags = [
       ...(isFleet ? agent : []),
       ...["--name", place.name, "--data-dir", dataDirectory],
@@ -88,7 +88,7 @@ export function makePlan(options: DevOptions): Plan {
       ...["--advertise-client-urls", urlOf(place.clientPort)],
       ...["--listen-peer-urls", urlOf(place.peerPort)],
       ...["--initial-advertise-peer-urls", urlOf(place.peerPort)],
-      ...(isFleet ? [] : founding),
+      ...(isFleet ? [] : bootstrap),
       ...options.memberFlags,
     ];
     return { ...place, dataDirectory, logFile: `${dataDirectory}.log`, flags };
@@ -97,11 +97,11 @@ export function makePlan(options: DevOptions): Plan {
   return { directory, isTemporary, isFleet, members, endpoints, basePort: shape.basePort };
 }
 
-/** From now on the directory belongs to members with these ports. Throws PlanError. */
+/** Stores the member count and the ports in the directory for later runs. Throws PlanError. */
 export function keepPlan({ directory, members, basePort, isFleet }: Plan): void {
   const shape: Shape = { members: members.length, basePort, ...(isFleet && { isFleet }) };
   try {
-    writeFileSync(join(directory, MEMORY), `${JSON.stringify(shape)}\n`);
+    writeFileSync(join(directory, STATE_FILE), `${JSON.stringify(shape)}\n`);
   } catch (error) {
     throw unusable(directory, error);
   }
@@ -117,7 +117,7 @@ function urlOf(port: number): string {
 }
 
 function shapeOf({ members, basePort }: DevOptions, directory: string): Shape {
-  const path = join(directory, MEMORY);
+  const path = join(directory, STATE_FILE);
   if (!existsSync(path)) {
     return { members: members ?? MEMBERS_DEFAULT, basePort: basePort ?? BASE_PORT_DEFAULT };
   }
@@ -142,7 +142,7 @@ function readShape(path: string): Shape {
       };
     }
   } catch {
-    // Told below.
+    // Reported below.
   }
   throw new PlanError(`${path} is damaged: remove it and give --members and --base-port again`);
 }

@@ -12,7 +12,7 @@ function recorder(isTTY: boolean) {
   return { isTTY, write: (text: string) => void written.push(text), written };
 }
 
-test("dev screen: roles are what is known now", () => {
+test("roleOf: derives the role from the process state and the latest status", () => {
   assert.equal(roleOf(row("m1", 1n, 1n)), "leader");
   assert.equal(roleOf(row("m1", 1n, 2n)), "follower");
   assert.equal(roleOf(row("m1", 1n, 0n)), "no leader");
@@ -21,14 +21,14 @@ test("dev screen: roles are what is known now", () => {
   assert.equal(roleOf(row("m1", 1n, 1n, { state: "down" })), "down");
 });
 
-test("dev screen: of two that say they lead, the one of the newer term does", () => {
+test("leaderOf: if two members claim to lead, the higher term wins", () => {
   const old = row("m1", 1n, 1n);
   const status = { id: 2n, leader: 2n, term: 3, revision: 1, applied: 1, isLearner: false };
   assert.equal(leaderOf([old, row("m2", 2n, 2n, { status })])?.name, "m2");
   assert.equal(leaderOf([row("m1", 1n, 2n)]), undefined);
 });
 
-test("dev screen: elsewhere than on a terminal → a line when something changes, plain", () => {
+test("Screen: without a terminal, prints one plain line for each change", () => {
   const output = recorder(false);
   const screen = new Screen(output, {});
   screen.show([row("m1", 1n, 1n), row("m2", 2n, 1n)], "footer");
@@ -40,13 +40,13 @@ test("dev screen: elsewhere than on a terminal → a line when something changes
   ]);
 });
 
-test("dev screen: no line is longer than the terminal is wide", () => {
+test("Screen: no line is wider than the terminal", () => {
   const output = { ...recorder(true), columns: 30 };
   new Screen(output, { TERM: "xterm", NO_COLOR: "1" }).show([row("m1", 1n, 1n)], "f".repeat(99));
   for (const line of output.written.join("").split("\n")) assert.ok(line.length <= 30, line);
 });
 
-test("dev screen: on a terminal the table is redrawn in place, in colours unless NO_COLOR", () => {
+test("Screen: on a terminal the table is redrawn in place, in colours unless NO_COLOR is set", () => {
   const coloured = recorder(true);
   new Screen(coloured, { TERM: "xterm" }).show([row("m1", 1n, 1n)], "footer");
   assert.match(coloured.written.join(""), /\x1b\[1;32m {2}m1 {6}127\.0\.0\.1:2379 .*leader/);

@@ -15,7 +15,7 @@ export interface Row {
 
 export interface Output {
   readonly isTTY?: boolean;
-  /** Of a terminal. */
+  /** The terminal's width. */
   readonly columns?: number;
   write(text: string): unknown;
 }
@@ -27,7 +27,7 @@ const YELLOW = "33";
 const RED = "31";
 const DIM = "2";
 
-/** "leader", "follower", .. : what is known of it now. */
+/** The member's current role or state, such as "leader", "follower" or "down". */
 export function roleOf({ state, status, isStandby }: Row): string {
   if (state !== "running") return state;
   if (status === undefined) return isStandby ? "standby" : "no response";
@@ -36,7 +36,7 @@ export function roleOf({ state, status, isStandby }: Row): string {
   return status.leader === status.id ? "leader" : "follower";
 }
 
-/** The one that says it leads, in the newest term. */
+/** The member that claims leadership in the highest term. */
 export function leaderOf(rows: readonly Row[]): Row | undefined {
   let leader: Row | undefined;
   for (const row of rows) {
@@ -60,16 +60,16 @@ export class Screen {
     this.#hasColours = this.#isLive && (environment["NO_COLOR"] ?? "") === "";
   }
 
-  /** Something that happened: stays on the screen above the table. */
+  /** Prints an event, which stays on the screen above the table. */
   say(text: string): void {
     this.#erase();
     this.#output.write(`${text}\n`);
   }
 
-  /** The table on a terminal; what has changed elsewhere. */
+  /** Redraws the table on a terminal. Otherwise prints what has changed. */
   show(rows: readonly Row[], footer: string): void {
     if (this.#isLive) this.#draw(rows, footer);
-    else this.#tellChanges(rows);
+    else this.#printChanges(rows);
   }
 
   #draw(rows: readonly Row[], footer: string): void {
@@ -106,7 +106,7 @@ export class Screen {
     this.#drawnLines = 0;
   }
 
-  #tellChanges(rows: readonly Row[]): void {
+  #printChanges(rows: readonly Row[]): void {
     const leader = leaderOf(rows);
     const leading = leader === undefined ? "" : `${leader.name} ${leader.status?.term}`;
     if (leading !== this.#lastLeader && leader?.status !== undefined) {
@@ -118,8 +118,8 @@ export class Screen {
       const role = roleOf(row);
       const before = this.#lastRoles.get(row.name);
       this.#lastRoles.set(row.name, role);
-      const isNews = role !== before && before !== undefined && role !== "leader";
-      if (isNews && row.state === "running") this.say(`${row.name} is ${wordsOf(role)}`);
+      const hasChanged = role !== before && before !== undefined && role !== "leader";
+      if (hasChanged && row.state === "running") this.say(`${row.name} is ${wordsOf(role)}`);
     }
   }
 
