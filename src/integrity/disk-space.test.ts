@@ -63,3 +63,11 @@ test("DiskSpace: nothing is reported if free space cannot be read", async () => 
   state.isMute = true;
   assert.deepEqual(await check(1), []);
 });
+
+test("DiskSpace: a failed measurement of a full disk is no recovery", async () => {
+  const { state, check } = setUp(10_000 * MIB, true);
+  state.isMute = true;
+  assert.deepEqual(await check(1), []);
+  state.isMute = false;
+  assert.deepEqual(await check(800), ["back"]);
+});

@@ -47,13 +47,16 @@ export class DiskSpace {
     this.#timer = this.#options.timers.after(CHECK_INTERVAL_MS, () => void this.#check());
   }
 
-  /** Never rejects. A path whose free space cannot be read is skipped. */
+  /** Never rejects. Free space that cannot be read counts as neither low nor recovered. */
   async #check(): Promise<void> {
     const { disk, paths, onLow, onBack } = this.#options;
     let hasRecovered = true;
     for (const path of paths) {
       const found = await disk.space(path).catch(() => undefined);
-      if (found === undefined) continue;
+      if (found === undefined) {
+        hasRecovered = false;
+        continue;
+      }
       const reserve = reserveOf(found.totalBytes);
       if (found.freeBytes < RECOVERY_FACTOR * reserve) hasRecovered = false;
       if (found.freeBytes >= reserve || this.#isClosed) continue;
