@@ -48,6 +48,21 @@ test("interface: a smaller MTU → device and subnet.env follow, and old contain
   assert.deepEqual([reasons(a), world.violations], [["container-mtu"], []]);
 });
 
+test("forwarding: turned off under containers → unhealthy, and the setting is named", async () => {
+  const [world, a] = await network(2);
+  const setting = "/proc/sys/net/ipv4/conf/cni0/forwarding";
+  a.files.set(setting, "0\n");
+  a.kernel.detachContainers();
+  await world.run(11_000);
+  assert.equal(failing(a), "", "the CNI plugin turns it on for the first container");
+  assert.ok(a.subnet);
+  a.kernel.attachContainer(a.subnet);
+  await world.run(11_000);
+  assert.match(failing(a), /^forwarding-off: .*sysctl -w net\.ipv4\.ip_forward=1/);
+  a.files.set(setting, "1\n");
+  await world.until("the host is healthy", 6_000, () => failing(a) === "");
+});
+
 test("interface: no address, or no carrier → unhealthy, with the lease kept, until it is back", async () => {
   for (const change of [{ addresses: [] }, { hasCarrier: false }]) {
     const [world, a, b] = await network(2);
@@ -222,7 +237,10 @@ test("upgrade: the lease and state of 0.2.0 → kept without a lost packet, and 
 });
 
 const FAULTS: Record<string, [apply: (host: SimulatedHost) => void, advice: RegExp]> = {
-  "drops what comes in": [(host) => (host.drops = "in"), /firewalls/],
+  "drops what comes in": [
+    (host) => (host.drops = "in"),
+    /firewalls pass (UDP port 8472|packets with container addresses) between/,
+  ],
   "drops what goes out": [(host) => (host.drops = "out"), /firewalls/],
   "loses large packets": [
     (host) => (host.datagramBytesMax = 1_300),

@@ -17,6 +17,7 @@ import { findHarmed, type HostNetwork, hostNetworks } from "../kernel/host-netwo
 import { type FirewallRules, KernelError, type KernelState, vxlanName } from "../kernel/kernel.ts";
 import { containerMtu, type Local, probeAddress } from "../kernel/plan.ts";
 import type { Underlay, UnderlayOptions } from "../kernel/underlay.ts";
+import { forwardingFault } from "./forwarding.ts";
 import { HostCheck, type HostCheckOptions } from "./host-check.ts";
 import type { HostPorts } from "./ports.ts";
 import { type Problems, summarize } from "./problems.ts";
@@ -312,7 +313,9 @@ export class Host {
     if (this.isReady && !isAudit) return;
     this.#reportContainerMtu(containerMtu(local));
     const { files, log } = this.#ports;
-    const path = this.#options.subnetFile;
+    const { bridge, subnetFile: path } = this.#options;
+    const hasV6 = local.config.v6 !== undefined;
+    this.#problems.set("forwarding-off", await forwardingFault(files, this.state, bridge, hasV6));
     const text = formatSubnetFile(local.config, local.subnets, containerMtu(local), ipMasq);
     try {
       if ((await files.read(path)) !== text) {

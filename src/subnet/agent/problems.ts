@@ -18,6 +18,7 @@ const SEVERITIES = {
   "duplicate-address": "degraded",
   "interface-unusable": "degraded",
   "overlay-unreachable": "degraded",
+  "forwarding-off": "degraded",
   "lease-missing": "degraded",
   "routes-differ": "degraded",
   "firewall-differs": "degraded",

@@ -21,7 +21,7 @@ import {
 import type { Underlay } from "./underlay.ts";
 
 const VXLAN_OVERHEAD = { 4: 50, 6: 70 } as const;
-const VXLAN_DEFAULT_PORT = 8472;
+export const VXLAN_DEFAULT_PORT = 8472;
 /** Above the metric of the bridge's own route, which therefore wins while it exists. */
 const BLACKHOLE_METRIC = 4096;
 

@@ -4,7 +4,7 @@ import type { Ports } from "../agent/ports.ts";
 import { type Problems, summarize } from "../agent/problems.ts";
 import type { Registry } from "../agent/registry.ts";
 import { type Lease, listSubnets } from "../format/lease.ts";
-import { containerMtu, type Local, probeAddress } from "../kernel/plan.ts";
+import { containerMtu, type Local, probeAddress, VXLAN_DEFAULT_PORT } from "../kernel/plan.ts";
 import { Echo, ECHO_BYTES_MIN } from "./echo.ts";
 import { ReportBoard } from "./report-board.ts";
 import { Senders } from "./senders.ts";
@@ -207,10 +207,15 @@ export class Prober {
   ): void {
     const name = (list: Iterable<string>): string =>
       summarize([...list].map((peer) => peers.get(peer)?.publicIp ?? peer).sort());
+    const backend = local?.config.backend;
+    const traffic =
+      backend?.type === "vxlan"
+        ? `UDP port ${backend.port || VXLAN_DEFAULT_PORT}`
+        : "packets with container addresses";
     const advice =
       local && [...outcomes.values()].includes("too-large")
         ? `small packets pass, but not those of ${containerMtu(local)} bytes: lower the MTU of ${local.underlay.device}, or Backend.MTU`
-        : `check that firewalls pass the backend's traffic, and UDP port ${local?.self.probePort} inside the container network`;
+        : `check that firewalls pass ${traffic} between the hosts, and UDP port ${local?.self.probePort} inside the container network`;
     this.#problems.set(
       "overlay-unreachable",
       isAtFault

@@ -1,0 +1,28 @@
+/** Whether the kernel forwards the containers' packets, which overlay probes cannot tell. */
+import type { KernelState } from "../kernel/kernel.ts";
+import type { Files } from "./ports.ts";
+
+/**
+ * What is wrong and what to do, or undefined. A host without containers is never at fault, because
+ * the CNI plugin turns forwarding on for the first one, as it gives the bridge its address.
+ */
+export async function forwardingFault(
+  files: Files,
+  { links }: KernelState,
+  bridge: string,
+  hasV6: boolean,
+): Promise<string | undefined> {
+  if (!links.some(({ master }) => master === bridge)) return undefined;
+  const addresses = links.find(({ name }) => name === bridge)?.addresses ?? [];
+  const families = new Set(addresses.map(({ network }) => network.family));
+  const isOff = async (path: string): Promise<boolean> =>
+    (await files.read(`/proc/sys/net/${path}/forwarding`))?.trim() === "0";
+  const settings: string[] = [];
+  // IPv4 decides by the interface on which a packet arrives; ip_forward sets all of them.
+  if (families.has(4) && (await isOff(`ipv4/conf/${bridge}`)))
+    settings.push("net.ipv4.ip_forward=1");
+  if (hasV6 && families.has(6) && (await isOff("ipv6/conf/all")))
+    settings.push("net.ipv6.conf.all.forwarding=1");
+  if (settings.length === 0) return undefined;
+  return `IP forwarding is off, so the containers on ${bridge} reach no other host; run "sysctl -w ${settings.join(" ")}", and set the same in /etc/sysctl.d`;
+}
