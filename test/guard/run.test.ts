@@ -245,4 +245,12 @@ describe("holdfast guard", { concurrency: 2 }, () => {
     running.write("5\n");
     assert.deepEqual([await running.exited, isAlive(Number(pid))], [5, false]);
   });
+
+  test("stop: a command that goes to the background → the guard says why it stops it", async (t) => {
+    await client.kv.put("/background", "x");
+    const flags = ["--key", "/background", "--kill", "TERM:1s"];
+    const running = startGuard(t, where, "run", ...flags, "--", "sh", "-c", "setsid sleep 600 &");
+    assert.equal(await running.exited, 0);
+    assert.equal(running.stderr.match(/run a daemon in the foreground/g)?.length, 1);
+  });
 });

@@ -32,6 +32,8 @@ export type ToWatchdog =
 export type FromWatchdog =
   | { readonly kind: "ready" }
   | { readonly kind: "signalled" }
+  /** The command exited with 0 and left processes, as a daemon does. They are being stopped. */
+  | { readonly kind: "daemonized" }
   /** `code` is that of the system call, such as ENOENT. "exited" follows. */
   | { readonly kind: "failed"; readonly code: string | undefined; readonly message: string }
   | { readonly kind: "stopped"; readonly pid: number; readonly signal: number }

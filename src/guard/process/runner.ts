@@ -10,6 +10,9 @@ import { JobControl } from "./job-control.ts";
 import type { FromWatchdog } from "./messages.ts";
 import { WatchdogClient } from "./watchdog-client.ts";
 
+const DAEMONIZED =
+  "the command has exited, so the processes that it left are stopped; run a daemon in the foreground";
+
 export interface RunnerOptions {
   /** With one byte per character, like `env`. */
   readonly command: readonly string[];
@@ -95,6 +98,10 @@ export class ProcessRunner implements Runner {
   #receive(message: Exclude<FromWatchdog, { kind: "ready" }>): void {
     const listener = this.#listener();
     if (message.kind === "signalled") return listener.signalled();
+    if (message.kind === "daemonized") {
+      if (!this.#isStopping) this.#options.log(DAEMONIZED);
+      return;
+    }
     if (message.kind === "stopped") {
       if (!this.#isStopping) this.#job.stopped(message.pid, message.signal);
       return;

@@ -80,9 +80,12 @@ class Run {
 
   /** Ends the run when no process is left. */
   reap(): void {
+    const wasRunning = this.#main !== undefined && !this.stopTimer.hasExpired;
     if (reapChildren((event) => this.#changed(event))) {
+      if (this.#main !== undefined) return;
       // Descendants that outlive the main process would be unguarded.
-      if (this.#main === undefined) this.stopTimer.stop();
+      this.stopTimer.stop();
+      if (wasRunning && this.#status === 0) tell({ kind: "daemonized" });
       return;
     }
     this.stopTimer.cancel();
