@@ -207,6 +207,10 @@ export async function waitingMembers(
     const page = await asker.get(`${url}/health`).catch(() => "");
     const reason = /"reason":"([^"]+)"/.exec(page)?.[1];
     if (reason === undefined) return [];
+    if (reason.startsWith("this host is a standby")) {
+      const next = "add the voters to --endpoints (`holdfast ctl fleet status` lists them)";
+      return [`${url} is a standby and serves no clients; ${next}`];
+    }
     const report = await asker.get(`${url}/care`).then(parseSelfReport, () => undefined);
     const findings = report?.findings.map(findingText) ?? [];
     if (findings.length > 0) return findings;

@@ -74,8 +74,11 @@ async function lookOrEnd(
     return await lookAt(asker, endpoints);
   } catch (error) {
     const failures = (error instanceof AggregateError ? error.errors : [error]) as Error[];
-    const errors = failures.map(({ message }) => message + tlsHintOf(message));
-    errors.push(...(await waitingMembers(asker, endpoints)));
+    const waiting = await Promise.all(endpoints.map((url) => waitingMembers(asker, [url])));
+    // An endpoint that has answered over HTTP has no trouble with TLS.
+    const isExplained = waiting.every((lines) => lines.length > 0);
+    const errors = failures.map(({ message }) => message + (isExplained ? "" : tlsHintOf(message)));
+    errors.push(...waiting.flat());
     if (formatOf(context) === "json") {
       context.out(`${JSON.stringify({ verdict: "unknown", isHealthy: false, errors })}\n`);
     } else context.out("cluster may be unhealthy: failed to list members\n");

@@ -365,6 +365,16 @@ test("health: no endpoint answers for want of TLS → what to give", () => {
   assert.equal(hintAfter("cannot connect to http://a:1: ECONNREFUSED"), "");
 });
 
+test("health: the endpoint is a standby → ask a voter, instead of starting members", async () => {
+  const page = '{"health":"false","reason":"this host is a standby and has no member"}';
+  const get = (url: string): Promise<string> =>
+    url.endsWith("/health") ? Promise.resolve(page) : Promise.reject(new Error("503"));
+  assert.deepEqual(await waitingMembers({ ...askerOf([]), get }, ["http://a:1"]), [
+    "http://a:1 is a standby and serves no clients; " +
+      "add the voters to --endpoints (`holdfast ctl fleet status` lists them)",
+  ]);
+});
+
 test("health: no member lists the others → those that wait for a majority say so", async () => {
   const pages: Readonly<Record<string, string>> = {
     "http://a:1/health": '{"health":"false","reason":"RAFT NO LEADER"}',
