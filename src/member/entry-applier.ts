@@ -38,7 +38,7 @@ export interface EntryApplierOptions {
   readonly logger: Logger;
 }
 
-/** Is told how long applies take. Times are monotonic milliseconds. */
+/** Observes how long applies take. Times are monotonic milliseconds. */
 export interface ApplyTimer {
   applied(kind: string, isSuccess: boolean, startMs: number): void;
   /** The revisions that a compaction applied at `startMs` made obsolete are deleted. */

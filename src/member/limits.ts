@@ -17,13 +17,13 @@ export const LEASE_CHECKPOINTS_MAX = 1_000;
 export const WATCH_STEP_WORK = 2_000;
 /** Coarse time for timeouts and progress notifications. */
 export const TICK_INTERVAL_MS = 50;
-/** How often the key index is asked whether its file is old enough to be written anew. */
+/** How often to check whether a key index checkpoint is due. */
 export const CHECKPOINT_CHECK_MS = 5_000;
-/** Effects that wait for the store. Beyond: no batch is begun until the store has caught up. */
+/** Applied but uncommitted bytes. Beyond: proposing and applying pause until the store commits. */
 export const OVERLAY_BYTES_MAX = 128 * 1024 * 1024;
-/** Bytes of proposals that followers passed on and that wait for a batch. Beyond: dropped. */
+/** Bytes of forwarded proposals waiting for a batch. Beyond: dropped. */
 export const FORWARDED_BYTES_MAX = 64 * 1024 * 1024;
-/** A round of reads without an answer is begun anew after this long, as in etcd. */
+/** An unanswered ReadIndex request is resent after this long, as in etcd. */
 export const READ_RETRY_MS = 500;
 /** Reads waiting for a round. Beyond: `too many requests`. */
 export const READS_WAITING_MAX = 50_000;
@@ -38,44 +38,42 @@ export const APPLYING_BYTES_MAX = 8 * 1024 * 1024;
 export const UNCOMMITTED_BYTES_MAX = 256 * 1024 * 1024;
 /** Bytes of appends that a follower has not acknowledged. Beyond: the leader sends no more. */
 export const INFLIGHT_BYTES_MAX = 64 * 1024 * 1024;
-/**
- * Bytes that wait for the disk of the log. Beyond: a follower drops appends, as if on their way.
- */
+/** Bytes queued for the WAL. Beyond: a follower drops appends, as if lost in transit. */
 export const LOG_WAITING_BYTES_MAX = 2 * INFLIGHT_BYTES_MAX;
-/** Changes of the membership, and transfers of the leadership, under way. Beyond: refused. */
+/** Pending membership changes and leadership transfers. Beyond: refused. */
 export const CHANGES_WAITING_MAX = 1_000;
 export const TRANSFERS_WAITING_MAX = 1_000;
-/** Questions to the leader that are not answered. Beyond: `too many requests`. */
+/** Unanswered requests that only the leader can serve. Beyond: `too many requests`. */
 export const FORWARDED_REQUESTS_MAX = 50_000;
-/** A question that no leader answered is asked again after this long (LE-04). */
+/** A request that no leader answered is retried after this long (LE-04). */
 export const FORWARD_RETRY_MS = 50;
-/** What was proposed before a stop gets this long to be answered. */
+/** At shutdown, pending requests get this long to complete. */
 export const CLOSE_WAIT_MS = 2_000;
 /** A store that a snapshot has replaced is kept open this long for the reads under way. */
 export const OLD_STORE_KEPT_MS = 10_000;
-/** A moved commit index waits this long for entries to go along with. */
+/** A new commit index waits this long for an append to carry it. */
 export const SHARE_COMMIT_MS = 2;
-/** A spare follower that no client reads waits that long so many times in a row, at most. */
+/** Most consecutive delays of `SHARE_COMMIT_MS` for a lazy follower that no client reads from. */
 export const UNREAD_WAITS_MAX = 5;
-/** A member counts as read for this long after a client's last read. */
+/** A member counts as having readers for this long after a client's last read. */
 export const READ_LATELY_MS = 1_000;
-/** What the driver's work brings about is looked at this often before the event loop runs on. */
+/** Most consecutive runs of the Ready loop before it yields to the event loop. */
 export const TURN_ROUNDS_MAX = 4;
-/** Larger entries are not copied for the sake of a stamp (integrity/). */
+/** Larger entries carry no state digest, since appending it copies the entry (integrity/). */
 export const STAMPED_BYTES_MAX = 64 * 1024;
-/** A member that waits for a store says so again after this long. */
+/** A quarantined member repeats its request for a store after this long. */
 export const QUARANTINE_REPEAT_MS = 10_000;
-/** What a member whose state is being healed is sent of another's store, in a second. */
+/** Rate limit for a snapshot that repairs a member's store. */
 export const RESYNC_BYTES_PER_SECOND = 24 * 1024 * 1024;
-/** A store that was received waits this long for the log to reach it. */
+/** A repair snapshot waits this long for the local log to reach its index. */
 export const RESYNC_WAIT_MS = 10_000;
-/** A store is sent when others attest its state, or nobody has spoken against it for this long. */
+/** A snapshot is sent once peers confirm its digest, or none has contradicted it for this long. */
 export const ATTEST_WAIT_MS = 2_000;
-/** A start waits this long for voters that do not answer, before it votes (`detect`). */
+/** At startup, heartbeats to wait for silent voters before voting (`detect` mode). */
 export const CONTACT_HEARTBEATS = 3;
-/** What the others promised is on the disk at most this long after it was seen. */
+/** Peers' watermarks are persisted at most this long after they were seen. */
 export const WATERMARKS_SAVE_MS = 1_000;
-/** A quarantined member asks the others to be replaced, and a learner to be promoted. */
+/** Retry interval for a quarantined member's replacement, and then for its promotion. */
 export const REPLACE_RETRY_MS = 500;
-/** A member that cannot be replaced says why again after this long. */
+/** A member that cannot be replaced logs the reason again after this long. */
 export const BLOCKED_REPEAT_MS = 10_000;

@@ -96,7 +96,7 @@ export interface RecoveredMember {
   readonly knownPeers: readonly PeerMember[];
   /** The data directory's incarnation at startup, known even if the store was lost. */
   readonly incarnation: string | undefined;
-  /** For as long as the store is empty: as the WAL shows it, or of the cluster that it joined. */
+  /** Used while the store is empty: the origin from the WAL, or that of the joined cluster. */
   readonly origin: ClusterOrigin | undefined;
 }
 

@@ -102,14 +102,14 @@ export class PeerSide implements PeerHandler {
       replacing: replacing.map(({ memberId }) => memberId),
       origin,
       holdsData: machine.holdsData,
-      // Without a leader it cannot have published its own.
+      // Include its own token, which it cannot publish while there is no leader.
       tokenIds: [...new Set([...machine.bootstrap.tokenIds, ...(tokenId ? [tokenId] : [])])],
       keptMinorVersion,
     };
   }
 
   receive(message: Message): Receipt {
-    // First: a removal in this incarnation says nothing about a member of another.
+    // Filter first: a removal in this incarnation says nothing about a member of another.
     if (!this.#options.filter.takes(message)) return "taken";
     if (this.isRemoved(message.from)) return "senderRemoved";
     // A snapshot message without its data would make Raft restore a state that never arrived.

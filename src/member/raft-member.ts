@@ -193,7 +193,8 @@ export class RaftMember implements Member {
   }
 
   probe(waiter: Waiter<void>): void {
-    // Until then it is replaying its log or catching up, and serves no clients.
+    // Until it has published, the member is replaying its log or catching up, and serves no
+    // clients.
     this.parts.barrier.readIndex(waiter, this.#isPublished);
   }
 

@@ -11,23 +11,23 @@ export type Retention =
 export interface MemberSettings {
   readonly quotaBytes: number;
   readonly requestBytesMax: number;
-  /** When the store takes over what was applied; 0 = its own. */
+  /** When applied changes are committed to the store. A field that is 0 takes the default. */
   readonly commitInterval: CommitInterval;
   readonly snapshotCount: number;
   /** Entries kept for members that lag, before they need a snapshot (RA-05). */
   readonly snapshotCatchUpEntries: number;
   readonly walsMax: number;
-  /** Size at which a segment of the log is cut; the log's own when missing. */
+  /** The size at which a WAL segment is cut; the WAL's default when missing. */
   readonly logSegmentBytes?: number;
   /** Bytes of the log's newest entries kept in memory; RaftStorage's own limit when missing. */
   readonly logCacheBytes?: number;
-  /** The same while they cannot be applied. */
+  /** The limit on log bytes in memory while entries cannot be applied. */
   readonly logMemoryBytes?: number;
-  /** From the start to the first pass over store and log; the scrubber's default when missing. */
+  /** The delay before the first scrub of the store and WAL; the scrubber's default when missing. */
   readonly verifyAfterMs?: number;
-  /** Of V8. It limits the number of leases and of keys in one response; no limit when missing. */
+  /** V8's heap limit. It bounds leases, and keys per response; no limit when missing. */
   readonly heapLimitBytes?: number;
-  /** Keys that a large request deletes or reads in one slice; the machine's own when missing. */
+  /** Keys that a large request deletes or reads per slice; the machine's default when missing. */
   readonly applySliceUnits?: number;
   readonly electionTimeoutMs: number;
   /** One Raft tick (RA-01). */
@@ -40,7 +40,7 @@ export interface MemberSettings {
   readonly compactStepRecords: number;
   readonly compactRestMs: number;
   readonly retention: Retention;
-  /** Answers to keys_only hold the lease, as before 3.7 (KV-06). */
+  /** keys_only responses include the lease, as before etcd 3.7 (KV-06). */
   readonly keysOnlyWithLease: boolean;
   /** Whether a start waits for peers that do not answer before it votes. */
   readonly rollbackProtection: RollbackProtection;

@@ -50,11 +50,11 @@ export interface MemberStatus {
   readonly quotaBytes: number;
 }
 
-/** The outcome of a change of the membership. */
+/** The result of a membership change. */
 export interface MembershipChange {
-  /** Whom it was about; undefined after a removal. */
+  /** The affected member; undefined after a removal. */
   readonly member: ClusterMember | undefined;
-  /** All members after it. */
+  /** All members after the change. */
   readonly members: readonly ClusterMember[];
 }
 
@@ -62,11 +62,11 @@ export interface MembershipChange {
 export interface SnapshotStream {
   /** Storage version, such as "3.7.0". */
   readonly version: string;
-  /** In order; giving the iteration up releases the view of the store. */
+  /** In order. Abandoning the iteration releases the view of the store. */
   readonly chunks: AsyncIterable<{ readonly remainingBytes: number; readonly blob: Buffer }>;
 }
 
-/** Counts and durations since the start, read when the metrics page is. */
+/** Counts and durations since startup, collected when the metrics page is read. */
 export interface MemberMetrics {
   readonly fsyncSeconds: Histogram;
   readonly walWriteBytes: Counter;
@@ -92,33 +92,33 @@ export interface MemberMetrics {
   readonly snapshotSaveSeconds: Histogram;
   readonly authRevision: number;
   readonly care?: RepairMetrics;
-  /** What only a cluster has to tell; the driver fills it. Absent = one member by itself. */
+  /** Raft and membership counters. */
   readonly cluster?: ClusterMetrics;
 }
 
 /** See integrity/. */
 export interface RepairMetrics {
-  /** What was found and done since the start, by kind. */
+  /** Faults found and repairs made since startup, by kind. */
   readonly events: ReadonlyMap<RepairEventKind, number>;
-  /** Times that a state was found to differ. */
+  /** State digest mismatches found. */
   readonly mismatches: number;
-  /** Of store and log, read again in the background, and how often all of both. */
+  /** Bytes of the store and WAL that the scrubber has verified, and its complete passes. */
   readonly verifiedBytes: number;
   readonly verifyPasses: number;
 }
 
 export interface ClusterMetrics {
-  /** Times that another leader, or one again, was seen. */
+  /** Leader changes seen, including a leader that returns after being lost. */
   readonly leaderChanges: number;
-  /** Heartbeats that went out late: the loop had been held up. */
+  /** Heartbeats that were sent late because the event loop was blocked. */
   readonly heartbeatSendFailures: number;
-  /** Read rounds that took longer than a heartbeat should, and those that were given up. */
+  /** Read rounds that had to be retried, and reads that timed out. */
   readonly slowReadIndexes: number;
   readonly readIndexesFailed: number;
   readonly learnerPromotions: number;
   /** Refusals by the id of their error: "MemberLearnerNotReady" -> count. */
   readonly learnerPromotionFailures: ReadonlyMap<string, number>;
-  /** Snapshots of the leader being taken over now: 0 or 1. */
+  /** Snapshots being installed now: 0 or 1. */
   readonly snapshotsBeingApplied: number;
 }
 

@@ -35,7 +35,7 @@ export class LeaseKeeper {
     this.#timer = options.timers.every(LEASE_SCAN_INTERVAL_MS, () => this.#scan());
   }
 
-  /** Leases found expired, and renewals answered, since the start. */
+  /** Counts of expired leases and of renewals since startup. */
   get stats(): { expired: number; renewed: number } {
     return { expired: this.#expired, renewed: this.#renewed };
   }
@@ -77,8 +77,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * Renews in memory. When a shorter remaining time is stored, the answer waits until that is taken
-   * back: a restart must not expire the lease earlier than the client is told here.
+   * Renews in memory. If a shorter remaining TTL is checkpointed, the response waits until that is
+   * cleared: a restart must not expire the lease earlier than the client was told.
    */
   keepAlive(id: bigint, waiter: Waiter<number>): void {
     const ttlSeconds = this.#lessor().renew(id, this.#clock.monotonicMs());

@@ -16,7 +16,7 @@ import { AuthStore } from "../../auth/index.ts";
 const TTL_SECONDS = 60;
 const LEASE = 7n;
 
-/** Member 1, which leads, with one lease; rounds of reads and proposals end when a test says so. */
+/** Leader 1 with one lease. The test completes read rounds and proposals itself. */
 function setUp() {
   const time = new ManualTime();
   const lessor = openLessor(new MemoryBackend());
@@ -85,26 +85,26 @@ function setUp() {
   return { ...all, waiter, heard, depose, times };
 }
 
-test("leases: renewed at the leader → its TTL, without a round (LE-04)", () => {
+test("LeaseService: the leader renews a lease without a read round (LE-04)", () => {
   const { service, answers, rounds, waiter } = setUp();
   service.keepAlive(LEASE, waiter);
   assert.deepEqual(answers, [TTL_SECONDS]);
   assert.equal(rounds.length, 0);
 });
 
-test("leases: unknown to the leader → 0, no error, once it knows that it leads still (LE-04)", async () => {
+test("LeaseService: an unknown lease yields TTL 0, after leadership is confirmed (LE-04)", async () => {
   const { service, answers, rounds, waiter, lessor, world, asked, time, heard, depose } = setUp();
   service.keepAlive(99n, waiter);
   assert.deepEqual(answers, []);
   rounds.shift()?.done();
   assert.deepEqual(answers, [0]);
-  // Granted meanwhile, as the round brought to light.
+  // The lease was granted during the round.
   service.keepAlive(98n, waiter);
   assert.equal(lessor.grant(98n, TTL_SECONDS), undefined);
   lessor.expired(time.monotonicMs(), 10);
   rounds.shift()?.done();
   assert.deepEqual(answers, [0, TTL_SECONDS]);
-  // Another leads: it is asked.
+  // Another member leads now, so the renewal is forwarded.
   service.keepAlive(97n, waiter);
   depose(2n);
   world.leader = 2n;
@@ -114,7 +114,7 @@ test("leases: unknown to the leader → 0, no error, once it knows that it leads
   assert.deepEqual(asked, ["renew 97 of 2"]);
 });
 
-test("leases: renewed elsewhere → asked of the leader; unknown there → 0, no error (LE-04)", async () => {
+test("LeaseService: a follower forwards renewals, and an unknown lease yields TTL 0 (LE-04)", async () => {
   const { service, answers, asked, waiter, heard, depose } = setUp();
   depose(2n);
   service.keepAlive(LEASE, waiter);
@@ -124,7 +124,7 @@ test("leases: renewed elsewhere → asked of the leader; unknown there → 0, no
   assert.deepEqual(answers, [30, 0]);
 });
 
-test("leases: a leader that was held up → proves itself before it renews (LE-04)", async () => {
+test("LeaseService: after a stall, the leader confirms its leadership before renewing (LE-04)", async () => {
   const { service, answers, rounds, asked, world, time, waiter, heard, depose } = setUp();
   world.isHeldUp = true;
   service.keepAlive(LEASE, waiter);
@@ -140,7 +140,7 @@ test("leases: a leader that was held up → proves itself before it renews (LE-0
   assert.deepEqual(answers, [TTL_SECONDS, 30]);
 });
 
-test("leases: a shorter rest is stored → the renewal is answered when it is taken back (LE-07)", () => {
+test("LeaseService: a renewal waits until the checkpointed remaining TTL is cleared (LE-07)", () => {
   const { service, lessor, answers, proposed, waiter } = setUp();
   lessor.checkpoint([{ id: LEASE, remainingTtlSeconds: 10 }]);
   service.keepAlive(LEASE, waiter);
@@ -151,7 +151,7 @@ test("leases: a shorter rest is stored → the renewal is answered when it is ta
   assert.deepEqual(answers, [TTL_SECONDS]);
 });
 
-test("leases: what expires is revoked by the leader, and by nobody else (LE-08, LE-10)", () => {
+test("LeaseService: only the leader revokes expired leases (LE-08, LE-10)", () => {
   const leader = setUp();
   leader.time.advance(TTL_SECONDS * 1_000 + 1_000);
   const revoked = leader.proposed.map(({ operation }) => operation.kind);
@@ -165,7 +165,7 @@ test("leases: what expires is revoked by the leader, and by nobody else (LE-08, 
   follower.service.close();
 });
 
-test("leases: a new leader → every lease has its full time and more (LE-09)", () => {
+test("LeaseService: a new leader extends every lease beyond its full TTL (LE-09)", () => {
   const { service, lessor, proposed, time, depose, world } = setUp();
   time.advance(TTL_SECONDS * 1_000 - 1_000);
   depose(2n);
@@ -179,7 +179,7 @@ test("leases: a new leader → every lease has its full time and more (LE-09)", 
   service.close();
 });
 
-test("leases: times → a round of reads first, with the keys when asked for; unknown → -1 (LE-05)", () => {
+test("LeaseService: times waits for a read round, lists keys on request, and is -1 if unknown (LE-05)", () => {
   const { service, answers, rounds, time, waiter } = setUp();
   time.advance(10_000);
   service.times(LEASE, true, waiter);
@@ -194,7 +194,7 @@ test("leases: times → a round of reads first, with the keys when asked for; un
   ]);
 });
 
-test("leases: times of a leader that is deposed meanwhile → those of the next one (LE-05)", async () => {
+test("LeaseService: times is forwarded if the leader is deposed meanwhile (LE-05)", async () => {
   const { service, answers, asked, rounds, time, waiter, heard, depose, times } = setUp();
   service.times(LEASE, true, waiter);
   depose(2n);
@@ -205,7 +205,7 @@ test("leases: times of a leader that is deposed meanwhile → those of the next 
   assert.deepEqual(answers, [times]);
 });
 
-test("leases: ids are positive, TTLs at least one and a half elections (LE-01, LE-02)", () => {
+test("LeaseService: IDs are positive, and TTLs are at least 1.5 election timeouts (LE-01, LE-02)", () => {
   const { service } = setUp();
   assert.equal(service.newId(), 2n ** 63n - 1n);
   assert.deepEqual(

@@ -58,7 +58,7 @@ export class LeaseService implements MemberLeases {
     return id === 0n ? 1n : id;
   }
 
-  /** At least one and a half elections, in whole seconds (LE-02). */
+  /** At least 1.5 election timeouts, rounded up to whole seconds (LE-02). */
   effectiveTtlSeconds(ttlSeconds: number): number {
     const leastSeconds = Math.ceil(
       (LEASE_TTL_ELECTIONS_MIN * this.#options.electionTimeoutMs) / 1000,
@@ -81,7 +81,7 @@ export class LeaseService implements MemberLeases {
     );
   }
 
-  /** False: this member is not the one to ask. */
+  /** Returns false if this member is not the primary lessor. */
   renewHere(leaseId: bigint, waiter: Waiter<number>): boolean {
     const { barrier, stalls } = this.#options;
     if (!barrier.isPrimary) return false;
@@ -90,7 +90,7 @@ export class LeaseService implements MemberLeases {
       return true;
     }
     this.#keeper.keepAlive(leaseId, {
-      // Who was deposed unknowingly has not heard of leases granted and renewed elsewhere since.
+      // A leader that was deposed without knowing it has missed later grants and renewals.
       done: (ttlSeconds) => {
         if (ttlSeconds > 0) waiter.done(ttlSeconds);
         else this.#renewInRound(leaseId, waiter);
@@ -100,7 +100,7 @@ export class LeaseService implements MemberLeases {
     return true;
   }
 
-  /** Once a majority has said that this member leads. */
+  /** Renews after a ReadIndex round has confirmed this member's leadership. */
   #renewInRound(leaseId: bigint, waiter: Waiter<number>): void {
     const { barrier } = this.#options;
     barrier.readIndex({
@@ -123,7 +123,7 @@ export class LeaseService implements MemberLeases {
     );
   }
 
-  /** False: this member is not the one to ask. */
+  /** Returns false if this member is not the primary lessor. */
   timesHere(leaseId: bigint, withKeys: boolean, waiter: Waiter<LeaseAnswer>): boolean {
     const { barrier, clock } = this.#options;
     if (!barrier.isPrimary) return false;

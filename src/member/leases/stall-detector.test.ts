@@ -7,7 +7,7 @@ import type { Waiter } from "../types.ts";
 
 const HEARTBEAT_MS = 100;
 
-/** A leader; a blocked loop is time that passes without `ticked`. */
+/** A leader. Advancing time without `ticked` simulates a blocked event loop. */
 function setUp() {
   const time = new ManualTime();
   const rounds: Waiter<void>[] = [];
@@ -25,7 +25,7 @@ function setUp() {
   return { time, rounds, world, stalls, tickAfter };
 }
 
-test("stalls: ticks in time → no doubt, no rounds; late ones are counted", () => {
+test("StallDetector: slightly late ticks are counted, but need no confirmation", () => {
   const { rounds, stalls, tickAfter } = setUp();
   tickAfter(HEARTBEAT_MS);
   tickAfter(2 * HEARTBEAT_MS);
@@ -36,7 +36,7 @@ test("stalls: ticks in time → no doubt, no rounds; late ones are counted", () 
   assert.equal(rounds.length, 0);
 });
 
-test("stalls: no tick for more than three heartbeats → in doubt (LE-04)", () => {
+test("StallDetector: leadership is unconfirmed after three heartbeats without a tick (LE-04)", () => {
   const { time, stalls } = setUp();
   time.advance(3 * HEARTBEAT_MS);
   assert.equal(stalls.isLeadershipUnconfirmed, false);
@@ -44,9 +44,9 @@ test("stalls: no tick for more than three heartbeats → in doubt (LE-04)", () =
   assert.equal(stalls.isLeadershipUnconfirmed, true);
 });
 
-// After SIGSTOP and SIGCONT the late tick came first, and the renewal that had waited in the socket
-// next: the tick was seen, and a leader that had long been replaced renewed a lease by itself.
-test("stalls: the tick comes at last → in doubt until a round of reads is confirmed (LE-04)", () => {
+// Regression: after SIGSTOP and SIGCONT the late tick ran before a renewal that had waited in the
+// socket, so a long-deposed leader renewed the lease on its own.
+test("StallDetector: after a stall, leadership is unconfirmed until a read round succeeds (LE-04)", () => {
   const { rounds, stalls, tickAfter } = setUp();
   tickAfter(5_000);
   assert.equal(stalls.isLeadershipUnconfirmed, true);
@@ -58,7 +58,7 @@ test("stalls: the tick comes at last → in doubt until a round of reads is conf
   assert.equal(rounds.length, 1);
 });
 
-test("stalls: a round begun before another stall → says nothing about that one (LE-04)", () => {
+test("StallDetector: a round does not cover a stall that came after it started (LE-04)", () => {
   const { rounds, stalls, tickAfter } = setUp();
   tickAfter(5_000);
   tickAfter(5_000);
@@ -69,7 +69,7 @@ test("stalls: a round begun before another stall → says nothing about that one
   assert.equal(stalls.isLeadershipUnconfirmed, false);
 });
 
-test("stalls: a round that was refused → asked for again; no leader any more → nothing to prove", () => {
+test("StallDetector: a failed round is retried, and a follower needs no confirmation", () => {
   const { rounds, world, stalls, tickAfter } = setUp();
   tickAfter(5_000);
   rounds[0]?.refused(errors.Timeout);

@@ -1,7 +1,7 @@
 /**
- * Whether the ticks of the consensus come in time. A leader that was held up, by a stopped process
- * or a blocked loop, may have been replaced without having heard of it: until a round of reads says
- * that it still leads, it does nothing in that role that needs no other member (LE-04).
+ * Detects late Raft ticks. A leader whose process was stopped or whose event loop was blocked may
+ * have been replaced without knowing it. Until a ReadIndex round confirms its leadership, it must
+ * not act as leader on its own (LE-04).
  */
 import type { Clock } from "../../io/index.ts";
 import type { Waiter } from "../types.ts";
@@ -13,16 +13,16 @@ export interface StallDetectorOptions {
   readonly readIndex: (waiter: Waiter<void>) => void;
 }
 
-/** Heartbeats without a tick after which another may lead; etcd's measure. */
+/** Heartbeat intervals without a tick after which another member may lead, as in etcd. */
 const STALL_HEARTBEATS = 3;
 
 export class StallDetector {
   readonly #options: StallDetectorOptions;
   #tickedAtMs: number;
-  /** Counts stalls; up to which of them this member has proven since that it leads. */
+  /** The number of stalls, and how many of them a later round has confirmed leadership for. */
   #stalls = 0;
-  #provenStalls = 0;
-  #isProving = false;
+  #confirmedStalls = 0;
+  #isConfirming = false;
   /** Heartbeats of this leader that went out late: etcd_server_heartbeat_send_failures_total. */
   lateTicks = 0;
 
@@ -31,39 +31,39 @@ export class StallDetector {
     this.#tickedAtMs = options.clock.monotonicMs();
   }
 
-  /** With each heartbeat, before the consensus has its tick. */
+  /** Call it at each heartbeat, before ticking Raft. */
   ticked(): void {
     const { clock, heartbeatMs, isLeader } = this.#options;
     const nowMs = clock.monotonicMs();
     const passedMs = nowMs - this.#tickedAtMs;
     this.#tickedAtMs = nowMs;
     if (!isLeader()) {
-      this.#provenStalls = this.#stalls;
+      this.#confirmedStalls = this.#stalls;
       return;
     }
     if (passedMs > 2 * heartbeatMs) this.lateTicks += 1;
     if (passedMs > STALL_HEARTBEATS * heartbeatMs) this.#stalls += 1;
-    if (this.#provenStalls < this.#stalls && !this.#isProving) this.#prove();
+    if (this.#confirmedStalls < this.#stalls && !this.#isConfirming) this.#confirm();
   }
 
   /** Another member may lead by now. */
   get isLeadershipUnconfirmed(): boolean {
     const { clock, heartbeatMs } = this.#options;
-    const isHeldUp = clock.monotonicMs() - this.#tickedAtMs > STALL_HEARTBEATS * heartbeatMs;
-    return isHeldUp || this.#provenStalls < this.#stalls;
+    const isStalled = clock.monotonicMs() - this.#tickedAtMs > STALL_HEARTBEATS * heartbeatMs;
+    return isStalled || this.#confirmedStalls < this.#stalls;
   }
 
-  /** What is proven is as of the question: a stall after it is another matter. */
-  #prove(): void {
+  /** A round covers only the stalls that came before it started. */
+  #confirm(): void {
     const stalls = this.#stalls;
-    this.#isProving = true;
+    this.#isConfirming = true;
     this.#options.readIndex({
       done: () => {
-        this.#isProving = false;
-        this.#provenStalls = Math.max(this.#provenStalls, stalls);
+        this.#isConfirming = false;
+        this.#confirmedStalls = Math.max(this.#confirmedStalls, stalls);
       },
       refused: () => {
-        this.#isProving = false;
+        this.#isConfirming = false;
       },
     });
   }

@@ -28,13 +28,13 @@ function range(lo: number, hi: number): Entry[] {
   return Array.from({ length: hi - lo }, (_, at) => entry(lo + at));
 }
 
-test("applied log: newest entries from memory, older ones from the files", async () => {
+test("AppliedLog: reads recent entries from memory and older ones from the WAL", async () => {
   const { log } = setUp({ read: (lo) => Promise.resolve([{ ...entry(lo), term: 99 }]) });
   assert.deepEqual(await log.read(31, 36, 1e6, 3), range(31, 36));
   assert.deepEqual(await log.read(20, 36, 1e6, 3), [{ ...entry(20), term: 99 }]);
 });
 
-test("applied log: before the log's beginning, or the file goes meanwhile → released", async () => {
+test("AppliedLog: reports released for entries released before or during the read", async () => {
   const { storage, log } = setUp({
     read: () => {
       storage.first = 25;
@@ -45,24 +45,24 @@ test("applied log: before the log's beginning, or the file goes meanwhile → re
   assert.equal(await log.read(20, 36, 1e6, 3), "released");
 });
 
-test("applied log: before its beginning, no term began since → from the files while they are there", async () => {
+test("AppliedLog: reads released entries of the same term while their files exist", async () => {
   const { log } = setUp();
   assert.deepEqual(await log.read(5, 36, 1e6, 3), range(5, 10));
   const gone = setUp({ read: () => Promise.reject(new Error("ENOENT")) });
   assert.equal(await gone.log.read(5, 36, 1e6, 3), "released");
 });
 
-test("applied log: before its beginning, and a term began since → released, whatever the files hold", async () => {
+test("AppliedLog: reports released if the term changed since, even if the files exist", async () => {
   const { log } = setUp();
   assert.equal(await log.read(5, 36, 1e6, 2), "released");
 });
 
-test("applied log: a file that cannot be read → told", async () => {
+test("AppliedLog: rejects if a WAL file cannot be read", async () => {
   const { log } = setUp({ read: () => Promise.reject(new Error("damaged")) });
   await assert.rejects(log.read(20, 36, 1e6, 3), /damaged/);
 });
 
-test("applied log: the term of an entry that is not applied → unknown", () => {
+test("AppliedLog: the term of an unapplied or released entry is unknown", () => {
   const { log } = setUp();
   assert.equal(log.term(35), 3);
   assert.equal(log.term(36), undefined);

@@ -1,8 +1,8 @@
 /**
- * The applied part of the log, for whoever keeps it elsewhere (backup/): the newest entries come
- * from memory, older ones from the log's files for as long as these are there.
+ * Reads applied entries for archiving (backup/): recent ones from memory, and older ones from the
+ * WAL files while they exist.
  *
- * A reader of its own: who lags here takes no page and no turn from a follower that lags.
+ * It has its own reader, so a lagging archiver does not compete with lagging followers for pages.
  */
 import type { Entry } from "../../wire/index.ts";
 import type { RaftStorage } from "./raft-storage.ts";
@@ -30,17 +30,17 @@ export class AppliedLog {
     this.#files = files;
   }
 
-  /** Of an applied entry; undefined when it is released. */
+  /** The term of an applied entry; undefined if the entry is released or not applied. */
   term(index: number): number | undefined {
     return index <= this.#storage.applied ? this.#storage.term(index) : undefined;
   }
 
   /**
-   * Entries of [lo, hi), at least one, beyond the first no more than about `bytesMax`; "released"
-   * when the log begins after `lo`. They are kept elsewhere too: not to be changed. `hi` is at most
-   * one past the last applied. `termBefore` is the term of the entry before `lo`: with it the files
-   * serve for a while after the log was released, as long as they are there and no term began
-   * since. Rejects when a file of the log is damaged.
+   * Returns at least one entry of [lo, hi), and beyond the first at most about `bytesMax`, or
+   * "released" if the log starts after `lo`. The entries are shared and must not be modified. `hi`
+   * is at most the applied index plus one. `termBefore` is the term of entry `lo - 1`. It allows
+   * released entries to be read while their files exist, provided the term has not changed since.
+   * Rejects if a WAL file is corrupt.
    */
   async read(
     lo: number,
@@ -59,7 +59,7 @@ export class AppliedLog {
     try {
       return await this.#files.read(lo, hi, bytesMax, termOf);
     } catch (error) {
-      // The file may have gone while it was read.
+      // The file may have been purged during the read.
       if (lo < storage.firstIndex()) return "released";
       throw error;
     }

@@ -1,4 +1,4 @@
-/** When the log is let go of, how much, and in which order. */
+/** Tests when the log is released, how far, and in which order. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "../../testing/index.ts";
@@ -12,7 +12,7 @@ interface World {
   readonly time: ManualTime;
   readonly calls: string[];
   readonly failures: Error[];
-  /** What the next calls of the disk do. */
+  /** If set, `saveSnapshot` throws it. */
   fault: Error | undefined;
 }
 
@@ -51,7 +51,7 @@ function newWorld(settings: Partial<LogReleaserOptions["settings"]> = {}, from =
   return Object.assign(world, { releaser, time, calls, failures });
 }
 
-test("log release: record, then Raft's beginning, then the files (RA-05, WL-09, WL-10)", async () => {
+test("LogReleaser: writes a snapshot record, compacts the Raft log, then purges (RA-05, WL-09, WL-10)", async () => {
   const { releaser, calls } = newWorld();
   releaser.durable({ index: 99, term: 2 });
   await releaser.idle();
@@ -65,7 +65,7 @@ test("log release: record, then Raft's beginning, then the files (RA-05, WL-09, 
   assert.equal(calls.length, 4, "the next record comes snapshot-count entries later");
 });
 
-test("log release: a log that cannot be read → goes on in a new segment; the old ones go when the store has them", async () => {
+test("LogReleaser: an unreadable log is cut, and old segments go once the store covers them", async () => {
   const { releaser, calls } = newWorld();
   await releaser.forsake();
   await releaser.forsake();
@@ -81,14 +81,14 @@ test("log release: a log that cannot be read → goes on in a new segment; the o
   assert.deepEqual(calls, []);
 });
 
-test("log release: fewer entries than slow followers may need → a record, nothing goes", async () => {
+test("LogReleaser: releases nothing within the catch-up entries", async () => {
   const { releaser, calls } = newWorld({ snapshotCatchUpEntries: 5000 });
   releaser.durable({ index: 100, term: 2 });
   await releaser.idle();
   assert.deepEqual(calls, ["record 100 of term 2"]);
 });
 
-test("log release: the log has a record from before the start → counted from there (WL-09)", async () => {
+test("LogReleaser: counts entries from the snapshot record found at startup (WL-09)", async () => {
   const { releaser, calls } = newWorld({}, 500);
   releaser.durable({ index: 599, term: 2 });
   await releaser.idle();
@@ -98,7 +98,7 @@ test("log release: the log has a record from before the start → counted from t
   assert.equal(calls[0], "record 600 of term 2");
 });
 
-test("log release: a snapshot is being sent → all is kept until 30 s after (RA-05)", async () => {
+test("LogReleaser: keeps the log while a snapshot is sent, and for 30 s after (RA-05)", async () => {
   const { releaser, calls, time } = newWorld();
   releaser.hold();
   releaser.hold();
@@ -118,7 +118,7 @@ test("log release: a snapshot is being sent → all is kept until 30 s after (RA
   assert.deepEqual(calls.slice(2), ["raft 280", "wal 280", "purge 5"]);
 });
 
-/** What was recorded up to index 200 is kept for 30 s from now, and not a moment longer. */
+/** Asserts that the release for the record at index 200 happens exactly 30 s from now. */
 async function releasesIn30s({ releaser, calls, time }: ReturnType<typeof newWorld>) {
   time.advance(29_999);
   await releaser.idle();
@@ -128,7 +128,7 @@ async function releasesIn30s({ releaser, calls, time }: ReturnType<typeof newWor
   assert.deepEqual(calls.slice(1), ["raft 170", "wal 170", "purge 5"]);
 }
 
-test("log release: a snapshot begins within the 30 s → the wait begins anew (RA-05)", async () => {
+test("LogReleaser: another snapshot within the 30 s restarts the wait (RA-05)", async () => {
   const world = newWorld();
   const { releaser, time } = world;
   releaser.hold();
@@ -142,9 +142,9 @@ test("log release: a snapshot begins within the 30 s → the wait begins anew (R
   await releasesIn30s(world);
 });
 
-// A follower with a full disk takes no snapshot, and is sent one after the other. Each of them held
-// the log for 30 s more: it was never let go of, until the leader's disk was full as well.
-test("log release: a follower fails to take snapshot after snapshot → the log goes all the same (RA-05)", async () => {
+// Regression: a follower with a full disk failed one snapshot after another. Each held the log for
+// another 30 s, until the leader's disk was full too.
+test("LogReleaser: repeatedly failing snapshots do not hold the log (RA-05)", async () => {
   const { releaser, calls, time } = newWorld();
   for (let index = 200; index <= 400; index += 100) {
     releaser.hold();
@@ -160,7 +160,7 @@ test("log release: a follower fails to take snapshot after snapshot → the log 
   );
 });
 
-test("log release: one snapshot arrives, the next fails → kept for the first one's 30 s (RA-05)", async () => {
+test("LogReleaser: a failed snapshot does not shorten the hold of a successful one (RA-05)", async () => {
   const world = newWorld();
   const { releaser } = world;
   releaser.hold();
@@ -172,7 +172,7 @@ test("log release: one snapshot arrives, the next fails → kept for the first o
   await releasesIn30s(world);
 });
 
-test("log release: the record cannot be written → told once, nothing is let go of (WL-09)", async () => {
+test("LogReleaser: a failed snapshot record is reported once, and nothing is released (WL-09)", async () => {
   const world = newWorld();
   world.fault = new Error("EIO");
   world.releaser.durable({ index: 200, term: 2 });
@@ -180,7 +180,7 @@ test("log release: the record cannot be written → told once, nothing is let go
   assert.deepEqual([world.calls, world.failures], [[], [world.fault]]);
 });
 
-test("log release: closed → what is under way ends, nothing begins", async () => {
+test("LogReleaser: close finishes the work in progress and starts no more", async () => {
   const { releaser, calls, time } = newWorld();
   releaser.hold();
   releaser.durable({ index: 200, term: 2 });

@@ -1,10 +1,10 @@
 /**
- * Lets the log go of what the store holds durably: every `snapshotCount` entries a snapshot record,
- * then what is more than `snapshotCatchUpEntries` before it is forgotten, and old segments are
- * removed but for the newest `walsMax` (RA-05, WL-09, WL-10).
+ * Releases the part of the log that the store holds durably. Every `snapshotCount` entries it
+ * writes a snapshot record, compacts the log to `snapshotCatchUpEntries` before it, and purges
+ * released segments beyond the newest `walsMax` (RA-05, WL-09, WL-10).
  *
- * A follower that is far behind gets a snapshot and then the entries after it: while one is on its
- * way, and a while after, nothing is let go of, or the follower would need the next one at once.
+ * Nothing is released while a snapshot is being sent, or shortly after: the follower needs the
+ * entries that follow it, or it would need another snapshot at once.
  */
 import type { AppliedPoint } from "../../backend/index.ts";
 import { toError } from "../../base/index.ts";
@@ -22,9 +22,9 @@ export interface ReleasableWal {
 
 export interface LogReleaserOptions {
   readonly wal: ReleasableWal;
-  /** Raft's view of the log, of which the beginning moves. */
+  /** Raft's view of the log. A release advances its first index. */
   readonly storage?: { release(index: number): void };
-  /** Of the state that is applied. */
+  /** The configuration of the applied state. */
   readonly confState: () => ConfState;
   readonly settings: {
     readonly snapshotCount: number;
@@ -38,20 +38,20 @@ export interface LogReleaserOptions {
   readonly onFatal: (error: Error) => void;
 }
 
-/** After a snapshot was sent (RA-05). */
+/** How long the log is kept after a snapshot was sent (RA-05). */
 const HOLD_AFTER_SNAPSHOT_MS = 30_000;
 
 export class LogReleaser {
   readonly #options: LogReleaserOptions;
   #snapshotIndex: number;
-  /** Up to here the log may go, once nothing holds it. */
+  /** The log may be released up to this index once nothing holds it. */
   #releasable = 0;
-  /** What is before this is to be removed, since it cannot be read. */
-  #forsaken: number | undefined;
+  /** The log before this index is unreadable and must be removed. */
+  #unreadableBefore: number | undefined;
   #released = 0;
-  /** Snapshots on their way. */
+  /** The number of snapshots being sent. */
   #holds = 0;
-  /** Runs while the last of them was sent a short time ago. */
+  /** Pending during the hold that follows the last successful snapshot. */
   #afterHold: Timer | undefined;
   #running: Promise<void> | undefined;
   #isClosed = false;
@@ -62,20 +62,19 @@ export class LogReleaser {
   }
 
   /**
-   * Part of the log can no longer be read. It goes on in a new segment, and what is before that is
-   * removed as soon as the store holds an entry of the new one; followers that would have needed it
-   * get a snapshot.
+   * Call it when part of the log is unreadable. Cuts a new segment, and removes the older ones once
+   * the store holds an entry of the new one. Followers that needed them get a snapshot.
    */
   async forsake(): Promise<void> {
-    if (this.#forsaken !== undefined) return;
-    this.#forsaken = await this.#options.wal.cut();
+    if (this.#unreadableBefore !== undefined) return;
+    this.#unreadableBefore = await this.#options.wal.cut();
   }
 
   /** The store holds everything up to `point`. */
   durable(point: AppliedPoint): void {
     if (this.#running !== undefined || this.#isClosed) return;
-    if (this.#forsaken !== undefined && point.index >= this.#forsaken) {
-      return this.#run(this.#dropForsaken(point));
+    if (this.#unreadableBefore !== undefined && point.index >= this.#unreadableBefore) {
+      return this.#run(this.#dropUnreadable(point));
     }
     const { snapshotCount } = this.#options.settings;
     if (point.index - this.#snapshotIndex >= snapshotCount) this.#run(this.#record(point));
@@ -88,8 +87,8 @@ export class LogReleaser {
   }
 
   /**
-   * It was sent, or given up. Who did not get it goes on from nothing, and is sent the next one at
-   * once: if that held the log as well, it would grow until this member's disk is full.
+   * The snapshot was sent or failed. A failed one adds no hold: it is retried at once, so repeated
+   * failures would grow the log until this member's disk is full.
    */
   unhold(isFailure: boolean): void {
     this.#holds -= 1;
@@ -115,7 +114,7 @@ export class LogReleaser {
     await this.#running;
   }
 
-  /** After it settled nothing is under way and nothing will start. */
+  /** Waits for the work in progress. No more is started. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#afterHold?.cancel();
@@ -140,7 +139,7 @@ export class LogReleaser {
     this.#running = running;
   }
 
-  /** The store is durable before its record is written, and the log goes after that (WL-09). */
+  /** Order: the store is durable, the record is written, then the log is released (WL-09). */
   async #record(point: AppliedPoint): Promise<void> {
     const { wal, confState, settings } = this.#options;
     await wal.saveSnapshot({ index: point.index, term: point.term, confState: confState() });
@@ -150,7 +149,7 @@ export class LogReleaser {
     if (this.#isDue()) await this.#release();
   }
 
-  async #dropForsaken(point: AppliedPoint): Promise<void> {
+  async #dropUnreadable(point: AppliedPoint): Promise<void> {
     const { wal, storage, confState } = this.#options;
     await wal.saveSnapshot({ index: point.index, term: point.term, confState: confState() });
     this.#snapshotIndex = point.index;
@@ -159,7 +158,7 @@ export class LogReleaser {
     storage?.release(point.index);
     wal.release(point.index);
     await wal.purge(1);
-    this.#forsaken = undefined;
+    this.#unreadableBefore = undefined;
   }
 
   async #release(): Promise<void> {

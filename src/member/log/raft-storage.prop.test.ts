@@ -1,7 +1,6 @@
 /**
- * Random histories of a member's log, on a real write-ahead log with small segments and a small
- * cache, against the plain list of raft/: whatever is not pending is the same, and what is pending
- * is the same once it was read. The log is also found again as it was, by a start in the middle.
+ * Runs random log histories on a real WAL with small segments and a small cache, and compares with
+ * raft's MemoryStorage. Reads must match, pending ones once loaded, also across restarts.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -47,7 +46,7 @@ class History {
 
   #open(log: StoredLog): void {
     const ranges = new RangeReader(this.disk, this.wal);
-    // Of this start: a read ahead that a crash ended belongs to the one before.
+    // One list per start, so that read-ahead failures caused by a crash stay with the old one.
     const failures: Error[] = [];
     this.#failures = failures;
     this.storage = new RaftStorage({
@@ -62,7 +61,7 @@ class History {
     });
   }
 
-  /** Appends at the end, or in place of what is not applied yet. */
+  /** Appends at the end, or overwrites unapplied entries. */
   async append(): Promise<void> {
     const { prng, model } = this;
     const last = model.lastIndex();
@@ -101,7 +100,7 @@ class History {
 
   async install(): Promise<void> {
     const { prng, model } = this;
-    // Beyond the log, or in place of an end of it that is not the leader's.
+    // Beyond the log, or within a tail that conflicts with the leader's.
     const reach = prng.chance(0.5) ? 30 : Math.max(1, model.lastIndex() - this.applied);
     const index = this.applied + 1 + prng.below(reach);
     this.term += 1;
@@ -142,7 +141,7 @@ class History {
     }
     assert.ok(got.length > 0 && got.length <= wanted.length);
     assert.deepEqual(got, wanted.slice(0, got.length));
-    // Fewer only where a page ends.
+    // Only a read from disk may return fewer entries, at the end of a page.
     if (lo >= storage.cachedFrom) assert.equal(got.length, wanted.length);
   }
 
@@ -154,7 +153,7 @@ class History {
     }
   }
 
-  /** Stops and starts: the store stands at what was applied, or a little before. */
+  /** Restarts, sometimes after a crash, with the store at the applied index. */
   async restart(): Promise<void> {
     const { applied, appliedTerm, disk } = this;
     await this.wal.close();
@@ -167,7 +166,7 @@ class History {
     this.wal = await resumeWal(reader, walOptions);
     const { model } = this;
     assert.deepEqual(entries, model.entries(applied + 1, model.lastIndex() + 1, 1e9));
-    // What was released may be readable again, and what is far back unknown: both are allowed.
+    // Released entries may be readable again, and old ones may be unknown: both are allowed.
     if (terms.baseIndex < model.firstIndex() - 1) terms.forget(model.firstIndex() - 1);
     else model.compact(terms.baseIndex);
     this.#open({ hardState, confState: emptyConfState(), applied, terms, entries });
@@ -195,7 +194,7 @@ class History {
   }
 }
 
-test("raft storage: random histories → as a list in memory would say (RA-05, WL-08, WL-10)", async () => {
+test("RaftStorage: matches MemoryStorage on random histories (RA-05, WL-08, WL-10)", async () => {
   const reads = { memory: 0, disk: 0, compacted: 0 };
   for (let seed = 1; seed <= RUNS; seed += 1) {
     const history = new History(seed);

@@ -1,4 +1,4 @@
-/** The log as Raft reads it: what is in memory, what is on disk, what is gone. */
+/** Tests the log as Raft reads it: entries in memory, on disk, and compacted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TermRuns } from "../../wal/index.ts";
@@ -15,7 +15,7 @@ function run(lo: number, hi: number, term = 1): Entry[] {
 
 interface World {
   readonly storage: RaftStorage;
-  /** Reads that wait for their answer. */
+  /** Disk reads, which the test completes with `answer`. */
   readonly loads: { lo: number; hi: number; answer: (entries: Entry[] | Error) => void }[];
   readonly loaded: number[];
   readonly failures: Error[];
@@ -54,12 +54,12 @@ function newWorld(count = 0, cached = 10, options: Partial<RaftStorageOptions> =
   return { storage, loads, loaded, failures };
 }
 
-/** Lets what was answered take effect. */
+/** Lets the callbacks of settled promises run. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-test("raft storage: what is not applied → stays in memory whatever it weighs (RA-05)", () => {
+test("RaftStorage: unapplied entries stay in memory regardless of the cache size (RA-05)", () => {
   const { storage, loads } = newWorld(0, 5);
   storage.append(run(1, 101));
   assert.equal(storage.cachedFrom, 1);
@@ -73,7 +73,7 @@ test("raft storage: what is not applied → stays in memory whatever it weighs (
   assert.deepEqual(loads, []);
 });
 
-test("raft storage: many small entries → the newest stay in memory, however few bytes they are", () => {
+test("RaftStorage: the cache is also limited by the number of entries", () => {
   const { storage } = newWorld(0, 1000, { cacheEntriesMax: 10 });
   storage.append(run(1, 101));
   assert.equal(storage.cachedFrom, 1, "nothing is applied");
@@ -84,7 +84,7 @@ test("raft storage: many small entries → the newest stay in memory, however fe
   assert.equal(storage.cachedFrom, 101);
 });
 
-test("raft storage: entries that left memory → pending, then read from disk by pages", async () => {
+test("RaftStorage: evicted entries are pending, then read from disk in pages", async () => {
   const { storage, loads, loaded } = newWorld(100, 10);
   assert.equal(storage.entries(20, 101, 1e9), "pending");
   assert.equal(storage.entries(20, 101, 1e9), "pending", "asked again: one read");
@@ -104,7 +104,7 @@ test("raft storage: entries that left memory → pending, then read from disk by
   assert.deepEqual(storage.entries(91, 101, 1e9), run(91, 101));
 });
 
-test("raft storage: no more than the bytes asked for after the first entry", async () => {
+test("RaftStorage: entries respects the byte limit, but returns at least one entry", async () => {
   const { storage, loads } = newWorld(100, 10);
   const size = sizeEntry(entry(95));
   assert.deepEqual(storage.entries(95, 101, 1), [entry(95)]);
@@ -116,7 +116,7 @@ test("raft storage: no more than the bytes asked for after the first entry", asy
   assert.deepEqual(storage.entries(5, 101, 2 * size), run(5, 7));
 });
 
-test("raft storage: followers at different places → each has its page, reads go one by one", async () => {
+test("RaftStorage: followers at different indexes each get a page, read one at a time", async () => {
   const { storage, loads, loaded } = newWorld(1000, 10);
   for (const lo of [100, 300, 500]) assert.equal(storage.entries(lo, 1001, 1e9), "pending");
   assert.equal(loads.length, 1);
@@ -135,7 +135,7 @@ test("raft storage: followers at different places → each has its page, reads g
   assert.ok(loads.length <= 3 + 8, "no more reads wait than the limit says");
 });
 
-test("raft storage: asked on from within onLoaded, as a driver does → each page is read once", async () => {
+test("RaftStorage: each page is read once when onLoaded requests more entries", async () => {
   const asked: number[] = [];
   let next = 1;
   const sent: Entry[] = [];
@@ -159,7 +159,7 @@ test("raft storage: asked on from within onLoaded, as a driver does → each pag
   assert.equal(new Set(asked).size, asked.length, asked.join());
 });
 
-test("raft storage: released → compacted, and its term is gone but for the last (RA-05)", async () => {
+test("RaftStorage: released entries are compacted, and only the last one's term is kept (RA-05)", async () => {
   const { storage, loads, loaded, failures } = newWorld(100, 10);
   assert.equal(storage.entries(20, 101, 1e9), "pending");
   storage.release(50);
@@ -177,7 +177,7 @@ test("raft storage: released → compacted, and its term is gone but for the las
   assert.equal(storage.lastIndex(), 100);
 });
 
-test("raft storage: the log on disk is damaged → compacted there, the rest goes on", async () => {
+test("RaftStorage: an unreadable WAL counts as compacted, and cached entries are still served", async () => {
   const { storage, loads, loaded, failures } = newWorld(100, 10);
   assert.equal(storage.entries(20, 101, 1e9), "pending");
   loads[0]?.answer(new Error("broken at offset 7"));
@@ -192,7 +192,7 @@ test("raft storage: the log on disk is damaged → compacted there, the rest goe
   assert.deepEqual(storage.entries(91, 101, 1e9), run(91, 101));
 });
 
-test("raft storage: a snapshot is installed → the log is empty after it (WL-08)", async () => {
+test("RaftStorage: installSnapshot empties the log (WL-08)", async () => {
   const { storage, loads, loaded } = newWorld(100, 10);
   storage.append(run(101, 120));
   storage.entries(20, 101, 1e9);
@@ -203,19 +203,19 @@ test("raft storage: a snapshot is installed → the log is empty after it (WL-08
   await settled();
   assert.deepEqual(loaded, [], "what was on its way is of the old log");
   assert.equal(storage.entries(110, 111, 1e9), "compacted");
-  // Entries of before that were still on their way to the disk.
+  // The batch starts with a stale entry that the snapshot covers.
   storage.append([entry(110, 3), entry(111, 7), entry(112, 7)]);
   assert.deepEqual(storage.entries(111, 113, 1e9), [entry(111, 7), entry(112, 7)]);
 });
 
-test("raft storage: what is applied is never replaced → a bug of the caller", () => {
+test("RaftStorage: overwriting applied entries, a gap, or applying past the end asserts", () => {
   const { storage } = newWorld(20, 10);
   assert.throws(() => storage.append([entry(20, 2)]), /not replaced/);
   assert.throws(() => storage.append([entry(22)]), /no gap/);
   assert.throws(() => storage.setApplied(21), /within the log/);
 });
 
-test("raft storage: begins with what recovery found; hard state and snapshot are passed on", () => {
+test("RaftStorage: starts from the recovered log, hard state and snapshot", () => {
   const terms = new TermRuns(3, 1);
   for (let index = 4; index <= 9; index += 1) terms.append(index, 2);
   const hardState = { term: 2, vote: 5n, commit: 7 };

@@ -1,15 +1,14 @@
 /**
- * The durable log as Raft reads it: the newest entries in memory, the rest in the write-ahead log,
- * and the term of each.
+ * The durable log as Raft reads it: the newest entries from memory, the rest from the WAL, and the
+ * term of each.
  *
- * When to call what, with asynchronous storage writes: `append` and `installSnapshot` in the order
- * of the Readys, any time after the Ready was taken and before the responses of its STORAGE_APPEND
- * are delivered. Until those are, the node reads these entries from its own unstable list and asks
- * here only for what is below it; so an entry that shows here while its write is under way is not
- * taken for durable by anybody. Calling them when the write begins keeps one copy of the batch.
+ * With asynchronous storage writes, call `append` and `installSnapshot` in Ready order, after the
+ * Ready was taken and before the responses of its STORAGE_APPEND are delivered. Until then the node
+ * reads these entries from its unstable log, so nobody mistakes them for durable. Calling them when
+ * the write starts keeps a single copy of the batch.
  *
- * Entries up to `applied` may leave memory: those are committed and durable, so the write-ahead log
- * has them, and nothing will replace them. What is not applied never leaves and is never `pending`.
+ * Applied entries may be evicted: they are committed and durable, so the WAL has them and nothing
+ * will overwrite them. Unapplied entries are never evicted and never `pending`.
  */
 import { assert, toError } from "../../base/index.ts";
 import type { Storage } from "../../raft/index.ts";
@@ -23,22 +22,22 @@ import {
   type Snapshot,
 } from "../../wire/index.ts";
 
-/** What is known of the log when the member starts. */
+/** The log as recovered at startup. */
 export interface StoredLog {
   readonly hardState: HardState;
-  /** Of the state that is applied. */
+  /** The configuration of the applied state. */
   readonly confState: ConfState;
   /** Last index that the store has applied. */
   readonly applied: number;
-  /** Of [firstIndex - 1, lastIndex]. The storage's from here. */
+  /** The terms of [firstIndex - 1, lastIndex]. The storage takes ownership. */
   readonly terms: TermRuns;
-  /** The end of the log, without gaps, from applied + 1 at the latest. */
+  /** The contiguous tail of the log, starting at or before applied + 1. */
   readonly entries: readonly Entry[];
 }
 
 /**
- * Reads entries of [lo, hi) from the write-ahead log: at least one, in order, about `bytesMax`.
- * Their terms must be those that `terms` tells. Rejects when they cannot be had.
+ * Reads entries of [lo, hi) from the WAL: at least one, in order, up to about `bytesMax`. Their
+ * terms must match `termOf`. Rejects if they cannot be read.
  */
 export type EntryLoader = (
   lo: number,
@@ -50,18 +49,18 @@ export type EntryLoader = (
 export interface RaftStorageOptions {
   readonly log: StoredLog;
   readonly load: EntryLoader;
-  /** A snapshot to send now, its data empty: the image is streamed. Undefined = not now. */
+  /** Metadata of a snapshot to send; its data is streamed separately. Undefined if none yet. */
   readonly snapshotMetadata: () => Snapshot | undefined;
-  /** What was `pending` can be had, or is `compacted` now: call `resumeSending`. */
+  /** Entries that were `pending` are now loaded or `compacted`: call `resumeSending`. */
   readonly onLoaded: (lo: number) => void;
   /**
-   * The log on disk is damaged below `cachedFrom`. The members that need it get a snapshot instead:
-   * to be logged, no more.
+   * The WAL is unreadable below `cachedFrom`. Followers that need those entries get a snapshot, so
+   * the caller only has to log this.
    */
   readonly onLoadFailed: (error: Error) => void;
   /** Bytes of entries kept in memory, applied ones included. */
   readonly cacheBytesMax?: number;
-  /** Bytes of entries in memory, while many cannot be applied. Beyond: `isFull`. */
+  /** Limit on the bytes in memory, which unapplied entries can reach. See `isFull`. */
   readonly memoryBytesMax?: number;
   /** Entries kept in memory, applied ones included. */
   readonly cacheEntriesMax?: number;
@@ -72,8 +71,8 @@ export interface RaftStorageOptions {
 const CACHE_BYTES_MAX = 32 * 1024 * 1024;
 const MEMORY_BYTES_MAX = 512 * 1024 * 1024;
 /**
- * A follower that is further behind reads from the page cache. What lives longer than a collection
- * of the young heap or two is promoted, and garbage of the old heap soon after
+ * Followers further behind are served from the OS page cache. A larger cache would keep entries
+ * alive long enough to be promoted to V8's old generation, where they are costlier to collect
  * (docs/design/runtime.md).
  */
 const CACHE_ENTRIES_MAX = 2_000;
@@ -81,9 +80,9 @@ const CACHE_ENTRIES_MAX = 2_000;
 const ENTRY_OVERHEAD_BYTES = 160;
 /** Read from the log at once: two append messages. */
 const PAGE_BYTES_MAX = 2 * 1024 * 1024;
-/** Pages kept: one for each member that lags behind the cache, and one ahead of it. */
+/** Cached pages: one per follower that lags behind the cache, plus its read-ahead. */
 const PAGES_MAX = 8;
-/** Reads waiting for their turn. Beyond: not noted; the node asks again at the next heartbeat. */
+/** Queued page reads. Further requests are dropped; Raft asks again at the next heartbeat. */
 const WANTED_MAX = 8;
 const DROPPED: Entry = Object.freeze({
   type: EntryType.NORMAL,
@@ -105,18 +104,18 @@ export class RaftStorage implements Storage {
   readonly #memoryBytesMax: number;
   readonly #cacheEntriesMax: number;
   readonly #pageBytesMax: number;
-  /** Entry i stands at `#cache[#head + i - #cachedFrom]`; up to the end of the log. */
+  /** Entry i is at `#cache[#head + i - #cachedFrom]`. The cache extends to the end of the log. */
   #cache: Entry[] = [];
   #head = 0;
   #cachedFrom: number;
   #cachedBytes = 0;
   #applied: number;
-  /** Read from disk, the one used last at the end. */
+  /** Pages read from disk, most recently used last. */
   #pages: Page[] = [];
-  /** Indices that were asked for; the first is being read. */
+  /** Start indexes of the requested pages; the first is being read. */
   #wanted: number[] = [];
   #isLoading = false;
-  /** Counts what makes a read under way worthless. */
+  /** Incremented by a snapshot install, which invalidates the read in flight. */
   #generation = 0;
 
   constructor(options: RaftStorageOptions) {
@@ -164,12 +163,12 @@ export class RaftStorage implements Storage {
     return this.#cachedFrom;
   }
 
-  /** As they count against the limit of the cache. */
+  /** The size of the cached entries, including their overhead. */
   get cachedBytes(): number {
     return this.#cachedBytes;
   }
 
-  /** It holds what it may: more than the cache does only for want of a state to apply it to. */
+  /** The memory limit is exceeded. Only a backlog of unapplied entries can cause this. */
   get isFull(): boolean {
     return this.#cachedBytes > Math.max(this.#memoryBytesMax, this.#cacheBytesMax);
   }
@@ -195,19 +194,19 @@ export class RaftStorage implements Storage {
     this.#pages.push(page);
     const end = page.lo + page.entries.length;
     const found = slice(page.entries, lo - page.lo, Math.min(hi, end) - page.lo, bytesMax);
-    // The follower will want what comes next: it is read while this is on its way.
+    // Read the next page ahead while this one is being sent.
     if (lo + found.length === end && end < this.#cachedFrom) this.#want(end);
     return found;
   }
 
-  /** Entries that replace or follow what is here; see the top for when. Kept, never changed. */
+  /** Appends or overwrites entries; see the file header for when. Keeps them, unmodified. */
   append(entries: readonly Entry[]): void {
     const base = this.#terms.baseIndex;
     let at = 0;
     while (at < entries.length && (entries[at] as Entry).index <= base) at += 1;
     const first = entries[at];
     if (first === undefined) return;
-    if (first.index <= this.lastIndex()) this.#cut(first.index);
+    if (first.index <= this.lastIndex()) this.#truncate(first.index);
     for (; at < entries.length; at += 1) {
       const entry = entries[at] as Entry;
       this.#terms.append(entry.index, entry.term);
@@ -216,7 +215,7 @@ export class RaftStorage implements Storage {
     this.#evict();
   }
 
-  #cut(index: number): void {
+  #truncate(index: number): void {
     assert(index > this.#applied, "raft storage: what is applied is not replaced");
     const keep = this.#head + index - this.#cachedFrom;
     for (let at = keep; at < this.#cache.length; at += 1) {
@@ -253,13 +252,13 @@ export class RaftStorage implements Storage {
       this.#head += 1;
       this.#cachedFrom += 1;
     }
-    // Moving what is left costs no more than what was dropped before it.
+    // Shrink the array once half of it is dead, so that copying costs amortized O(1).
     if (this.#head < 1024 || this.#head * 2 < this.#cache.length) return;
     this.#cache = this.#cache.slice(this.#head);
     this.#head = 0;
   }
 
-  /** The log up to `index`, of what is applied, may be forgotten: firstIndex moves. */
+  /** Compacts the log up to `index`, but not beyond the applied index. */
   release(index: number): void {
     const last = Math.min(index, this.#applied);
     if (last < this.firstIndex()) return;
@@ -268,7 +267,7 @@ export class RaftStorage implements Storage {
     this.#evict();
   }
 
-  /** The log is now the state at `point` and nothing else. */
+  /** Discards all entries and restarts the log after `point`. */
   installSnapshot(point: LogPoint): void {
     assert(point.index > this.#applied, "raft storage: a snapshot is newer than what is applied");
     this.#terms.reset(point.index, point.term);
@@ -288,22 +287,22 @@ export class RaftStorage implements Storage {
     if (!this.#isLoading) void this.#loadWanted();
   }
 
-  /** Reads what is wanted, one page after the other. Never rejects. */
+  /** Reads the requested pages one at a time. Never rejects. */
   async #loadWanted(): Promise<void> {
     this.#isLoading = true;
     for (let lo = this.#wanted[0]; lo !== undefined; lo = this.#wanted[0]) {
       const generation = this.#generation;
       const refused = await this.#loadPage(lo, generation);
-      // The log began anew meanwhile, and with it the list.
+      // A snapshot was installed meanwhile, which also reset `#wanted`.
       if (generation !== this.#generation) continue;
       this.#wanted.shift();
-      if (refused !== undefined) this.#giveUpDisk(refused);
+      if (refused !== undefined) this.#compactUncached(refused);
       this.#options.onLoaded(lo);
     }
     this.#isLoading = false;
   }
 
-  /** Why it could not be read. */
+  /** Resolves to the error if the page cannot be read. */
   async #loadPage(lo: number, generation: number): Promise<Error | undefined> {
     const hi = this.#cachedFrom;
     if (lo < this.firstIndex() || lo >= hi) return undefined;
@@ -316,14 +315,14 @@ export class RaftStorage implements Storage {
       if (this.#pages.length > PAGES_MAX) this.#pages.shift();
       return undefined;
     } catch (error) {
-      // Released while it was read: the file may be gone, and nobody needs it.
+      // Released during the read: the file may be gone, and nobody needs it.
       if (lo < this.firstIndex()) return undefined;
       return toError(error);
     }
   }
 
-  /** What is only on disk counts as gone: who needs it gets a snapshot. */
-  #giveUpDisk(error: Error): void {
+  /** Treats everything that is not cached as compacted, so followers get a snapshot instead. */
+  #compactUncached(error: Error): void {
     this.#pages = [];
     if (this.#cachedFrom - 1 >= this.firstIndex()) this.#terms.forget(this.#cachedFrom - 1);
     this.#options.onLoadFailed(error);
@@ -334,7 +333,7 @@ function costBytes(entry: Entry): number {
   return sizeEntry(entry) + ENTRY_OVERHEAD_BYTES;
 }
 
-/** Of [from, to), at least one, and beyond the first no more than `bytesMax`. A new array. */
+/** Copies at least one entry of [from, to), and more while they fit in `bytesMax`. */
 function slice(entries: readonly Entry[], from: number, to: number, bytesMax: number): Entry[] {
   let bytes = 0;
   for (let at = from; at < to; at += 1) {

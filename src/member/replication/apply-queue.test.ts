@@ -32,7 +32,7 @@ function setUp(
 ) {
   const time = new ManualTime();
   const proposals = new Proposals(1);
-  /** What the machine was given: "3", "3 waited", "conf 3", "pass 3", "to 3". */
+  /** Calls to the applier: "3", "3 waited", "conf 3", "pass 3", "to 3". */
   const steps: string[] = [];
   const answers: string[] = [];
   const broken: unknown[] = [];
@@ -76,7 +76,7 @@ function setUp(
   return { time, proposals, steps, answers, broken, store, queue, propose };
 }
 
-test("apply queue: entries → applied in order, waiters answered, then told how far", () => {
+test("ApplyQueue: applies entries in order, answers waiters, then reports the applied index", () => {
   const { queue, steps, answers, propose } = setUp((index) =>
     index === 2 ? errors.LeaseNotFound : { kind: "leaseCheckpoint" },
   );
@@ -92,7 +92,7 @@ test("apply queue: entries → applied in order, waiters answered, then told how
   assert.equal(queue.isEmpty, true);
 });
 
-test("apply queue: many entries → slices with turns of the loop between them", () => {
+test("ApplyQueue: a long batch is applied in slices, one per event-loop iteration", () => {
   const { queue, steps, time } = setUp();
   const done: number[] = [];
   const all = entriesOf(2 * APPLY_SLICE_ENTRIES + 1, 1_000);
@@ -105,14 +105,14 @@ test("apply queue: many entries → slices with turns of the loop between them",
   assert.deepEqual(done, [1]);
 });
 
-test("apply queue: many batches that wait → a slice is no longer for it, each is done in its turn", () => {
+test("ApplyQueue: queued batches share the slice limit and complete in order", () => {
   const { queue, steps, store, time } = setUp();
   store.isBehind = true;
   const done: number[] = [];
   const half = APPLY_SLICE_ENTRIES / 2;
   for (const at of [0, 1, 2]) queue.push(entriesOf(half, 1 + at * half), () => done.push(at));
   store.isBehind = false;
-  // One turn: the slice that the next push begins.
+  // The next push starts one slice.
   queue.push([], () => done.push(3));
   assert.equal(steps.at(-1), `to ${APPLY_SLICE_ENTRIES}`);
   assert.deepEqual(done, [0, 1]);
@@ -120,7 +120,7 @@ test("apply queue: many batches that wait → a slice is no longer for it, each 
   assert.deepEqual(done, [0, 1, 2, 3]);
 });
 
-test("apply queue: what `done` brings is applied after it, in its own turn", () => {
+test("ApplyQueue: entries pushed by `done` are applied in a later iteration", () => {
   const { queue, steps, time } = setUp();
   queue.push(entriesOf(1), () => queue.push(entriesOf(1, 2), () => undefined));
   assert.deepEqual(steps, ["1", "to 1"]);
@@ -128,7 +128,7 @@ test("apply queue: what `done` brings is applied after it, in its own turn", () 
   assert.deepEqual(steps, ["1", "to 1", "2", "to 2"]);
 });
 
-test("apply queue: entries that are empty or of the configuration → their own ways", () => {
+test("ApplyQueue: empty entries and configuration changes go to their own handlers", () => {
   const { queue, steps } = setUp();
   const entries = [
     entryOf(1, EMPTY),
@@ -140,7 +140,7 @@ test("apply queue: entries that are empty or of the configuration → their own 
   assert.deepEqual(steps, ["pass 1", "pass 2", "conf 3", "conf 4", "to 4"]);
 });
 
-test("apply queue: an entry that cannot be read → the member stops before it, and skips nothing", () => {
+test("ApplyQueue: stops at an undecodable entry instead of skipping it", () => {
   const { queue, steps, broken, time } = setUp();
   const entries = [entryOf(1, EMPTY), entryOf(2, Buffer.of(0xff, 0xff)), entryOf(3, EMPTY)];
   queue.push(entries, () => assert.fail("the batch is not complete"));
@@ -149,7 +149,7 @@ test("apply queue: an entry that cannot be read → the member stops before it, 
   assert.match(String(broken), /cannot apply log entry 2/);
 });
 
-test("apply queue: a store that is behind → nothing is applied until it has caught up", () => {
+test("ApplyQueue: applies nothing while the store is behind", () => {
   const { queue, steps, store, time } = setUp();
   store.isBehind = true;
   queue.push(entriesOf(1), () => undefined);
@@ -164,9 +164,9 @@ test("apply queue: a store that is behind → nothing is applied until it has ca
   assert.deepEqual(steps, ["1", "to 1"]);
 });
 
-// The entry's proposal had been taken from the open ones to be answered when it was applied; when
-// applying it failed, nobody knew of its waiter any more, and that client waited for ever.
-test("apply queue: a machine that throws → its waiter is answered too, and all stops", () => {
+// Regression: the proposal was already claimed when the apply failed, so its client never got an
+// answer.
+test("ApplyQueue: if the applier throws, the queue stops and the entry's waiter is refused", () => {
   const { queue, answers, broken, steps, propose, time } = setUp(() => {
     throw new Error("record at key x: bad checksum");
   });
@@ -181,8 +181,8 @@ test("apply queue: a machine that throws → its waiter is answered too, and all
   assert.equal(broken.length, 1);
 });
 
-/** Their bytes went on counting as under way, so that less and less was applied at a time. */
-test("apply queue: a damaged record in the second batch of a slice → the first is done all the same", () => {
+/** Regression: the first batch's bytes stayed counted as in flight, which throttled applies. */
+test("ApplyQueue: a batch completes even if a later one in the slice hits a corrupt record", () => {
   const damage = { isThere: true };
   const { time, queue, store } = setUp(
     (index) => {
@@ -202,7 +202,7 @@ test("apply queue: a damaged record in the second batch of a slice → the first
   queue.wake();
   time.turn();
   assert.deepEqual(done, ["1-2"]);
-  // Another member's store took its place.
+  // The store was replaced with another member's.
   damage.isThere = false;
   store.isBehind = false;
   queue.wake();
@@ -210,7 +210,7 @@ test("apply queue: a damaged record in the second batch of a slice → the first
   assert.deepEqual(done, ["1-2", "3"]);
 });
 
-test("apply queue: stopped → what waits is given up", () => {
+test("ApplyQueue: stop discards the queued entries", () => {
   const { queue, steps, time } = setUp();
   queue.push(entriesOf(APPLY_SLICE_ENTRIES + 1), () => assert.fail("it was stopped"));
   queue.stop();
@@ -219,7 +219,7 @@ test("apply queue: stopped → what waits is given up", () => {
   assert.equal(queue.isEmpty, true);
 });
 
-test("apply queue: what waits while the store is behind is passed over → it is done, and nothing of it applied", () => {
+test("ApplyQueue: passOver completes queued batches without applying them", () => {
   const { queue, steps, store } = setUp();
   store.isBehind = true;
   let isDone = false;
@@ -232,9 +232,9 @@ test("apply queue: what waits while the store is behind is passed over → it is
   assert.deepEqual(steps, []);
 });
 
-// A member that was told of its removal by a leader which a crash made forget it was gone for good,
-// and needed (docs/design/replication.md).
-test("apply queue: a change that a crash could take back → it, and what follows, waits (CL-05, RA-04)", () => {
+// Regression: a member exited on its removal, but the leader crashed, lost the commit index, and
+// still needed that member for quorum (docs/design/replication.md).
+test("ApplyQueue: a configuration change and later entries wait for a durable commit index (CL-05, RA-04)", () => {
   const { queue, steps, store, time } = setUp();
   store.durableCommit = 2;
   const change: Entry = { type: EntryType.CONF_CHANGE, term: 1, index: 3, data: EMPTY };
@@ -255,8 +255,8 @@ test("apply queue: a change that a crash could take back → it, and what follow
   assert.equal(isDone, true);
 });
 
-/** 256 transactions of 128 puts each held the loop for a tenth of a second. */
-test("apply queue: large transactions → a slice ends by what they do, not by their number", () => {
+/** Regression: 256 transactions of 128 puts each blocked the event loop for 100 ms. */
+test("ApplyQueue: a transaction's operations count towards the slice limit", () => {
   const { queue, steps } = setUp();
   const put = { key: "k", value: EMPTY, lease: 0n, prevKv: false };
   const success = Array.from({ length: 128 }, () => ({
@@ -270,7 +270,7 @@ test("apply queue: large transactions → a slice ends by what they do, not by t
   assert.deepEqual(steps, ["1", "2", "to 2"]);
 });
 
-/** An entry of three slices; `log` gets how it ended. */
+/** An entry that takes three slices. Appends "ended" to `log` however it ends. */
 function* largeEntry(log: string[], error?: Error): Sliced<ApplyOutcome> {
   try {
     yield;
@@ -292,7 +292,7 @@ function withLargeSecond(error?: Error) {
   return { ...all, log };
 }
 
-test("apply queue: a large entry → finished even if the store is behind, and only then the next", () => {
+test("ApplyQueue: a large entry finishes even if the store is behind, and the next one waits", () => {
   const { queue, steps, answers, store, time } = withLargeSecond();
   assert.deepEqual([steps, answers], [["1", "2 waited", "to 1"], []]);
   store.isBehind = true;
@@ -304,14 +304,14 @@ test("apply queue: a large entry → finished even if the store is behind, and o
   assert.deepEqual(steps.slice(4), ["3", "to 3"]);
 });
 
-test("apply queue: stopped within a large entry → it is canceled, and its waiter is answered", () => {
+test("ApplyQueue: stop cancels a half-applied entry and refuses its waiter", () => {
   const { queue, answers, log, time, steps } = withLargeSecond();
   queue.stop();
   time.turn();
   assert.deepEqual([answers, log, steps.at(-1)], [["2: Stopped"], ["ended"], "to 1"]);
 });
 
-test("apply queue: a later slice throws → its waiter is answered once, and all stops", () => {
+test("ApplyQueue: if a later slice throws, the queue stops and the waiter is refused once", () => {
   const { answers, broken, time } = withLargeSecond(new Error("bad checksum"));
   time.turn();
   assert.deepEqual([answers, broken.length], [["2: Stopped"], 1]);

@@ -15,13 +15,13 @@ import { type Entry, EntryType, type RaftRequest } from "../../wire/index.ts";
 import { APPLY_SLICE_ENTRIES } from "../limits.ts";
 import type { Proposal, Proposals } from "./proposals.ts";
 
-/** What becomes of a committed entry. Throws only when the store is broken: then all stops. */
+/** Applies committed entries. Throws only if the store is broken; see `isHealable`. */
 export interface Applier {
   /** `isWaited`: a client of this member waits for the outcome. */
   applyRequest(entry: Entry, request: RaftRequest, isWaited: boolean): Applying;
   /** Keys that the last request deleted, compared or read. */
   readonly lastWork: number;
-  /** A change of the configuration: handed over when no crash takes it back. */
+  /** Applies a configuration change. Called only once its commit index is durable. */
   applyConfChange(entry: Entry): void;
   /** An empty entry: it only moves the applied index. */
   pass(entry: Entry): void;
@@ -50,9 +50,9 @@ export interface ApplyQueueOptions {
   readonly applier: Applier;
   /** The store is behind: nothing is applied until `wake`. */
   readonly isHeldBack: () => boolean;
-  /** Whether the disk knows that `index` is committed. If not, it will, and `wake` follows. */
+  /** Whether the commit of `index` is durable. If not, starts that write; `wake` follows it. */
   readonly ensureCommit: (index: number) => boolean;
-  /** The store is damaged and will be replaced: the same entry is applied again when it is. */
+  /** True if the store is corrupt and will be replaced. The entry is then applied again. */
   readonly isHealable: (error: Error) => boolean;
   /** A slice of a large entry was applied, and more follow. */
   readonly onSlice: () => void;
@@ -62,11 +62,11 @@ export interface ApplyQueueOptions {
 export class ApplyQueue {
   readonly #options: ApplyQueueOptions;
   #batches: Batch[] = [];
-  #isPlanned = false;
+  #isScheduled = false;
   #isStopped = false;
-  /** What the present slice may still do: entries, and the operations of transactions. */
+  /** The current slice's remaining budget, in entries and transaction operations. */
   #left = 0;
-  /** The next entry of the first batch, if it is half applied. Nothing holds it back. */
+  /** The first batch's next entry, if it is half applied. It continues despite `isHeldBack`. */
   #large: LargeEntry | undefined;
   #lastQueuedIndex = 0;
 
@@ -91,15 +91,15 @@ export class ApplyQueue {
       this.#lastQueuedIndex = first.index + entries.length - 1;
     }
     this.#batches.push({ entries, done, applied: 0 });
-    if (!this.#isPlanned) this.#step();
+    if (!this.#isScheduled) this.#step();
   }
 
   /** The store has caught up. */
   wake(): void {
-    if (!this.#isPlanned && this.#batches.length > 0) this.#plan();
+    if (!this.#isScheduled && this.#batches.length > 0) this.#schedule();
   }
 
-  /** What waits is not applied any more: all of it is in a state that is about to be taken over. */
+  /** Completes the queued batches without applying them: an incoming snapshot covers them. */
   passOver(): void {
     assert(!this.isWithinEntry, "an entry that was begun is finished");
     const passed = this.#batches;
@@ -116,10 +116,10 @@ export class ApplyQueue {
     large?.waiter?.refused(errors.Stopped);
   }
 
-  #plan(): void {
-    this.#isPlanned = true;
+  #schedule(): void {
+    this.#isScheduled = true;
     this.#options.timers.soon(() => {
-      this.#isPlanned = false;
+      this.#isScheduled = false;
       this.#step();
     });
   }
@@ -128,8 +128,8 @@ export class ApplyQueue {
     if (this.#isStopped) return;
     // The store cannot catch up before a half-applied entry has ended.
     if (!this.isWithinEntry && (this.#options.isHeldBack() || this.#isAwaitingCommit())) return;
-    // What `done` pushes is applied in its own turn.
-    this.#isPlanned = true;
+    // Entries that `done` pushes are applied in a later event-loop iteration.
+    this.#isScheduled = true;
     try {
       this.#applySlice();
     } catch (error) {
@@ -138,17 +138,17 @@ export class ApplyQueue {
         this.#options.onBroken(error);
       }
     }
-    this.#isPlanned = false;
-    if (this.#batches.length > 0) this.#plan();
+    this.#isScheduled = false;
+    if (this.#batches.length > 0) this.#schedule();
   }
 
   #isAwaitingCommit(): boolean {
     const batch = this.#batches[0];
     const next = batch?.entries[batch.applied];
-    return next !== undefined && !this.#isCertain(next);
+    return next !== undefined && !this.#mayApply(next);
   }
 
-  #isCertain(entry: Entry): boolean {
+  #mayApply(entry: Entry): boolean {
     return entry.type === EntryType.NORMAL || this.#options.ensureCommit(entry.index);
   }
 
@@ -157,7 +157,8 @@ export class ApplyQueue {
     try {
       this.#applyEntries(finished);
     } finally {
-      // Those before a damaged record are done for good: their bytes count until they are told.
+      // Complete the batches before a corrupt record, or Raft keeps counting their bytes as in
+      // flight.
       for (const batch of finished) batch.done();
     }
   }
@@ -169,7 +170,7 @@ export class ApplyQueue {
       const batch = this.#batches[0] as Batch;
       while (this.#left > 0 && batch.applied < batch.entries.length) {
         const entry = batch.entries[batch.applied] as Entry;
-        if (!this.#isCertain(entry)) break;
+        if (!this.#mayApply(entry)) break;
         this.#left -= 1;
         if (this.#large === undefined) this.#apply(entry);
         else this.#continue(this.#large);
@@ -200,7 +201,7 @@ export class ApplyQueue {
     try {
       outcome = applier.applyRequest(entry, request, waiter !== undefined);
     } catch (error) {
-      // It was claimed, so that nobody else knows of it any more.
+      // The proposal was claimed, so nothing else would answer its waiter.
       waiter?.refused(errors.Stopped);
       throw error;
     }
@@ -209,7 +210,7 @@ export class ApplyQueue {
     else answer(waiter, outcome);
   }
 
-  /** One more slice of a large entry, and nothing else in this turn. */
+  /** Applies one more slice of a large entry, and nothing else in this iteration. */
   #continue(large: LargeEntry): void {
     this.#left = 0;
     this.#large = undefined;
@@ -228,7 +229,7 @@ export class ApplyQueue {
 
 function answer(waiter: LargeEntry["waiter"], outcome: ApplyOutcome): void {
   if (waiter === undefined) return;
-  // Its effect came with another member's store, and its answer is not known here.
+  // The entry's effect arrived with another member's store, so its result is unknown here.
   if (outcome === ALREADY_APPLIED) waiter.refused(errors.Timeout);
   else if (outcome instanceof EtcdError) waiter.refused(outcome);
   else waiter.done(outcome);

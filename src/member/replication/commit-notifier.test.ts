@@ -14,7 +14,7 @@ import { CommitNotifier } from "./commit-notifier.ts";
 
 const EMPTY = Buffer.alloc(0);
 
-/** A leader of two, whose other member does as it is told. */
+/** The leader of a two-member cluster. The test plays the follower. */
 function setUp() {
   const storage = new MemoryStorage();
   const confState = { ...emptyConfState(), voters: [1n, 2n] };
@@ -30,23 +30,23 @@ function setUp() {
   });
   let wakes = 0;
   const time = new ManualTime();
-  const news = new CommitNotifier({
+  const notifier = new CommitNotifier({
     node,
     timers: time,
     wake: () => {
       wakes += 1;
     },
   });
-  /** Does the node's work. Answers what would go to the other one. */
+  /** Processes every Ready and returns the messages for the follower. */
   const work = (durableCommit = Number.POSITIVE_INFINITY): Message[] => {
     const sent: Message[] = [];
     while (node.hasReady()) {
       const ready = node.ready();
-      if (ready.hardState !== undefined) news.committed(ready.hardState.commit, durableCommit);
+      if (ready.hardState !== undefined) notifier.committed(ready.hardState.commit, durableCommit);
       if (ready.hardState !== undefined) storage.setHardState(ready.hardState);
       storage.append(ready.entries);
       for (const message of ready.messages) {
-        news.limit(message);
+        notifier.limit(message);
         sent.push(message);
       }
       node.advance();
@@ -60,42 +60,42 @@ function setUp() {
   answer(MessageType.VOTE_RESP, {});
   work();
   answer(MessageType.APP_RESP, { index: 5 });
-  news.share();
+  notifier.share();
   time.advance(10);
   work();
-  return { node, news, work, answer, time, wakes: () => wakes };
+  return { node, notifier, work, answer, time, wakes: () => wakes };
 }
 
 const told = (messages: readonly Message[]): string[] =>
   messages.map(({ type, commit }) => `${type === MessageType.APP ? "append" : "beat"} ${commit}`);
 
-// The member that was removed heard so, ended, and was needed by a leader that a power cut had made
-// forget the commit (docs/design/replication.md).
-test("commit news: a change that the disk does not know as committed → nobody is told before (CL-05, RA-04)", () => {
-  const { node, news, work, answer, wakes } = setUp();
+// Regression: a removed member exited, but the leader lost the commit index in a power failure and
+// still needed that member for quorum (docs/design/replication.md).
+test("CommitNotifier: announces a configuration change only once its commit is durable (CL-05, RA-04)", () => {
+  const { node, notifier, work, answer, wakes } = setUp();
   node.proposeConfChange({ id: 1n, type: ConfChangeType.REMOVE_NODE, nodeId: 2n, context: EMPTY });
-  news.awaitNewest();
+  notifier.awaitNewest();
   work();
   answer(MessageType.APP_RESP, { index: 6 });
-  news.share();
+  notifier.share();
   assert.equal(node.raft.log.committed, 6);
   assert.deepEqual(told(work(5)), ["append 5"]);
-  assert.equal(news.isHeld, true);
+  assert.equal(notifier.isHeld, true);
   node.tick();
   assert.deepEqual(told(work(5)), ["beat 5"], "heartbeats go on");
-  news.durable(5);
-  assert.equal(news.isHeld, true);
+  notifier.durable(5);
+  assert.equal(notifier.isHeld, true);
   const before = wakes();
-  news.durable(6);
-  assert.equal(news.isHeld, false);
+  notifier.durable(6);
+  assert.equal(notifier.isHeld, false);
   assert.equal(wakes(), before + 1);
   assert.deepEqual(told(work(6)), ["append 6"]);
 });
 
-// The leader was elected anew over a removal in its log, and told that the entries up to there are
-// committed before its disk knew so of any of them.
-test("commit news: just after an election → nothing up to the last entry before is told (CL-05, RA-04)", () => {
-  const { node, news, work, answer } = setUp();
+// Regression: a leader re-elected with a removal in its log announced the commit of that entry
+// before the commit index was durable.
+test("CommitNotifier: a new leader announces earlier entries only once their commit is durable (CL-05, RA-04)", () => {
+  const { node, notifier, work, answer } = setUp();
   node.proposeConfChange({ id: 1n, type: ConfChangeType.REMOVE_NODE, nodeId: 2n, context: EMPTY });
   for (const text of ["a", "b"]) node.propose(Buffer.from(text));
   work();
@@ -106,35 +106,35 @@ test("commit news: just after an election → nothing up to the last entry befor
   answer(MessageType.VOTE_RESP, {});
   work();
   answer(MessageType.APP_RESP, { index: 9 });
-  news.awaitNewest();
-  news.share();
+  notifier.awaitNewest();
+  notifier.share();
   assert.equal(node.raft.log.committed, 9);
   assert.ok(work(5).every(({ commit }) => commit <= 5));
-  assert.equal(news.isHeld, true);
-  news.durable(7);
+  assert.equal(notifier.isHeld, true);
+  notifier.durable(7);
   assert.deepEqual(told(work(7)).at(-1), "append 7");
-  news.durable(9);
-  assert.equal(news.isHeld, false);
+  notifier.durable(9);
+  assert.equal(notifier.isHeld, false);
   assert.deepEqual(told(work(9)), ["append 9"]);
 });
 
-test("commit news: a write that a follower's client waits for → told at once, the disk knows or not (RA-04)", () => {
-  const { node, news, work, answer } = setUp();
+test("CommitNotifier: announces at once a write that a follower's client waits for (RA-04)", () => {
+  const { node, notifier, work, answer } = setUp();
   node.propose(Buffer.from("a"));
-  news.awaitNewest();
+  notifier.awaitNewest();
   work();
   answer(MessageType.APP_RESP, { index: 6 });
-  news.share();
+  notifier.share();
   assert.deepEqual(told(work(5)), ["append 6"]);
-  assert.equal(news.isHeld, false);
+  assert.equal(notifier.isHeld, false);
 });
 
-test("commit news: a write that nobody else waits for → told a moment later (RA-03)", () => {
-  const { node, news, work, answer, time } = setUp();
+test("CommitNotifier: announces other writes after a short delay (RA-03)", () => {
+  const { node, notifier, work, answer, time } = setUp();
   node.propose(Buffer.from("a"));
   work();
   answer(MessageType.APP_RESP, { index: 6 });
-  news.share();
+  notifier.share();
   assert.deepEqual(told(work()), []);
   time.advance(2);
   assert.deepEqual(told(work()), ["append 6"]);

@@ -1,6 +1,6 @@
 /**
- * Who is told, and when, that entries of this leader's log are committed: with the next entries, at
- * once where somebody waits, and of a change of the configuration not before the disk knows.
+ * Decides when the leader announces its commit index: normally with the next append, at once if a
+ * follower's client waits, and for a configuration change only once the commit index is durable.
  */
 import type { RawNode } from "../../raft/index.ts";
 import type { Timers } from "../../io/index.ts";
@@ -20,7 +20,7 @@ export class CommitNotifier {
   #firstAwaited = 0;
   #lastAwaited = 0;
   #isSharePlanned = false;
-  /** Nobody is told yet that this index is committed, or any after it. */
+  /** Commit indexes from this one on are not announced yet. */
   #heldFrom = Number.POSITIVE_INFINITY;
 
   constructor(options: CommitNotifierOptions) {
@@ -28,8 +28,8 @@ export class CommitNotifier {
   }
 
   /**
-   * That the newest entries are committed must reach the others at once: clients of theirs wait, or
-   * the change is about them (one that removes a member is the last that it hears).
+   * Has the commit of the newest entries announced at once, because followers' clients wait for
+   * them or they change the membership (a removed member gets no later append).
    */
   awaitNewest(): void {
     const { raft } = this.#options.node;
@@ -38,14 +38,14 @@ export class CommitNotifier {
     if (this.#firstAwaited === 0) this.#firstAwaited = this.#lastAwaited;
   }
 
-  /** Somebody is to hear of a commit at once, or as soon as the disk knows it. */
+  /** A commit must be announced at once, or as soon as it is durable. */
   get isAwaited(): boolean {
     return this.#firstAwaited !== 0 || this.isHeld;
   }
 
   /**
-   * Followers learn of a new commit index with the next entries, or a moment later; at once when
-   * clients of theirs wait for it. On its own it costs each of them a message and an answer.
+   * Followers learn a new commit index with the next append or after a short delay, and at once if
+   * their clients wait for it. A separate announcement costs a round trip per follower.
    */
   share(): void {
     const { node, timers, wake } = this.#options;
@@ -59,35 +59,35 @@ export class CommitNotifier {
       timers.after(SHARE_COMMIT_MS, () => {
         this.#isSharePlanned = false;
         node.shareCommit(committed);
-        // While writes follow each other their appends have told it: no turn is needed.
+        // Under steady writes the appends already carried it, so there is no Ready to process.
         this.share();
         if (node.hasReady()) wake();
       });
     }
   }
 
-  /* Changes of the configuration (docs/design/replication.md) */
+  /* Configuration changes (docs/design/replication.md) */
 
-  /** `commit` needs to be durable, and `durable` to be called then. */
+  /** An announcement is held: the caller must sync the commit index and then call `durable`. */
   get isHeld(): boolean {
     return this.#heldFrom !== Number.POSITIVE_INFINITY;
   }
 
-  /** The commit index moved. On the disk it is `durableCommit`. */
+  /** The commit index advanced to `commit`. The value on disk is `durableCommit`. */
   committed(commit: number, durableCommit: number): void {
-    // A new leader does not look for changes among the entries before its own: `pendingConfIndex`
-    // is the last of them all then, and the change may be any.
+    // A new leader does not scan earlier entries for configuration changes. It sets
+    // `pendingConfIndex` to the last of them, so any of them may be a change.
     const { pendingConfIndex } = this.#options.node.raft;
     if (pendingConfIndex <= durableCommit || commit <= durableCommit || this.isHeld) return;
     this.#heldFrom = durableCommit + 1;
   }
 
-  /** Makes a message that is about to go say no more than may be said. */
+  /** Caps the commit index of an outgoing message at what may be announced. */
   limit(message: Message): void {
     if (message.commit >= this.#heldFrom) message.commit = this.#heldFrom - 1;
   }
 
-  /** The disk knows that this much is committed. */
+  /** The commit index is durable up to `commit`. */
   durable(commit: number): void {
     if (commit < this.#heldFrom) return;
     const { node } = this.#options;

@@ -35,9 +35,9 @@ function setUp() {
   return { proposals, driver, time, answers, add, handOver, replaced };
 }
 
-// A joiner tells its name and is sent the whole store, with the entry that says so inside: it
-// waited seven seconds for an entry that never came, and opened its client port that much later.
-test("covered: a store came with what was handed over → answered soon, what waits stays", () => {
+// Regression: a joining member received a snapshot that contained its own attributes entry. It
+// waited 7 s for that entry to be applied before it opened its client port.
+test("answerCovered: submitted proposals time out soon after a snapshot, and queued ones stay", () => {
   const { proposals, time, answers, add, handOver, replaced } = setUp();
   add(1);
   handOver();
@@ -49,7 +49,7 @@ test("covered: a store came with what was handed over → answered soon, what wa
   assert.equal(proposals.size, 1, "what waits for a leader is not concerned");
 });
 
-test("covered: more of the log is to be applied → asked again later, what comes is not given up", () => {
+test("answerCovered: waits until the committed entries are applied", () => {
   const { proposals, driver, time, answers, add, handOver, replaced } = setUp();
   const first = add(1);
   add(2);

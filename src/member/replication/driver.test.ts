@@ -22,7 +22,7 @@ const TURN_MS = 0.01;
 const MEMORY_BYTES = 1_000_000;
 const CONF_STATE = { ...emptyConfState(), voters: [1n, 2n, 3n] };
 
-/** Follower 1 of leader 2, with entries in its log of which the last one is a change. */
+/** Follower 1 of leader 2. The last entry of its log is a configuration change. */
 function setUp(isStateVoid = false) {
   const time = new ManualTime();
   const entries = Array.from({ length: COUNT }, (_, at): Entry => {
@@ -31,7 +31,7 @@ function setUp(isStateVoid = false) {
   });
   const terms = new TermRuns(0, 0);
   for (const { index, term } of entries) terms.append(index, term);
-  // That the last entry is committed is not on the disk.
+  // The commit of the last entry is not on disk.
   const hardState = { term: 1, vote: 2n, commit: COUNT - 1 };
   const storage = new RaftStorage({
     log: { hardState, confState: CONF_STATE, applied: 0, terms, entries },
@@ -46,7 +46,7 @@ function setUp(isStateVoid = false) {
   const store = { isApplyHeld: false };
   const changed: number[] = [];
   const installed: number[] = [];
-  const lives = { mayStand: true, takes: () => lives.mayStand, sends: () => lives.mayStand };
+  const filter = { mayStand: true, takes: () => filter.mayStand, sends: () => filter.mayStand };
   const driver: Driver = new Driver({
     id: 1n,
     log,
@@ -74,7 +74,7 @@ function setUp(isStateVoid = false) {
     isApplyHeld: () => store.isApplyHeld,
     isRead: () => false,
     digests: { report: () => undefined, stamp: () => undefined },
-    filter: lives,
+    filter: filter,
     events: {
       leadershipChanged: () => undefined,
       installSnapshot: async ({ metadata }: { metadata: { index: number; term: number } }) => {
@@ -94,17 +94,17 @@ function setUp(isStateVoid = false) {
       await new Promise((resolve) => void setImmediate(resolve));
     }
   };
-  return { time, driver, lives, log, store, receive, run, changed, installed };
+  return { time, driver, filter, log, store, receive, run, changed, installed };
 }
 
 /**
- * The change waited until the disk knew that it is committed, which a snapshot that was being
- * installed kept from being written; and the snapshot waited for the change.
+ * Regression: a deadlock. The change waited for a durable commit index, the snapshot install
+ * blocked that write, and the install waited for the change.
  */
-test("driver: a snapshot while a committed change waits to be applied → both are done", async () => {
+test("Driver: a snapshot and a committed change that waits to be applied both complete", async () => {
   const { time, driver, receive, run, changed, installed } = setUp();
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
-  // The first entries are applied; the change is on its way.
+  // The first entries are applied; the change is still queued.
   time.advance(1.5 * TURN_MS);
   const metadata = { index: 5_000, term: 1, confState: CONF_STATE };
   receive({ type: MessageType.SNAP, snapshot: { data: Buffer.alloc(0), metadata } });
@@ -115,10 +115,10 @@ test("driver: a snapshot while a committed change waits to be applied → both a
 });
 
 /**
- * The change was passed over with all that was to be applied to a state that is wrong, and counted
- * as waiting for ever: when the cluster removed the member, it waited for that, and did not end.
+ * Regression: a change that was skipped along with a corrupt state stayed marked as waiting, so the
+ * member never exited when it was removed.
  */
-test("driver: a snapshot takes the place of a wrong state and of a change that waits → none waits", async () => {
+test("Driver: a snapshot that replaces a corrupt state clears the waiting change", async () => {
   const { time, driver, receive, run, changed, installed } = setUp(true);
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
   // No write ends before the event loop runs.
@@ -134,11 +134,11 @@ test("driver: a snapshot takes the place of a wrong state and of a change that w
 });
 
 /**
- * Time stopped for a leader that found that its disk had gone back in time. So it never missed its
- * quorum, and called itself the leader beside the next one until it was replaced.
+ * Regression: a leader that detected its own disk rollback stopped ticking, so check-quorum never
+ * fired and it claimed leadership alongside its successor.
  */
-test("driver: a leader that may take part in nothing any more → leads no more (thesis 6.2)", async () => {
-  const { driver, lives, receive, run } = setUp();
+test("Driver: a leader that is barred from Raft steps down (thesis 6.2)", async () => {
+  const { driver, filter, receive, run } = setUp();
   receive({ type: MessageType.HEARTBEAT, commit: COUNT });
   await run(20);
   driver.forgetLeader();
@@ -149,20 +149,17 @@ test("driver: a leader that may take part in nothing any more → leads no more 
   receive({ type: MessageType.VOTE_RESP, term: 2 });
   await run(5);
   assert.equal(driver.isLeader, true);
-  lives.mayStand = false;
+  filter.mayStand = false;
   for (let tick = 0; tick < 20; tick += 1) driver.tick();
   assert.deepEqual([driver.isLeader, driver.leader], [false, 0n]);
-  // And it does not stand again.
+  // It does not campaign again.
   for (let tick = 0; tick < 40; tick += 1) driver.tick();
   assert.equal(driver.role, "follower");
   driver.stop();
 });
 
-/**
- * The leader had 512 messages under way, of a megabyte each; the log refused them, and that ended
- * it.
- */
-test("driver: more waits for a follower's slow disk than may → appends are lost, and taken again later", () => {
+/** Regression: 512 in-flight appends of 1 MB overflowed the follower's WAL queue and killed it. */
+test("Driver: a follower drops appends while its WAL queue is full, and accepts them later", () => {
   const { driver, log, receive } = setUp();
   const entry = { type: EntryType.NORMAL, term: 1, index: COUNT + 1, data: Buffer.from("x") };
   const append = { type: MessageType.APP, index: COUNT, logTerm: 1, entries: [entry] };
@@ -177,8 +174,8 @@ test("driver: more waits for a follower's slow disk than may → appends are los
   driver.stop();
 });
 
-/** A member whose state stayed in doubt applied nothing, and kept every new entry in memory. */
-test("driver: nothing can be applied → a follower takes so much of the log, and more when it can", async () => {
+/** Regression: a quarantined member applied nothing and kept every new entry in memory. */
+test("Driver: a follower that cannot apply accepts entries only up to its memory limit", async () => {
   const { driver, store, receive, run } = setUp();
   store.isApplyHeld = true;
   const put = { ...emptyPutRequest(), key: "k", value: Buffer.alloc(MEMORY_BYTES / 4) };
@@ -208,7 +205,7 @@ test("driver: nothing can be applied → a follower takes so much of the log, an
   driver.stop();
 });
 
-test("driver: one entry alone → is written without a turn of the loop; several → wait for it", async () => {
+test("Driver: one append is written at once, and several are batched to the iteration's end", async () => {
   const { time, driver, log, receive, run } = setUp();
   let writes = 0;
   log.append = () => {

@@ -291,7 +291,7 @@ export class Driver {
     this.wake();
   }
 
-  /** Something was put into `proposals` or `reads`, or changed that they wait for. */
+  /** Schedules the Ready loop, after a change to `proposals`, `reads` or what they wait for. */
   wake(): void {
     this.#scheduler.wake();
   }
@@ -320,7 +320,7 @@ export class Driver {
     this.wake();
   }
 
-  /** Its host says that the leader's process is gone: no need to wait for the timeout. */
+  /** The leader's process is known to be gone, so there is no need to wait for the timeout. */
   forgetLeader(): void {
     if (this.#isStopped) return;
     this.#node.forgetLeader();
@@ -467,8 +467,8 @@ export class Driver {
     const result: StepResult = this.#node.proposeBatch(batch.data);
     if (result !== "ok") return this.proposals.giveBack(batch);
     this.proposals.handedOver(batch, term);
-    // Who applies for seconds is not heard meanwhile. When all do it at the same time, nobody takes
-    // the leader for lost.
+    // A member is silent while it applies a slow entry. If all members apply it at the same time,
+    // no follower times out on the leader.
     const isLong = batch.own.some(({ request }) => deletesMany(request.operation));
     if (isLong) this.#lazy.resumeAll();
     if (isLong || batch.forwarded.length > 0) this.#commits.awaitNewest();
@@ -572,13 +572,13 @@ export class Driver {
     this.#checkIdle();
   }
 
-  /** Everyone who waits for the cluster's answer is told that none comes. */
+  /** Fails all pending proposals and reads with `Stopped`. */
   refuseAll(): void {
     this.proposals.refuseAll(errors.Stopped);
     this.reads.refuseAll(errors.Stopped);
   }
 
-  /** Settles when nobody waits, all that is committed is applied, and no write goes on. */
+  /** Resolves when no request is pending, the apply queue is empty and no write is in flight. */
   idle(): Promise<void> {
     return new Promise((resolve) => {
       this.#idleWaiters.push(resolve);
@@ -605,7 +605,7 @@ function isAnswerToLeader(type: number): boolean {
   return type === MessageType.APP_RESP || type === MessageType.HEARTBEAT_RESP;
 }
 
-/** As far as the message shows: an acknowledgement may be of many. */
+/** A guess from the message alone: an acknowledgement may cover many writes. */
 function isOfSingleWrite({ type, entries }: Message): boolean {
   return type === MessageType.APP_RESP || (type === MessageType.APP && entries.length <= 1);
 }

@@ -5,7 +5,7 @@ import { ManualTime } from "../../testing/index.ts";
 import { emptyRaftMessage, MessageType } from "../../wire/index.ts";
 import { LazyFollowers } from "./lazy-followers.ts";
 
-/** Member 1 leads; `write` has what each follower was sent at once, as "member:entries". */
+/** Member 1 leads. `write` returns the appends that were sent at once, as "member:entries". */
 function setUp(ids: readonly bigint[], learners: bigint[] = []) {
   const cluster = new SmallCluster(ids, { gatherCommits: true }, learners);
   const node = cluster.node(1n);
@@ -15,7 +15,7 @@ function setUp(ids: readonly bigint[], learners: bigint[] = []) {
   cluster.settle();
   const time = new ManualTime();
   const state = { isNewsAwaited: false };
-  const spares = new LazyFollowers({
+  const lazy = new LazyFollowers({
     node,
     timers: time,
     isNewsAwaited: () => state.isNewsAwaited,
@@ -28,7 +28,7 @@ function setUp(ids: readonly bigint[], learners: bigint[] = []) {
       .map(({ to, entries }) => `${to}:${entries.map(({ data }) => data).join("")}`);
   const write = (data: string): string[] => {
     const from = cluster.sent.length;
-    spares.choose();
+    lazy.choose();
     node.propose(Buffer.from(data));
     cluster.settle();
     return sent(from);
@@ -40,17 +40,17 @@ function setUp(ids: readonly bigint[], learners: bigint[] = []) {
     return sent(from);
   };
   const answer = (from: bigint, isUnread: boolean): void =>
-    spares.answered({ ...emptyRaftMessage(), from, isUnread });
-  /** One write, and the two milliseconds after it: what was sent in those. */
+    lazy.answered({ ...emptyRaftMessage(), from, isUnread });
+  /** For each letter: writes it, and returns what was sent in the following 2 ms. */
   const stream = (letters: string): string[] =>
     letters.split("").map((data) => {
       write(data);
       return pass(2).join();
     });
-  return { cluster, node, spares, state, write, pass, answer, stream };
+  return { cluster, node, lazy, state, write, pass, answer, stream };
 }
 
-test("spare followers: one of two gets several entries at once, a moment later (RA-03)", () => {
+test("LazyFollowers: one of two followers gets its entries batched after a delay (RA-03)", () => {
   const { cluster, node, write, pass } = setUp([1n, 2n, 3n]);
   assert.deepEqual(write("a"), ["2:a"]);
   assert.deepEqual(write("b"), ["2:b"]);
@@ -61,18 +61,18 @@ test("spare followers: one of two gets several entries at once, a moment later (
   assert.equal(cluster.node(3n).raft.log.committed, lastIndex, "it hears of the commit as well");
 });
 
-test("spare followers: whoever has clients that wait gets all at once, the other does not", () => {
-  const { spares, write, pass } = setUp([1n, 2n, 3n]);
+test("LazyFollowers: a follower with waiting clients is served at once, in place of the other", () => {
+  const { lazy, write, pass } = setUp([1n, 2n, 3n]);
   assert.deepEqual(write("a"), ["2:a"]);
-  spares.asks(3n);
+  lazy.asks(3n);
   assert.deepEqual(write("b"), ["3:a", "3:b"]);
   assert.deepEqual(write("c"), ["3:c"], "quick so far");
   assert.deepEqual(pass(2), ["2:bc"]);
-  for (const id of [2n, 3n]) spares.asks(id);
+  for (const id of [2n, 3n]) lazy.asks(id);
   assert.deepEqual(write("d"), ["2:d", "3:d"]);
 });
 
-test("spare followers: the one that was chosen does not answer → the other is sent all, and chosen", () => {
+test("LazyFollowers: if the chosen follower does not respond, the other takes its place", () => {
   const { cluster, node, write, pass } = setUp([1n, 2n, 3n]);
   cluster.holds = ({ from }) => from === 2n;
   assert.deepEqual(write("a"), ["2:a"]);
@@ -82,27 +82,27 @@ test("spare followers: the one that was chosen does not answer → the other is 
   assert.deepEqual(write("b"), ["3:b"]);
 });
 
-test("spare followers: five voters and a learner → two get it at once, the others later", () => {
+test("LazyFollowers: with five voters and a learner, only two followers are served at once", () => {
   const { write, pass } = setUp([1n, 2n, 3n, 4n, 5n, 6n], [6n]);
   assert.deepEqual(write("a"), ["2:a", "3:a"]);
   assert.deepEqual(pass(2), ["4:a", "5:a", "6:a"]);
 });
 
-test("spare followers: none while somebody is to hear of a commit, and none of two members", () => {
+test("LazyFollowers: defers nobody while a commit is awaited, or in a two-member cluster", () => {
   const { state, write } = setUp([1n, 2n, 3n]);
   state.isNewsAwaited = true;
   assert.deepEqual(write("a"), ["2:a", "3:a"]);
   assert.deepEqual(setUp([1n, 2n]).write("a"), ["2:a"]);
 });
 
-test("spare followers: nobody reads it and writes go on → it has them after 10 ms, all at once", () => {
+test("LazyFollowers: a follower without readers waits 10 ms under steady writes", () => {
   const { write, answer, stream } = setUp([1n, 2n, 3n]);
   answer(3n, true);
   write("a");
   assert.deepEqual(stream("bcdef"), ["", "", "", "", "3:abcdef"]);
 });
 
-test("spare followers: nobody reads it and writes end → it has them a moment later", () => {
+test("LazyFollowers: a follower without readers is served soon after writes stop", () => {
   const { write, pass, answer, stream } = setUp([1n, 2n, 3n]);
   answer(3n, true);
   assert.deepEqual(stream("a"), ["3:a"], "a write alone");
@@ -111,7 +111,7 @@ test("spare followers: nobody reads it and writes end → it has them a moment l
   assert.deepEqual(pass(2), ["3:bc"]);
 });
 
-test("spare followers: nobody reads it and nothing is committed → it is sent all, as ever", () => {
+test("LazyFollowers: a follower without readers gets no extra delay if commits stall", () => {
   const { cluster, write, answer, stream } = setUp([1n, 2n, 3n]);
   answer(3n, true);
   cluster.holds = ({ from }) => from === 2n;
@@ -119,7 +119,7 @@ test("spare followers: nobody reads it and nothing is committed → it is sent a
   assert.deepEqual(stream("b"), ["3:ab"]);
 });
 
-test("spare followers: one is read again, another is not → only the other waits longer", () => {
+test("LazyFollowers: the extra delay ends for a follower that has readers again", () => {
   const { write, answer, stream } = setUp([1n, 2n, 3n, 4n, 5n]);
   for (const id of [4n, 5n]) answer(id, true);
   answer(4n, false);

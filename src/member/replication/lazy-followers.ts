@@ -1,9 +1,8 @@
 /**
- * A commit takes a majority. The followers beyond it hear of new entries a moment later, with all
- * that came meanwhile, unless clients of theirs wait: under light load each of them would cost a
- * message, a durable write and an answer for every write, while those it takes are at work
- * (docs/design/replication.md). One that no client reads waits longer while commits follow each
- * other.
+ * Followers that are not needed for quorum and have no waiting client get their appends batched,
+ * slightly later. Under light load each would otherwise cost a message, a sync and a response per
+ * write, competing with the quorum (docs/design/replication.md). A follower that no client reads
+ * from is delayed longer while the commit index keeps advancing.
  */
 import type { Progress } from "../../raft/index.ts";
 import type { Message } from "../../wire/index.ts";
@@ -11,7 +10,7 @@ import type { CommitNotifierOptions } from "./commit-notifier.ts";
 import { SHARE_COMMIT_MS, UNREAD_WAITS_MAX } from "../limits.ts";
 
 export interface LazyFollowersOptions extends CommitNotifierOptions {
-  /** Followers are to hear of a commit at once: nobody is spare. */
+  /** A commit must be announced at once, so no follower may be deferred. */
   readonly isNewsAwaited: () => boolean;
 }
 
@@ -38,7 +37,7 @@ export class LazyFollowers {
     this.#resume(id);
   }
 
-  /** An answer to an append or a heartbeat of this term. etcd's members never say `isUnread`. */
+  /** Takes a response to an append or heartbeat of this term. etcd never sets `isUnread`. */
   answered({ from, isUnread }: Message): void {
     const progress = this.#options.node.raft.tracker.progress(from);
     if (progress === undefined) return;
@@ -46,7 +45,7 @@ export class LazyFollowers {
     else this.#unread.delete(progress);
   }
 
-  /** To be called before entries are proposed: whom they are not sent to yet. */
+  /** Chooses the followers to defer. Call it before proposing entries. */
   choose(): void {
     const { node, isNewsAwaited } = this.#options;
     const { id: self, log, tracker } = node.raft;
@@ -58,7 +57,7 @@ export class LazyFollowers {
       const progress = tracker.progress(id);
       if (id === self || progress?.state !== "replicate") continue;
       if (this.#asking.has(id)) needed -= progress.isLearner ? 0 : 1;
-      // One that is behind for another reason catches up as fast as it can.
+      // A follower that lags for another reason is left to catch up at full speed.
       else if (progress.isDeferred || progress.next > log.lastIndex()) {
         insert(others, { id, match: progress.isLearner ? -1 : progress.match });
       }
@@ -76,7 +75,7 @@ export class LazyFollowers {
     this.#wait(1);
   }
 
-  /** The `count`th wait in a row; those who are still deferred after it begin another. */
+  /** Starts the `count`th consecutive delay. Followers that stay deferred start another. */
   #wait(count: number): void {
     if (this.#isWaiting) return;
     const { node, timers, wake } = this.#options;
@@ -107,7 +106,7 @@ export class LazyFollowers {
   }
 }
 
-/** Those that were quick so far stand first. Array's `sort` takes a kilobyte, even for two. */
+/** Inserts by descending match index. `Array.sort` allocates a kilobyte even for two items. */
 function insert(followers: Follower[], follower: Follower): void {
   let at = followers.length;
   for (; at > 0 && (followers[at - 1] as Follower).match < follower.match; at -= 1) {

@@ -8,7 +8,7 @@ import type { Waiter } from "../types.ts";
 
 const TIMEOUT_MS = 7_000;
 
-/** Member 1; `world` says who leads, and how it and the leader elsewhere answer. */
+/** Member 1. `world` sets the leader, and the local and remote answers. */
 function setUp() {
   const time = new ManualTime();
   const answers: string[] = [];
@@ -22,7 +22,7 @@ function setUp() {
     },
     there: (): Promise<string> => Promise.resolve("there"),
   };
-  const questions = new LeaderForwarder({
+  const forwarder = new LeaderForwarder({
     id: 1n,
     timers: time,
     nowMs: () => time.monotonicMs(),
@@ -30,7 +30,7 @@ function setUp() {
     leader: () => world.leader,
     isStopped: () => world.isStopped,
   });
-  const question: LeaderRequest<string> = {
+  const request: LeaderRequest<string> = {
     here: (waiter) => (world.leader === 1n ? world.here(waiter) : false),
     there: (leader) => {
       asked.push(leader);
@@ -38,11 +38,11 @@ function setUp() {
     },
   };
   const ask = () =>
-    questions.ask(question, {
+    forwarder.ask(request, {
       done: (answer) => void answers.push(answer),
       refused: (error: EtcdError) => void answers.push(error.id),
     });
-  /** Promises that are settled have been heard. */
+  /** Lets the callbacks of settled promises run. */
   const heard = () => new Promise<void>((resolve) => setImmediate(resolve));
   const advance = async (byMs: number) => {
     for (let passedMs = 0; passedMs < byMs; passedMs += FORWARD_RETRY_MS) {
@@ -53,7 +53,7 @@ function setUp() {
   return { answers, asked, world, ask, heard, advance };
 }
 
-test("questions: at the leader → answered here; elsewhere → asked of the leader (LE-04)", async () => {
+test("LeaderForwarder: the leader answers locally, and a follower forwards (LE-04)", async () => {
   const { answers, asked, world, ask, heard } = setUp();
   ask();
   assert.deepEqual(answers, ["here"]);
@@ -64,7 +64,7 @@ test("questions: at the leader → answered here; elsewhere → asked of the lea
   assert.deepEqual(asked, [3n]);
 });
 
-test("questions: no leader, or one that is not ready → asked again until there is an answer", async () => {
+test("LeaderForwarder: retries while there is no leader or it is not ready", async () => {
   const { answers, world, ask, advance } = setUp();
   world.leader = 0n;
   ask();
@@ -80,7 +80,7 @@ test("questions: no leader, or one that is not ready → asked again until there
   assert.deepEqual(answers, ["here"]);
 });
 
-test("questions: the leader cannot be asked, or is no leader → the next one is asked", async () => {
+test("LeaderForwarder: retries when the leader is unreachable or no longer leads", async () => {
   const { answers, asked, world, ask, advance, heard } = setUp();
   world.leader = 2n;
   world.there = () => Promise.reject(new Error("connection refused"));
@@ -95,7 +95,7 @@ test("questions: the leader cannot be asked, or is no leader → the next one is
   assert.deepEqual(answers, ["there"]);
 });
 
-test("questions: the leader refuses for good → its error, at once", async () => {
+test("LeaderForwarder: returns any other error from the leader at once", async () => {
   const { answers, world, ask, heard } = setUp();
   world.leader = 2n;
   world.there = () => Promise.reject(errors.LeaseNotFound);
@@ -104,9 +104,9 @@ test("questions: the leader refuses for good → its error, at once", async () =
   assert.deepEqual(answers, ["LeaseNotFound"]);
 });
 
-// A leader that lost its leadership while it proved it answered the client of its own lease renewal
-// with `NotPrimaryLessor`, where one that came through a follower was asked of the new leader.
-test("questions: this leader is deposed before it answers → the new leader is asked (LE-04)", async () => {
+// Regression: a leader deposed while confirming its leadership failed a local lease renewal with
+// `NotPrimaryLessor`, although a renewal through a follower was retried at the new leader.
+test("LeaderForwarder: forwards to the new leader if this one is deposed before answering (LE-04)", async () => {
   const { answers, world, ask, advance } = setUp();
   let waiter: Waiter<string> | undefined;
   world.here = (given) => {
@@ -121,7 +121,7 @@ test("questions: this leader is deposed before it answers → the new leader is 
   assert.deepEqual(answers, ["there"]);
 });
 
-test("questions: no answer in time → a timeout, once (FR-08)", async () => {
+test("LeaderForwarder: times out once if no answer arrives (FR-08)", async () => {
   const { answers, world, ask, advance } = setUp();
   world.leader = 0n;
   ask();
@@ -131,7 +131,7 @@ test("questions: no answer in time → a timeout, once (FR-08)", async () => {
   assert.deepEqual(answers, ["Timeout"]);
 });
 
-test("questions: the member is stopped → answered, whatever was asked before or is now", async () => {
+test("LeaderForwarder: fails pending and new requests when the member stops", async () => {
   const { answers, world, ask, advance, heard } = setUp();
   world.leader = 0n;
   ask();
@@ -148,7 +148,7 @@ test("questions: the member is stopped → answered, whatever was asked before o
   assert.deepEqual(answers, ["Stopped", "Stopped", "Stopped"]);
 });
 
-test("questions: too many without an answer → too many requests, and later ones go on (FR-10)", async () => {
+test("LeaderForwarder: refuses requests over the limit, and accepts later ones (FR-10)", async () => {
   const { answers, world, ask, advance } = setUp();
   world.leader = 0n;
   for (let count = 0; count < FORWARDED_REQUESTS_MAX; count += 1) ask();

@@ -1,6 +1,6 @@
 /**
- * Questions that only the leader can answer: here when it is this member, else asked of it over the
- * network, again and again until there is an answer or the time is up (LE-04).
+ * Runs requests that only the leader can answer: locally if this member leads, otherwise over the
+ * network. Retries until there is an answer or the request times out (LE-04).
  */
 import { EtcdError, errors } from "../../errors/index.ts";
 import { NONE } from "../../raft/index.ts";
@@ -19,7 +19,7 @@ export interface LeaderForwarderOptions {
 }
 
 export interface LeaderRequest<T> {
-  /** Answers as the leader; false: this member is not it, or not yet. */
+  /** Answers locally. Returns false if this member is not the leader, or is not ready yet. */
   here(waiter: Waiter<T>): boolean;
   there(leader: bigint): Promise<T>;
 }
@@ -32,8 +32,8 @@ export class LeaderForwarder {
     this.#options = options;
   }
 
-  /** A refusal that says no more than that another one leads is not an answer. */
-  ask<T>(question: LeaderRequest<T>, waiter: Waiter<T>): void {
+  /** Errors that only reflect a change of leader are retried. */
+  ask<T>(request: LeaderRequest<T>, waiter: Waiter<T>): void {
     if (this.#open >= FORWARDED_REQUESTS_MAX) return waiter.refused(errors.TooManyRequests);
     this.#open += 1;
     const deadlineMs = this.#options.nowMs() + this.#options.timeoutMs;
@@ -45,27 +45,27 @@ export class LeaderForwarder {
       refused: (error) => {
         const final = isAboutLeadership(error) ? this.#end(deadlineMs) : error;
         if (final === undefined) {
-          this.#options.timers.after(FORWARD_RETRY_MS, () => this.#attempt(question, answer));
+          this.#options.timers.after(FORWARD_RETRY_MS, () => this.#attempt(request, answer));
           return;
         }
         this.#open -= 1;
         waiter.refused(final);
       },
     };
-    this.#attempt(question, answer);
+    this.#attempt(request, answer);
   }
 
-  #attempt<T>(question: LeaderRequest<T>, answer: Waiter<T>): void {
+  #attempt<T>(request: LeaderRequest<T>, answer: Waiter<T>): void {
     if (this.#options.isStopped()) return answer.refused(errors.Stopped);
-    if (question.here(answer)) return;
+    if (request.here(answer)) return;
     const leader = this.#options.leader();
     if (leader === NONE || leader === this.#options.id) return answer.refused(errors.NoLeader);
-    question.there(leader).then(answer.done, (error: unknown) => {
+    request.there(leader).then(answer.done, (error: unknown) => {
       answer.refused(error instanceof EtcdError ? error : errors.NoLeader);
     });
   }
 
-  /** Why it is not asked again. */
+  /** The error that ends the retries, or undefined to retry. */
   #end(deadlineMs: number): EtcdError | undefined {
     if (this.#options.isStopped()) return errors.Stopped;
     return this.#options.nowMs() + FORWARD_RETRY_MS > deadlineMs ? errors.Timeout : undefined;

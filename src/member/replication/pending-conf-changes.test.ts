@@ -20,12 +20,12 @@ function changeOf(nodeId: bigint): ConfChange {
   return { id: nodeId, type: ConfChangeType.ADD_LEARNER, nodeId, context: EMPTY };
 }
 
-/** The only voter, which stands for election when it is told to. */
+/** A single voter, which campaigns when the test tells it to. */
 function setUp(uncommittedBytesMax = Number.MAX_SAFE_INTEGER) {
   const storage = new MemoryStorage();
   const confState = { ...emptyConfState(), voters: [1n] };
   storage.applySnapshot({ data: EMPTY, metadata: { confState, index: 4, term: 1 } });
-  // An earlier leader's, not known to be committed.
+  // An earlier leader's entry, not known to be committed.
   storage.append([{ type: EntryType.NORMAL, term: 1, index: 5, data: EMPTY }]);
   const node = new RawNode({
     ...ETCD_RAFT_OPTIONS,
@@ -36,7 +36,7 @@ function setUp(uncommittedBytesMax = Number.MAX_SAFE_INTEGER) {
     uncommittedBytesMax,
   });
   const changes = new PendingConfChanges(node);
-  /** Does the node's work, all of it; answers what was applied: the member of a change, or "". */
+  /** Processes every Ready. Returns, per applied entry, the member ID of a change or "". */
   const work = (): string[] => {
     const applied: string[] = [];
     const apply = ({ type, data }: Entry): void => {
@@ -61,10 +61,10 @@ function setUp(uncommittedBytesMax = Number.MAX_SAFE_INTEGER) {
 }
 
 /**
- * A leader that was to be removed handed over first. The next one had not committed an entry yet,
- * made an empty entry of the removal, and the operator heard of a timeout after 7 s.
+ * Regression: a leader transferred leadership before its removal. The successor had committed
+ * nothing yet, turned the removal into an empty entry, and the request timed out after 7 s.
  */
-test("changes: asked of a leader that has committed nothing yet → in its log when it has (CL-05)", () => {
+test("PendingConfChanges: a new leader proposes a change only after its first commit (CL-05)", () => {
   const { node, changes, work } = setUp();
   node.campaign();
   // It leads, and its first entry is on its way to the disk.
@@ -79,8 +79,8 @@ test("changes: asked of a leader that has committed nothing yet → in its log w
   assert.deepEqual(work(), ["7"]);
 });
 
-/** It was taken for the change that is under way, and became an empty entry the next time. */
-test("changes: the log has no room for one → it is in the log once there is room (CL-05)", () => {
+/** Regression: a dropped change counted as pending, so its retry became an empty entry. */
+test("PendingConfChanges: a change dropped by the uncommitted size limit is retried (CL-05)", () => {
   const { node, changes, work } = setUp(100);
   node.campaign();
   work();
@@ -92,7 +92,7 @@ test("changes: the log has no room for one → it is in the log once there is ro
   assert.deepEqual(work(), ["7"]);
 });
 
-test("changes: several at once, own and passed on → one after the other, none is lost (CL-01)", () => {
+test("PendingConfChanges: local and forwarded changes are all proposed, one at a time (CL-01)", () => {
   const { node, changes, work, forwarded } = setUp();
   node.campaign();
   work();
@@ -103,7 +103,7 @@ test("changes: several at once, own and passed on → one after the other, none 
   assert.deepEqual(applied, ["7", "8", "9"]);
 });
 
-test("changes: those whose askers wait no more → not proposed any more", () => {
+test("PendingConfChanges: dropped and expired changes are not proposed", () => {
   const { node, changes, work, forwarded } = setUp();
   const change = changeOf(7n);
   changes.add(change);

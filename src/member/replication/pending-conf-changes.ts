@@ -1,7 +1,7 @@
 /**
- * Changes of the configuration on their way into the log. The leader takes one at a time (thesis
- * 4.1), and none before it has applied what it found there: what comes sooner would become an empty
- * entry, and whoever asked for it would wait in vain. So it waits here for its turn.
+ * Queues configuration changes. The leader accepts one at a time (thesis 4.1), and none until it
+ * has applied the entries that it inherited. Raft would turn an early change into an empty entry,
+ * and its client would time out.
  */
 import type { RawNode } from "../../raft/index.ts";
 import type { ConfChange, Entry } from "../../wire/index.ts";
@@ -14,7 +14,7 @@ interface Forwarded {
 
 export class PendingConfChanges {
   readonly #node: RawNode;
-  /** Of this member's clients, who say how long they wait. */
+  /** From this member's clients, which enforce their own timeouts. */
   #own: ConfChange[] = [];
   #forwarded: Forwarded[] = [];
 
@@ -26,24 +26,24 @@ export class PendingConfChanges {
     this.#own.push(change);
   }
 
-  /** Whoever asked for it waits no more. */
+  /** The caller gave up. */
   drop(change: ConfChange): void {
     this.#own = this.#own.filter((other) => other !== change);
   }
 
-  /** Of a MsgProp that another member passed on. Beyond the limit it is lost, as on its way. */
+  /** Queues a follower's MsgProp. Over the limit it is dropped, as if lost in transit. */
   addForwarded(entries: Entry[], nowMs: number): void {
     if (this.#forwarded.length < CHANGES_WAITING_MAX)
       this.#forwarded.push({ entries, atMs: nowMs });
   }
 
-  /** Forgets what was passed on before `deadlineMs`: its asker was told that it failed. */
+  /** Drops the changes forwarded before `deadlineMs`, whose clients have timed out. */
   expire(deadlineMs: number): void {
     if (this.#forwarded.length === 0) return;
     this.#forwarded = this.#forwarded.filter(({ atMs }) => atMs > deadlineMs);
   }
 
-  /** Gives the node what it would take now. Whether that was anything. */
+  /** Proposes the changes that Raft accepts now. Returns whether there were any. */
   propose(): boolean {
     let isAny = false;
     while (!this.#isUnderWay() && this.#proposeNext()) isAny = true;

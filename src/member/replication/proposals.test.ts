@@ -40,7 +40,7 @@ function setUp() {
 const sequences = (batch: ProposalBatch | undefined) =>
   batch?.own.map(({ request }) => request.header.sequence);
 
-test("proposals: those of one turn → one batch, in order, own ones before forwarded ones", () => {
+test("Proposals: a batch keeps arrival order, with local proposals before forwarded ones", () => {
   const { proposals, add, take } = setUp();
   assert.equal(take(), undefined);
   proposals.addForwarded(Buffer.from("f"), 0);
@@ -54,7 +54,7 @@ test("proposals: those of one turn → one batch, in order, own ones before forw
   assert.equal(proposals.size, 2, "open until they are applied");
 });
 
-test("proposals: a dropped batch is given back → the same again, before what came since", () => {
+test("Proposals: a batch that is given back goes before later proposals", () => {
   const { proposals, add, take } = setUp();
   add(1);
   proposals.addForwarded(Buffer.from("f"), 0);
@@ -67,7 +67,7 @@ test("proposals: a dropped batch is given back → the same again, before what c
   assert.deepEqual(again?.data.slice(2).map(String), ["f", "g"]);
 });
 
-test("proposals: a batch ends at its limit of entries, and of bytes; the rest is the next", () => {
+test("Proposals: a batch is limited in entries and bytes, and the rest goes into the next", () => {
   const { add, take } = setUp();
   for (let sequence = 1; sequence <= BATCH_ENTRIES_MAX + 1; sequence += 1) add(sequence);
   assert.equal(take()?.data.length, BATCH_ENTRIES_MAX);
@@ -78,7 +78,7 @@ test("proposals: a batch ends at its limit of entries, and of bytes; the rest is
   assert.deepEqual(sequences(take()), [3]);
 });
 
-test("proposals: forwarded bytes beyond the limit → refused, with room again when taken (FR-10)", () => {
+test("Proposals: forwarded bytes over the limit are refused until a batch is taken (FR-10)", () => {
   const { proposals, take } = setUp();
   const half = Buffer.alloc(FORWARDED_BYTES_MAX / 2);
   assert.equal(proposals.addForwarded(half, 0), true);
@@ -90,21 +90,21 @@ test("proposals: forwarded bytes beyond the limit → refused, with room again w
   assert.equal(proposals.addForwarded(half, 0), false, "what is given back counts again");
 });
 
-test("proposals: an entry → its proposal by the id in it, once, and nobody else's", () => {
+test("Proposals: claim matches an entry to its own proposal only, and only once", () => {
   const { proposals, add } = setUp();
   const data = add(1);
   assert.equal(proposals.claim(Buffer.from(data))?.request.header.sequence, 1);
   assert.equal(proposals.claim(data), undefined, "only once");
   add(2);
   assert.equal(proposals.claim(marshalRaftRequest(requestOf(2, PREFIX + 1))), undefined);
-  // The ids of two members can meet in their 16 bits.
+  // Two member IDs can share their low 16 bits.
   const other = { ...requestOf(2), operation: requestOf(3).operation };
   assert.equal(proposals.claim(marshalRaftRequest(other)), undefined);
   assert.equal(proposals.claim(Buffer.from("no request")), undefined);
   assert.equal(proposals.size, 1);
 });
 
-test("proposals: time is up → answered oldest first, and the entry may still come (FR-08)", () => {
+test("Proposals: expire times out the oldest first, and their entries are no longer claimed (FR-08)", () => {
   const { proposals, answers, add, take } = setUp();
   const data = add(1, 100);
   add(2, 200);
@@ -116,9 +116,9 @@ test("proposals: time is up → answered oldest first, and the entry may still c
   assert.equal(proposals.claim(data), undefined, "applied like any entry, but nobody waits");
 });
 
-// Without a leader, each request left its entry behind in the queue when its time was up: after an
-// hour of clients that tried again, the queue held all that they had ever asked for.
-test("proposals: no leader for long → what was answered is forgotten (FR-10)", () => {
+// Regression: without a leader, timed-out proposals stayed queued, so retries grew the queue
+// without bound.
+test("Proposals: timed-out proposals leave the queue when there is no leader (FR-10)", () => {
   const { proposals, answers, add, take } = setUp();
   for (let sequence = 1; sequence <= 100; sequence += 1) {
     add(sequence, sequence);
@@ -130,9 +130,9 @@ test("proposals: no leader for long → what was answered is forgotten (FR-10)",
   assert.equal(take(), undefined);
 });
 
-// A write that another member had passed on waited for a leader without end, and came into effect
-// long after its client had been told of a timeout and had gone on.
-test("proposals: forwarded ones that wait too long → forgotten, later ones stay", () => {
+// Regression: a forwarded write waited for a leader indefinitely, and took effect long after its
+// client had timed out.
+test("Proposals: expire drops old forwarded proposals and keeps newer ones", () => {
   const { proposals, take } = setUp();
   proposals.addForwarded(Buffer.from("old"), 100);
   proposals.addForwarded(Buffer.from("new"), 200);
@@ -140,7 +140,7 @@ test("proposals: forwarded ones that wait too long → forgotten, later ones sta
   assert.deepEqual(take()?.data.map(String), ["new"]);
 });
 
-test("proposals: a new term → what earlier leaders were given is answered, what waits stays", () => {
+test("Proposals: abandonBefore fails those submitted in earlier terms and keeps queued ones", () => {
   const { proposals, answers, add, take } = setUp();
   add(1);
   proposals.handedOver(take() as ProposalBatch, 4);
@@ -152,7 +152,7 @@ test("proposals: a new term → what earlier leaders were given is answered, wha
   assert.deepEqual(sequences(take()), [3]);
 });
 
-test("proposals: those of a leader are never passed on to another one (LE-09)", () => {
+test("Proposals: leader-only proposals are never forwarded (LE-09)", () => {
   const { proposals, answers, add, take } = setUp();
   add(1, 0, { isLeaders: true });
   add(2);
@@ -161,7 +161,7 @@ test("proposals: those of a leader are never passed on to another one (LE-09)", 
   assert.equal(proposals.size, 1);
 });
 
-test("proposals: refused all at once → each answered once, none is left", () => {
+test("Proposals: refuseAll answers each proposal once and leaves none", () => {
   const { proposals, answers, add, take } = setUp();
   add(1);
   proposals.handedOver(take() as ProposalBatch, 4);

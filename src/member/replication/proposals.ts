@@ -1,10 +1,10 @@
 /**
- * Proposals of this member's own clients, from the request to the answer: first they wait for the
- * next batch, then they are open until their entry is applied here. Entries find their proposal by
- * the request's id, so an entry of our own is never decoded.
+ * Tracks the proposals of this member's clients. Each is queued for the next batch, submitted to
+ * Raft, and open until its entry is applied here. Entries are matched to proposals by request ID,
+ * so a member never decodes its own entries.
  *
- * A proposal that was handed over and whose leader was lost may or may not come to pass; only those
- * that still wait are given to the next leader.
+ * A submitted proposal whose leader was lost may or may not be committed. Only those that are still
+ * queued go to the next leader.
  */
 import type { ApplyResponse } from "../../apply/index.ts";
 import { IdTable } from "../../base/index.ts";
@@ -24,13 +24,13 @@ export interface Proposal {
   /** Undefined once it was answered. */
   waiter: Waiter<ApplyResponse> | undefined;
   readonly atMs: number;
-  /** Proposed as the leader, and of no use once it leads no more: never forwarded. */
+  /** Valid only while this member leads, so it is never forwarded. */
   readonly isLeaders: boolean;
-  /** Term in which it was handed to the consensus; 0 = it waits. */
+  /** The term in which it was submitted to Raft; 0 while it is queued. */
   term: number;
 }
 
-/** The data of a normal entry that another member passed on. */
+/** The data of a normal entry that a follower forwarded. */
 interface Forwarded {
   readonly data: Buffer;
   readonly atMs: number;
@@ -50,7 +50,7 @@ export class Proposals {
   #held: Proposal[] = [];
   #forwarded: Forwarded[] = [];
   #forwardedBytes = 0;
-  /** Waiting and handed over, by the request's sequence. */
+  /** Queued and submitted proposals, by request sequence number. */
   readonly #open = new IdTable<Proposal>();
   readonly #header: RaftRequestHeader = {
     memberPrefix: 0,
@@ -88,7 +88,7 @@ export class Proposals {
     this.#held = [];
   }
 
-  /** Data of normal entries that a follower passed on. False: there is no room for more. */
+  /** Queues the data of a normal entry from a follower. Returns false if the queue is full. */
   addForwarded(data: Buffer, nowMs: number): boolean {
     if (this.#forwardedBytes + data.length > FORWARDED_BYTES_MAX) return false;
     this.#forwardedBytes += data.length;
@@ -96,13 +96,13 @@ export class Proposals {
     return true;
   }
 
-  /** The next batch, in order; undefined when nothing waits. To be given back if it was dropped. */
+  /** The next batch, or undefined if there is none. If Raft drops it, call `giveBack`. */
   take(isLeader: boolean, refusal: EtcdError): ProposalBatch | undefined {
     const data: Buffer[] = [];
     const own: Proposal[] = [];
     let bytes = 0;
     let at = 0;
-    for (; at < this.#waiting.length && isRoom(data.length, bytes); at += 1) {
+    for (; at < this.#waiting.length && hasCapacity(data.length, bytes); at += 1) {
       const proposal = this.#waiting[at] as Proposal;
       if (proposal.waiter === undefined) continue;
       if (proposal.isLeaders && !isLeader) {
@@ -115,7 +115,7 @@ export class Proposals {
     }
     this.#waiting = at === this.#waiting.length ? [] : this.#waiting.slice(at);
     let taken = 0;
-    for (; taken < this.#forwarded.length && isRoom(data.length, bytes); taken += 1) {
+    for (; taken < this.#forwarded.length && hasCapacity(data.length, bytes); taken += 1) {
       const piece = this.#forwarded[taken] as Forwarded;
       bytes += piece.data.length;
       this.#forwardedBytes -= piece.data.length;
@@ -126,7 +126,7 @@ export class Proposals {
     return data.length === 0 ? undefined : { data, own, forwarded };
   }
 
-  /** The batch was handed to the consensus in `term`. */
+  /** The batch was submitted to Raft in `term`. */
   handedOver(batch: ProposalBatch, term: number): void {
     for (const proposal of batch.own) proposal.term = term;
   }
@@ -137,12 +137,12 @@ export class Proposals {
     for (const { data } of batch.forwarded) this.#forwardedBytes += data.length;
   }
 
-  /** The proposal that made this entry, which is closed by that; undefined for anybody else's. */
+  /** Closes and returns the proposal of this entry; undefined if no open proposal matches. */
   claim(data: Buffer): Proposal | undefined {
     if (this.#open.size === 0 || !readRaftRequestHeader(data, this.#header)) return undefined;
     if (this.#header.memberPrefix !== this.#memberPrefix) return undefined;
     const proposal = this.#open.get(this.#header.sequence);
-    // Ids of two members may meet in their 16 bits.
+    // Two member IDs can share their low 16 bits, so the data is compared too.
     if (proposal === undefined) return undefined;
     if (proposal.data !== data && !isEntryOf(proposal.data, data)) return undefined;
     this.#open.delete(this.#header.sequence);
@@ -150,8 +150,8 @@ export class Proposals {
   }
 
   /**
-   * Answers what was made before `deadlineMs`, oldest first. What was handed over may still happen;
-   * what waits, here or for others, is forgotten.
+   * Fails the proposals made before `deadlineMs`, oldest first. Submitted ones may still be
+   * committed; queued ones, local or forwarded, are dropped.
    */
   expire(deadlineMs: number, errorOf: (proposal: Proposal) => EtcdError): void {
     for (const proposal of this.#open.select(({ atMs }) => atMs <= deadlineMs)) {
@@ -168,14 +168,14 @@ export class Proposals {
     this.#forwardedBytes = this.#forwarded.reduce((bytes, { data }) => bytes + data.length, 0);
   }
 
-  /** Answers what was handed over in a term before `term`: nobody can tell what became of it. */
+  /** Fails the proposals submitted before `term`, whose outcome is unknown. */
   abandonBefore(term: number, error: EtcdError): void {
     const isAbandoned = (proposal: Proposal): boolean =>
       proposal.term !== 0 && proposal.term < term;
     for (const proposal of this.#open.select(isAbandoned)) this.refuse(proposal, error);
   }
 
-  /** Handed over and not answered, oldest first. */
+  /** Submitted and not yet answered, oldest first. */
   get underWay(): Proposal[] {
     return this.#open.select(({ term }) => term !== 0);
   }
@@ -193,7 +193,7 @@ export class Proposals {
     for (const proposal of open) this.refuse(proposal, error);
   }
 
-  /** Answers one that is open. */
+  /** Fails an open proposal. */
   refuse(proposal: Proposal, error: EtcdError): void {
     const { waiter } = proposal;
     proposal.waiter = undefined;
@@ -202,13 +202,13 @@ export class Proposals {
   }
 }
 
-/** Whether `data` is what was proposed, with or without the leader's stamp behind it. */
+/** Whether `data` is what was proposed, with or without the leader's digest appended. */
 function isEntryOf(proposed: Buffer, data: Buffer): boolean {
   const more = data.length - proposed.length;
   if (more === 0) return proposed.equals(data);
   return more === STAMP_BYTES && data.compare(proposed, 0, undefined, 0, proposed.length) === 0;
 }
 
-function isRoom(entries: number, bytes: number): boolean {
+function hasCapacity(entries: number, bytes: number): boolean {
   return entries < BATCH_ENTRIES_MAX && bytes < BATCH_BYTES_MAX;
 }

@@ -57,7 +57,7 @@ function setUp() {
   return { time, proposals, answers, world, proposer, propose, put, waiter, current };
 }
 
-test("proposer: an operation → an entry that carries its id, waiting; the driver is woken", () => {
+test("Proposer: queues an entry with a new request ID and wakes the driver", () => {
   const { proposals, answers, world, proposer, propose } = setUp();
   propose();
   propose();
@@ -85,14 +85,14 @@ test("proposer: an operation → an entry that carries its id, waiting; the driv
   assert.equal(isEarlier({ sequence: first - 1, memberPrefix: 1 }), false, "of another member");
 });
 
-test("proposer: ids of requests → 16 bits of the member and the sequence", () => {
+test("Proposer: a request ID is 16 bits of the member ID followed by the sequence number", () => {
   const { proposer } = setUp();
   const id = proposer.newRequestId();
   assert.equal(id >> 48n, 0x1234n);
   assert.equal(proposer.newRequestId(), id + 1n);
 });
 
-test("proposer: too many that are open → too many requests, not before it returned (FR-10)", () => {
+test("Proposer: refuses proposals over the limit, asynchronously (FR-10)", () => {
   const { time, answers, proposer, propose } = setUp();
   for (let count = 0; count <= PROPOSALS_MAX; count += 1) propose();
   assert.deepEqual(answers, []);
@@ -101,7 +101,7 @@ test("proposer: too many that are open → too many requests, not before it retu
   assert.equal(proposer.failed, 1);
 });
 
-test("proposer: no room under the quota → what grows is refused, the alarm raised; the rest goes on (QU-02)", () => {
+test("Proposer: over quota, refuses only writes that need space and raises the alarm (QU-02)", () => {
   const { time, answers, world, proposals, propose, put } = setUp();
   world.isFull = true;
   put(10);
@@ -112,7 +112,7 @@ test("proposer: no room under the quota → what grows is refused, the alarm rai
   assert.equal(proposals.size, 1);
 });
 
-test("proposer: a request that is too large → refused (FR-03)", () => {
+test("Proposer: refuses a request that is too large (FR-03)", () => {
   const { time, answers, put } = setUp();
   put(900);
   put(1_000);
@@ -120,7 +120,7 @@ test("proposer: a request that is too large → refused (FR-03)", () => {
   assert.deepEqual(answers, ["RequestTooLarge"]);
 });
 
-test("proposer: the member stops → refused, whatever else is the matter", () => {
+test("Proposer: Stopped takes precedence over other errors", () => {
   const { time, answers, world, proposals, put } = setUp();
   world.isStopped = true;
   world.isFull = true;
@@ -131,7 +131,7 @@ test("proposer: the member stops → refused, whatever else is the matter", () =
   assert.equal(proposals.size, 0);
 });
 
-test("proposer: the caller's identity → written into the entry's header; anonymous without one", () => {
+test("Proposer: writes the caller's identity into the header, anonymous by default", () => {
   const { proposals, proposer, propose, waiter } = setUp();
   proposer.propose(REVOKE, waiter, { username: "alice", authRevision: 7 });
   propose();
@@ -145,7 +145,7 @@ test("proposer: the caller's identity → written into the entry's header; anony
   ]);
 });
 
-test("proposer: no room for another lease → grants are refused, revocations are not", () => {
+test("Proposer: at the lease limit, refuses grants but not revocations", () => {
   const { current, propose, answers, proposals, time } = setUp();
   current.hasRoomForLease = false;
   propose({ kind: "leaseGrant", leaseGrant: { id: 2n, ttlSeconds: 60 } });

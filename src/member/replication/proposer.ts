@@ -125,7 +125,7 @@ export class Proposer {
     return (BigInt(this.#memberPrefix) << 48n) | BigInt(this.#nextSequence());
   }
 
-  /** This member proposed it before it was restarted: its clock may have been ahead then. */
+  /** Whether this member proposed it before a restart. The clock may have been ahead then. */
   isOfEarlierRun({ memberPrefix, sequence }: RaftRequestHeader): boolean {
     const isOfNow = sequence > this.#firstSequence && sequence <= this.#sequence;
     return memberPrefix === this.#memberPrefix && !isOfNow;

@@ -5,7 +5,7 @@ import { emptyRaftMessage, EntryType, type Message, MessageType } from "../../wi
 import { PROBE_LAG_ENTRIES_MAX, READ_RETRY_MS, READS_WAITING_MAX } from "../limits.ts";
 import { ReadRounds } from "./read-rounds.ts";
 
-/** A consensus that notes what it is asked, and answers when the test says so. */
+/** A fake Raft node records ReadIndex requests, and confirms them when the test says so. */
 function setUp() {
   const asked: Buffer[] = [];
   const sent: Message[] = [];
@@ -43,7 +43,7 @@ function setUp() {
   return { rounds, asked, sent, answers, world, read, confirm, forward, tick };
 }
 
-test("read rounds: all that wait → one round, answered when its index is applied (KV-10)", () => {
+test("ReadRounds: waiting reads share a round, answered once its index is applied (KV-10)", () => {
   const { rounds, asked, answers, world, read, confirm } = setUp();
   read("a");
   read("b");
@@ -60,7 +60,7 @@ test("read rounds: all that wait → one round, answered when its index is appli
   assert.equal(rounds.size, 0);
 });
 
-test("read rounds: a read that comes during a round → the next one: its round starts after it (KV-10)", () => {
+test("ReadRounds: a read that arrives during a round waits for the next (KV-10)", () => {
   const { rounds, asked, answers, read, confirm } = setUp();
   read("a");
   rounds.start(0);
@@ -77,7 +77,7 @@ test("read rounds: a read that comes during a round → the next one: its round 
   assert.deepEqual(answers, ["a", "b"]);
 });
 
-test("read rounds: reads of followers → in the leader's round, each answered with its context", () => {
+test("ReadRounds: forwarded reads join the leader's round and keep their own contexts", () => {
   const { rounds, asked, sent, answers, read, confirm, forward } = setUp();
   read("a");
   forward(2n, "two");
@@ -94,7 +94,7 @@ test("read rounds: reads of followers → in the leader's round, each answered w
   assert.deepEqual(texts, ["1 to 2: 12 in 4 for two", "1 to 3: 12 in 4 for three"]);
 });
 
-test("read rounds: no leader → they wait; a leader → they are asked for", () => {
+test("ReadRounds: reads wait until there is a leader", () => {
   const { rounds, asked, answers, world, read, confirm } = setUp();
   world.hasLeader = false;
   read("a");
@@ -107,7 +107,7 @@ test("read rounds: no leader → they wait; a leader → they are asked for", ()
   assert.deepEqual(answers, ["a"]);
 });
 
-test("read rounds: the leader is lost in the middle → a new round, the old answer is void", () => {
+test("ReadRounds: a leader change starts a new round and ignores the old response", () => {
   const { rounds, asked, answers, read, confirm } = setUp();
   read("a");
   rounds.start(0);
@@ -121,9 +121,9 @@ test("read rounds: the leader is lost in the middle → a new round, the old ans
   assert.deepEqual(answers, ["a", "b"]);
 });
 
-// Each time a round was overdue it was begun anew, and the answer to the one before was void:
-// behind a connection or a loop slower than the retry, no read was ever answered.
-test("read rounds: no answer for long → asked again, and the late answer counts (KV-10)", () => {
+// Regression: each retry started a new round and invalidated the previous one, so no read completed
+// if the round trip took longer than the retry interval.
+test("ReadRounds: a slow round is retried, and a late response still counts (KV-10)", () => {
   const { rounds, asked, answers, read, confirm, tick } = setUp();
   read("a");
   rounds.start(0);
@@ -140,7 +140,7 @@ test("read rounds: no answer for long → asked again, and the late answer count
   assert.deepEqual(answers, ["a"], "answered once");
 });
 
-test("read rounds: asked again → what followers passed on is still answered", () => {
+test("ReadRounds: forwarded reads are still answered after a retry", () => {
   const { rounds, sent, forward, confirm, tick } = setUp();
   forward(2n, "two");
   rounds.start(0);
@@ -155,7 +155,7 @@ test("read rounds: asked again → what followers passed on is still answered", 
   );
 });
 
-test("read rounds: time is up → refused, wherever they wait, and the others go on (FR-08)", () => {
+test("ReadRounds: expired reads fail at every stage, and the others continue (FR-08)", () => {
   const { rounds, answers, world, read, confirm, tick } = setUp();
   read("applying", 100);
   rounds.start(100);
@@ -178,7 +178,7 @@ test("read rounds: time is up → refused, wherever they wait, and the others go
   assert.equal(answers.at(-1), "waiting later");
 });
 
-test("read rounds: everyone of a round has given up → the round is over, the next begins", () => {
+test("ReadRounds: a round ends when all its reads have expired", () => {
   const { rounds, asked, answers, read, confirm, tick } = setUp();
   read("a", 100);
   rounds.start(100);
@@ -192,7 +192,7 @@ test("read rounds: everyone of a round has given up → the round is over, the n
   assert.deepEqual(answers, ["a: Timeout", "b"]);
 });
 
-test("read rounds: too many that are not answered → too many requests (FR-10)", () => {
+test("ReadRounds: refuses reads over the limit (FR-10)", () => {
   const { rounds, answers, read, confirm } = setUp();
   for (let count = 0; count < READS_WAITING_MAX; count += 1) read("x");
   rounds.start(0);
@@ -203,7 +203,7 @@ test("read rounds: too many that are not answered → too many requests (FR-10)"
   assert.equal(answers.length, READS_WAITING_MAX + 1);
 });
 
-test("read rounds: refused all at once → each once, and no answer comes after it", () => {
+test("ReadRounds: refuseAll fails each read once, and nothing answers it later", () => {
   const { rounds, answers, read, confirm } = setUp();
   read("applying");
   rounds.start(0);
@@ -218,7 +218,7 @@ test("read rounds: refused all at once → each once, and no answer comes after 
   assert.equal(rounds.size, 0);
 });
 
-test("read rounds: a slice after the confirmation → probes are answered, reads wait", () => {
+test("ReadRounds: an applied slice answers confirmed probes, but not reads", () => {
   const { rounds, answers, world, read, confirm } = setUp();
   for (const [round, index] of [11, 12].entries()) {
     read("read");
@@ -237,7 +237,7 @@ test("read rounds: a slice after the confirmation → probes are answered, reads
   }
 });
 
-test("read rounds: a slice on a member that is far behind → its probe waits", () => {
+test("ReadRounds: an applied slice answers no probe while the member is far behind", () => {
   const { rounds, answers, world, read, confirm } = setUp();
   read("probe", 0, true);
   rounds.start(0);

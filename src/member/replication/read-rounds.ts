@@ -1,10 +1,9 @@
 /**
- * Linearizable reads: one round of the consensus for all that wait (thesis 6.4, KV-10).
+ * Batches linearizable reads into ReadIndex rounds (thesis 6.4, KV-10).
  *
- * Reads that come while a round is under way wait for the next one. A leader's round answers the
- * reads that followers passed on as well. A round whose messages were lost is asked for again, one
- * whose leader was lost is begun anew: a read needs no more than that its round started after it
- * came. Lists of reads are in the order in which they came.
+ * A read needs a round that started after it arrived, so reads that arrive during a round wait for
+ * the next. The leader's rounds also answer forwarded reads. A round is retried if its messages are
+ * lost, and replaced if the leader changes. Lists of reads are in arrival order.
  */
 import { type ReadState, readRequestContext } from "../../raft/index.ts";
 import { type EtcdError, errors } from "../../errors/index.ts";
@@ -23,7 +22,7 @@ interface Round {
   readonly context: Buffer;
   reads: readonly Read[];
   readonly forwarded: readonly Message[];
-  /** When it was asked for last. */
+  /** When the request was last sent. */
   askedAtMs: number;
 }
 
@@ -35,7 +34,7 @@ interface Confirmed {
 export interface ReadRoundsOptions {
   readonly id: bigint;
   readonly epoch: bigint;
-  /** Starts a round; false: it cannot be now. */
+  /** Requests a read index. Returns false if that is not possible now. */
   readonly ask: (context: Buffer) => boolean;
   readonly send: (message: Message) => void;
   readonly applied: () => number;
@@ -49,7 +48,7 @@ export class ReadRounds {
   #round: Round | undefined;
   /** Rounds that were confirmed at an index that is not applied yet, in order of the index. */
   #confirmed: Confirmed[] = [];
-  /** So many of the first `#confirmed` have no probes left. */
+  /** How many leading rounds of `#confirmed` have no probes left. */
   #probedRounds = 0;
   #sequence = 0;
   #size = 0;
@@ -70,7 +69,7 @@ export class ReadRounds {
     return this.#size;
   }
 
-  /** A round is under way, or wanted. */
+  /** A round is in flight, or reads wait for one. */
   get isBusy(): boolean {
     return this.#round !== undefined || this.isWaiting;
   }
@@ -81,12 +80,12 @@ export class ReadRounds {
     this.#waiting.push({ waiter, atMs: nowMs, isProbe });
   }
 
-  /** A follower's MsgReadIndex, at the leader. Beyond the limit it is dropped, and asked again. */
+  /** Queues a follower's MsgReadIndex. Over the limit it is dropped, and the follower retries. */
   addForwarded(message: Message): void {
     if (this.#forwarded.length < READS_WAITING_MAX) this.#forwarded.push(message);
   }
 
-  /** Begins a round if there is something to ask for and none is under way. */
+  /** Starts a round if reads are waiting and none is in flight. */
   start(nowMs: number): void {
     if (this.#round !== undefined || !this.isWaiting) return;
     const context = this.#newContext();
@@ -156,8 +155,8 @@ export class ReadRounds {
   }
 
   /**
-   * The leader is another one: its round is void, those who asked here go on waiting. Whoever
-   * passed reads on asks the new leader.
+   * Abandons the current round. Its local reads wait for the next one; followers resend their
+   * forwarded reads to the new leader.
    */
   leaderChanged(): void {
     const round = this.#round;
@@ -166,7 +165,7 @@ export class ReadRounds {
     this.#waiting = [...round.reads, ...this.#waiting];
   }
 
-  /** Asks again for a round that got no answer, and gives up reads older than `deadlineMs`. */
+  /** Retries an unanswered round, and fails the reads that arrived before `deadlineMs`. */
   tick(nowMs: number, deadlineMs: number, errorOf: (atMs: number) => EtcdError): void {
     this.#waiting = this.#expire(this.#waiting, deadlineMs, errorOf) as Read[];
     for (const confirmed of this.#confirmed) {
@@ -179,14 +178,14 @@ export class ReadRounds {
     else if (nowMs - round.askedAtMs >= READ_RETRY_MS) this.#askAgain(round, nowMs);
   }
 
-  /** With the same context: the answer to any of the requests will do, however late it comes. */
+  /** Reuses the context, so that a response to any attempt confirms the round, however late. */
   #askAgain(round: Round, nowMs: number): void {
     this.slow += 1;
     round.askedAtMs = nowMs;
     this.#options.ask(round.context);
   }
 
-  /** Refuses the reads that came before; answers the others. */
+  /** Fails the reads that arrived before `deadlineMs`, and returns the rest. */
   #expire(
     reads: readonly Read[],
     deadlineMs: number,

@@ -4,44 +4,48 @@ import { ManualTime } from "../../testing/index.ts";
 import { TURN_ROUNDS_MAX } from "../limits.ts";
 import { ReadyScheduler } from "./ready-scheduler.ts";
 
-function setUp(during: (turns: ReadyScheduler) => void = () => undefined) {
+function setUp(during: (scheduler: ReadyScheduler) => void = () => undefined) {
   const planned: (() => void)[] = [];
   const timers = Object.assign(new ManualTime(), { soon: (run: () => void) => planned.push(run) });
   const seen = { works: 0, ends: 0 };
   const work = (): void => {
     seen.works += 1;
-    during(turns);
+    during(scheduler);
   };
-  const turns: ReadyScheduler = new ReadyScheduler({ timers, work, ended: () => (seen.ends += 1) });
-  return { turns, seen, planned };
+  const scheduler: ReadyScheduler = new ReadyScheduler({
+    timers,
+    work,
+    ended: () => (seen.ends += 1),
+  });
+  return { scheduler, seen, planned };
 }
 
 const callbackEnd = () => new Promise((resolve) => void setImmediate(resolve));
 
-test("turns: one hurried step → worked on before the loop's turn ends", async () => {
-  const { turns, seen, planned } = setUp();
-  turns.hurry();
+test("ReadyScheduler: a single hurry runs the work right after the current callback", async () => {
+  const { scheduler, seen, planned } = setUp();
+  scheduler.hurry();
   await callbackEnd();
   assert.deepEqual([seen, planned.length], [{ works: 1, ends: 1 }, 0]);
 });
 
-test("turns: more comes with a hurried step → all of it once, when the loop's turn ends", async () => {
-  const { turns, seen, planned } = setUp();
-  turns.hurry();
-  turns.hurry();
-  turns.wake();
+test("ReadyScheduler: further wake-ups defer the work to the end of the iteration", async () => {
+  const { scheduler, seen, planned } = setUp();
+  scheduler.hurry();
+  scheduler.hurry();
+  scheduler.wake();
   await callbackEnd();
   assert.deepEqual([seen.works, planned.length], [0, 1]);
   planned[0]?.();
   assert.deepEqual(seen, { works: 1, ends: 1 });
 });
 
-test("turns: news without end → the loop gets its turn between; after a stop, no work", () => {
-  const { turns, seen, planned } = setUp((own) => own.wake());
-  turns.wake();
+test("ReadyScheduler: yields to the event loop under endless wake-ups, and is idle after stop", () => {
+  const { scheduler, seen, planned } = setUp((own) => own.wake());
+  scheduler.wake();
   planned[0]?.();
   assert.deepEqual([seen.works, planned.length], [TURN_ROUNDS_MAX, 2]);
-  turns.stop();
+  scheduler.stop();
   planned[1]?.();
   assert.deepEqual([seen.works, planned.length], [TURN_ROUNDS_MAX, 2]);
 });

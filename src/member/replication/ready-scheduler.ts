@@ -1,8 +1,8 @@
 /**
- * When the consensus gets to work on what has come: at the end of the event loop's turn, which
- * gathers a batch, or sooner for a step of a single write (docs/design/replication.md).
+ * Schedules the Ready loop: at the end of the event-loop iteration, which gathers a batch, or
+ * sooner for a step of a single write (docs/design/replication.md).
  *
- * Invariant: no turn begins inside another, and all news is followed by one until `stop`.
+ * Invariant: passes never nest, and until `stop` every wake-up is followed by a pass.
  */
 import { afterCallback } from "../../base/index.ts";
 import type { Timers } from "../../io/index.ts";
@@ -12,16 +12,16 @@ export interface TurnsOptions {
   readonly timers: Timers;
   /** Must not throw. */
   readonly work: () => void;
-  /** After the last `work` of a turn. */
+  /** Called after the last `work` of a pass. */
   readonly ended: () => void;
 }
 
 export class ReadyScheduler {
   readonly #options: TurnsOptions;
-  #isPlanned = false;
+  #isScheduled = false;
   #isHurried = false;
-  /** Something came since the last `work` began. */
-  #isNewsWaiting = false;
+  /** There was a wake-up since the last `work` began. */
+  #hasWork = false;
   #isStopped = false;
 
   constructor(options: TurnsOptions) {
@@ -29,43 +29,43 @@ export class ReadyScheduler {
   }
 
   wake(): void {
-    this.#isNewsWaiting = true;
-    if (this.#isPlanned || this.#isStopped) return;
-    this.#isPlanned = true;
-    this.#options.timers.soon(this.#turn);
+    this.#hasWork = true;
+    if (this.#isScheduled || this.#isStopped) return;
+    this.#isScheduled = true;
+    this.#options.timers.soon(this.#runPass);
   }
 
   /**
-   * As `wake`, but the turn follows the present callback, unless more comes in that. Then there is
-   * load, and the end of the event loop's turn gathers it.
+   * Like `wake`, but runs right after the current callback. A second wake-up before then indicates
+   * load, so the pass is deferred to the end of the event-loop iteration.
    */
   hurry(): void {
-    if (this.#isPlanned || this.#isHurried) return this.wake();
-    this.#isNewsWaiting = true;
+    if (this.#isScheduled || this.#isHurried) return this.wake();
+    this.#hasWork = true;
     this.#isHurried = true;
-    afterCallback(this.#hurriedTurn);
+    afterCallback(this.#runHurriedPass);
   }
 
   stop(): void {
     this.#isStopped = true;
   }
 
-  readonly #hurriedTurn = (): void => {
+  readonly #runHurriedPass = (): void => {
     this.#isHurried = false;
-    if (this.#isPlanned) return;
-    this.#isPlanned = true;
-    this.#turn();
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#runPass();
   };
 
-  /** What it causes itself belongs to the same turn, but for news without end. */
-  readonly #turn = (): void => {
+  /** Wake-ups that `work` itself causes are handled in the same pass, up to a limit. */
+  readonly #runPass = (): void => {
     for (let round = 0; round < TURN_ROUNDS_MAX; round += 1) {
-      if (!this.#isNewsWaiting || this.#isStopped) break;
-      this.#isNewsWaiting = false;
+      if (!this.#hasWork || this.#isStopped) break;
+      this.#hasWork = false;
       this.#options.work();
     }
-    this.#isPlanned = false;
-    if (this.#isNewsWaiting) this.wake();
+    this.#isScheduled = false;
+    if (this.#hasWork) this.wake();
     this.#options.ended();
   };
 }

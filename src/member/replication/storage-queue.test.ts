@@ -21,7 +21,7 @@ interface Contents {
   readonly entries?: number[];
   readonly state?: HardState;
   readonly snapshot?: number;
-  /** Members that are to be told, each by an answer of its own. */
+  /** The members that each get a response. */
   readonly tells?: bigint[];
 }
 
@@ -41,7 +41,7 @@ function snapshotOf(index: number): Snapshot {
   return { data: Buffer.alloc(0), metadata: { index, term: 2, confState: emptyConfState() } };
 }
 
-/** A log and a store whose work ends when the test says so. */
+/** A WAL and a store whose writes complete when the test says so. */
 function setUp() {
   const log: string[] = [];
   const works: PromiseWithResolvers<void>[] = [];
@@ -90,7 +90,7 @@ function setUp() {
   return { queue, log, told, acknowledged, broken, push, durable, failed };
 }
 
-test("storage queue: entries → shown to the consensus, written, answered once durable (RA-04)", async () => {
+test("StorageQueue: entries are exposed to Raft, written, and acknowledged once durable (RA-04)", async () => {
   const { queue, log, told, push, durable } = setUp();
   push({ entries: [6, 7], tells: [2n] });
   assert.deepEqual(log, ["entries 6,7", "append 6,7 2/1/5"]);
@@ -101,7 +101,7 @@ test("storage queue: entries → shown to the consensus, written, answered once 
   assert.equal(queue.isIdle, true);
 });
 
-test("storage queue: a vote and a term → written durably, before the voter is told (RA-04)", async () => {
+test("StorageQueue: a term and vote are durable before the response is sent (RA-04)", async () => {
   const { log, told, push, durable } = setUp();
   push({ state: { term: 3, vote: 2n, commit: 5 }, tells: [2n] });
   assert.deepEqual(log, ["append  3/2/5"]);
@@ -110,7 +110,7 @@ test("storage queue: a vote and a term → written durably, before the voter is 
   assert.deepEqual(told, [2n]);
 });
 
-test("storage queue: a commit index alone → no write, it goes with the next entries (RA-04)", async () => {
+test("StorageQueue: a commit index alone is written with the next entries (RA-04)", async () => {
   const { log, told, push, durable } = setUp();
   push({ state: { term: 2, vote: 1n, commit: 6 }, tells: [2n] });
   assert.deepEqual(log, ["commit 2/1/6"]);
@@ -120,7 +120,7 @@ test("storage queue: a commit index alone → no write, it goes with the next en
   await durable(0);
 });
 
-test("storage queue: a commit index that is wanted on the disk → written once, known when durable (RA-04)", async () => {
+test("StorageQueue: syncCommit writes the commit index once and reports it when durable (RA-04)", async () => {
   const { queue, log, push, durable } = setUp();
   assert.equal(queue.durableCommit, 5);
   push({ state: { term: 2, vote: 1n, commit: 6 } });
@@ -134,7 +134,7 @@ test("storage queue: a commit index that is wanted on the disk → written once,
   assert.equal(queue.isIdle, true);
 });
 
-test("storage queue: a commit index on its way with entries → not written again (RA-04)", async () => {
+test("StorageQueue: syncCommit does not rewrite a commit index that is in flight (RA-04)", async () => {
   const { queue, log, push, durable } = setUp();
   push({ entries: [6], state: { term: 2, vote: 1n, commit: 6 } });
   queue.syncCommit();
@@ -143,7 +143,7 @@ test("storage queue: a commit index on its way with entries → not written agai
   assert.equal(queue.durableCommit, 6);
 });
 
-test("storage queue: a commit index is wanted while a snapshot is installed → it comes with that (RA-04)", async () => {
+test("StorageQueue: syncCommit during a snapshot install is covered by the write after it (RA-04)", async () => {
   const { queue, log, push, durable } = setUp();
   push({ state: { term: 2, vote: 1n, commit: 6 } });
   push({ snapshot: 20, state: { term: 3, vote: 0n, commit: 20 } });
@@ -154,7 +154,7 @@ test("storage queue: a commit index is wanted while a snapshot is installed → 
   assert.equal(queue.durableCommit, 20);
 });
 
-test("storage queue: answers → in the order of the writes, whichever is durable first", async () => {
+test("StorageQueue: responses follow write order, whichever write completes first", async () => {
   const { told, push, durable } = setUp();
   push({ entries: [6], tells: [1n] });
   push({ tells: [2n] });
@@ -165,7 +165,7 @@ test("storage queue: answers → in the order of the writes, whichever is durabl
   assert.deepEqual(told, [1n, 2n, 3n]);
 });
 
-test("storage queue: acknowledgements that are durable together → only the last is sent (RA-03)", async () => {
+test("StorageQueue: of acknowledgements that become durable together, only the last is sent (RA-03)", async () => {
   const { queue, told, push, durable, acknowledged } = setUp();
   const acknowledge = (index: number) => {
     const message = messageOf({ entries: [index] });
@@ -185,7 +185,7 @@ test("storage queue: acknowledgements that are durable together → only the las
   assert.deepEqual(acknowledged, [7]);
 });
 
-test("storage queue: a write fails → told once, nothing is answered or written any more", async () => {
+test("StorageQueue: a failed write is reported once, and stops all writes and responses", async () => {
   const { log, told, broken, push, durable, failed } = setUp();
   push({ entries: [6], tells: [1n] });
   push({ entries: [7], tells: [2n] });
@@ -198,7 +198,7 @@ test("storage queue: a write fails → told once, nothing is answered or written
   assert.equal(broken.length, 1);
 });
 
-test("storage queue: a snapshot → what comes after it is written when it is the state", async () => {
+test("StorageQueue: writes after a snapshot wait until it is installed", async () => {
   const { queue, log, told, push, durable } = setUp();
   push({ snapshot: 20, state: { term: 3, vote: 0n, commit: 20 }, tells: [1n] });
   push({ entries: [21], state: { term: 3, vote: 0n, commit: 21 }, tells: [2n] });
@@ -213,7 +213,7 @@ test("storage queue: a snapshot → what comes after it is written when it is th
   assert.equal(queue.isIdle, true);
 });
 
-test("storage queue: a snapshot that cannot be installed → told, and nothing after it is written", async () => {
+test("StorageQueue: a failed snapshot install is reported, and nothing later is written", async () => {
   const { log, told, broken, push, failed } = setUp();
   push({ snapshot: 20, tells: [1n] });
   push({ entries: [21], tells: [2n] });
@@ -223,8 +223,8 @@ test("storage queue: a snapshot that cannot be installed → told, and nothing a
   assert.match(String(broken), /EIO/);
 });
 
-// An assertion in what follows a write was a rejected promise that nobody looked at.
-test("storage queue: what follows a write throws → told like a failed write", async () => {
+// Regression: an assertion that failed after a write became an unhandled rejection.
+test("StorageQueue: an exception in deliver is reported like a failed write", async () => {
   const broken: unknown[] = [];
   const queue = new StorageQueue({
     log: { waitingBytes: 0, append: () => Promise.resolve(), setCommit: () => undefined },

@@ -9,7 +9,7 @@ import type { Entry, HardState, Message, Snapshot } from "../../wire/index.ts";
 
 /** The part of wal/ that the queue uses. */
 export interface DurableLog {
-  /** Taken in, and not on the way to the disk yet. */
+  /** Bytes that are queued and not yet being written. */
   readonly waitingBytes: number;
   append(entries: readonly Entry[], hardState?: HardState): Promise<void>;
   setCommit(hardState: HardState): void;
@@ -29,7 +29,7 @@ export interface StorageQueueOptions {
 
 interface Write {
   readonly responses: readonly Message[];
-  /** The commit index that is on the disk when this is done; 0 = none is written. */
+  /** The commit index that this write makes durable; 0 if it writes none. */
   commit: number;
   isDone: boolean;
 }
@@ -38,10 +38,10 @@ export class StorageQueue {
   readonly #options: StorageQueueOptions;
   #hardState: HardState;
   #durableCommit: number;
-  /** The newest commit index on its way to the disk, or there. */
+  /** The highest commit index that is being written or is durable. */
   #writtenCommit: number;
   #writes: Write[] = [];
-  /** What came while a snapshot is installed: the log begins anew after it. */
+  /** Messages that arrived during a snapshot install. The log restarts after the snapshot. */
   #blocked: StorageMessage[] | undefined;
   #isBroken = false;
 
@@ -52,7 +52,7 @@ export class StorageQueue {
     this.#writtenCommit = options.hardState.commit;
   }
 
-  /** No crash takes back that this much is committed. */
+  /** The commit index that survives a crash. */
   get durableCommit(): number {
     return this.#durableCommit;
   }
@@ -76,8 +76,8 @@ export class StorageQueue {
   }
 
   /**
-   * Writes the commit index without waiting for entries to go along with; `deliver` is called when
-   * it is durable. While a snapshot is installed, what is written after it does the same.
+   * Writes the commit index without waiting for entries; `deliver` is called when it is durable.
+   * During a snapshot install it does nothing, because the write after the install carries it.
    */
   syncCommit(): void {
     const isUnderWay = this.#writtenCommit >= this.#hardState.commit;
@@ -115,7 +115,7 @@ export class StorageQueue {
       .catch(this.#broken);
   }
 
-  /** The state that `write` brings to the disk. */
+  /** Records the current commit index in `write`, and returns the hard state to write. */
   #withCommit(write: Write): HardState {
     write.commit = this.#hardState.commit;
     this.#writtenCommit = write.commit;

@@ -6,7 +6,7 @@ import { rateLimitedSnapshot } from "./rate-limited-snapshot.ts";
 
 const turns = () => new Promise((resolve) => setImmediate(resolve));
 
-test("paced image: as many bytes a second as it may, from any offset; what it stands for is closed with it", async () => {
+test("rateLimitedSnapshot: limits the rate from any offset, and closes the wrapped snapshot", async () => {
   const time = new ManualTime();
   let isClosed = false;
   const whole: SnapshotImage = {

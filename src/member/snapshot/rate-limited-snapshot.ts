@@ -13,7 +13,7 @@ export interface PacedImageOptions {
   readonly bytesPerSecond: number;
 }
 
-/** Takes over `image`. */
+/** Takes ownership of `image`. */
 export function rateLimitedSnapshot(
   image: SnapshotImage,
   options: PacedImageOptions,
@@ -28,8 +28,8 @@ export function rateLimitedSnapshot(
 }
 
 /**
- * A reader that is slower than that is not kept waiting. What a busy loop or a rest that was too
- * long has cost is made up for, but not in one burst.
+ * Never delays a reader that is slower than the limit. Time lost to a busy event loop or a late
+ * timer is made up, but only up to `LATE_MS_MAX`, to avoid a burst.
  */
 async function* read(
   image: SnapshotImage,

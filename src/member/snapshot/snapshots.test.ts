@@ -22,7 +22,7 @@ class FileBackend extends MemoryBackend {
   }
 }
 
-/** Only what sending asks of a member. */
+/** Fakes only the parts of a member that sending needs. */
 function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true) {
   const told = Promise.withResolvers<boolean>();
   const images: ((image: SnapshotImage) => void)[] = [];
@@ -65,7 +65,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
     image.close();
     return image.format ?? "bbolt";
   };
-  /** What becomes of a second one, while the first is on its way. */
+  /** Sends a second snapshot while the first is in flight, and resolves to its outcome. */
   const second = (): Promise<string> => {
     const sent = new Promise<string>((resolve) => images.push(() => resolve("sent")));
     snapshots.send({ ...emptyRaftMessage(), to: 7n });
@@ -74,13 +74,13 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
   return { snapshots, next, second, messages, isFailure: told.promise };
 }
 
-test("snapshots: the others have another state than this member's → it gives that to nobody", async () => {
+test("Snapshots: a state that the peers contradict is not sent", async () => {
   const { snapshots, isFailure } = sending(new FileBackend(), true, false);
   snapshots.send({ ...emptyRaftMessage(), to: 7n });
   assert.equal(await isFailure, true);
 });
 
-test("snapshots: a member that takes stores → the store's own file; after a failure bbolt, once (PE-04)", async () => {
+test("Snapshots: sends the store file if the peer takes it, and bbolt once after a failure (PE-04)", async () => {
   const { snapshots, next } = sending(new FileBackend(), true);
   const formats: string[] = [];
   for (const isFailure of [false, true, true, true, false]) {
@@ -91,17 +91,16 @@ test("snapshots: a member that takes stores → the store's own file; after a fa
 });
 
 /**
- * A member was started again while it was sent a store, and that went on. The consensus, which had
- * forgotten what it knew of it, wanted to send another one at each heartbeat: each was opened, with
- * its index written anew, only for the network to refuse it.
+ * Regression: a member restarted during a transfer, and Raft asked for another snapshot at every
+ * heartbeat. Each was opened and had its index rewritten, only for the network to refuse it.
  */
-test("snapshots: one is on its way to a member → no other is opened for it (RA-05)", async () => {
+test("Snapshots: opens no second snapshot for a member while one is in flight (RA-05)", async () => {
   const { next, second } = sending(new FileBackend(), true);
   await next();
   assert.equal(await second(), "refused");
 });
 
-test("snapshots: a bbolt file → its message has the membership as etcd's v2 store", async () => {
+test("Snapshots: the message of a bbolt snapshot carries the membership as an etcd v2 store", async () => {
   const backend = new MemoryBackend();
   backend.put("members", Buffer.from("a"), Buffer.from('{"id":10,"peerURLs":["http://a:1"]}'));
   const { next, messages } = sending(backend, false);
@@ -112,7 +111,7 @@ test("snapshots: a bbolt file → its message has the membership as etcd's v2 st
   );
 });
 
-test("snapshots: the membership changes while the file is made → it fails, to be sent again", async () => {
+test("Snapshots: sending fails if the membership changes while the snapshot is created", async () => {
   const backend = new MemoryBackend();
   const { snapshots, isFailure } = sending(backend, false);
   snapshots.send({ ...emptyRaftMessage(), to: 7n });
@@ -120,17 +119,16 @@ test("snapshots: the membership changes while the file is made → it fails, to 
   assert.equal(await isFailure, true);
 });
 
-test("snapshots: a member that takes none, or a store that is no file → bbolt (PE-04)", async () => {
+test("Snapshots: sends bbolt if the peer takes no store files or the store has no file (PE-04)", async () => {
   assert.equal(await sending(new FileBackend(), false).next(), "bbolt");
   assert.equal(await sending(new MemoryBackend(), true).next(), "bbolt");
 });
 
 /**
- * `defrag` came while a store from the leader was put in place of the member's own. The old store
- * wrote its copy into the directory of the new one and removed the file that was there: everything
- * that was written from then on was gone at the next start.
+ * Regression: `defrag` ran while the store was being replaced. The old store wrote its copy over
+ * the new store's file, so all later writes were lost at the next start.
  */
-test("snapshots: while the store is replaced → it is not defragmented, and then the new one is", async () => {
+test("Snapshots: a defragmentation waits for the store swap, then runs on the new store", async () => {
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
   await disk.makeDirectory(paths.incoming);
@@ -181,7 +179,7 @@ test("snapshots: while the store is replaced → it is not defragmented, and the
   await snapshots.close();
 });
 
-/** A member that waits for another's store, which has arrived; `steps`: what becomes of it. */
+/** A member under repair that has received a peer's store. `steps` records what happens. */
 async function healing() {
   const disk = new SimulatedDisk();
   const paths = await openDataDirectory(disk, "/data");
@@ -231,11 +229,10 @@ async function healing() {
 }
 
 /**
- * A member was closed while another's store took the place of its own. The new one was opened when
- * all else was closed, and stayed open: whoever started the member again in the same process had
- * its store open twice.
+ * Regression: a member was closed during a store swap. The new store was opened afterwards and
+ * never closed, so a restart in the same process opened it twice.
  */
-test("snapshots: closed while another's store is put in place → closed when that is done", async () => {
+test("Snapshots: close waits for a store swap in progress", async () => {
   const { snapshots, received, steps, reached, opening, opened } = await healing();
   reached.resolve();
   await opening.promise;
@@ -246,7 +243,7 @@ test("snapshots: closed while another's store is put in place → closed when th
   assert.deepEqual(steps, ["retired", "replaced", "closed"]);
 });
 
-test("snapshots: closed before another's store is put in place → the member's own stays", async () => {
+test("Snapshots: closing before the swap keeps the member's own store", async () => {
   const { snapshots, received, steps, reached, opened } = await healing();
   opened.resolve();
   await snapshots.close();

@@ -48,7 +48,7 @@ import type { Driver } from "../replication/driver.ts";
 import type { StateRef } from "../state/state-ref.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
 
-/** The context of a MsgSnap that is to replace a state, and not a log. */
+/** Marks a MsgSnap that replaces only the store, and leaves the log alone. */
 const RESYNC = Buffer.from("resync", "latin1");
 
 class StoreNotWanted extends Error {
@@ -100,19 +100,19 @@ export class Snapshots {
   /** From the first byte of a snapshot until its file is complete. */
   readonly saveSeconds = new Histogram(exponentialBounds(0.1, 2, 10));
   readonly #options: SnapshotsOptions;
-  /** Members to which one is on its way. */
+  /** Members with a snapshot in flight. */
   readonly #sending = new Set<bigint>();
   #arrivingCount = 0;
-  /** One is being made into a store, or waits for the consensus to take it. */
+  /** A received snapshot is being imported, or waits for Raft to install it. */
   #isTaken = false;
   #installing: Promise<void> | undefined;
-  /** Another store is taking the place of the member's own. */
+  /** Set while the store is being replaced. */
   #swapping: Promise<void> | undefined;
   /** Replaced stores whose reads may still be under way. */
   readonly #replaced = new Set<LocalStore>();
-  /** Images that are being opened. */
+  /** Outgoing snapshots that are being opened. */
   readonly #preparing = new Set<Promise<void>>();
-  /** Members that did not take our store's own file, or not to its end: bbolt next. */
+  /** Members whose last transfer failed. They get the bbolt format on the next attempt. */
   readonly #bboltNext = new Set<bigint>();
   #isClosed = false;
 
@@ -124,7 +124,7 @@ export class Snapshots {
     return this.#installing !== undefined;
   }
 
-  /** A store is on its way here, or is becoming the member's. */
+  /** A snapshot is being received or installed. */
   get isArriving(): boolean {
     return this.#arrivingCount > 0 || this.#isTaken;
   }
@@ -134,9 +134,9 @@ export class Snapshots {
     return this.#replaced.size > 0;
   }
 
-  /* To others */
+  /* Sending */
 
-  /** One at a time to each member: the network takes no other, and to open it costs much. */
+  /** One at a time per member: the network would refuse a second, and opening one is costly. */
   send(message: Message): void {
     const { to } = message;
     if (this.#sending.has(to)) {
@@ -149,8 +149,8 @@ export class Snapshots {
   }
 
   /**
-   * To a member whose log is sound and whose state is not: the consensus, which knows all of this,
-   * has no part in it.
+   * Sends a snapshot to a member whose log is intact but whose store is not. Raft considers that
+   * member up to date, so it is not involved.
    */
   resync(to: bigint): void {
     const { id, driver } = this.#options;
@@ -158,7 +158,7 @@ export class Snapshots {
     this.send({ ...message, term: driver.term, context: RESYNC });
   }
 
-  /** The image may be newer than the state that the consensus named: so is the message then. */
+  /** The snapshot may be newer than the one Raft asked for; the message is updated to match. */
   async #send(message: Message): Promise<void> {
     const { state, driver, network, changes, logHold, integrity } = this.#options;
     const { logger, clock, timers } = this.#options;
@@ -166,7 +166,7 @@ export class Snapshots {
     this.#sending.add(to);
     logHold.hold();
     try {
-      // etcd up to 3.6 reads the membership from here, so it must be that of the image.
+      // etcd up to 3.6 reads the membership from here, so it must match the snapshot.
       const v2Store = (): Buffer => encodeV2Store(membershipIn(state.current.backend));
       const data = v2Store();
       const { image, applied } = await this.#openImage(to);
@@ -197,7 +197,7 @@ export class Snapshots {
     }
   }
 
-  /** The store's own file where the receiver takes it, with the index of its keys. */
+  /** Opens the store file with its key index if the receiver takes that format, else bbolt. */
   async #openImage(to: bigint): Promise<{ image: SnapshotImage; applied: AppliedPoint }> {
     const { state, network, disk, paths, timers } = this.#options;
     const { backend, checkpointer } = state.current;
@@ -209,14 +209,14 @@ export class Snapshots {
     return (network.isHoldfast(to) ? openImage : openImageForEtcd)({ backend, timers });
   }
 
-  /** The network is done with it, either way. */
+  /** The transfer ended, successfully or not. */
   sent(to: bigint, isFailure: boolean): void {
     if (isFailure && !this.#bboltNext.has(to)) this.#bboltNext.add(to);
     else this.#bboltNext.delete(to);
     if (this.#sending.delete(to)) this.#options.logHold.unhold(isFailure);
   }
 
-  /* From the leader */
+  /* Receiving */
 
   offset(name: SnapshotName): Promise<number> {
     return this.#options.inbox.offset(name);
@@ -239,7 +239,8 @@ export class Snapshots {
   async #receive(arrival: SnapshotArrival): Promise<void> {
     const isResync = arrival.message.context.equals(RESYNC);
     const { wantsStore } = this.#options.integrity;
-    // One that stays out needs it once its log is full, or it acknowledges nothing more.
+    // A member that declines repairs still needs one once its log is full, or it stops
+    // acknowledging entries.
     if (isResync && !wantsStore && !this.#options.storage.isFull) throw new StoreNotWanted();
     const { inbox } = this.#options;
     const { message, format = "bbolt" } = arrival;
@@ -252,7 +253,7 @@ export class Snapshots {
       index,
       term,
       format,
-      // Of one that heals, every record is read at once.
+      // A repair reads every record right away, so its file should stay in the page cache.
       isCold: arrival.isCold === true && !isResync,
       offset: arrival.offset,
       chunks: arrival.chunks,
@@ -260,15 +261,15 @@ export class Snapshots {
     });
     this.saveSeconds.observe((this.#options.clock.monotonicMs() - startMs) / 1000);
     try {
-      // There is one place for an incoming store: it stays with the first until that is done.
+      // There is only one directory for an incoming store.
       if (this.#isTaken) throw new Error("another snapshot is being installed");
-      await this.#takeOver({ path, format }, message, metadata);
+      await this.#importAndOffer({ path, format }, message, metadata);
     } finally {
       await inbox.remove(path);
     }
   }
 
-  async #takeOver(
+  async #importAndOffer(
     image: { readonly path: string; readonly format: SnapshotFormat },
     message: Message,
     metadata: SnapshotMetadata,
@@ -278,17 +279,17 @@ export class Snapshots {
     try {
       await this.#import(image, message, metadata);
       const isResync = message.context.equals(RESYNC);
-      // A log that is full cannot grow up to the store: then the consensus begins anew with it.
+      // A full log cannot grow up to the snapshot's index, so Raft restarts the log from it.
       const isBeyondLog = this.#options.storage.isFull && metadata.index > driver.committed;
       if (!isResync || isBeyondLog) driver.receive(message);
       if (isResync && !driver.isInstalling(metadata.index)) await this.#replace(message, metadata);
     } finally {
-      // Not taken by the consensus: it was older than what is here by now.
+      // Raft is not installing it: it was a repair, was out of date, or failed.
       if (!driver.isInstalling(metadata.index)) this.#isTaken = false;
     }
   }
 
-  /** The log goes on from where it is; entries that the new store has are passed over. */
+  /** Replaces the store and keeps the log. Entries that the new store covers are skipped. */
   async #replace(message: Message, point: AppliedPoint): Promise<void> {
     const { state, driver, changes, integrity, logger } = this.#options;
     if (message.term < driver.term) throw new Error("the sender is no longer the leader");
@@ -296,7 +297,7 @@ export class Snapshots {
     const { index } = state.current.backend.applied;
     if (point.index < index)
       throw new Error(`the snapshot's index ${point.index} is below the applied index ${index}`);
-    // Whatever came meanwhile, a state that is sound again is not replaced.
+    // Check again after the wait: a store that is healthy again is not replaced.
     if (!integrity.wantsStore || this.#isClosed) throw new StoreNotWanted();
     await this.#swap(() => changes.confState, { keepsReplaced: true });
     logger.info("replaced the store with a peer's snapshot", {
@@ -322,7 +323,7 @@ export class Snapshots {
     }
   }
 
-  /** The consensus has taken it: everything before it is void. */
+  /** Installs a snapshot that Raft has accepted, discarding the log before it. */
   install(snapshot: Snapshot): Promise<void> {
     this.#installing = this.#install(snapshot.metadata).finally(() => {
       this.#installing = undefined;
@@ -349,7 +350,7 @@ export class Snapshots {
     });
   }
 
-  /** The store that was made beside the member's own takes its place; that is closed later. */
+  /** Replaces the current store with the imported one. The old store is closed later. */
   #swap(
     confStateOf: (local: LocalStore) => ConfState,
     how: { readonly keepsReplaced: boolean },
@@ -375,8 +376,8 @@ export class Snapshots {
   }
 
   /**
-   * Settles when the member's store has its files to itself: while it is replaced, the name of its
-   * directory belongs to the new one.
+   * Resolves when no swap is in progress. During one, the store's directory name already refers to
+   * the new store.
    */
   async swapped(): Promise<void> {
     while (this.#swapping !== undefined) await this.#swapping;
@@ -393,7 +394,7 @@ export class Snapshots {
     });
   }
 
-  /** The store is not to be closed before this has settled: images of it are read elsewhere. */
+  /** Await this before closing the store, since snapshots being opened still read from it. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all(this.#preparing);

@@ -29,7 +29,7 @@ function setUp() {
   return { proposed, lines, alarms, raiser };
 }
 
-test("alarms: the quota is used up → NOSPACE of this member, proposed and said once (QU-02)", () => {
+test("AlarmRaiser: an exceeded quota proposes and logs NOSPACE once (QU-02)", () => {
   const { proposed, lines, alarms, raiser } = setUp();
   raiser.noSpace(100, 90);
   raiser.noSpace(100, 90);
@@ -46,7 +46,7 @@ test("alarms: the quota is used up → NOSPACE of this member, proposed and said
   assert.equal(proposed.length, 2, "it was disarmed, and is raised again");
 });
 
-test("alarms: a proposal that was refused → the next cause raises it again", () => {
+test("AlarmRaiser: a failed proposal is repeated at the next trigger", () => {
   const { proposed, raiser } = setUp();
   raiser.noSpace(100, 90);
   proposed[0]?.waiter.refused(errors.Timeout);
@@ -54,7 +54,7 @@ test("alarms: a proposal that was refused → the next cause raises it again", (
   assert.equal(proposed.length, 2);
 });
 
-test("alarms: damage → CORRUPT of this member, also while another one has its own (MA-01)", () => {
+test("AlarmRaiser: corruption raises this member's CORRUPT, even if another member has one (MA-01)", () => {
   const { proposed, alarms, raiser } = setUp();
   alarms.rows.push({ memberId: 2n, alarm: AlarmType.CORRUPT });
   raiser.damaged(new Error("bad checksum"));
@@ -71,8 +71,8 @@ test("alarms: damage → CORRUPT of this member, also while another one has its 
   assert.equal(proposed.length, 2);
 });
 
-// The alarm was not there yet when the disk had room again, and came a moment later, to stay.
-test("alarms: there is room again while NOSPACE is on its way → it is not gone before it came and was cleared (QU-02)", () => {
+// Regression: disk space came back before the alarm was applied, and the alarm then stayed.
+test("AlarmRaiser: a NOSPACE in flight when disk space returns is awaited, then cleared (QU-02)", () => {
   const { proposed, alarms, raiser } = setUp();
   raiser.noRoom(false);
   assert.equal(raiser.roomBack(), false);
@@ -86,9 +86,9 @@ test("alarms: there is room again while NOSPACE is on its way → it is not gone
   assert.equal(raiser.roomBack(), true);
 });
 
-// A member was started again while NOSPACE stood. As its disk had room it took back each alarm that
-// the quota raised from then on, too, as often as somebody wrote.
-test("alarms: there is room again, and then the quota is used up → that alarm stays (QU-02)", () => {
+// Regression: a member that restarted under NOSPACE with free disk space went on to clear every
+// alarm that the quota raised.
+test("AlarmRaiser: free disk space does not clear a NOSPACE raised by the quota (QU-02)", () => {
   const { proposed, alarms, raiser } = setUp();
   assert.equal(raiser.roomBack(), true);
   raiser.noSpace(100, 90);
@@ -104,7 +104,7 @@ test("alarms: there is room again, and then the quota is used up → that alarm 
   assert.equal(raiser.roomBack(), false, "the disk's own");
 });
 
-test("alarms: how many others have room changes → the alarm of a full disk changes with it, that of the quota does not", () => {
+test("AlarmRaiser: a full disk's alarm can change its scope, but the quota's cannot", () => {
   const { proposed, alarms, raiser } = setUp();
   const raised = (): unknown => {
     const last = proposed.pop();
@@ -126,8 +126,8 @@ test("alarms: how many others have room changes → the alarm of a full disk cha
   assert.equal(raised(), "nothing");
 });
 
-// Its disk was nearly full, so it was replaced; and no member ever took a write again.
-test("alarms: NOSPACE and CORRUPT of a member that was removed → cleared, each once; nobody else's", () => {
+// Regression: a member with a full disk was replaced, and its alarm blocked all writes for good.
+test("AlarmRaiser: clears NOSPACE and CORRUPT of removed members only, once each", () => {
   const { proposed, alarms, raiser } = setUp();
   const rows = [
     { memberId: 0n, alarm: AlarmType.CORRUPT },

@@ -13,7 +13,7 @@ export interface AlarmRaiserOptions {
 
 export class AlarmRaiser {
   readonly #options: AlarmRaiserOptions;
-  /** On their way: type and member. */
+  /** Alarms with a proposal in flight, keyed by type and member. */
   readonly #raising = new Set<string>();
   /** NOSPACE was last raised for the quota or by hand: an operator disarms it, as in etcd. */
   #needsOperator = false;
@@ -36,8 +36,8 @@ export class AlarmRaiser {
   }
 
   /**
-   * The disk is nearly full. While the others can go on without this member, the alarm concerns it
-   * alone. May be called again.
+   * The disk is nearly full. `isScoped` limits the alarm to this member, for when the others can
+   * continue without it. May be called repeatedly.
    */
   noRoom(isScoped: boolean): void {
     const { id } = this.#options;
@@ -54,7 +54,7 @@ export class AlarmRaiser {
     else raise();
   }
 
-  /** An alarm entry was applied that this member did not propose before its restart. */
+  /** An alarm entry was applied, other than one that this member proposed before a restart. */
   applied({ action, alarm, memberId }: AlarmRequest): void {
     const isOwn = alarm === AlarmType.NOSPACE && memberId === this.#options.id;
     if (!isOwn || this.#isRaising(alarm, memberId)) return;
@@ -62,12 +62,12 @@ export class AlarmRaiser {
     if (action === AlarmAction.ACTIVATE && !this.#mayRaiseLate) this.#needsOperator = true;
   }
 
-  /** NOSPACE stands for this member, and free disk space does not clear it. */
+  /** This member's NOSPACE is active, and free disk space does not clear it. */
   get needsOperator(): boolean {
     return this.#needsOperator && this.hasNoSpace;
   }
 
-  /** NOSPACE stands for this member. */
+  /** This member's NOSPACE is active. */
   get hasNoSpace(): boolean {
     return this.#noSpaceRow !== undefined;
   }
@@ -78,11 +78,11 @@ export class AlarmRaiser {
     return state.current.alarmSet.list().find(isOwn);
   }
 
-  /** There is room again. True when the disk's alarm is gone; else to be called again. */
+  /** Disk space is back. Returns true once the disk's alarm is gone; until then, call it again. */
   roomBack(): boolean {
     const { id } = this.#options;
     if (this.#needsOperator) return true;
-    // One that is on its way would come after it was found gone.
+    // A proposal in flight could activate the alarm after it was reported gone.
     if (this.#isRaising(AlarmType.NOSPACE, id)) return false;
     if (!this.hasNoSpace) return true;
     this.#clearNoSpace(id);
@@ -93,17 +93,17 @@ export class AlarmRaiser {
     this.#propose(AlarmAction.DEACTIVATE, { memberId: id, alarm: AlarmType.NOSPACE });
   }
 
-  /** Who was removed takes back none of its alarms. To be called by the leader, again and again. */
+  /** Clears the alarms of removed members, which cannot do so. The leader calls it regularly. */
   clearRemoved(isRemoved: (id: bigint) => boolean): void {
     for (const { memberId, alarm } of this.#options.state.current.alarmSet.list()) {
-      // The third kind is of a removed member by its nature: its successor clears it.
+      // TIME_TRAVEL always names a removed member, and its replacement clears it.
       const isOfDisk = alarm === AlarmType.NOSPACE || alarm === AlarmType.CORRUPT;
       if (!isOfDisk || !isRemoved(memberId) || this.#isRaising(alarm, memberId)) continue;
       this.#propose(AlarmAction.DEACTIVATE, { memberId, alarm });
     }
   }
 
-  /** What this member has is damaged, and nobody else has it. */
+  /** This member's store is corrupt, and no peer can replace it. */
   damaged(error: Error): void {
     const { id, logger } = this.#options;
     if (this.#isRaising(AlarmType.CORRUPT, id) || this.#hasCorrupt(id)) return;
@@ -111,13 +111,13 @@ export class AlarmRaiser {
     this.#raise({ memberId: id, alarm: AlarmType.CORRUPT });
   }
 
-  /** A member's state differs from that of the majority; 0n = nobody can tell whose is right. */
+  /** A member's state differs from the majority's. 0n means that no majority exists. */
   corrupt(memberId: bigint): void {
     if (this.#isRaising(AlarmType.CORRUPT, memberId) || this.#hasCorrupt(memberId)) return;
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: memberId !== 0n });
   }
 
-  /** Again, since the alarm that is in this member's table may be gone elsewhere. */
+  /** Raises CORRUPT again: the alarm in this member's table may be cleared on the others. */
   repeat(memberId: bigint): void {
     if (this.#isRaising(AlarmType.CORRUPT, memberId)) return;
     this.#raise({ memberId, alarm: AlarmType.CORRUPT, isScoped: true });
@@ -130,7 +130,7 @@ export class AlarmRaiser {
     this.#propose(AlarmAction.DEACTIVATE, { memberId: 0n, alarm: AlarmType.CORRUPT });
   }
 
-  /** This member has a sound state again. */
+  /** This member's store was repaired: clears its CORRUPT alarm. */
   healed(): void {
     const { id } = this.#options;
     if (this.#isRaising(AlarmType.CORRUPT, id) || !this.#hasCorrupt(id)) return;

@@ -14,7 +14,7 @@ function halfWritten() {
   return { memory, backend, put };
 }
 
-test("atomic entry: a commit between two slices → waits, then stores the entry with its digest", async () => {
+test("AtomicEntryBackend: a commit between slices waits, then stores the entry and its digest", async () => {
   const { memory, backend, put } = halfWritten();
   const committed = backend.commit();
   await setImmediate();
@@ -30,7 +30,7 @@ test("atomic entry: a commit between two slices → waits, then stores the entry
   assert.equal(chain.agrees(backend.chain.current), true);
 });
 
-test("atomic entry: closed between two slices → nothing of it is stored, and nobody waits", async () => {
+test("AtomicEntryBackend: close between slices stores nothing and releases all waiters", async () => {
   const { memory, backend } = halfWritten();
   await Promise.all([backend.commit(), backend.entryEnd, backend.close()]);
   assert.equal(memory.storedRows("lease"), 0);

@@ -24,7 +24,7 @@ function setUp(retention: Retention, { isRefused = false } = {}) {
   return { time, compacted, store, compactor };
 }
 
-test("auto compactor: mode revision → every 5 minutes, the newest N stay (CP-08)", () => {
+test("AutoCompactor: revision mode keeps the newest N revisions, every 5 minutes (CP-08)", () => {
   const { time, compacted, store } = setUp({ mode: "revision", revisions: 100 });
   store.revision = 50;
   time.advance(5 * MINUTE_MS);
@@ -38,7 +38,7 @@ test("auto compactor: mode revision → every 5 minutes, the newest N stay (CP-0
   assert.deepEqual(compacted, [250], "nothing new, nothing to compact");
 });
 
-test("auto compactor: mode periodic → first after one period, to the revision of then (CP-08)", () => {
+test("AutoCompactor: periodic mode compacts to the revision of one period ago (CP-08)", () => {
   const { time, compacted, store } = setUp({ mode: "periodic", periodMs: 10 * MINUTE_MS });
   for (let minute = 1; minute <= 10; minute += 1) {
     store.revision = minute * 10;
@@ -49,7 +49,7 @@ test("auto compactor: mode periodic → first after one period, to the revision 
   assert.deepEqual(compacted, [10], "the revision seen at the first sample, one period ago");
 });
 
-test("auto compactor: a period of many hours → compacts every hour after the first (CP-08)", () => {
+test("AutoCompactor: with a long period, compacts hourly after the first period (CP-08)", () => {
   const { time, compacted, store } = setUp({ mode: "periodic", periodMs: 24 * 60 * MINUTE_MS });
   for (let hour = 1; hour <= 27; hour += 1) {
     store.revision = hour;
@@ -59,11 +59,10 @@ test("auto compactor: a period of many hours → compacts every hour after the f
 });
 
 /**
- * A compaction that was refused, or due on a member that did not lead, was taken for done. With the
- * quota used up nothing is written, so the revision stands still and it was never tried again: the
- * room that it makes never came.
+ * Regression: a compaction that was refused, or fell due on a follower, counted as done. Over quota
+ * the revision stands still, so it was never retried and no space was freed.
  */
-test("auto compactor: a compaction was refused and nothing is written since → tried again (CP-08)", () => {
+test("AutoCompactor: retries a refused compaction even if the revision is unchanged (CP-08)", () => {
   for (const retention of [
     { mode: "revision", revisions: 100 },
     { mode: "periodic", periodMs: 5 * MINUTE_MS },
@@ -80,7 +79,7 @@ test("auto compactor: a compaction was refused and nothing is written since → 
   }
 });
 
-test("auto compactor: off or closed → nothing (CP-08)", () => {
+test("AutoCompactor: does nothing when off or closed (CP-08)", () => {
   const off = setUp({ mode: "off" });
   off.store.revision = 1000;
   off.time.advance(48 * 60 * MINUTE_MS);

@@ -1,6 +1,6 @@
 /**
- * Compacts by itself (CP-08): "revision" keeps the newest N revisions and looks every 5 minutes;
- * "periodic" keeps what was written in the last period. Proposes like any client would.
+ * Automatic compaction (CP-08). "revision" mode keeps the newest N revisions and checks every 5
+ * minutes; "periodic" mode keeps the last period's history. Compactions go through the log.
  */
 import { errors } from "../../errors/index.ts";
 import type { Clock, Logger, Timer, Timers } from "../../io/index.ts";
@@ -19,7 +19,7 @@ export interface AutoCompactorOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly currentRevision: () => number;
-  /** Of the store, whoever compacted it: what was asked for may have been refused. */
+  /** The store's actual compact revision. A requested compaction may have been refused. */
   readonly compactRevision: () => number;
   readonly compact: (revision: number) => void;
 }

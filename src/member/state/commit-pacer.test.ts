@@ -26,7 +26,7 @@ function setUp(rhythm = { intervalMs: INTERVAL_MS, operations: 0 }) {
   return { time, backend, pacer, durable, fatal, write };
 }
 
-test("commit pacer: effects go to the store at each interval, and only when there are some", async () => {
+test("CommitPacer: commits at each interval, but only if there are changes", async () => {
   const { time, backend, pacer, durable, write } = setUp();
   time.advance(1000);
   assert.deepEqual(durable, []);
@@ -38,7 +38,7 @@ test("commit pacer: effects go to the store at each interval, and only when ther
   assert.deepEqual(durable, [1]);
 });
 
-test("commit pacer: many operations → at once, without waiting for the interval", async () => {
+test("CommitPacer: commits before the interval once enough operations are pending", async () => {
   const { backend, pacer, durable, write } = setUp();
   for (let index = 1; index <= 10_000; index += 1) write(index);
   pacer.applied();
@@ -47,7 +47,7 @@ test("commit pacer: many operations → at once, without waiting for the interva
   assert.equal(backend.pendingOperations, 0);
 });
 
-test("commit pacer: fewer operations set → a commit at that many; no interval set → the store's own", async () => {
+test("CommitPacer: honors a configured operation limit, and uses the default interval for 0", async () => {
   const { time, backend, pacer, durable, write } = setUp({ intervalMs: 0, operations: 3 });
   write(1);
   time.advance(COMMIT_INTERVAL.intervalMs - 1);
@@ -63,14 +63,14 @@ test("commit pacer: fewer operations set → a commit at that many; no interval 
   assert.deepEqual(durable, [1, 4]);
 });
 
-test("commit pacer: flush settles only when everything applied before it is durable", async () => {
+test("CommitPacer: flush resolves only when everything applied before it is durable", async () => {
   const { pacer, backend, write } = setUp();
   write(5);
   await pacer.flush();
   assert.equal(backend.durable.index, 5);
 });
 
-test("commit pacer: closed → the rest is committed and nothing after it", async () => {
+test("CommitPacer: close commits what is pending, and nothing afterwards", async () => {
   const { time, pacer, durable, write } = setUp();
   write(3);
   await pacer.close();

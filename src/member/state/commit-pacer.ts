@@ -1,6 +1,6 @@
 /**
- * Moves applied effects from the overlay to the store in batches, and tells what the log may let go
- * of: at each interval, or as soon as enough operations wait, one commit at a time.
+ * Commits applied changes from the overlay to the store, one commit at a time: at each interval, or
+ * as soon as enough operations are pending. Reports the durable index, so the log can be released.
  */
 import {
   type AppliedPoint,
@@ -14,11 +14,11 @@ import { exponentialBounds, Histogram, toError } from "../../base/index.ts";
 
 export interface CommitPacerOptions {
   readonly backend: Backend;
-  /** 0 = the store's own. */
+  /** A field that is 0 takes the backend's default. */
   readonly rhythm: CommitInterval;
   readonly timers: Timers;
   readonly clock: Clock;
-  /** Effects up to `point` are on the medium. */
+  /** Changes up to `point` are on stable storage. */
   readonly onDurable: (point: AppliedPoint) => void;
   /** A failed commit: the store is dead, the member must stop. */
   readonly onFatal: (error: Error) => void;
@@ -26,7 +26,7 @@ export interface CommitPacerOptions {
 
 export class CommitPacer {
   readonly #backend: Backend;
-  readonly #rhythm: CommitInterval;
+  readonly #interval: CommitInterval;
   readonly #clock: Clock;
   readonly #onDurable: (point: AppliedPoint) => void;
   readonly #onFatal: (error: Error) => void;
@@ -38,36 +38,36 @@ export class CommitPacer {
 
   constructor(options: CommitPacerOptions) {
     this.#backend = options.backend;
-    this.#rhythm = {
+    this.#interval = {
       intervalMs: options.rhythm.intervalMs || COMMIT_INTERVAL.intervalMs,
       operations: options.rhythm.operations || COMMIT_INTERVAL.operations,
     };
     this.#clock = options.clock;
     this.#onDurable = options.onDurable;
     this.#onFatal = options.onFatal;
-    this.#timer = options.timers.every(this.#rhythm.intervalMs, () => this.#commitIfIdle());
+    this.#timer = options.timers.every(this.#interval.intervalMs, () => this.#commitIfIdle());
   }
 
   /** Called after entries were applied. */
   applied(): void {
-    if (shouldCommit(this.#backend, 0, this.#rhythm)) this.#commitIfIdle();
+    if (shouldCommit(this.#backend, 0, this.#interval)) this.#commitIfIdle();
   }
 
-  /** Settles when everything applied before the call is on the medium; once stopped nothing is. */
+  /** Resolves when everything applied before the call is durable. Commits nothing after `stop`. */
   async flush(): Promise<void> {
     do await this.#running;
     while (this.#running !== undefined);
     if (!this.#isClosed && this.#hasWork()) await this.#commit();
   }
 
-  /** After it settled no commit is under way and none will start. */
+  /** Commits what is pending. Afterwards no commit is running and none will start. */
   async close(): Promise<void> {
     this.#timer.cancel();
     await this.flush();
     this.#isClosed = true;
   }
 
-  /** No commit starts any more, what waits is given up; settles with the one under way. */
+  /** Waits for the running commit, and starts no more. Pending changes are not committed. */
   async stop(): Promise<void> {
     this.#timer.cancel();
     this.#isClosed = true;

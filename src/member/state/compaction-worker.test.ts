@@ -4,7 +4,7 @@ import type { Store } from "../../mvcc/index.ts";
 import { ManualTime } from "../../testing/manual-time.ts";
 import { CompactionWorker } from "./compaction-worker.ts";
 
-/** A store with `steps` steps of scrubbing before it, and what the scrubber did with it. */
+/** A fake store whose compaction takes `steps` steps. `seen` records the worker's calls. */
 function setUp(steps: number) {
   const time = new ManualTime();
   const seen = { left: steps, asked: [] as number[], finished: 0, fatal: [] as Error[] };
@@ -35,7 +35,7 @@ function setUp(steps: number) {
   return { time, seen, compactionWorker, store, backend, commits };
 }
 
-test("scrubber: small steps with rests between them (CP-04)", () => {
+test("CompactionWorker: works in small steps with pauses between them (CP-04)", () => {
   const { time, seen } = setUp(3);
   assert.deepEqual(seen.asked, [], "nothing on the caller's own turn");
   time.advance(10);
@@ -49,7 +49,7 @@ test("scrubber: small steps with rests between them (CP-04)", () => {
   assert.equal(seen.asked.length, 3, "no step without work");
 });
 
-test("scrubber: a physical compaction waits for the end of the scrub (CP-02)", async () => {
+test("CompactionWorker: finished resolves only after the last step (CP-02)", async () => {
   const { time, seen, compactionWorker } = setUp(2);
   let isFinished = false;
   const finished = compactionWorker.finished().then(() => {
@@ -63,7 +63,7 @@ test("scrubber: a physical compaction waits for the end of the scrub (CP-02)", a
   assert.equal(seen.left, 0);
 });
 
-test("scrubber: a step that fails → the owner is told, and no step follows", () => {
+test("CompactionWorker: a failed step is reported and stops the worker", () => {
   const { time, seen, store } = setUp(2);
   store.compactStep = () => {
     throw new Error("record: bad checksum");
@@ -75,7 +75,7 @@ test("scrubber: a step that fails → the owner is told, and no step follows", (
   );
 });
 
-test("scrubber: closed in the middle → those who wait are let go", async () => {
+test("CompactionWorker: close releases the waiters of an unfinished compaction", async () => {
   const { time, seen, compactionWorker } = setUp(5);
   const finished = compactionWorker.finished();
   time.advance(10);
@@ -86,7 +86,7 @@ test("scrubber: closed in the middle → those who wait are let go", async () =>
 });
 
 // Half a million deletes went into one commit, which copied nearly every page of the store.
-test("compaction: enough deletes are pending → they are committed before the next step", async () => {
+test("CompactionWorker: commits before the next step once enough deletes are pending", async () => {
   const { time, seen, backend, commits, compactionWorker } = setUp(10);
   backend.pendingOperations = 2_047;
   time.advance(10);

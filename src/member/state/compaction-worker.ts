@@ -1,6 +1,6 @@
 /**
- * Removes what a compaction left over, in small steps with rests between them, so that it never
- * stands in the way of a write (CP-04). Goes on at once after a restart that interrupted it.
+ * Deletes compacted revisions in small steps with pauses between them, so that writes are not
+ * blocked (CP-04). Resumes an interrupted compaction after a restart.
  */
 import { type Backend, PAGE_BYTES } from "../../backend/index.ts";
 import { exponentialBounds, Histogram, toError } from "../../base/index.ts";
@@ -26,7 +26,7 @@ export interface CompactionWorkerOptions {
   readonly restMs: number;
   /** A step failed, for instance on a record with a bad checksum. */
   readonly onFatal: (error: Error) => void;
-  /** One compaction was scrubbed to its end. */
+  /** A compaction has deleted all its obsolete revisions. */
   readonly onFinished: () => void;
 }
 
@@ -52,7 +52,7 @@ export class CompactionWorker {
     this.#timer = this.#options.timers.after(this.#options.restMs, () => this.#step());
   }
 
-  /** Settles when nothing is left to scrub, or when the scrubber was closed. */
+  /** Resolves when nothing is left to delete, or when the worker is closed. */
   finished(): Promise<void> {
     if (!this.#options.store.isCompacting || this.#isClosed) return Promise.resolve();
     return new Promise((resolve) => this.#waiters.push(resolve));

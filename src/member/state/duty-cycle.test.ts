@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ManualTime } from "../../testing/index.ts";
 import { dutyCycle } from "./duty-cycle.ts";
 
-test("half time: the thread is left alone for as long as it was taken", async () => {
+test("dutyCycle: pauses for as long as the work took", async () => {
   const time = new ManualTime();
   const rest = dutyCycle(time, time);
   const restsFrom = time.monotonicMs() + 5;

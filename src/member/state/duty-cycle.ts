@@ -1,10 +1,10 @@
-/** For work in slices on the thread that serves: it leaves clients as much time as it takes. */
+/** Limits sliced background work to half of the main thread's time. */
 import type { Clock, Timers } from "../../io/index.ts";
 
-/** Less is not worth a timer. */
+/** Shorter work is not worth a timer, and accumulates until it is. */
 const WORK_MS_MIN = 1;
 
-/** To be awaited after each slice. */
+/** Returns a function to await after each slice. */
 export function dutyCycle(clock: Clock, timers: Timers): () => Promise<void> {
   let beganMs = clock.monotonicMs();
   return async () => {

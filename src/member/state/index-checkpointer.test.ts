@@ -29,7 +29,7 @@ function setUp() {
   return { time, state, checkpointer, setWrite };
 }
 
-test("index checkpointer: written when it is due, and only then (DB-01)", () => {
+test("IndexCheckpointer: writes a checkpoint only when one is due (DB-01)", () => {
   const { time, state } = setUp();
   time.advance(3 * CHECKPOINT_CHECK_MS);
   assert.equal(state.written, 0);
@@ -38,7 +38,7 @@ test("index checkpointer: written when it is due, and only then (DB-01)", () => 
   assert.equal(state.written, 1);
 });
 
-test("index checkpointer: one that is under way is not begun twice, and a stop waits for it", async () => {
+test("IndexCheckpointer: runs one write at a time, and close waits for it", async () => {
   const { time, state, checkpointer, setWrite } = setUp();
   const running = Promise.withResolvers<boolean>();
   setWrite(() => {
@@ -59,8 +59,8 @@ test("index checkpointer: one that is under way is not begun twice, and a stop w
   await closed;
 });
 
-/** A store was sent with the old file while the new one was being written. */
-test("index checkpointer: asked twice for a member that joins → written once, and both wait for it", async () => {
+/** Regression: a snapshot was sent with the old checkpoint while the new one was being written. */
+test("IndexCheckpointer: concurrent refreshes share one write, and both wait for it", async () => {
   const { state, checkpointer, setWrite } = setUp();
   setWrite(async () => {
     state.isWorthIt = false;
@@ -73,7 +73,7 @@ test("index checkpointer: asked twice for a member that joins → written once, 
   assert.deepEqual(await Promise.all(seen), [1, 1]);
 });
 
-test("index checkpointer: asked for a member when the store is closed → nothing is written", async () => {
+test("IndexCheckpointer: refresh writes nothing after close", async () => {
   const { state, checkpointer } = setUp();
   await checkpointer.close();
   state.isWorthIt = true;
@@ -81,7 +81,7 @@ test("index checkpointer: asked for a member when the store is closed → nothin
   assert.equal(state.written, 0);
 });
 
-test("index checkpointer: a disk that refuses is told, and the member goes on", async () => {
+test("IndexCheckpointer: a failed write is logged and is not fatal", async () => {
   const { time, state, checkpointer, setWrite } = setUp();
   setWrite(() => Promise.reject(new Error("ENOSPC")));
   state.isDue = true;

@@ -1,6 +1,6 @@
 /**
- * Keeps the checkpoint of the key index fresh, so that the next start need not read every record:
- * looked at every few seconds and written when a restart would have much to read.
+ * Keeps the key index checkpoint fresh, so that the next start need not read every record. Checks
+ * every few seconds, and writes one when a restart would have much to read.
  */
 import { errorText } from "../../base/index.ts";
 import type { CheckpointingStore } from "../../mvcc/index.ts";
@@ -30,28 +30,28 @@ export class IndexCheckpointer {
   }
 
   /**
-   * For a member that is to be sent the store: settles when the file lacks little, or cannot be
-   * written. Never rejects.
+   * Call it before sending the store to a member. Resolves when the checkpoint is nearly up to
+   * date, or cannot be written. Never rejects.
    */
   refresh(): Promise<void> {
     return this.#writeDue("member");
   }
 
-  /** Writes a last one when it is due. */
+  /** Writes a final checkpoint if one is due. */
   async close(): Promise<void> {
     this.#timer.cancel();
     await this.#writeDue("stop");
     await this.stop();
   }
 
-  /** None is written any more. */
+  /** Waits for the running write, and starts no more. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer.cancel();
     await this.#running;
   }
 
-  /** After the one under way. */
+  /** Waits for the running write, then writes a checkpoint if one is still due. */
   async #writeDue(occasion: Occasion): Promise<void> {
     await this.#running;
     this.#check(occasion);
@@ -70,7 +70,7 @@ export class IndexCheckpointer {
     });
   }
 
-  /** A start without a checkpoint is slow, not wrong: a failure is told and tried again later. */
+  /** A start without a checkpoint is only slower, so a failure is logged and retried later. */
   async #write(occasion: Occasion): Promise<void> {
     const { store, clock, timers } = this.#options;
     try {

@@ -18,7 +18,7 @@ export interface LocalReadsOptions {
 }
 
 export class LocalReads implements MemberKv {
-  /** Since the start. */
+  /** Range requests served since startup. */
   ranges = 0;
   /** A client has read within the last `READ_LATELY_MS`. */
   isRecent = false;

@@ -8,7 +8,7 @@ import { LocalStore } from "./local-store.ts";
 
 const nothing = (): void => undefined;
 
-/** `work`, while time goes on by `stepMs` in each turn. */
+/** Awaits `work`, advancing time by `stepMs` in each event-loop iteration. */
 async function during<T>(time: ManualTime, stepMs: number, work: Promise<T>): Promise<T> {
   let isDone = false;
   const end = (): void => void (isDone = true);
@@ -21,10 +21,10 @@ async function during<T>(time: ManualTime, stepMs: number, work: Promise<T>): Pr
 }
 
 /**
- * A hash needs what a compaction takes away, so that waits. While clients went on asking for one
- * hash after the other no compaction removed anything, until the quota was used up.
+ * Regression: compaction waits for running hashes, so back-to-back hash requests starved it until
+ * the quota was exceeded.
  */
-test("local store: hashes are asked for without end → a compaction ends all the same (CP-04)", async () => {
+test("LocalStore: continuous hash requests do not starve a compaction (CP-04)", async () => {
   const time = new ManualTime();
   const disk = new SimulatedDisk();
   await disk.makeDirectory("/store");

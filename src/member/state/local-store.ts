@@ -34,7 +34,7 @@ import { Quota } from "./quota.ts";
 import { CompactionWorker } from "./compaction-worker.ts";
 import { hashStore } from "./store-snapshot.ts";
 
-/** Of table `local`: no member's store brings the row to another. */
+/** A key in the `local` table, which snapshots do not carry to other members. */
 const REPLACEMENT_KEY = Buffer.from("cure");
 
 /** V8 heap set aside for each lease, and for each key in a response. */
@@ -65,11 +65,11 @@ export interface StoreListener {
 }
 
 export class LocalStore {
-  /** What the effects of all applied entries come to. */
+  /** The running digest of all applied entries' effects. */
   readonly chain: StateChain;
   /** The newest of those effects. */
   readonly effects: EffectLog;
-  /** Who contradicts this state. */
+  /** Members whose digests contradict this state. */
   readonly doubts: UnresolvedMismatches;
   readonly backend: Backend;
   readonly store: CheckpointingStore;
@@ -93,7 +93,7 @@ export class LocalStore {
   /** The compaction under way has let a client's hash go first. */
   #hasLetHash = false;
 
-  /** Reads what is in `inner`, which belongs to the new store from here. */
+  /** Opens the store in `inner`, and takes ownership of it. */
   static async open(inner: Backend, options: LocalStoreOptions): Promise<LocalStore> {
     const backend = new AtomicEntryBackend(inner);
     const lessor = openLessor(backend);
@@ -180,8 +180,8 @@ export class LocalStore {
   }
 
   /**
-   * It took the place of one that was damaged or wrong, and the alarm of that is not known to be
-   * gone. A restart between the two would have it replaced again, though nothing is wrong with it.
+   * This store replaced a corrupt or diverged one, whose alarm may not be cleared yet. Persisted,
+   * so that a restart in between does not replace a healthy store again.
    */
   get isReplacementStore(): boolean {
     return this.#isReplacementStore;
@@ -222,7 +222,7 @@ export class LocalStore {
     return this.lessor.size < this.#objectsMax;
   }
 
-  /** Undefined when they are too many for one response. */
+  /** Undefined if the lease has too many keys for one response. */
   leasedKeys(lease: bigint): Key[] | undefined {
     return this.store.leasedKeys(lease, this.#objectsMax);
   }
@@ -244,16 +244,16 @@ export class LocalStore {
     return startReadTxn(this.store, request, this.#applySettings);
   }
 
-  /** Of all tables, as etcd's Hash (MA-05). */
+  /** The hash of all tables, as etcd's Hash (MA-05). */
   async hash(): Promise<number> {
     await this.pacer.flush();
     return hashStore(this.backend, this.#options.timers);
   }
 
-  /** Without `rest` it is for clients, of whom there may always be another one. */
+  /** Calls without `rest` come from clients, and must not starve a compaction. */
   async hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError> {
     if (rest === undefined && this.store.isCompacting) {
-      // A compaction waits for hashes: for one that comes later, and then they wait for it.
+      // A compaction waits for running hashes. Let one new hash go first; later ones wait for it.
       if (this.#hasLetHash) await this.compactionWorker.finished();
       else this.#hasLetHash = true;
     }
@@ -285,13 +285,13 @@ export class LocalStore {
     });
   }
 
-  /** Settles when nothing is left to scrub, and that is on disk (CP-02). */
+  /** Resolves when the deletions of all compactions are done and on disk (CP-02). */
   async compactionFinished(): Promise<void> {
     await this.compactionWorker.finished();
     await this.pacer.flush();
   }
 
-  /** Brings everything to the disk and closes it; `hasFailed`: closes it as it is. */
+  /** Flushes and closes the store. With `hasFailed`, closes it without flushing. */
   async close(hasFailed: boolean): Promise<void> {
     if (hasFailed) await this.retire();
     else {
@@ -313,19 +313,19 @@ export class LocalStore {
   }
 
   /**
-   * Another store takes its place: once this has settled nothing is written any more. Reads under
-   * way go on until `drop`.
+   * Prepares for replacement: once this resolves, nothing more is written. Running reads continue
+   * until `drop`.
    */
   async retire(): Promise<void> {
     this.compactionWorker.close();
     while (this.#atomic.entryEnd !== undefined) await this.#atomic.entryEnd;
     await this.checkpointer.stop();
-    // How it ends, who asked for it is told.
+    // A failure is reported to the caller of `defragment`.
     await this.#defragmenting?.catch(() => undefined);
     await this.pacer.stop();
   }
 
-  /** The end of a retired store. */
+  /** Closes a retired store. */
   drop(): Promise<void> {
     return this.backend.close();
   }

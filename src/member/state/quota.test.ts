@@ -13,14 +13,14 @@ function backendWith(sizes: { inUse: number; overlayBytes: number }): Backend {
   } as unknown as Backend;
 }
 
-test("quota: 0 is the default, negative is none (QU-01)", () => {
+test("Quota: 0 means the default, and a negative value means no limit (QU-01)", () => {
   const backend = backendWith({ inUse: QUOTA_BYTES_DEFAULT, overlayBytes: 0 });
   assert.equal(new Quota(backend, 0).limitBytes, 2 * 1024 ** 3);
   assert.equal(new Quota(backend, 0).admits(1, 0), false);
   assert.equal(new Quota(backend, -1).admits(1, 0), true);
 });
 
-test("quota: bytes in use and bytes on their way count, free pages do not (QU-02)", () => {
+test("Quota: counts used and uncommitted bytes, but not free pages (QU-02)", () => {
   const sizes = { inUse: 900, overlayBytes: 0 };
   const quota = new Quota(backendWith(sizes), 1000);
   assert.equal(quota.admits(99, 0), true);
@@ -30,12 +30,12 @@ test("quota: bytes in use and bytes on their way count, free pages do not (QU-02
   assert.equal(quota.admits(49, 0), true);
 });
 
-test("quota: what costs nothing is always admitted (QU-03)", () => {
+test("Quota: always admits a request that costs nothing (QU-03)", () => {
   const quota = new Quota(backendWith({ inUse: 5000, overlayBytes: 0 }), 1000);
   assert.equal(quota.admits(0, 0), true);
 });
 
-test("quota: room that compaction made is seen soon, without a defragmentation (QU-05)", () => {
+test("Quota: sees space freed by compaction without a defragmentation (QU-05)", () => {
   const sizes = { inUse: 5000, overlayBytes: 0 };
   const quota = new Quota(backendWith(sizes), 1000);
   assert.equal(quota.admits(1, 0), false);
@@ -43,7 +43,7 @@ test("quota: room that compaction made is seen soon, without a defragmentation (
   assert.equal(quota.admits(1, 100), true);
 });
 
-test("quota: smaller than the store's fixed pages → requests fit once the data is gone (QU-05)", () => {
+test("Quota: fixed pages do not count, so a small quota can be met again (QU-05)", () => {
   const sizes = { total: 106_496, inUse: 147_456, fixed: 81_920 };
   const backend = { sizeBytes: () => sizes, overlayBytes: 0 } as unknown as Backend;
   const quota = new Quota(backend, 53_248);

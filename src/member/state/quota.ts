@@ -1,7 +1,7 @@
 /**
- * The space quota, checked before a request is proposed. It counts the bytes that the
- * store uses, not the size of its file: pages that compaction freed are room again without a
- * defragmentation. The store's fixed pages do not count, or a small quota could never be met again.
+ * The space quota, checked before a request is proposed. It counts bytes in use, not the file size,
+ * so pages freed by compaction are available without a defragmentation. The store's fixed pages do
+ * not count, or a small quota could never be met again.
  */
 import type { Backend } from "../../backend/index.ts";
 import { QUOTA_BYTES_DEFAULT } from "../../base/index.ts";

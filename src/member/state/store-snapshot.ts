@@ -1,6 +1,5 @@
 /**
- * The whole store as others see it: as a bbolt file (MA-07) and as etcd's checksum (MA-05), each of
- * one consistent view.
+ * Exports a consistent view of the whole store, as a bbolt file (MA-07) or as etcd's hash (MA-05).
  */
 import { type Backend, type ReadView, TABLES, type Table } from "../../backend/index.ts";
 import type { Digests, Timers } from "../../io/index.ts";
@@ -27,7 +26,7 @@ export interface SnapshotOptions {
   readonly version: string;
 }
 
-/** The image is held until the last chunk was taken or the iteration was given up. */
+/** The store's view stays open until the iteration finishes or is abandoned. */
 export function openSnapshot(options: SnapshotOptions): SnapshotStream {
   return { version: options.version, chunks: chunksOf(options) };
 }

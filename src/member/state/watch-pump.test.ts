@@ -6,8 +6,8 @@ import { WatchPump } from "./watch-pump.ts";
 
 const INTERVAL_MS = 600_000;
 
-/** Clients that come back together after a restart were all told of progress in the same tick. */
-test("watch pump: streams opened together → their progress is spread over a tenth of the interval (WA-12)", () => {
+/** Regression: clients that reconnected together all got progress notifications in one tick. */
+test("WatchPump: progress notifications are jittered by up to a tenth of the interval (WA-12)", () => {
   const shares = [0x0000, 0x8000];
   const store = new ModelStore();
   const pump = new WatchPump({

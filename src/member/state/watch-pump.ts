@@ -25,7 +25,7 @@ export interface WatchPumpOptions {
 export class WatchPump {
   readonly hub: WatchHub;
   readonly #options: WatchPumpOptions;
-  #isPlanned = false;
+  #isScheduled = false;
 
   constructor(options: WatchPumpOptions) {
     this.#options = options;
@@ -46,11 +46,11 @@ export class WatchPump {
         state.current.store.changesWithin(main, sub, maxChanges),
     };
     this.hub = createWatchHub(watched, { progressIntervalMs, fragmentBytesMax });
-    this.hub.onWork = () => this.#plan();
+    this.hub.onWork = () => this.#schedule();
   }
 
   openStream(sink: WatchSink): WatchStream {
-    // Up to a tenth of the interval, so that streams opened together are not told together (WA-12).
+    // Jitter progress notifications by up to a tenth of the interval (WA-12).
     const { entropy, progressIntervalMs } = this.#options;
     const share = entropy.bytes(2).readUInt16BE(0) / 0x1_0000;
     return this.hub.openStream(sink, (share * progressIntervalMs) / 10);
@@ -59,17 +59,17 @@ export class WatchPump {
   step(): void {
     if (this.#options.isPaused()) return;
     try {
-      if (this.hub.step(WATCH_STEP_WORK)) this.#plan();
+      if (this.hub.step(WATCH_STEP_WORK)) this.#schedule();
     } catch (error) {
       this.#options.onBroken(toError(error));
     }
   }
 
-  #plan(): void {
-    if (this.#isPlanned) return;
-    this.#isPlanned = true;
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     this.#options.timers.soon(() => {
-      this.#isPlanned = false;
+      this.#isScheduled = false;
       this.step();
     });
   }
