@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { MemoryBackend } from "../backend/index.ts";
 import { BootstrapRecord } from "./bootstrap-record.ts";
 
-test("bootstrap record: the origin is what the first leader found, whatever is written later", () => {
+test("BootstrapRecord: the origin is fixed by the first leader's term, despite later writes", () => {
   for (const [isRestored, origin] of [
     [true, "restored"],
     [false, "empty"],
@@ -23,7 +23,7 @@ test("bootstrap record: the origin is what the first leader found, whatever is w
   }
 });
 
-test("bootstrap record: a cluster that an earlier release began → no origin is made up", () => {
+test("BootstrapRecord: a cluster started by an earlier release has no origin", () => {
   const backend = new MemoryBackend();
   backend.setApplied({ index: 90, term: 4 });
   const record = new BootstrapRecord(backend, () => true);
@@ -31,7 +31,7 @@ test("bootstrap record: a cluster that an earlier release began → no origin is
   assert.equal(record.origin, undefined);
 });
 
-test("bootstrap record: tokens → the 16 last published are kept, and malformed ones are not", () => {
+test("BootstrapRecord: keeps the 16 most recent tokens, and ignores malformed ones", () => {
   const backend = new MemoryBackend();
   const record = new BootstrapRecord(backend, () => false);
   const ids = Array.from({ length: 16 }, (_, at) => at.toString(16));

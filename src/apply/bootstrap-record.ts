@@ -9,7 +9,7 @@ import { type ClusterOrigin, parseOrigin } from "../io/index.ts";
 const TOKENS_MAX = 16;
 const TOKEN_ID = /^[0-9a-f]{1,16}$/;
 /** Bootstraps and restores both write term 1, so the first leader has a later one. */
-const FOUNDING_TERM = 1;
+const BOOTSTRAP_TERM = 1;
 
 export class BootstrapRecord {
   readonly #backend: Backend;
@@ -27,7 +27,7 @@ export class BootstrapRecord {
   /** Undefined for an empty store, and for a cluster that etcd or an earlier release began. */
   get origin(): ClusterOrigin | undefined {
     const { index, term } = this.#backend.applied;
-    if (index === 0 || term > FOUNDING_TERM) return this.#origin;
+    if (index === 0 || term > BOOTSTRAP_TERM) return this.#origin;
     return this.#holdsData() ? "restored" : "empty";
   }
 
@@ -35,9 +35,9 @@ export class BootstrapRecord {
     return this.#tokenIds;
   }
 
-  /** Call it before an entry of `term` counts as applied. The first leader's stores the origin. */
+  /** Call it before an entry of `term` is applied. The first leader's entry stores the origin. */
   enterTerm(term: number): void {
-    if (term <= FOUNDING_TERM || this.#backend.applied.term > FOUNDING_TERM) return;
+    if (term <= BOOTSTRAP_TERM || this.#backend.applied.term > BOOTSTRAP_TERM) return;
     this.#origin = this.origin;
     if (this.#origin !== undefined) {
       this.#backend.put("cluster", CLUSTER_ORIGIN, Buffer.from(this.#origin));

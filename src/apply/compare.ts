@@ -1,6 +1,6 @@
 /**
- * The comparisons of a transaction (surface TX-05 to TX-08). Unknown targets compare as equal,
- * unknown results hold (DV-12): no client sends them, and every etcd member takes them so.
+ * Evaluates a transaction's comparisons (TX-05 to TX-08). As in etcd, unknown targets compare as
+ * equal and unknown results hold (DV-12), although no client sends them.
  */
 import type { Sliced, WorkBudget } from "../base/index.ts";
 import {
@@ -18,7 +18,7 @@ import { type PagedView, RangePages, unitsToRead } from "./range-pages.ts";
 
 const EMPTY = Buffer.alloc(0);
 
-/** Whether all hold at the revision of `view`. */
+/** Whether all comparisons hold at the revision of `view`. */
 export function* holdAll(
   view: PagedView,
   compares: readonly Compare[],

@@ -10,7 +10,7 @@ const STATE = {
   autoLeave: false,
 };
 
-test("conf state: a row keeps ids of 64 bits as bare numbers (DV-10)", () => {
+test("encodeConfStateRow: 64-bit IDs round-trip as bare JSON numbers (DV-10)", () => {
   const row = encodeConfStateRow(STATE);
   assert.equal(
     row.toString(),
@@ -19,6 +19,6 @@ test("conf state: a row keeps ids of 64 bits as bare numbers (DV-10)", () => {
   assert.deepEqual(decodeConfStateRow(row), STATE);
 });
 
-test("conf state: what is no JSON is no row", () => {
+test("decodeConfStateRow: returns undefined for invalid JSON", () => {
   assert.equal(decodeConfStateRow(Buffer.from("{")), undefined);
 });

@@ -17,7 +17,7 @@ export function encodeConfStateRow(state: ConfState): Buffer {
   return Buffer.from(`{${lists}"auto_leave":${state.autoLeave}}`);
 }
 
-/** Undefined when the row is none. */
+/** Returns undefined if the row is not valid JSON. */
 export function decodeConfStateRow(row: Buffer): ConfState | undefined {
   const text = row.toString("utf8");
   try {

@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { costOfOperation, costOfPut, costOfTxn, deletesMany } from "./cost.ts";
 import { deleteOp, putOf, putOp, putRequest, rangeOp, txnOf, txnRequest } from "./fixture.test.ts";
 
-test("cost: a put costs 256 bytes, its key and its value (QU-03)", () => {
+test("costOfPut: a put costs 256 bytes plus its key and value (QU-03)", () => {
   assert.equal(costOfPut(putRequest("abc", "12345")), 264);
   assert.equal(costOfOperation(putOf("abc", "12345")), 264);
 });
 
-test("cost: a transaction costs its dearer branch, nested ones included (QU-03)", () => {
+test("costOfTxn: a transaction costs its more expensive branch, nested ones included (QU-03)", () => {
   const nested = { kind: "txn", txn: txnRequest({ failure: [putOp("k", "v")] }) } as const;
   const txn = {
     success: [putOp("a", ""), deleteOp("x"), rangeOp("y")],
@@ -18,7 +18,7 @@ test("cost: a transaction costs its dearer branch, nested ones included (QU-03)"
   assert.equal(costOfOperation(txnOf({ success: [deleteOp("a"), rangeOp("b")] })), 0);
 });
 
-test("cost: a lease grant costs 64 bytes, everything else nothing (QU-03)", () => {
+test("costOfOperation: a lease grant costs 64 bytes, and a revoke or compaction nothing (QU-03)", () => {
   const grant = { kind: "leaseGrant", leaseGrant: { id: 1n, ttlSeconds: 5 } } as const;
   assert.equal(costOfOperation(grant), 64);
   assert.equal(costOfOperation({ kind: "leaseRevoke", leaseRevoke: { id: 1n } }), 0);
@@ -26,7 +26,7 @@ test("cost: a lease grant costs 64 bytes, everything else nothing (QU-03)", () =
   assert.equal(costOfOperation({ kind: "compaction", compaction }), 0);
 });
 
-test("cost: what deletes a range, or a lease with its keys, may take long", () => {
+test("deletesMany: is true for range deletes and lease revocations", () => {
   const range = {
     kind: "deleteRange",
     deleteRange: { key: "a", rangeEnd: "b", prevKv: false },

@@ -1,7 +1,6 @@
 /**
- * What a request may add to the store, in bytes, for the quota check before its proposal and for
- * the question whether NOSPACE stops it (surface QU-03, MA-02); and whether it may take long. Pure,
- * and the same everywhere.
+ * Estimates the bytes that a request may add to the store, for the quota check and the NOSPACE
+ * alarm (QU-03, MA-02), and whether it may be slow to apply. Pure, so all members agree.
  */
 import type { PutRequest, RaftOperation, RequestOp, TxnRequest, V2Request } from "../wire/index.ts";
 
@@ -13,7 +12,7 @@ export function costOfPut(put: PutRequest): number {
   return PUT_OVERHEAD_BYTES + put.key.length + put.value.length;
 }
 
-/** The dearer of the branches, nested transactions included. 0 = it only deletes and reads. */
+/** The more expensive branch, nested transactions included. 0 if it only deletes and reads. */
 export function costOfTxn(txn: TxnRequest): number {
   return Math.max(costOfBranch(txn.success), costOfBranch(txn.failure));
 }
@@ -47,7 +46,7 @@ export function costOfOperation(operation: RaftOperation): number {
   }
 }
 
-/** Whether applying it may take seconds: it deletes as many keys as there are. */
+/** Whether it can delete an unbounded number of keys, and so take seconds to apply. */
 export function deletesMany(operation: RaftOperation | RequestOp): boolean {
   switch (operation.kind) {
     case "leaseRevoke":

@@ -8,7 +8,7 @@ const entryOf = (data: Buffer) => ({ type: EntryType.NORMAL, term: 1, index: 7, 
 const decoded = (operation: RaftOperation) =>
   decodeEntry(entryOf(marshalRaftRequest({ header, operation }))).operation;
 
-test("decode entry: an unknown operation, or bytes that are no request → an error, never a skip", () => {
+test("decodeEntry: throws for an unknown operation or malformed bytes", () => {
   assert.throws(
     () => decoded({ kind: "unknown", tag: 1_400 }),
     /entry 7: unknown operation \(field 1400\).*upgrade/,
@@ -16,7 +16,7 @@ test("decode entry: an unknown operation, or bytes that are no request → an er
   assert.throws(() => decodeEntry(entryOf(Buffer.of(0xff, 0xff))), /cannot apply log entry 7/);
 });
 
-test("decode entry: a known operation, and etcd's test operation without effect → returned", () => {
+test("decodeEntry: accepts known operations and etcd's no-op test operation", () => {
   for (const operation of [
     { kind: "leaseRevoke", leaseRevoke: { id: 5n } },
     { kind: "unknown", tag: 9_900 },

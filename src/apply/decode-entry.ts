@@ -1,4 +1,4 @@
-/** Reads the request of a committed entry, or refuses to go on without it. */
+/** Decodes the request of a committed entry. An entry that cannot be decoded stops the member. */
 import { MalformedError } from "../base/index.ts";
 import { decodeRaftRequest, type Entry, type RaftRequest } from "../wire/index.ts";
 

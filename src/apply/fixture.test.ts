@@ -1,4 +1,4 @@
-/** A machine on a backend in memory, for the tests of this room. */
+/** A state machine on an in-memory backend, for this module's tests. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type AlarmSet, openAlarms } from "../alarm/index.ts";
@@ -43,7 +43,7 @@ export class Fixture {
     return this.machine.apply(index, 1, { header, operation }, isWaited);
   }
 
-  /** Applies what must not be refused. */
+  /** Applies an operation that must succeed. */
   done<K extends ApplyResponse["kind"]>(
     kind: K,
     operation: RaftOperation,
@@ -54,7 +54,7 @@ export class Fixture {
     return outcome as Extract<ApplyResponse, { kind: K }>;
   }
 
-  /** The id of the refusal. */
+  /** Applies an operation that must fail without effect, and returns the error's ID. */
   refused(operation: RaftOperation): string {
     const before = dump(this.backend);
     const outcome = this.apply(operation);
@@ -85,7 +85,7 @@ export class Fixture {
     return record === undefined ? 0n : decodeKeyValue(record).lease;
   }
 
-  /** Commits, and opens everything anew from what is durable. */
+  /** Commits, then reopens from the durable state. */
   async reopen(): Promise<Fixture> {
     await this.backend.commit();
     return openFixture(this.backend.crash());
@@ -160,7 +160,7 @@ export function compareOf(key: string, more: Partial<Compare>): Compare {
   return { result: 0, target: 0, key, rangeEnd: "", operand: undefined, ...more };
 }
 
-/** "a=1" */
+/** Formats key-values as "a=1". */
 export function pairs(kvs: readonly EncodedKeyValue[]): string[] {
   return kvs.map((kv) => {
     const { key, value } = decodeKeyValue(kv);
@@ -168,7 +168,7 @@ export function pairs(kvs: readonly EncodedKeyValue[]): string[] {
   });
 }
 
-/** All rows that members have in common. */
+/** All rows that must be equal across members. */
 export function dump(backend: MemoryBackend): Record<string, string[]> {
   const tables: Record<string, string[]> = {};
   for (const table of TABLES as readonly Table[]) {
@@ -184,7 +184,7 @@ function isApplied(key: Buffer): boolean {
   return key.toString() === "consistent_index" || key.toString() === "term";
 }
 
-test("machine: a new one is empty and stands at revision 1", async () => {
+test("Machine: starts empty, at revision 1", async () => {
   const { store, machine, backend } = await openFixture();
   assert.equal(store.currentRevision, 1);
   assert.equal(machine.clusterVersion, undefined);

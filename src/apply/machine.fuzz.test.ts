@@ -143,7 +143,7 @@ class Hostile {
 
   #alarm() {
     const prng = this.#prng;
-    // Mostly off again, so that the rest is tried too.
+    // Mostly deactivate, so that alarms do not block the other operations.
     const action = prng.chance(0.2) ? prng.below(5) - 1 : 2;
     return { action, memberId: prng.pick([0n, 1n]), alarm: prng.below(5) - 1 };
   }
@@ -167,7 +167,7 @@ class Hostile {
   }
 }
 
-/** What else differs between members, and must not matter. */
+/** Randomizes member-local state, which must not affect the results. */
 function disturb(hostile: Hostile, fixture: Fixture, nowMs: number): void {
   const { lessor, backend } = fixture;
   if (hostile.chance(0.02)) lessor.promote(nowMs, 1_000);
@@ -183,7 +183,7 @@ function textOf(outcome: unknown): string {
   return JSON.stringify(outcome, (_, value) => (typeof value === "bigint" ? `${value}n` : value));
 }
 
-test("apply: any log gives the same state and answers at any pace, time and role (AP-05, AP-07)", async () => {
+test("Machine: any log gives the same state and results regardless of timing and role (AP-05, AP-07)", async () => {
   const rounds = Math.max(1, Math.floor(RUNS / 200));
   for (let round = 0; round < rounds; round += 1) {
     const seed = SEED + round;

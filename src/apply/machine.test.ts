@@ -34,7 +34,7 @@ test("put: a value may be empty, an empty key is refused (PU-01)", async () => {
   assert.equal(fixture.refused(putOf("", "x")), "EmptyKey");
 });
 
-test("put: an unknown lease is refused, a known one takes the key over (PU-02, LE-11)", async () => {
+test("put: an unknown lease is refused, and the key moves to a known one (PU-02, LE-11)", async () => {
   const fixture = await openFixture();
   assert.equal(fixture.refused(putOf("a", "1", { lease: 7n })), "LeaseNotFound");
   fixture.grant(7n);
@@ -49,7 +49,7 @@ test("put: an unknown lease is refused, a known one takes the key over (PU-02, L
   assert.equal(fixture.lease("a"), 0n);
 });
 
-test("put: prev_kv holds the pair before, if there was one (PU-03)", async () => {
+test("put: prev_kv returns the previous key-value, if there was one (PU-03)", async () => {
   const fixture = await openFixture();
   assert.equal(fixture.put("a", "1", { prevKv: true }).prevKv, undefined);
   const { prevKv } = fixture.put("a", "2", { prevKv: true });
@@ -88,7 +88,7 @@ test("put: the same value again makes a new revision (PU-06)", async () => {
   assert.deepEqual([version, createRevision], [2, 2]);
 });
 
-test("delete: none found makes no revision, several make one (DL-02, AP-05)", async () => {
+test("delete: deleting nothing creates no revision, and several keys share one (DL-02, AP-05)", async () => {
   const fixture = await openFixture();
   for (const key of ["c", "a", "b"]) fixture.put(key, key);
   assert.equal(fixture.done("deleteRange", deleteOf("x")).deleteRange.revision, 4);
@@ -103,7 +103,7 @@ test("delete: none found makes no revision, several make one (DL-02, AP-05)", as
   ]);
 });
 
-test("delete: a key leaves its lease; NOSPACE lets it pass, CORRUPT does not (DL-03)", async () => {
+test("delete: detaches the key from its lease, and is allowed under NOSPACE but not CORRUPT (DL-03)", async () => {
   const fixture = await openFixture();
   fixture.grant(7n);
   fixture.put("a", "1", { lease: 7n });
@@ -115,7 +115,7 @@ test("delete: a key leaves its lease; NOSPACE lets it pass, CORRUPT does not (DL
   assert.equal(fixture.refused(deleteOf("b")), "Corrupt");
 });
 
-test("alarm: NOSPACE on any member refuses what costs space, until disarmed (MA-02, PU-07, TX-15, LE-14, AP-08)", async () => {
+test("alarm: NOSPACE on any member refuses requests that need space, until disarmed (MA-02, PU-07, TX-15, LE-14, AP-08)", async () => {
   const fixture = await openFixture();
   fixture.grant(7n);
   fixture.put("a", "1", { lease: 7n });
@@ -156,13 +156,13 @@ test("alarm: CORRUPT refuses reads and writes through the log alike (MA-02, LE-1
   fixture.done("alarm", alarmOf(AlarmAction.GET, AlarmType.NONE));
 });
 
-test("alarm: an action or type that nobody knows is refused at apply too (MA-01, DV-01)", async () => {
+test("alarm: an unknown action or type is also refused at apply (MA-01, DV-01)", async () => {
   const fixture = await openFixture();
   assert.equal(fixture.refused(alarmOf(99, AlarmType.NOSPACE)), "InvalidAlarm");
   assert.equal(fixture.refused(alarmOf(AlarmAction.ACTIVATE, 99)), "InvalidAlarm");
 });
 
-test("apply: the size of a local file changes no result (QU-04, AP-02)", async () => {
+test("Machine: results do not depend on the size of the local store file (QU-04, AP-02)", async () => {
   const small = await openFixture();
   const large = await openFixture();
   large.backend.sizeBytes = () => ({ total: 2 ** 50, inUse: 2 ** 50 });
@@ -170,7 +170,7 @@ test("apply: the size of a local file changes no result (QU-04, AP-02)", async (
   assert.deepEqual(dump(large.backend), dump(small.backend));
 });
 
-test("lease: a grant keeps the TTL of its entry and refuses what cannot be (LE-01, AP-03, DV-06)", async () => {
+test("lease: a grant uses its entry's TTL, and refuses a bad ID or too large a TTL (LE-01, AP-03, DV-06)", async () => {
   const fixture = await openFixture();
   const grantOf = (id: bigint, ttlSeconds: number): RaftOperation => ({
     kind: "leaseGrant",
@@ -225,7 +225,7 @@ test("lease: leases, TTLs and attached keys survive a restart (LE-11)", async ()
   assert.deepEqual(after.store.leasedKeys(-3n), []);
 });
 
-test("compact: below, at and beyond what there is (CP-01, CP-07)", async () => {
+test("compact: refuses a revision that is already compacted or in the future (CP-01, CP-07)", async () => {
   const fixture = await openFixture();
   const compactOf = (revision: number): RaftOperation => ({
     kind: "compaction",
@@ -237,7 +237,7 @@ test("compact: below, at and beyond what there is (CP-01, CP-07)", async () => {
   assert.equal(fixture.refused(compactOf(9)), "FutureRev");
 });
 
-test("range: one that came through the log is answered to who waits (TX-16, KV-09)", async () => {
+test("range: a range in the log is executed only if a client waits for it (TX-16, KV-09)", async () => {
   const fixture = await openFixture();
   fixture.put("a", "1");
   const operation: RaftOperation = { kind: "range", range: rangeRequest("a") };
@@ -251,7 +251,7 @@ test("range: one that came through the log is answered to who waits (TX-16, KV-0
   assert.equal(fixture.refused(future), "FutureRev");
 });
 
-test("apply: the applied point moves with each entry, refused ones too, and none twice (AP-01)", async () => {
+test("Machine: every entry advances the applied index, even if refused, and none applies twice (AP-01)", async () => {
   const fixture = await openFixture();
   fixture.put("a", "1");
   fixture.refused(putOf("", ""));
@@ -267,12 +267,12 @@ test("apply: the applied point moves with each entry, refused ones too, and none
   assert.deepEqual(after.backend.applied, { index: 3, term: 2 });
 });
 
-test("apply: an operation of a later version is refused the same everywhere", async () => {
+test("Machine: an unknown operation is refused with NotCapable", async () => {
   const fixture = await openFixture();
   assert.equal(fixture.refused({ kind: "unknown", tag: 9_900 }), "NotCapable");
 });
 
-test("apply: the cluster version is kept, one that is none is refused", async () => {
+test("Machine: the cluster version is persisted, and a malformed one is refused", async () => {
   const fixture = await openFixture();
   fixture.done("clusterVersionSet", { kind: "clusterVersionSet", version: "3.7.0" });
   assert.equal(fixture.refused({ kind: "clusterVersionSet", version: "latest" }), "NotCapable");
@@ -282,7 +282,7 @@ test("apply: the cluster version is kept, one that is none is refused", async ()
   assert.equal(after.backend.get("cluster", Buffer.from("clusterVersion"))?.toString(), "3.7.0");
 });
 
-test("apply: the first incarnation stays, and what is none is passed over", async () => {
+test("Machine: the first valid incarnation is kept, and a malformed one is ignored", async () => {
   const fixture = await openFixture();
   const set = (incarnation: string) => {
     const operation = { kind: "clusterVersionSet", version: "3.7.0", incarnation } as const;
@@ -297,7 +297,7 @@ test("apply: the first incarnation stays, and what is none is passed over", asyn
   assert.equal(after.machine.incarnation, "00112233445566aa");
 });
 
-test("apply: a downgrade's target is kept until it is taken back, one that is none is refused (MA-09)", async () => {
+test("Machine: a downgrade target persists until canceled, and a malformed one is refused (MA-09)", async () => {
   const fixture = await openFixture();
   const set = (enabled: boolean, version: string) =>
     ({ kind: "downgradeInfoSet", enabled, version }) as const;
@@ -315,7 +315,7 @@ test("apply: a downgrade's target is kept until it is taken back, one that is no
   assert.deepEqual(last.machine.downgrade, { enabled: false, targetVersion: "" });
 });
 
-test("apply: attributes go to the member that has them; a member unknown here is refused", async () => {
+test("Machine: attributes update a known member, and are refused for an unknown one", async () => {
   const fixture = await openFixture();
   const id = 0xffff_ffff_ffff_fff0n;
   const attributes = { name: "infra1", clientUrls: ["http://a:2379"] };
@@ -333,7 +333,7 @@ test("apply: attributes go to the member that has them; a member unknown here is
   assert.equal(after.machine.isRemovedMember(id), true);
 });
 
-test("apply: refusals carry etcd's codes", async () => {
+test("Machine: errors carry etcd's codes and messages", async () => {
   const fixture = await openFixture();
   const outcome = fixture.apply(putOf("a", "1", { lease: 7n }));
   assert.ok(outcome instanceof EtcdError);

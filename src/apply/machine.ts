@@ -1,10 +1,10 @@
 /**
  * The state machine: the only writer of the replicated state.
  *
- * Whatever an entry holds, each member does the same with it: validation that a healthy proposer
- * did before is repeated here as far as an effect depends on it, and what cannot be applied is
- * refused with the same error everywhere. An entry that this version does not understand never gets
- * here (decode-entry.ts). What the backend throws, such as a checksum failure, stops the member.
+ * Every member must treat an entry identically, whatever it contains. The proposer's validation is
+ * therefore repeated here where an effect depends on it, and an invalid entry fails with the same
+ * error everywhere. An entry that this version does not understand never gets here
+ * (decode-entry.ts). Backend errors, such as a checksum failure, propagate to the caller.
  *
  * Covers AP-01 to AP-08.
  */
@@ -47,7 +47,7 @@ import type {
   MemberRecord,
 } from "./types.ts";
 
-/** The answer to an entry that was applied before (AP-01); nobody waits for it. */
+/** The result for an entry at or below the applied index (AP-01). */
 export const ALREADY_APPLIED = new EtcdError(
   "AlreadyApplied",
   Code.INTERNAL,
@@ -56,7 +56,7 @@ export const ALREADY_APPLIED = new EtcdError(
 
 const CLUSTER_VERSION = Buffer.from("clusterVersion");
 const DOWNGRADE = Buffer.from("downgrade");
-/** Key of table `cluster`: which life of the cluster its data belongs to, 16 hex digits. */
+/** The key in table `cluster` that holds the cluster's incarnation, as 16 hex digits. */
 export const CLUSTER_INCARNATION = Buffer.from("incarnation");
 const INCARNATION_PATTERN = /^[0-9a-f]{16}$/;
 const NO_DOWNGRADE: DowngradeInfo = { enabled: false, targetVersion: "" };
@@ -141,7 +141,7 @@ class StateMachine implements Machine {
 
   advance(index: number, term: number): void {
     if (index <= this.#backend.applied.index) return;
-    // Each term begins with an empty entry, which comes this way.
+    // Each term begins with an empty entry, which is applied through this method.
     this.bootstrap.enterTerm(term);
     this.#backend.setApplied({ index, term });
   }
@@ -386,7 +386,7 @@ class StateMachine implements Machine {
     if (!VERSION_PATTERN.test(version)) return errors.NotCapable;
     this.#backend.put("cluster", CLUSTER_VERSION, Buffer.from(version));
     this.#clusterVersion = version;
-    // The first that is told stays: who proposed another did not know of it yet.
+    // The first incarnation wins: a later proposer did not know of it yet.
     if (this.#incarnation === undefined && INCARNATION_PATTERN.test(incarnation ?? "")) {
       this.#incarnation = incarnation;
       this.#backend.put("cluster", CLUSTER_INCARNATION, Buffer.from(incarnation as string));

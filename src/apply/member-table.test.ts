@@ -10,7 +10,7 @@ const FULL = {
   clientUrls: ["http://10.0.0.1:2379", "unix://x:0"],
 };
 
-test("member row: the id is a bare number, empty fields are left out (DV-10)", () => {
+test("encodeMemberRecord: the ID is a bare number, and empty fields are omitted (DV-10)", () => {
   const bare = { id: 5n, peerUrls: ["http://a:1"], isLearner: false, name: "", clientUrls: [] };
   assert.equal(encodeMemberRecord(bare), '{"id":5,"peerURLs":["http://a:1"]}');
   const text = encodeMemberRecord(FULL);
@@ -18,11 +18,11 @@ test("member row: the id is a bare number, empty fields are left out (DV-10)", (
   assert.ok(text.includes('"isLearner":true,"name":"a \\"quoted\\"'));
 });
 
-test("member row: what is written is read, ids beyond 2^53 too (DV-10)", () => {
+test("decodeMemberRecord: round-trips a record, including IDs beyond 2^53 (DV-10)", () => {
   assert.deepEqual(decodeMemberRecord(encodeMemberRecord(FULL)), FULL);
 });
 
-test("member row: fields in any order, null and unknown ones → read all the same", () => {
+test("decodeMemberRecord: accepts any field order, nulls and unknown fields", () => {
   const text = '{"name":"x","clientURLs":null,"extra":[1],"peerURLs":["http://a:1"], "id" : 7}';
   assert.deepEqual(decodeMemberRecord(text), {
     id: 7n,
@@ -33,7 +33,7 @@ test("member row: fields in any order, null and unknown ones → read all the sa
   });
 });
 
-test("member row: what is no such object → undefined", () => {
+test("decodeMemberRecord: returns undefined for malformed input", () => {
   for (const text of ["", "null", "[]", '{"id":7', '"id":7', '{"peerURLs":[]}']) {
     assert.equal(decodeMemberRecord(text), undefined);
   }

@@ -8,7 +8,7 @@ import type { MemberRecord } from "./types.ts";
 const SCAN_ROWS = 1_000;
 const EMPTY = Buffer.alloc(0);
 const REMOVED = Buffer.from("removed");
-/** A key of the object itself: one inside a string would have a backslash before its quotes. */
+/** Cannot match inside a string, where the quotes would be escaped. */
 const BARE_ID = /"id"\s*:\s*(\d+)/;
 
 export function encodeMemberRecord(member: MemberRecord): string {
@@ -21,7 +21,7 @@ export function encodeMemberRecord(member: MemberRecord): string {
   return `{"id":${member.id},${rest.slice(1)}`;
 }
 
-/** Undefined when the text is not such an object. */
+/** Returns undefined if the text is not a member record. */
 export function decodeMemberRecord(text: string): MemberRecord | undefined {
   const id = BARE_ID.exec(text)?.[1];
   if (id === undefined) return undefined;
@@ -47,14 +47,14 @@ function stringsOf(value: unknown): string[] {
 }
 
 /**
- * The rows, and the same in memory: the removed ones are asked for with every message of a peer.
- * Nobody else writes these tables.
+ * The only writer of these tables. It caches them in memory, because `isRemoved` is called for
+ * every peer message.
  */
 export class MemberTable {
   readonly #backend: Backend;
   readonly #members = new Map<bigint, MemberRecord>();
   readonly #removed = new Set<bigint>();
-  /** Ascending by id; made anew when one changed. */
+  /** Sorted by id; rebuilt after a change. */
   #list: readonly MemberRecord[] | undefined;
 
   constructor(backend: Backend) {

@@ -24,7 +24,7 @@ async function sample(): Promise<Fixture> {
   return fixture;
 }
 
-test("range: limit takes one more to say whether there are more (KV-02)", async () => {
+test("range: with a limit, more says whether keys were left out (KV-02)", async () => {
   const fixture = await sample();
   const keys = (more: Partial<RangeRequest>) => {
     const answer = range(fixture, "a", { ...ALL, ...more });
@@ -89,7 +89,7 @@ test("range: values sort as bytes, shorter first (KV-04)", async () => {
   );
 });
 
-test("range: only sort options that exist are known (KV-04)", () => {
+test("hasKnownSort: rejects sort orders and targets that do not exist (KV-04)", () => {
   assert.equal(hasKnownSort(rangeRequest("a", { sortOrder: DESCEND, sortTarget: VALUE })), true);
   for (const bad of [{ sortOrder: 3 }, { sortOrder: -1 }, { sortTarget: 5 }, { sortTarget: -1 }]) {
     assert.equal(hasKnownSort(rangeRequest("a", bad)), false);
@@ -128,7 +128,7 @@ test("range: keys only, count only, and keys only sorted by value (KV-06, KV-07)
   assert.deepEqual([counted.kvs.length, counted.count, counted.more], [0, 3, false]);
 });
 
-test("range: keys only holds the lease if that is asked for, as versions up to 3.6 do (KV-06, DV-05)", async () => {
+test("range: keys_only includes the lease if so configured, as etcd up to 3.6 does (KV-06, DV-05)", async () => {
   const fixture = await sample();
   fixture.grant(7n);
   fixture.put("a", "9", { lease: 7n });
@@ -141,7 +141,7 @@ test("range: keys only holds the lease if that is asked for, as versions up to 3
   assert.deepEqual([leaseOf(false), leaseOf(true)], [0n, 7n]);
 });
 
-test("range: revisions below zero mean now, compacted and future ones are refused (KV-03)", async () => {
+test("range: a negative revision means the latest, and compacted or future ones are refused (KV-03)", async () => {
   const fixture = await sample();
   fixture.done("compaction", { kind: "compaction", compaction: { revision: 4, physical: false } });
   const at = (revision: number) => {

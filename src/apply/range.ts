@@ -1,8 +1,8 @@
 /**
  * A Range request on a view of the store: limits, filters and sorting as etcd does them.
  *
- * All at once, for points and counts; response-records.ts gives the same answers in slices. In key
- * order without filters (what nearly every request is) the store's answer passes through untouched.
+ * Runs in one step, for single keys and counts; response-records.ts gives the same results in
+ * slices. In key order without filters, the common case, the store's result is passed through.
  *
  * Covers KV-02, KV-04, KV-06 to KV-09.
  */
@@ -31,9 +31,9 @@ export interface RangeView {
 const EMPTY = Buffer.alloc(0);
 
 /**
- * `revision` is what the answer's header says: the store's current one, or the transaction's. The
- * request's sort options have been checked to exist. `keysOnlyWithLease`: answer as versions up to
- * 3.6 do (KV-06, DV-05). Refusals: Compacted, FutureRev.
+ * `revision` goes into the response header: the store's current one, or the transaction's. The sort
+ * options must be validated already. `keysOnlyWithLease` responds as etcd up to 3.6 does (KV-06,
+ * DV-05). Fails with Compacted or FutureRev.
  */
 export function executeRange(
   view: RangeView,
@@ -90,7 +90,7 @@ export function isWanted(kv: EncodedKeyValue, request: RangeRequest): boolean {
   return minCreateRevision === 0 || create >= minCreateRevision;
 }
 
-/** Takes records in key order; equal ones stay in it, also descending. */
+/** Takes records in key order. Ties stay in key order, even when descending. */
 function sorted(kvs: EncodedKeyValue[], target: number, order: number): EncodedKeyValue[] {
   const isDescending = order === SortOrder.DESCEND;
   switch (target) {
@@ -133,7 +133,7 @@ export function withoutValue(kv: EncodedKeyValue): EncodedKeyValue {
   return marshalKeyValue(decoded);
 }
 
-/** Whether sort target and order are among those that exist (KV-04). */
+/** Whether the sort target and order are valid (KV-04). */
 export function hasKnownSort(request: RangeRequest): boolean {
   return (
     (request.sortOrder === SortOrder.NONE ||

@@ -1,7 +1,7 @@
 /**
- * The first `limit` records in the order of a sort target other than the key (KV-04). A heap with
- * the last of them on top: a record costs a few comparisons when it comes and when it goes, so the
- * work can be left and taken up again anywhere.
+ * Selects the first `limit` records by a sort target other than the key (KV-04). It is a heap with
+ * the last record on top, so adding or taking a record costs only a few comparisons, and the work
+ * can be split into slices anywhere.
  */
 import { Heap } from "../base/index.ts";
 import {
@@ -16,7 +16,7 @@ import {
 interface Ranked<T> {
   readonly item: T;
   readonly field: number | Buffer;
-  /** In the order of the keys, which decides between equals, also when descending. */
+  /** The position in key order, which breaks ties, even when descending. */
   readonly number: number;
   position: number;
 }
@@ -41,7 +41,7 @@ export class Ranking<T> {
     });
   }
 
-  /** In key order. Returns the record that has no place any more. */
+  /** Call it in key order. Returns the record that falls outside the limit, if any. */
   add(kv: EncodedKeyValue, item: T): T | undefined {
     const field = fieldOf(kv, this.#target);
     this.#heap.push({ item, field, number: this.#numbers, position: -1 });
@@ -49,7 +49,7 @@ export class Ranking<T> {
     return this.#heap.size > this.#limit ? this.#heap.pop()?.item : undefined;
   }
 
-  /** Takes the last record that is left. */
+  /** Removes and returns the last remaining record. */
   takeLast(): T | undefined {
     return this.#heap.pop()?.item;
   }

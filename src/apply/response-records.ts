@@ -54,13 +54,13 @@ export class ResponseRecords {
     if (refs.every((ref) => this.#admits(ref))) this.#unread.push({ refs, take });
   }
 
-  /** Answers as `executeRange` does a request that was checked. `kvs` is filled by `read`. */
+  /** Like `executeRange`, for a validated request. `kvs` is filled later, by `read`. */
   *range(view: PagedView, request: RangeRequest): Sliced<RangeResponse> {
     const response: RangeResponse = { revision: view.revision, kvs: [], more: false, count: 0 };
     if (this.tooLarge !== undefined) return response;
     const query = this.#queryOf(request, view.revision);
     response.count = view.count(query);
-    // The past is counted key by key where it differs from the present.
+    // Counting at a past revision visits every key changed since, so it uses up the slice.
     const isPast = request.revision > 0 && request.rangeEnd !== "";
     if (this.#budget.spend(isPast ? this.#budget.left : 1)) yield;
     if (request.countOnly || response.count === 0) return response;
@@ -69,7 +69,7 @@ export class ResponseRecords {
     return response;
   }
 
-  /** Reads all that was located, unless it is too much. */
+  /** Reads all located records, unless the response is over a limit. */
   *read(): Sliced<void> {
     if (this.tooLarge !== undefined) return;
     for (const { refs, take } of this.#unread) {

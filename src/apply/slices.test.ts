@@ -85,7 +85,7 @@ const LARGE: Record<string, RaftOperation> = {
 };
 
 for (const [name, operation] of Object.entries(LARGE)) {
-  test(`slices: a large ${name} → bounded work in each, invisible until the end, same result`, async () => {
+  test(`applyInSlices: a large ${name} has bounded slices, is atomic, and gives the same result`, async () => {
     const atOnce = await filled({ sliceUnits: 1e9 });
     const fixture = await filled({ sliceUnits: SLICE });
     const before = visible(fixture);
@@ -106,7 +106,7 @@ for (const [name, operation] of Object.entries(LARGE)) {
   });
 }
 
-test("slices: a revocation → its keys are deleted in key order, in one revision", async () => {
+test("applyInSlices: a revocation deletes its keys in key order, in one revision", async () => {
   const fixture = await filled({ sliceUnits: SLICE });
   fixture.done("leaseRevoke", LARGE["revocation"] as RaftOperation);
   assert.deepEqual(
@@ -115,7 +115,7 @@ test("slices: a revocation → its keys are deleted in key order, in one revisio
   );
 });
 
-test("slices: ranges of any shape in a transaction → the answers of a plain range", async () => {
+test("txn: sliced ranges of any shape give the same results as executeRange", async () => {
   const fixture = await filled({ sliceUnits: SLICE });
   const prng = new Prng(9);
   const sometimes = (below: number) => (prng.chance(0.3) ? prng.below(below) : 0);
@@ -137,7 +137,7 @@ test("slices: ranges of any shape in a transaction → the answers of a plain ra
   }
 });
 
-test("read-only transaction: writes and a compaction between its slices → one revision", async () => {
+test("startReadTxn: reads one revision despite writes and a compaction between slices", async () => {
   const fixture = await filled({});
   const { store } = fixture;
   const request = txnRequest({ compare: [ALL_SMALL], success: [rangeOp("k", ALL)] });
@@ -154,7 +154,7 @@ test("read-only transaction: writes and a compaction between its slices → one 
   assert.equal(late.step(), errors.Compacted);
 });
 
-test("response limits: a write that reads too much → done, and refused with nothing read", async () => {
+test("txn: a write with an oversized response is applied, and fails without reading records", async () => {
   for (const limits of [{ bytesMax: 100_000 }, { recordsMax: 2 * KEYS }]) {
     const fixture = await filled(limits);
     const success = [putOp("a", "1"), rangeOp("k", ALL), deleteOp("k", "l", true)];

@@ -33,7 +33,7 @@ const text = (value: string) => ({ kind: "value", value: Buffer.from(value) }) a
 const executeReadTxn: (...given: Parameters<typeof startReadTxn>) => ReadTxnOutcome = (...given) =>
   SlicedTask.finish(startReadTxn(...given));
 
-test("txn: the branch taken is answered op by op, nested ones by a nested answer (TX-01)", async () => {
+test("txn: the response has one result per operation of the branch taken, nested ones too (TX-01)", async () => {
   const fixture = await openFixture();
   const answer = fixture.txn({
     compare: [compareOf("a", { target: VERSION, operand: version(0) })],
@@ -60,7 +60,7 @@ test("txn: the branch taken is answered op by op, nested ones by a nested answer
   );
 });
 
-test("txn: nested deeper than the default --max-txn-ops → applied, as in etcd (TX-02)", async () => {
+test("txn: nesting deeper than the default --max-txn-ops is applied, as in etcd (TX-02)", async () => {
   const fixture = await openFixture();
   let txn = txnRequest({ success: [putOp("a", "1")] });
   for (let depth = 0; depth < 200; depth += 1)
@@ -69,7 +69,7 @@ test("txn: nested deeper than the default --max-txn-ops → applied, as in etcd 
   assert.equal(fixture.value("a"), "1");
 });
 
-test("txn: the caller lacks permission → refused before a compare reads the store", async (t) => {
+test("txn: a caller without permission is refused before a compare reads the store", async (t) => {
   const fixture = await openFixture();
   fixture.put("a", "1");
   (fixture.machine.auth as AuthStore).setMode("on");
@@ -79,7 +79,7 @@ test("txn: the caller lacks permission → refused before a compare reads the st
   assert.equal(locate.mock.callCount(), 0);
 });
 
-test("txn: what no proposer lets pass is refused at apply (TX-03)", async () => {
+test("txn: invalid operations are also refused at apply (TX-03)", async () => {
   const fixture = await openFixture();
   assert.equal(fixture.refused(txnOf({ success: [{ kind: "none" }] })), "KeyNotFound");
   assert.equal(fixture.refused(txnOf({ success: [putOp("", "x")] })), "EmptyKey");
@@ -89,7 +89,7 @@ test("txn: what no proposer lets pass is refused at apply (TX-03)", async () => 
   assert.equal(fixture.refused(txnOf({ success: [unsorted] })), "InvalidSortOption");
 });
 
-test("txn: puts of one key twice, which no proposer lets pass, are applied in order (TX-04)", async () => {
+test("txn: duplicate puts, which validation would refuse, are applied in order (TX-04)", async () => {
   const fixture = await openFixture();
   fixture.txn({ success: [putOp("a", "1"), putOp("a", "2"), deleteOp("a"), putOp("a", "3")] });
   assert.equal(fixture.value("a"), "3");
@@ -128,7 +128,7 @@ test("txn: each target compares with each result (TX-05)", async () => {
   }
 });
 
-test("txn: a missing key has no value, and zero for the rest (TX-06)", async () => {
+test("txn: a missing key fails every value comparison, and its other fields are zero (TX-06)", async () => {
   const fixture = await openFixture();
   for (const result of [EQUAL, GREATER, LESS, NOT_EQUAL]) {
     const compare = compareOf("x", { target: VALUE, result, operand: text("") });
@@ -176,7 +176,7 @@ test("txn: an unknown target is equal, an unknown result holds (TX-08, DV-12)", 
   assert.equal(holds(fixture, compareOf("a", { target: MOD, result: 9 })), true);
 });
 
-test("txn: comparisons see the state before any op, reads what was written before them (TX-09, AP-07)", async () => {
+test("txn: comparisons see the initial state, and reads see earlier writes (TX-09, AP-07)", async () => {
   const fixture = await openFixture();
   fixture.put("a", "old");
   const isOld = compareOf("a", { target: VALUE, operand: text("old") });
@@ -257,7 +257,7 @@ test("txn: one revision for all of it, none if nothing changed (TX-10, AP-05, FR
   assert.equal(fixture.store.currentRevision, 2);
 });
 
-test("txn: a range may name a revision that exists, no other (TX-11)", async () => {
+test("txn: a range at a compacted or future revision is refused (TX-11)", async () => {
   const fixture = await openFixture();
   for (const value of ["2", "3", "4", "5"]) fixture.put("a", value);
   fixture.done("compaction", { kind: "compaction", compaction: { revision: 3, physical: false } });
@@ -273,7 +273,7 @@ test("txn: a range may name a revision that exists, no other (TX-11)", async () 
   assert.equal(range.range.revision, 6);
 });
 
-test("txn: only one of ranges alone is read-only, and runs on the store (TX-12)", async () => {
+test("txn: one with only top-level ranges is read-only, and runs outside the log (TX-12)", async () => {
   const fixture = await openFixture();
   fixture.put("a", "1");
   fixture.put("b", "2");
@@ -300,7 +300,7 @@ test("txn: only one of ranges alone is read-only, and runs on the store (TX-12)"
   assert.ok(future instanceof EtcdError && future.id === "FutureRev");
 });
 
-test("txn: a check that fails leaves nothing of it behind (TX-13)", async () => {
+test("txn: a failed check leaves no partial effects (TX-13)", async () => {
   const fixture = await openFixture();
   const first = putOp("first", "1");
   const noLease = putOp("a", "1", { lease: 9n });
@@ -317,7 +317,7 @@ test("txn: a check that fails leaves nothing of it behind (TX-13)", async () => 
   assert.deepEqual(fixture.changes.length, 1);
 });
 
-test("txn: under NOSPACE only those with puts are refused, nested ones counted (TX-15)", async () => {
+test("txn: under NOSPACE, only transactions with puts are refused, nested puts included (TX-15)", async () => {
   const fixture = await openFixture();
   fixture.put("a", "1");
   const alarm = { action: AlarmAction.ACTIVATE, memberId: 1n, alarm: AlarmType.NOSPACE };
@@ -328,7 +328,7 @@ test("txn: under NOSPACE only those with puts are refused, nested ones counted (
   assert.equal(fixture.value("a"), undefined);
 });
 
-test("txn: where nobody waits, ranges are left out and the effects are the same (TX-16)", async () => {
+test("txn: if no client waits, ranges are skipped and the effects are the same (TX-16)", async () => {
   const waited = await openFixture();
   const unheard = await openFixture();
   const operation = txnOf({

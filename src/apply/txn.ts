@@ -29,7 +29,7 @@ import type { PagedView } from "./range-pages.ts";
 import { hasKnownSort, pointQuery } from "./range.ts";
 import type { ResponseRecords } from "./response-records.ts";
 
-/** The store at its current revision, which stays the view's revision when the store moves on. */
+/** A view fixed at the store's current revision. Later writes do not change its revision. */
 export function viewOf(store: Store): PagedView {
   return {
     revision: store.currentRevision,
@@ -67,7 +67,7 @@ export interface TxnRunOptions {
   readonly budget: WorkBudget;
 }
 
-/** One transaction on its way along its path. `check` comes before `execute`. */
+/** Runs one transaction along the branches that `decide` chose. Call `check`, then `execute`. */
 export class TxnRun {
   readonly #store: Store;
   readonly #leases: LeaseTable;
@@ -84,7 +84,7 @@ export class TxnRun {
     this.#budget = options.budget;
   }
 
-  /** Whatever could refuse, in the order of the operations. */
+  /** Returns the first error that the operations would cause, in their order. */
   check(txn: TxnRequest): EtcdError | undefined {
     this.#at = 0;
     return this.#check(txn);
@@ -161,7 +161,7 @@ export class TxnRun {
   }
 }
 
-/** TX-11. */
+/** Validates a range inside a transaction (TX-11). */
 export function checkRange(
   store: Pick<Store, "currentRevision" | "compactRevision">,
   request: RangeRequest,
@@ -183,7 +183,7 @@ function checkPut(store: Store, leases: LeaseTable, put: PutRequest): EtcdError 
   return undefined;
 }
 
-/** A put that was checked. The key of one with `ignoreValue` or `ignoreLease` exists. */
+/** Executes a validated put. With `ignoreValue` or `ignoreLease`, the key must exist. */
 export function executePut(tx: WriteTransaction, put: PutRequest, isWaited: boolean): PutResponse {
   let value = put.value;
   let lease = put.lease;

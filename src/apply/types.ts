@@ -49,7 +49,7 @@ export type ApplyOutcome = ApplyResponse | EtcdError;
 /** The outcome of an entry, or the rest of the work if it needs more than one slice. */
 export type Applying = ApplyOutcome | SlicedTask<ApplyOutcome>;
 
-/** Whether the cluster is being taken to the minor version before (MA-09). */
+/** Whether the cluster is being downgraded to the previous minor version (MA-09). */
 export interface DowngradeInfo {
   readonly enabled: boolean;
   /** "3.6.0"; empty when not enabled. */
@@ -68,9 +68,9 @@ export interface MemberRecord {
 
 export interface Machine {
   /**
-   * Applies one normal entry. Changes go to the watch hub by `onChanges` before this returns.
-   * `isWaited` false = nobody here reads the result, so what only the result needs may be left out
-   * (TX-16). An entry at or below the applied index has no effect and answers ALREADY_APPLIED
+   * Applies one normal entry. Changes reach the watch hub through `onChanges` before it returns. If
+   * `isWaited` is false, nobody reads the result, so work that only the result needs may be skipped
+   * (TX-16). An entry at or below the applied index has no effect and returns ALREADY_APPLIED
    * (AP-01).
    */
   apply(index: number, term: number, request: RaftRequest, isWaited: boolean): ApplyOutcome;
@@ -82,9 +82,9 @@ export interface Machine {
   applyInSlices(index: number, term: number, request: RaftRequest, isWaited: boolean): Applying;
   /** Keys that the last entry deleted, compared or read, in units of a WorkBudget. */
   readonly lastWork: number;
-  /** Of the last entry that had its effects. */
+  /** The index of the last fully applied entry. */
   readonly appliedIndex: number;
-  /** Passes over an entry without a request: an empty one, or a change of the configuration. */
+  /** Advances the applied index over an empty entry or a configuration change. */
   advance(index: number, term: number): void;
   onChanges: (changes: RevisionChanges) => void;
   /** "3.7.0"; undefined until the cluster has decided. */
@@ -95,8 +95,8 @@ export interface Machine {
   readonly authorizer: Authorizer;
   readonly v2: V2Reader;
   /**
-   * Random, 16 hex digits: tells one life of a cluster from the next, when ids and revisions are
-   * the same. Another one after a restore (docs/operating/backup.md); undefined until decided.
+   * 16 random hex digits that distinguish clusters with the same ids and revisions. A restore gets
+   * a new one (docs/operating/backup.md). Undefined until decided.
    */
   readonly incarnation: string | undefined;
   /** A key, lease, user or role is stored, or a key once was. */
@@ -106,7 +106,7 @@ export interface Machine {
   readonly fleetRecord: string | undefined;
   /** The JSON that a leader last wrote (src/member/cluster/feature-record.ts), if any has. */
   readonly featureRecord: string | undefined;
-  /** Members by id, as the entries so far made them. */
+  /** The members as of the applied index, sorted by id. */
   members(): readonly MemberRecord[];
   /** The effects of a configuration change, for member/ to call while it applies one. */
   putMember(member: MemberRecord): void;
