@@ -21,7 +21,7 @@ import {
 import { deny } from "./access.ts";
 import { answering, attemptAsync, coldHeader, type RpcContext } from "./context.ts";
 
-/** Of a user's or a role's name, which is a key of the store. Beyond: `invalid auth management`. */
+/** Limit on a user or role name, which is a store key. Beyond: `invalid auth management`. */
 const NAME_BYTES_MAX = 1_024;
 const ROOT_PERMISSIONS = [{ type: PermissionType.READWRITE, key: "", rangeEnd: "\0" }];
 
@@ -84,7 +84,8 @@ async function change(
   request: AuthRequest,
 ): Promise<void> {
   const { member, access } = context;
-  // The apply checks this too. Checking here keeps strangers out of bcrypt's queue and the log.
+  // The apply checks this too. Checking here keeps unauthorized callers out of bcrypt's queue and
+  // the log.
   await promised<void>((waiter) => member.readIndex(waiter));
   deny(member.auth.authorizer.checkRoot(access.callerOf(call)));
   const isNew = request.type === "userAdd" || request.type === "roleAdd";

@@ -46,7 +46,7 @@ export class CallerClient {
   constructor(methods: MethodTable, call: ServerStream) {
     this.#methods = methods;
     this.#call = call;
-    // Unary calls run on: whoever created a key must learn of it in order to delete it.
+    // Unary calls are not canceled: a caller that created a key must learn of it to delete it.
     call.atEnd(() => this.#watch?.cancel());
     call.onDrain = () => this.#watch?.drained();
   }

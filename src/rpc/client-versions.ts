@@ -1,12 +1,12 @@
 /**
- * Which API versions the clients speak: metadata `client-api-version`, counted for the metric
- * etcd_server_client_requests_total (FR-22). Absent is "unknown"; one that is not UTF-8 is refused.
+ * Counts calls by their `client-api-version` metadata, for etcd_server_client_requests_total
+ * (FR-22). A missing version counts as "unknown"; one that is not UTF-8 is refused.
  */
 import { Counter } from "../base/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
 import type { ServerCall } from "../grpc/index.ts";
 
-/** Distinct versions that are counted; a client may send what it likes. Beyond: "other". */
+/** Limit on distinct versions, since clients can send anything. Beyond: counted as "other". */
 const VERSIONS_MAX = 64;
 const OTHER = "other";
 
@@ -16,7 +16,7 @@ export class ClientVersions {
   readonly #unary = new Map<string, Counter>();
   readonly #stream = new Map<string, Counter>();
 
-  /** Counts a call, or tells why it is refused. */
+  /** Counts a call, or returns the error that refuses it. */
   note(call: ServerCall, isStream: boolean): EtcdError | undefined {
     const version = call.metadata("client-api-version") ?? "unknown";
     const known = isStream ? this.#stream : this.#unary;
@@ -36,7 +36,7 @@ export class ClientVersions {
   }
 }
 
-/** Header values are one-byte strings; replacement characters tell bytes that are no text. */
+/** Header values are Latin-1 strings. Invalid UTF-8 does not survive a round trip. */
 function isUtf8(value: string): boolean {
   const bytes = Buffer.from(value, "latin1");
   return Buffer.from(bytes.toString("utf8"), "utf8").equals(bytes);

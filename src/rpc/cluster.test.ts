@@ -24,7 +24,7 @@ const updateOf = (ID: bigint, peerURLs: string[]) =>
   encodeMessage(MemberUpdateRequestSchema, { ID, peerURLs });
 const promoteOf = (ID: bigint) => encodeMessage(MemberPromoteRequestSchema, { ID });
 
-test("member add: the new member and all, no revision in the header (CL-01, CL-11, FR-27)", async () => {
+test("MemberAdd: returns the new member and all members, with no header revision (CL-01, CL-11, FR-27)", async () => {
   const desk = new Desk();
   const added = memberRow(9n, { name: "", peerUrls: URLS, clientUrls: [], isLearner: true });
   desk.member.change = { result: { member: added, members: [...desk.member.rows, added] } };
@@ -40,7 +40,7 @@ test("member add: the new member and all, no revision in the header (CL-01, CL-1
   );
 });
 
-test("member add and update: URLs that lead nowhere never reach the member (CL-01, CL-06, DV-02)", async () => {
+test("MemberAdd, MemberUpdate: invalid URLs are refused before they reach the member (CL-01, CL-06, DV-02)", async () => {
   const desk = new Desk();
   for (const urls of [[], ["bad"], ["http://a:1/path"]]) {
     for (const answer of [
@@ -54,7 +54,7 @@ test("member add and update: URLs that lead nowhere never reach the member (CL-0
   assert.deepEqual(desk.member.asked, []);
 });
 
-test("member remove, update, promote: what is asked, and the members after it (CL-05, CL-06, CL-08)", async () => {
+test("MemberRemove, MemberUpdate, MemberPromote: pass the request on and return the members (CL-05, CL-06, CL-08)", async () => {
   const desk = new Desk();
   desk.member.raftTerm = 6;
   desk.member.change = { result: { member: undefined, members: [memberRow(1n)] } };
@@ -78,7 +78,7 @@ test("member remove, update, promote: what is asked, and the members after it (C
   }
 });
 
-test("member changes: refusals with etcd's code and text (CL-02, CL-03, CL-04, CL-05, CL-08, CL-12)", async () => {
+test("Cluster: membership errors carry etcd's code and message (CL-02, CL-03, CL-04, CL-05, CL-08, CL-12)", async () => {
   const refusals = [
     [errors.MemberNotEnoughStarted, 9],
     [errors.Unhealthy, 14],
@@ -107,14 +107,14 @@ test("member changes: refusals with etcd's code and text (CL-02, CL-03, CL-04, C
   }
 });
 
-test("member changes: bytes that are no request end the call alone", async () => {
+test("Cluster: a malformed request fails only its own call", async () => {
   const desk = new Desk();
   for (const name of ["MemberAdd", "MemberRemove", "MemberUpdate", "MemberPromote"]) {
     assert.equal((await desk.call(`Cluster/${name}`, Buffer.from([0x0a, 0xff]))).code, 13);
   }
 });
 
-test("member list: local by default, after a read round when asked so (CL-07)", async () => {
+test("MemberList: is local by default, and linearizable on request (CL-07)", async () => {
   const desk = new Desk();
   desk.member.read = errors.NoLeader;
   const list = (linearizable: boolean) => encodeMessage(MemberListRequestSchema, { linearizable });

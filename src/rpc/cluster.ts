@@ -1,4 +1,4 @@
-/** etcdserverpb.Cluster: who the members are, and changes of that. */
+/** etcdserverpb.Cluster: lists and changes the membership. */
 import { errors } from "../errors/index.ts";
 import type { Method, ServerStream } from "../grpc/index.ts";
 import { checkPeerUrls, type ClusterMember, type MembershipChange } from "../member/index.ts";
@@ -41,7 +41,7 @@ function memberAdd(context: RpcContext, call: ServerStream, bytes: Buffer): void
   const refusal = checkPeerUrls(peerURLs);
   if (refusal !== undefined) return failCall(call, refusal);
   const encode = ({ member, members }: MembershipChange) => {
-    // Whoever was added may be gone again: then nothing is left to tell of it.
+    // The new member may have been removed again already.
     if (member === undefined) throw errors.MemberNotFound;
     return encodeMessage(MemberAddResponseSchema, {
       header: clusterHeader(context),
@@ -59,7 +59,7 @@ function memberRemove(context: RpcContext, call: ServerStream, bytes: Buffer): v
   context.member.cluster.remove(ID, answer(context, call, encode));
 }
 
-/** The URLs are checked as those of a new member: bad ones would be everybody's (CL-06, DV-02). */
+/** Validates the URLs as for a new member: bad ones would reach every peer (CL-06, DV-02). */
 function memberUpdate(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { ID, peerURLs } = decodeMessage(MemberUpdateRequestSchema, bytes);
   const refusal = checkPeerUrls(peerURLs);

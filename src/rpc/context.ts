@@ -1,7 +1,6 @@
 /**
- * What every service shares: the member, one scratch writer, the limits and the version that we
- * answer as. Encoding into the scratch writer and `call.respond` happen in one go, so one writer
- * is enough for all calls.
+ * What all services share: the member, a scratch writer, the limits and the reported version.
+ * Encoding and `call.respond` happen in one synchronous step, so one writer serves all calls.
  */
 import { type ByteWriter, MalformedError, toError } from "../base/index.ts";
 import { Code, EtcdError, errors } from "../errors/index.ts";
@@ -21,9 +20,9 @@ export interface RpcOptions {
   readonly requestBytesMax: number;
   /** "3.7.1": the version that Status answers. */
   readonly serverVersion: string;
-  /** Answers to keys_only hold the lease, as before 3.7 (KV-06). */
+  /** keys_only responses include the lease, as before etcd 3.7 (KV-06). */
   readonly keysOnlyWithLease: boolean;
-  /** Streams that want a leader are ended after three of it without one (FR-21). */
+  /** Streams that require a leader end after three election timeouts without one (FR-21). */
   readonly electionTimeoutMs: number;
   /** A verified client certificate's common name counts as a user (`--client-cert-auth`). */
   readonly trustsCertificates: boolean;
@@ -46,7 +45,7 @@ export function headerOf(member: Member, revision: number): ResponseHeader {
   };
 }
 
-/** The same for messages of the generated codecs, at the current revision. */
+/** The header at the current revision, for messages that use the generated codecs. */
 export function coldHeader({ member }: RpcContext) {
   return {
     clusterId: member.clusterId,
@@ -61,24 +60,24 @@ export function failCall(call: ServerCall, error: EtcdError): void {
 }
 
 /**
- * Why nobody is told of the member's state; undefined = it is sound. When it alone is in doubt that
- * is Unavailable, at which clients ask another member; at DataLoss they give up.
+ * The error for reads and writes on a quarantined member; undefined if it is healthy. If only this
+ * member is affected, the code is Unavailable, so clients try another. At DataLoss they give up.
  */
 export function quarantineErrorOf(member: Member): EtcdError | undefined {
   if (!member.isQuarantined) return undefined;
-  const isOfAll = ({ alarm, isScoped }: AlarmMember): boolean =>
+  const isClusterWide = ({ alarm, isScoped }: AlarmMember): boolean =>
     alarm === AlarmType.CORRUPT && isScoped !== true;
-  return member.alarms().some(isOfAll) ? errors.Corrupt : errors.MemberQuarantined;
+  return member.alarms().some(isClusterWide) ? errors.Corrupt : errors.MemberQuarantined;
 }
 
-/** Passes on what the member refused. */
+/** Fails the call with the member's error. Corrupt becomes the quarantine error, if any. */
 export function refuseCall({ member }: RpcContext, call: ServerCall, error: EtcdError): void {
   failCall(call, error === errors.Corrupt ? (quarantineErrorOf(member) ?? error) : error);
 }
 
 /**
- * Runs one step of a call; what it throws ends the call and nothing else. Every step goes through
- * here: handlers by services.ts, and what runs later by its own file.
+ * Runs one step of a call, so that an exception fails only that call. Every step must be guarded
+ * like this: handlers by services.ts, and later steps by the code that schedules them.
  */
 export function attempt(context: RpcContext, call: ServerCall, step: () => void): void {
   try {
@@ -89,20 +88,20 @@ export function attempt(context: RpcContext, call: ServerCall, step: () => void)
 }
 
 /**
- * The same for the next part of an answer that takes many turns: a member whose state has come into
- * doubt since hands out no more of it.
+ * Like `attempt`, for the next slice of a long response. Fails the call instead if the member has
+ * been quarantined meanwhile.
  */
 export function attemptNext(context: RpcContext, call: ServerCall, step: () => void): void {
   attempt(context, call, () => {
-    const doubt = quarantineErrorOf(context.member);
-    if (doubt === undefined) step();
-    else failCall(call, doubt);
+    const quarantine = quarantineErrorOf(context.member);
+    if (quarantine === undefined) step();
+    else failCall(call, quarantine);
   });
 }
 
 /**
- * Answers a call when its outcome is there. What `done` throws ends the call and nothing else: it
- * runs inside the member's own loops, which would take the error for theirs and stop.
+ * A waiter that answers a call. An exception in `done` fails only the call: `done` runs inside the
+ * member's loops, where the exception would stop the member.
  */
 export function answering<T>(
   context: RpcContext,
@@ -134,7 +133,7 @@ export function failThrown(context: RpcContext, call: ServerCall, error: unknown
   call.fail(Code.INTERNAL, `etcdserver: ${cause.message}`);
 }
 
-/** A call that answers by a promise. */
+/** Like `attempt`, for an asynchronous step. */
 export function attemptAsync(
   context: RpcContext,
   call: ServerCall,

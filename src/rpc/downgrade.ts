@@ -1,4 +1,4 @@
-/** Maintenance.Downgrade (MA-09): to the minor version before, and back. */
+/** Maintenance.Downgrade (MA-09): validates, enables or cancels a minor version downgrade. */
 import { EtcdError, errors } from "../errors/index.ts";
 import type { ServerStream } from "../grpc/index.ts";
 import { checkDowngrade, parseDowngradeTarget } from "../member/index.ts";
@@ -28,7 +28,7 @@ export function downgrade(context: RpcContext, call: ServerStream, bytes: Buffer
   }
 }
 
-/** Looks at the newest state of the cluster, so that of two requests at once one is refused. */
+/** Validates after a linearizable read, so that a downgrade enabled elsewhere is seen. */
 function validated(
   context: RpcContext,
   call: ServerStream,
@@ -53,7 +53,7 @@ function enable(context: RpcContext, call: ServerStream, target: string): void {
   member.propose({ kind: "downgradeInfoSet", enabled: true, version: target }, waiter);
 }
 
-/** Answers OK whatever comes of it, as etcd does; the log says when there was nothing to do. */
+/** Always responds OK, as etcd does. A failure, or nothing to cancel, is only logged. */
 function cancel(context: RpcContext, call: ServerStream): void {
   const { member, logger } = context;
   const respondAnyway = () => attempt(context, call, () => respond(context, call));

@@ -1,4 +1,4 @@
-/** All services on a member that does what a test says, and a client of ours in front of them. */
+/** Test fixture: all services on a fake member, with a gRPC client connected to them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
@@ -36,7 +36,7 @@ const SILENT: Logger = {
   child: () => SILENT,
 };
 
-/** What a waiter is told: the error, or that all went well. */
+/** What a waiter receives: an error or a result. */
 type Fate<T> = EtcdError | { readonly result: T };
 
 function tell<T>(waiter: Waiter<T>, fate: Fate<T>): void {
@@ -79,7 +79,7 @@ export class FakeMember implements Member {
   read: Fate<void> = { result: undefined };
   move: Fate<void> = { result: undefined };
   renewal: Fate<number> = { result: 60 };
-  /** Renewals that nobody answered. */
+  /** Renewals that are held and not yet answered. */
   readonly renewing: Waiter<number>[] = [];
   holdsRenewals = false;
   times: Fate<LeaseAnswer> = { result: { ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] } };
@@ -280,7 +280,7 @@ export class Desk {
     this.client = new ClientGroup(parts).open(this.#ends[0], { authority: "localhost:2379" });
   }
 
-  /** What is on its way arrives. */
+  /** Delivers everything in flight. */
   async settle(): Promise<void> {
     for (let round = 0; round < 10; round += 1) {
       this.time.turn();
@@ -306,7 +306,7 @@ export class Desk {
     return answer;
   }
 
-  /** The message of an answer that must be OK. */
+  /** Makes a call that must succeed, and decodes its response. */
   async ok<F extends Fields>(
     path: string,
     request: Buffer,
@@ -341,7 +341,7 @@ export function seen({ code, message }: EtcdError): { code: number; message: str
   return { code, message };
 }
 
-test("desk: an unknown method is answered", async () => {
+test("Desk: an unknown method fails with Unimplemented", async () => {
   const desk = new Desk();
   assert.equal((await desk.call("Cluster/None", Buffer.alloc(0))).code, 12);
 });

@@ -11,7 +11,7 @@ const range = (serializable: boolean) =>
 const NO_LEADER = { code: 14, message: "etcdserver: no leader" };
 const NOT_FOR_LEARNER = { code: 9, message: "etcdserver: rpc not supported for learner" };
 
-test("hasleader: a unary call without a leader → refused at once, others not (FR-21)", async () => {
+test("Gate: without a leader, only unary calls with hasleader are refused (FR-21)", async () => {
   const desk = new Desk();
   desk.member.lead(0n);
   const refused = await desk.call("KV/Range", range(true), WANTS_LEADER);
@@ -22,7 +22,7 @@ test("hasleader: a unary call without a leader → refused at once, others not (
   assert.equal((await desk.call("KV/Range", range(true), WANTS_LEADER)).code, 0);
 });
 
-test("hasleader: a stream that begins during a short election → admitted, and it stays (FR-21)", async () => {
+test("Gate: a hasleader stream opened during a short election is admitted and stays open (FR-21)", async () => {
   const desk = new Desk();
   desk.member.lead(0n);
   await desk.pass(1_999);
@@ -33,7 +33,7 @@ test("hasleader: a stream that begins during a short election → admitted, and 
   assert.equal(watch.end, undefined);
 });
 
-test("hasleader: a stream that begins two election timeouts without a leader → refused at once (FR-21)", async () => {
+test("Gate: a new hasleader stream is refused after two election timeouts without a leader (FR-21)", async () => {
   const desk = new Desk();
   desk.member.lead(0n);
   await desk.pass(2_000);
@@ -42,7 +42,7 @@ test("hasleader: a stream that begins two election timeouts without a leader →
   assert.deepEqual(watch.end, NO_LEADER);
 });
 
-test("hasleader: open streams end after three elections without a leader, others stay (FR-21)", async () => {
+test("Gate: only hasleader streams end after three election timeouts without a leader (FR-21)", async () => {
   const desk = new Desk();
   const watch = desk.stream("Watch/Watch", WANTS_LEADER);
   const renewals = desk.stream("Lease/LeaseKeepAlive", WANTS_LEADER);
@@ -58,7 +58,7 @@ test("hasleader: open streams end after three elections without a leader, others
   assert.equal(desk.member.watchesClosed, 1);
 });
 
-test("hasleader: a new leader in time → the streams stay, and the next loss counts anew (FR-21)", async () => {
+test("Gate: a new leader keeps hasleader streams open and resets the timeout (FR-21)", async () => {
   const desk = new Desk();
   const watch = desk.stream("Watch/Watch", WANTS_LEADER);
   await desk.settle();
@@ -73,7 +73,7 @@ test("hasleader: a new leader in time → the streams stay, and the next loss co
   assert.deepEqual(watch.end, NO_LEADER);
 });
 
-test("hasleader: a stream that its client gave up is let go of once (FR-21)", async () => {
+test("Gate: a hasleader stream that its client canceled is closed only once (FR-21)", async () => {
   const desk = new Desk();
   const watch = desk.stream("Watch/Watch", WANTS_LEADER);
   await desk.settle();
@@ -85,7 +85,7 @@ test("hasleader: a stream that its client gave up is let go of once (FR-21)", as
   assert.equal(desk.member.watchesClosed, 1);
 });
 
-test("hasleader: nothing waits for a leader once the services stop (FR-21)", () => {
+test("Gate: drain unsubscribes from leader changes (FR-21)", () => {
   const desk = new Desk();
   assert.equal(desk.member.leaderListeners, 1);
   desk.member.lead(0n);
@@ -93,14 +93,14 @@ test("hasleader: nothing waits for a leader once the services stop (FR-21)", () 
   assert.equal(desk.member.leaderListeners, 0);
 });
 
-// It was refused as DataLoss, at which clients give up though the other members are well; watches
-// that were open stayed so and told nothing; and health said SERVING.
+// Regression: calls failed with DataLoss, so clients gave up although other members were healthy.
+// Open watches stayed silent, and the health service said SERVING.
 const QUARANTINED = {
   code: 14,
   message: "etcdserver: member is quarantined, its data is in doubt",
 };
 
-test("quarantine: of the member alone → Unavailable, open streams too, until it is over", async () => {
+test("Gate: a quarantined member fails calls and open streams with Unavailable until repaired", async () => {
   const desk = new Desk();
   const { member } = desk;
   const streams = [desk.stream("Watch/Watch"), desk.stream("Lease/LeaseKeepAlive")];
@@ -117,7 +117,7 @@ test("quarantine: of the member alone → Unavailable, open streams too, until i
   assert.equal((await desk.call("KV/Range", range(true))).code, 0);
 });
 
-test("quarantine: begins while a read is under way → Unavailable as well", async () => {
+test("Gate: a read in progress when quarantine begins also fails with Unavailable", async () => {
   const desk = new Desk();
   desk.member.readIndex = (waiter) => {
     desk.member.isQuarantined = true;
@@ -127,7 +127,7 @@ test("quarantine: begins while a read is under way → Unavailable as well", asy
   assert.deepEqual({ code, message }, QUARANTINED);
 });
 
-test("quarantine: under an alarm for all members → DataLoss as etcd, open streams stay (MA-02)", async () => {
+test("Gate: a cluster-wide CORRUPT alarm gives DataLoss, as in etcd, and streams stay open (MA-02)", async () => {
   const desk = new Desk();
   const watch = desk.stream("Watch/Watch");
   await desk.settle();
@@ -138,7 +138,7 @@ test("quarantine: under an alarm for all members → DataLoss as etcd, open stre
   assert.equal(watch.end, undefined);
 });
 
-test("quarantine: health answers NOT_SERVING, and tells those who watch it (HE-01)", async () => {
+test("HealthService: reports NOT_SERVING during quarantine, also to watchers (HE-01)", async () => {
   const desk = new Desk();
   const told: number[] = [];
   const request = Buffer.alloc(0);
@@ -162,7 +162,7 @@ test("quarantine: health answers NOT_SERVING, and tells those who watch it (HE-0
   assert.deepEqual(told, [1, 2, 1]);
 });
 
-test("learner: answers Status and serializable ranges, refuses all else (FR-25)", async () => {
+test("Gate: a learner serves only Status and serializable ranges (FR-25)", async () => {
   const desk = new Desk();
   desk.member.isLearner = true;
   assert.equal((await desk.call("Maintenance/Status", EMPTY)).code, 0);
@@ -183,7 +183,7 @@ test("learner: answers Status and serializable ranges, refuses all else (FR-25)"
   }
 });
 
-test("learner: of streams only the snapshot (FR-25)", async () => {
+test("Gate: a learner refuses all streams except Snapshot (FR-25)", async () => {
   const desk = new Desk();
   desk.member.isLearner = true;
   for (const path of ["Watch/Watch", "Lease/LeaseKeepAlive", "KV/RangeStream"]) {
@@ -199,7 +199,7 @@ test("learner: of streams only the snapshot (FR-25)", async () => {
   assert.equal(snapshot.end, undefined);
 });
 
-test("learner: once promoted it answers all (FR-25)", async () => {
+test("Gate: a promoted learner serves all calls (FR-25)", async () => {
   const desk = new Desk();
   desk.member.isLearner = true;
   assert.equal((await desk.call("Cluster/MemberList", EMPTY)).code, 9);

@@ -1,7 +1,7 @@
 /**
- * Who is let in before a service sees the call: clients that want a leader only while there is one
- * (FR-21), at a learner only what it may answer (FR-25), and nobody who asks for the member's state
- * while that is in doubt (integrity/).
+ * Admits calls before a service sees them. It refuses calls that require a leader while there is
+ * none (FR-21), calls that a learner may not serve (FR-25), and calls that use the state of a
+ * quarantined member (integrity/).
  */
 import { type EtcdError, errors } from "../errors/index.ts";
 import type { ServerCall, ServerStream } from "../grpc/index.ts";
@@ -10,11 +10,11 @@ import type { Timer, Timers } from "../io/index.ts";
 import { decodeRangeRequest } from "../wire/index.ts";
 import { quarantineErrorOf, failCall } from "./context.ts";
 
-/** A stream costs its client much more to open again than a call, so it is ended this late. */
+/** Election timeouts without a leader before streams end. Long, since reopening is costly. */
 const ELECTIONS_WITHOUT_LEADER = 3;
 /**
- * New streams are admitted for this long after the leader is lost. etcd's followers take up to as
- * long to notice the loss, and the watches of a dead leader's clients move to them in that time.
+ * Election timeouts for which new streams are still admitted after the leader is lost. etcd's
+ * followers take up to as long to notice, and the dead leader's watches move to them meanwhile.
  */
 const ELECTIONS_OF_GRACE = 2;
 const STATUS = "/etcdserverpb.Maintenance/Status";
@@ -35,35 +35,35 @@ export interface GateOptions {
 
 export class Gate {
   readonly #options: GateOptions;
-  /** All that are open. */
+  /** All open streams. */
   readonly #streams = new Set<ServerStream>();
   #isClosed = false;
-  readonly #forgetLeader: () => void;
-  #patience: Timer | undefined = undefined;
+  readonly #unsubscribe: () => void;
+  #noLeaderTimer: Timer | undefined = undefined;
   #grace: Timer | undefined = undefined;
 
   constructor(options: GateOptions) {
     this.#options = options;
-    this.#forgetLeader = options.member.onLeaderChange((leader) => this.#onLeader(leader));
+    this.#unsubscribe = options.member.onLeaderChange((leader) => this.#onLeader(leader));
   }
 
-  /** Why a unary call is refused; undefined = it is not. */
+  /** Returns the error that refuses a unary call, or undefined to admit it. */
   unary(call: ServerCall, request: Buffer): EtcdError | undefined {
     const { member } = this.#options;
     if (member.isLearner && !isForLearner(call.path, request)) {
       return errors.NotSupportedForLearner;
     }
-    const doubt = quarantineErrorOf(member);
-    if (doubt !== undefined && isOfState(call.path)) return doubt;
+    const quarantine = quarantineErrorOf(member);
+    if (quarantine !== undefined && usesState(call.path)) return quarantine;
     return member.leader === 0n && wantsLeader(call) ? errors.NoLeader : undefined;
   }
 
-  /** The same for a stream that begins; from then on it is ended when that would be refused. */
+  /** Like `unary`, for a new stream. An admitted one is tracked, so that it can be ended later. */
   stream(call: ServerStream): EtcdError | undefined {
     const { member } = this.#options;
     if (member.isLearner && call.path !== SNAPSHOT) return errors.NotSupportedForLearner;
-    const doubt = quarantineErrorOf(member);
-    if (doubt !== undefined && isOfState(call.path)) return doubt;
+    const quarantine = quarantineErrorOf(member);
+    if (quarantine !== undefined && usesState(call.path)) return quarantine;
     const isLeaderless = member.leader === 0n && this.#grace === undefined;
     if (isLeaderless && wantsLeader(call)) return errors.NoLeader;
     if (this.#isClosed && ENDLESS.has(call.path)) return errors.Stopped;
@@ -73,34 +73,35 @@ export class Gate {
   }
 
   /**
-   * Ends streams whose member is in doubt: watches would stay open and silent until it is mended.
-   * With an alarm for all members there is nobody else to go to, and they stay.
+   * Ends a quarantined member's streams, since watches would stay silent until the repair. Under a
+   * cluster-wide alarm they stay open, because no other member could serve them.
    */
   checkDoubt(): void {
-    const doubt = quarantineErrorOf(this.#options.member);
-    if (doubt === errors.MemberQuarantined) this.#end(doubt, (call) => isOfState(call.path));
+    const quarantine = quarantineErrorOf(this.#options.member);
+    if (quarantine === errors.MemberQuarantined)
+      this.#end(quarantine, (call) => usesState(call.path));
   }
 
   /**
-   * The member stops (WA-15). Streams end as Unavailable, at which clients go on elsewhere: at
-   * Canceled, those in Go give their watches up.
+   * The member is stopping (WA-15). Streams end with Unavailable, so that clients move to another
+   * member; at Canceled, Go clients would abandon their watches.
    */
   close(): void {
     this.#isClosed = true;
-    this.#forgetLeader();
-    this.#patience?.cancel();
+    this.#unsubscribe();
+    this.#noLeaderTimer?.cancel();
     this.#endGrace();
     this.#end(errors.Stopped, (call) => ENDLESS.has(call.path));
   }
 
   #onLeader(leader: bigint): void {
-    this.#patience?.cancel();
-    this.#patience = undefined;
+    this.#noLeaderTimer?.cancel();
+    this.#noLeaderTimer = undefined;
     this.#endGrace();
     if (leader !== 0n) return;
     const { timers, electionTimeoutMs } = this.#options;
     const delayMs = ELECTIONS_WITHOUT_LEADER * electionTimeoutMs;
-    this.#patience = timers.after(delayMs, () => this.#end(errors.NoLeader, wantsLeader));
+    this.#noLeaderTimer = timers.after(delayMs, () => this.#end(errors.NoLeader, wantsLeader));
     this.#grace = timers.after(ELECTIONS_OF_GRACE * electionTimeoutMs, () => this.#endGrace());
   }
 
@@ -109,8 +110,8 @@ export class Gate {
     this.#grace = undefined;
   }
 
-  #end(error: EtcdError, isMeant: (call: ServerStream) => boolean): void {
-    for (const call of [...this.#streams].filter(isMeant)) failCall(call, error);
+  #end(error: EtcdError, shouldEnd: (call: ServerStream) => boolean): void {
+    for (const call of [...this.#streams].filter(shouldEnd)) failCall(call, error);
   }
 }
 
@@ -118,8 +119,8 @@ function wantsLeader(call: ServerCall): boolean {
   return call.metadata("hasleader") === "true";
 }
 
-/** What answers from the state. Snapshots of one in doubt are for nobody either. */
-function isOfState(path: string): boolean {
+/** Whether the method uses the replicated state. That includes snapshots. */
+function usesState(path: string): boolean {
   return path === SNAPSHOT || STATE_SERVICES.some((service) => path.startsWith(service));
 }
 

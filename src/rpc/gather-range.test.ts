@@ -21,7 +21,7 @@ import { Desk, seen } from "./fixture.test.ts";
 
 const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };
 
-/** A desk before a store with `keys` keys, which notes what is read of it in one go. */
+/** A Desk over a store with `keys` keys. `whole` records the sizes of unsliced range reads. */
 async function openDesk(keys: number) {
   const store = await openStore(new MemoryBackend(), { yieldToLoop: () => Promise.resolve() });
   const prng = new Prng(7);
@@ -67,9 +67,9 @@ function randomRequest(prng: Prng, newest: number): RangeRequest {
   };
 }
 
-// `get --prefix --order=DESCEND --limit=1` on 300 000 keys read them all in one go: nobody else was
-// answered for 0.8 s, and eight of them at once cost a leader its leadership.
-test("range: sorted, filtered → read in slices, answered as in one go (KV-02, KV-04, KV-08)", async () => {
+// Regression: `get --prefix --order=DESCEND --limit=1` read 300 000 keys in one step. That blocked
+// the member for 0.8 s, and eight such requests at once cost a leader its leadership.
+test("Range: sorted or filtered ranges are read in slices, and match executeRange (KV-02, KV-04, KV-08)", async () => {
   const { desk, store, whole, prng } = await openDesk(800);
   for (let run = 0; run < 150; run += 1) {
     const request = randomRequest(prng, store.currentRevision);
@@ -87,7 +87,7 @@ test("range: sorted, filtered → read in slices, answered as in one go (KV-02, 
   assert.equal(Math.max(...whole), 0);
 });
 
-test("txn: ranges of many keys → read in slices, all of one moment (TX-12)", async () => {
+test("Txn: large ranges are read in slices, all at one revision (TX-12)", async () => {
   const { desk, store, prng } = await openDesk(800);
   const ranges = Array.from({ length: 5 }, () => randomRequest(prng, store.currentRevision));
   const success = ranges.map((range) => ({ kind: "range" as const, range }));
@@ -95,7 +95,7 @@ test("txn: ranges of many keys → read in slices, all of one moment (TX-12)", a
   const wanted = SlicedTask.finish(startReadTxn(store, request));
   assert.ok(!("code" in wanted));
   const answers: Buffer[] = [];
-  // While they are read, a write a turn.
+  // One write per event-loop iteration during the read.
   let writes = 0;
   const write = (): void => {
     writes += 1;
@@ -122,8 +122,8 @@ test("txn: ranges of many keys → read in slices, all of one moment (TX-12)", a
   assert.ok(writes > 5);
 });
 
-// Of one key it was refused; of many, the present was given for it.
-test("txn: a range of many keys at a revision below zero → compacted, as etcd (TX-11)", async () => {
+// Regression: this was refused for a single key, but served at the latest revision for a range.
+test("Txn: a range at a negative revision fails with Compacted, as in etcd (TX-11)", async () => {
   const { desk } = await openDesk(10);
   const range = { ...emptyRangeRequest(), key: "k", rangeEnd: "l", revision: -5 };
   const request = { compare: [], success: [{ kind: "range" as const, range }], failure: [] };
@@ -131,8 +131,8 @@ test("txn: a range of many keys at a revision below zero → compacted, as etcd 
   assert.deepEqual({ code, message }, seen(errors.Compacted));
 });
 
-// A member that was found wrong refused new reads, and went on with those that it had begun.
-test("range: the member comes into doubt half way → the rest is refused", async () => {
+// Regression: a quarantined member refused new reads, but finished those in progress.
+test("Range: a read in progress fails when the member is quarantined", async () => {
   for (const sortTarget of [SortTarget.KEY, SortTarget.MOD]) {
     const { desk, store } = await openDesk(3000);
     const { openRange } = store;
@@ -153,9 +153,9 @@ test("range: the member comes into doubt half way → the rest is refused", asyn
   }
 });
 
-// A small read-only transaction could ask for the same large value thousands of times: its answer
-// was put together, however large, before it was refused for its size.
-test("txn: more than a response may hold → refused before any record is read (FR-02)", async () => {
+// Regression: a small read-only transaction could request one large value thousands of times, and
+// the whole response was built before it was refused for its size.
+test("Txn: an oversized response is refused before any record is read (FR-02)", async () => {
   const { desk, store } = await openDesk(0);
   const tx = store.begin();
   tx.put("large", Buffer.alloc(20 * 1024 * 1024), 0n);

@@ -1,7 +1,7 @@
 /**
- * Ranges that need their whole result before the first record: sorted or filtered ones. They are
- * read at one revision in slices between which the loop runs, and only the records that the answers
- * will hold are kept. The answers are those of apply's `executeRange`.
+ * Serves sorted or filtered ranges, which need their whole result before the first record is sent.
+ * They are read at one revision, in slices that yield to the event loop, keeping only the records
+ * that the response will hold. The results equal those of apply's `executeRange`.
  */
 import { hasRevisionFilter, isWanted, Ranking, withoutValue } from "../apply/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
@@ -16,7 +16,7 @@ import {
 } from "../wire/index.ts";
 import { attemptNext, failCall, refuseCall, type RpcContext } from "./context.ts";
 
-/** Of one turn: about 0.5 ms, so that many such ranges at once still leave room for others. */
+/** One slice takes about 0.5 ms, so that many such ranges at once do not starve other calls. */
 const SLICE_RECORDS = 128;
 const SLICE_BYTES = 256 * 1024;
 
@@ -67,13 +67,13 @@ function openGathering(
 
 class Gathering {
   readonly response: RangeResponse;
-  /** Of records that wait for the answer. */
+  /** The size of the records kept for the response. */
   keptBytes = 0;
   readonly #request: RangeRequest;
   readonly #cursor: RangeCursor;
   readonly #limit: number;
   readonly #isFiltered: boolean;
-  /** Undefined when records come in the order of the answer. */
+  /** Undefined when the cursor already yields records in response order. */
   readonly #ranking: Ranking<EncodedKeyValue> | undefined;
   #isCounted = false;
   #isRead = false;
@@ -90,7 +90,7 @@ class Gathering {
     this.#ranking = new Ranking(sortTarget, sortOrder === SortOrder.DESCEND, this.#limit);
   }
 
-  /** The work of one turn. */
+  /** Runs one slice. */
   step(): "more" | "done" | "compacted" {
     if (this.#isRead) return this.#sort();
     if (!this.#isCounted) {

@@ -13,10 +13,10 @@ import {
 export class HealthService {
   readonly #isSound: () => boolean;
   #isStopped = false;
-  /** Watch streams of the known service, each with what it was told last. */
+  /** Watch streams of the known service, each with the last status sent. */
   readonly #watchers = new Map<ServerStream, ServingStatus>();
 
-  /** `isSound`: whether the member answers clients as far as it knows. */
+  /** `isSound`: whether the member believes that it can serve clients. */
   constructor(isSound: () => boolean) {
     this.#isSound = isSound;
   }
@@ -40,7 +40,7 @@ export class HealthService {
     ];
   }
 
-  /** Tells the watchers what has changed. */
+  /** Sends the status to the watchers for which it has changed. */
   refresh(): void {
     const status = this.#status;
     for (const [call, told] of this.#watchers) if (told !== status) this.#tell(call, status);

@@ -18,7 +18,7 @@ const TXN = marshal(encodeTxnRequest, {
   failure: [],
 });
 
-/** A desk whose member has taken one write and not applied it yet. */
+/** A Desk whose member has accepted one write and not applied it yet. */
 async function writing(path: string, request: Buffer) {
   const desk = new Desk();
   let waiter: Waiter<ApplyResponse> | undefined;
@@ -33,9 +33,9 @@ async function writing(path: string, request: Buffer) {
   return { desk, waiter, seen };
 }
 
-test("txn: an answer beyond 2 GiB → ResourceExhausted before it is built (FR-02)", async () => {
-  // 22 KB asked 2 400 times for a value of 1 MB. Encoding the answer threw inside the loop that
-  // applies the log, which took that for a broken store and ended the member.
+test("Txn: a response over 2 GiB fails with ResourceExhausted before it is built (FR-02)", async () => {
+  // Regression: a 22 KB request read a 1 MB value 2 400 times. Encoding the response threw inside
+  // the apply loop, which took that for a broken store and stopped the member.
   const { desk, waiter, seen } = await writing("KV/Txn", TXN);
   const value = Buffer.alloc(1024 * 1024);
   const range: RangeResponse = { revision: 42, kvs: [value], more: false, count: 1 };
@@ -53,7 +53,7 @@ test("txn: an answer beyond 2 GiB → ResourceExhausted before it is built (FR-0
 });
 
 for (const path of ["KV/Put", "KV/Txn", "KV/Compact", "Lease/LeaseRevoke", "Maintenance/Alarm"]) {
-  test(`${path}: its answer cannot be made → the call fails, and who applied it goes on`, async () => {
+  test(`${path}: an error while encoding the response fails the call, not the apply loop`, async () => {
     const put = Buffer.from([10, 1, 0x78]);
     const request = path === "KV/Txn" ? TXN : path === "KV/Put" ? put : Buffer.alloc(0);
     const { desk, waiter, seen } = await writing(path, request);

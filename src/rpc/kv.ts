@@ -224,7 +224,7 @@ function respondTxn(context: RpcContext, call: ServerStream, response: TxnRespon
   call.respond(writer.view());
 }
 
-/** Whether the answer waits for room on the connection; `again` gives it then. */
+/** Returns true if the connection is full; `again` is then called when it drains. */
 function mustWait(context: RpcContext, call: ServerStream, again: () => void): boolean {
   if (call.hasRoom()) return false;
   call.onDrain = () => attempt(context, call, again);

@@ -25,10 +25,10 @@ import { PIECE_BYTES } from "./range-pieces.ts";
 
 /** A slice ends here or with its piece, after about a millisecond. */
 const SLICE_RECORDS = 512;
-/** Most that one response holds, enough for the pages that Kubernetes asks for. */
+/** Most bytes that one response buffers, enough for the pages that Kubernetes asks for. */
 const HELD_BYTES_MAX = 4 * 1024 * 1024;
 
-/** In the order of the keys, up or down, without filters: all others are gathered first. */
+/** True for unfiltered ranges in key order, up or down. All others are gathered first. */
 export function isStreamable(request: RangeRequest): boolean {
   return request.sortTarget === SortTarget.KEY && !hasRevisionFilter(request);
 }
@@ -48,16 +48,16 @@ class LargeRange {
   readonly #call: ServerStream;
   readonly #request: RangeRequest;
   readonly #ready: RangeResponse | undefined;
-  /** The store's revision when the read began: the answer's header. */
+  /** The store's revision when the read began, for the response header. */
   readonly #headerRevision: number;
-  /** At which the keys are read; pinned so that both walks see the same. */
+  /** The revision that is read, fixed so that both walks see the same records. */
   readonly #revision: number;
   /** Most records that are sent. */
   readonly #limit: number;
   #cursor: RangeCursor | undefined;
   /** The start of the response, encoded. Each piece is released when it is sent. */
   readonly #held: ByteWriter[] = [];
-  /** Of the response so far. */
+  /** The size of the response so far. */
   #bytes = 0;
   #records = 0;
   /** Measured, and still to be encoded. */
@@ -109,8 +109,8 @@ class LargeRange {
     this.#context.timers.soon(() => attemptNext(this.#context, this.#call, step));
   }
 
-  /** What is not there any more ends the call. */
-  #isGone(items: unknown): items is "compacted" {
+  /** Fails the call and returns true if the revision was compacted. */
+  #failIfCompacted(items: unknown): items is "compacted" {
     if (items !== "compacted") return false;
     this.#close();
     failCall(this.#call, errors.Compacted);
@@ -127,7 +127,7 @@ class LargeRange {
     const start = piece.length;
     if (isFirst) encodeRangeHead(piece, headerOf(member, this.#headerRevision));
     const records = cursor.encode(piece, this.#wanted, Math.max(1, PIECE_BYTES - piece.length));
-    if (this.#isGone(records)) return;
+    if (this.#failIfCompacted(records)) return;
     this.#records += records;
     this.#bytes += piece.length - start;
     const isFull = records === SLICE_RECORDS || piece.length >= PIECE_BYTES;
@@ -161,7 +161,7 @@ class LargeRange {
     const cursor = this.#cursor;
     if (cursor === undefined) return;
     const sizes = cursor.sizes(this.#wanted);
-    if (this.#isGone(sizes)) return;
+    if (this.#failIfCompacted(sizes)) return;
     if (sizes.length === 0) {
       cursor.restart();
       return this.#beginSending(cursor);
@@ -176,7 +176,7 @@ class LargeRange {
   #encodeTail(writer: ByteWriter, cursor: RangeCursor): boolean {
     const isWhole = this.#records < this.#limit && this.#ready === undefined;
     const count = isWhole ? this.#records : cursor.count();
-    if (this.#isGone(count)) return false;
+    if (this.#failIfCompacted(count)) return false;
     encodeRangeTail(writer, this.#ready?.more ?? this.#records < count, count);
     return true;
   }
@@ -192,8 +192,8 @@ class LargeRange {
   }
 
   /**
-   * Sends one piece a turn, which is what a connection takes without copying it to a queue. When
-   * the client is behind, `onDrain` continues.
+   * Sends one piece per event-loop iteration, which a connection takes without copying it to a
+   * queue. If the client is behind, `onDrain` continues.
    */
   #send(tail: Buffer): void {
     const { writer, rangePieces } = this.#context;
@@ -214,7 +214,7 @@ class LargeRange {
     writer.reset();
     const wanted = Math.min(SLICE_RECORDS, this.#recordsUnsent);
     const records = this.#cursor.encode(writer, wanted, PIECE_BYTES);
-    if (this.#isGone(records)) return;
+    if (this.#failIfCompacted(records)) return;
     assert(records > 0, "both walks of a range find the same records");
     this.#recordsUnsent -= records;
     if (this.#call.sendPiece(writer.view())) this.#later(() => this.#send(tail));

@@ -18,7 +18,7 @@ import { Access } from "./access.ts";
 
 const renewal = (id: bigint) => marshal(encodeLeaseKeepAliveRequest, { id });
 
-test("keep-alive: nobody can renew → the stream ends with the reason (LE-04, FR-32)", async () => {
+test("LeaseKeepAlive: a failed renewal ends the stream with its error (LE-04, FR-32)", async () => {
   for (const error of [errors.NotPrimaryLessor, errors.Timeout, errors.NoLeader]) {
     const desk = new Desk();
     desk.member.renewal = error;
@@ -30,7 +30,7 @@ test("keep-alive: nobody can renew → the stream ends with the reason (LE-04, F
   }
 });
 
-test("keep-alive: the reason also goes to a client that has half-closed (LE-04)", async () => {
+test("LeaseKeepAlive: the error also reaches a client that has half-closed (LE-04)", async () => {
   const desk = new Desk();
   desk.member.holdsRenewals = true;
   const stream = desk.stream("Lease/LeaseKeepAlive");
@@ -43,7 +43,7 @@ test("keep-alive: the reason also goes to a client that has half-closed (LE-04)"
   assert.deepEqual(stream.end, seen(errors.NotPrimaryLessor));
 });
 
-test("keep-alive: an unknown lease is TTL 0 and the stream stays (LE-04)", async () => {
+test("LeaseKeepAlive: an unknown lease yields TTL 0, and the stream stays open (LE-04)", async () => {
   const desk = new Desk();
   desk.member.renewal = { result: 0 };
   const stream = desk.stream("Lease/LeaseKeepAlive");
@@ -53,8 +53,8 @@ test("keep-alive: an unknown lease is TTL 0 and the stream stays (LE-04)", async
   assert.equal(stream.end, undefined);
 });
 
-/** The pause was taken back at once, and the answers filled the memory until the member died. */
-test("keep-alive: a client that reads no answers → nothing more is taken from it until it does (LE-04)", () => {
+/** Regression: the pause was lifted at once, so responses piled up until memory ran out. */
+test("LeaseKeepAlive: requests are paused while the client reads no responses (LE-04)", () => {
   const state = { isPaused: false };
   const call = {
     send: () => false,
@@ -73,7 +73,7 @@ test("keep-alive: a client that reads no answers → nothing more is taken from 
   assert.equal(state.isPaused, false);
 });
 
-test("time to live: answered by whoever keeps the leases, refused when nobody does (LE-05)", async () => {
+test("LeaseTimeToLive: returns the leader's answer or its error (LE-05)", async () => {
   const desk = new Desk();
   const request = encodeMessage(LeaseTimeToLiveRequestSchema, { ID: 5n, keys: true });
   desk.member.times = { result: { ttlSeconds: 7, grantedTtlSeconds: 60, keys: ["a", "ÿ"] } };
@@ -88,9 +88,9 @@ test("time to live: answered by whoever keeps the leases, refused when nobody do
   assert.deepEqual({ code: refused.code, message: refused.message }, seen(errors.Timeout));
 });
 
-// A follower asks the leader, who refuses as etcd's do: `lease timetolive` ended with an error. The
-// leader itself answers -1, by which clients know that the lease has expired.
-test("time to live: the leader tells a follower of no such lease → -1, no error (LE-05)", async () => {
+// Regression: an etcd leader answers a follower with LeaseNotFound, which made `lease timetolive`
+// fail. Clients expect -1 for an expired lease, as the leader itself returns.
+test("LeaseTimeToLive: LeaseNotFound from the leader becomes TTL -1 (LE-05)", async () => {
   const desk = new Desk();
   const request = encodeMessage(LeaseTimeToLiveRequestSchema, { ID: 5n });
   desk.member.times = errors.LeaseNotFound;

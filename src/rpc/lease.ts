@@ -28,8 +28,8 @@ import {
 } from "./context.ts";
 
 /**
- * Renewals of one stream that wait for their answer. Beyond it the client is not read: the time
- * that each may take begins when it is, and a follower passes on a few hundred in a second.
+ * Pending renewals per stream. Beyond it the stream is paused, because a renewal's timeout starts
+ * when it is read, and a follower forwards only a few hundred per second.
  */
 const KEEP_ALIVES_PENDING_MAX = 32;
 const NO_LEASE: LeaseAnswer = { ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] };
@@ -92,12 +92,12 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
   let isHalfClosed = false;
   /** The client does not read its answers. */
   let isFull = false;
-  const goOn = () => {
+  const resumeIfReady = () => {
     if (!isFull && pending < KEEP_ALIVES_PENDING_MAX) call.resumeMessages();
   };
   const settled = () => {
     pending -= 1;
-    goOn();
+    resumeIfReady();
     if (isHalfClosed && pending === 0) call.end();
   };
   call.onMessage = (bytes) => {
@@ -119,7 +119,7 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
         settled();
       },
       refused: (error) => {
-        // Before a half-closed stream could be ended as if all had gone well (LE-04).
+        // Fail first, or `settled` would end a half-closed stream with OK (LE-04).
         refuseCall(context, call, error);
         settled();
       },
@@ -127,7 +127,7 @@ function keepAlive(context: RpcContext, call: ServerStream): void {
   };
   call.onDrain = () => {
     isFull = false;
-    goOn();
+    resumeIfReady();
   };
   call.onHalfClose = () => {
     isHalfClosed = true;
@@ -153,7 +153,7 @@ function timeToLive(context: RpcContext, call: ServerStream, bytes: Buffer): voi
   });
   member.leases.times(request.ID, request.keys, {
     done: waiter.done,
-    // So it comes from another member (LE-05).
+    // A forwarded request reports an unknown lease as an error (LE-05).
     refused: (error) =>
       error === errors.LeaseNotFound ? waiter.done(NO_LEASE) : waiter.refused(error),
   });

@@ -2,7 +2,7 @@ import type { ByteWriter } from "../base/index.ts";
 import type { RangeCursor } from "../mvcc/index.ts";
 import { type EncodedKeyValue, encodePairs, type RangeResponse } from "../wire/index.ts";
 
-/** Records that are in memory already, taken as those of the store are. */
+/** A RangeCursor over records that are already in memory. */
 export class ListCursor implements RangeCursor {
   readonly revision: number;
   readonly #kvs: readonly EncodedKeyValue[];

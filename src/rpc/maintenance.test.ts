@@ -15,11 +15,11 @@ const moveTo = (targetID: bigint) => encodeMessage(MoveLeaderRequestSchema, { ta
 const VALIDATE = 0;
 const ENABLE = 1;
 const CANCEL = 2;
-/** As bytes, since one of the actions is none. */
+/** Encodes the action by hand, since one test needs an invalid one. */
 const downgradeOf = (action: number, version = "") =>
   Buffer.concat([Buffer.from([0x08, action]), encodeMessage(DowngradeRequestSchema, { version })]);
 
-test("move leader: only the leader is asked, for a voter it knows (MA-08)", async () => {
+test("MoveLeader: works only on the leader, and only for a known voter (MA-08)", async () => {
   const desk = new Desk();
   const move = async (target: bigint) => {
     const { code, message } = await desk.call("Maintenance/MoveLeader", moveTo(target));
@@ -36,7 +36,7 @@ test("move leader: only the leader is asked, for a voter it knows (MA-08)", asyn
   assert.deepEqual(desk.member.asked, [["move", 3n]]);
 });
 
-test("move leader: one that takes too long is told so; the answer has no header (MA-08, FR-28)", async () => {
+test("MoveLeader: the response has no header, and a slow transfer times out (MA-08, FR-28)", async () => {
   const desk = new Desk();
   desk.member.lead(1n);
   const { code, bytes } = await desk.call("Maintenance/MoveLeader", moveTo(2n));
@@ -47,7 +47,7 @@ test("move leader: one that takes too long is told so; the answer has no header 
   assert.equal(late.message, "etcdserver: request timed out, leader transfer took too long");
 });
 
-test("downgrade: validating says which version the cluster has and changes nothing (MA-09)", async () => {
+test("Downgrade: validate returns the cluster version and changes nothing (MA-09)", async () => {
   const desk = new Desk();
   const answer = await desk.ok(
     "Maintenance/Downgrade",
@@ -59,7 +59,7 @@ test("downgrade: validating says which version the cluster has and changes nothi
   assert.deepEqual(desk.member.asked, []);
 });
 
-test("downgrade: refusals, validating and enabling alike (MA-09)", async () => {
+test("Downgrade: validate and enable refuse the same requests (MA-09)", async () => {
   const desk = new Desk();
   const refused = async (version: string, error: (typeof errors)["NoLeader"]) => {
     for (const action of [VALIDATE, ENABLE]) {
@@ -79,7 +79,7 @@ test("downgrade: refusals, validating and enabling alike (MA-09)", async () => {
   assert.deepEqual(desk.member.asked, []);
 });
 
-test("downgrade: enabling goes through the log (MA-09)", async () => {
+test("Downgrade: enable goes through the log (MA-09)", async () => {
   const desk = new Desk();
   await desk.ok("Maintenance/Downgrade", downgradeOf(ENABLE, "3.6"), DowngradeResponseSchema);
   assert.deepEqual(desk.member.asked, [
@@ -90,7 +90,7 @@ test("downgrade: enabling goes through the log (MA-09)", async () => {
   assert.deepEqual({ code: late.code, message: late.message }, seen(errors.Timeout));
 });
 
-test("downgrade: cancelling is answered OK, also when none is under way (MA-09)", async () => {
+test("Downgrade: cancel always succeeds, even with no downgrade in progress (MA-09)", async () => {
   const desk = new Desk();
   const cancel = () =>
     desk.ok("Maintenance/Downgrade", downgradeOf(CANCEL), DowngradeResponseSchema);
@@ -105,13 +105,13 @@ test("downgrade: cancelling is answered OK, also when none is under way (MA-09)"
   await cancel();
 });
 
-test("downgrade: an action that does not exist is refused (MA-09)", async () => {
+test("Downgrade: an unknown action is refused (MA-09)", async () => {
   const desk = new Desk();
   const answer = await desk.call("Maintenance/Downgrade", downgradeOf(99, "3.6"));
   assert.deepEqual({ code: answer.code, message: answer.message }, seen(errors.UnknownMethod));
 });
 
-test("status: answered by anybody at any time, with what is wrong in it (MA-03, FR-26)", async () => {
+test("Status: a learner without a leader answers, and lists the errors (MA-03, FR-26)", async () => {
   const desk = new Desk();
   desk.member.lead(0n);
   desk.member.isLearner = true;
@@ -128,8 +128,8 @@ test("status: answered by anybody at any time, with what is wrong in it (MA-03, 
   assert.equal(status.downgradeInfo?.targetVersion, "3.6.0");
 });
 
-test("snapshot: ended by the server while its reader is behind → the view of the store is released", async () => {
-  // Only a cancel of the client ended the wait for room: the store kept every page of that moment.
+test("Snapshot: the store's view is released when the server ends a stalled stream", async () => {
+  // Regression: only a client's cancel ended the wait for drain, so the view pinned its pages.
   const desk = new Desk();
   let isReleased = false;
   async function* chunks() {
@@ -153,8 +153,8 @@ test("snapshot: ended by the server while its reader is behind → the view of t
   assert.equal(isReleased, true);
 });
 
-/** A job that saved to a dead mount every hour left a thread of 25 MB behind each time. */
-test("snapshot: more at once than the store is read by → refused, until one ends (MA-07)", async () => {
+/** Regression: an hourly backup to a dead mount leaked a 25 MB thread each time. */
+test("Snapshot: calls over the concurrency limit are refused until one ends (MA-07)", async () => {
   const desk = new Desk();
   Object.assign(desk.member, { snapshot: () => new Promise(() => {}) });
   const ask = () => {
@@ -176,11 +176,10 @@ test("snapshot: more at once than the store is read by → refused, until one en
 });
 
 /**
- * A job asked for the hash of a large store, gave up waiting, and asked again. What it had given up
- * went on, each with a view of its own, until the store had no room for another reader: the next
- * entry that had to read a record ended the member.
+ * Regression: a job kept timing out on a large store's hash and retrying. Each abandoned hash kept
+ * its view until the store ran out of readers, and the next apply that read a record was fatal.
  */
-test("hash: more at once than the store is read by → refused, until one is done (MA-05)", async () => {
+test("Hash, HashKV: calls over the concurrency limit are refused until one ends (MA-05)", async () => {
   const desk = new Desk();
   const done: ((outcome: object) => void)[] = [];
   const hashKv = () => new Promise((resolve) => done.push(resolve));
@@ -203,9 +202,9 @@ test("hash: more at once than the store is read by → refused, until one is don
   assert.deepEqual([codes.length, done.length], [0, 17]);
 });
 
-// Hashing takes seconds in a large store. The header had the revision of the end of it, so that who
-// compared members by revision and hash, as one does with etcd before 3.6, found them to differ.
-test("hashKv: writes while it hashes → the header has the revision that was hashed (MA-06)", async () => {
+// Regression: the header had the revision at the end of hashing, which can take seconds. Tools that
+// compare members by header revision and hash, as with etcd before 3.6, saw a mismatch.
+test("HashKV: the header has the hashed revision despite concurrent writes (MA-06)", async () => {
   const desk = new Desk();
   const hashKv = () => {
     desk.member.currentRevision = 50;

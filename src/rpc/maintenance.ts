@@ -1,4 +1,4 @@
-/** etcdserverpb.Maintenance: about members, not about the keys. */
+/** etcdserverpb.Maintenance: alarms, status, hashes, snapshots and other member operations. */
 import { errors } from "../errors/index.ts";
 import type { Method, ServerStream } from "../grpc/index.ts";
 import type { SnapshotStream } from "../member/index.ts";
@@ -32,9 +32,9 @@ import {
 import { downgrade } from "./downgrade.ts";
 import { checkAlarm } from "./validate.ts";
 
-/** Each is read by a thread of its own, and keeps the store from using its old pages again. */
+/** Each snapshot has its own reader thread, and keeps the store from reusing old pages. */
 const SNAPSHOTS_MAX = 16;
-/** Each has a view of the store too, and goes on when its client has given up. */
+/** Each hash also holds a view of the store, and runs on after its client gives up. */
 const HASHES_MAX = 16;
 
 export function maintenanceMethods(context: RpcContext): [string, Method][] {
@@ -100,7 +100,7 @@ function alarm(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   );
 }
 
-/** As Status lists an alarm (MA-03). */
+/** Formats an alarm for the `errors` field of Status (MA-03). */
 function formatAlarm({ memberId, alarm }: AlarmMember): string {
   return `memberID:${memberId} alarm:${alarmName(alarm)}`;
 }
@@ -141,7 +141,7 @@ async function hashKv(context: RpcContext, call: ServerStream, bytes: Buffer): P
   const outcome = taken ?? (await maintenance.hashKv(Number(revision)));
   if ("code" in outcome) return refuseCall(context, call, outcome);
   const header = coldHeader(context);
-  // The store has gone on meanwhile.
+  // The store may have advanced during hashing, so report the hashed revision.
   if (revision <= 0n) header.revision = BigInt(outcome.hashRevision);
   call.respond(
     encodeMessage(HashKVResponseSchema, {
@@ -153,7 +153,7 @@ async function hashKv(context: RpcContext, call: ServerStream, bytes: Buffer): P
   );
 }
 
-/** Asked of the leader, for a voter (MA-08). The answer has no header (FR-28). */
+/** Must be sent to the leader, and name a voter (MA-08). The response has no header (FR-28). */
 function moveLeader(context: RpcContext, call: ServerStream, bytes: Buffer): void {
   const { member } = context;
   const { targetID } = decodeMessage(MoveLeaderRequestSchema, bytes);
@@ -175,9 +175,9 @@ function defragment(context: RpcContext, call: ServerStream): void {
 
 /** The file in pieces, then its SHA-256 in a message of its own (MA-07). */
 async function snapshot(context: RpcContext, call: ServerStream): Promise<void> {
-  let goOn = () => {};
-  call.onDrain = () => goOn();
-  call.atEnd(() => goOn());
+  let resume = () => {};
+  call.onDrain = () => resume();
+  call.atEnd(() => resume());
   const stream: SnapshotStream = await context.member.maintenance.snapshot();
   for await (const { remainingBytes, blob } of stream.chunks) {
     if (call.isOver) return;
@@ -188,7 +188,7 @@ async function snapshot(context: RpcContext, call: ServerStream): Promise<void> 
     });
     if (call.send(message) || call.isOver) continue;
     await new Promise<void>((resolve) => {
-      goOn = resolve;
+      resume = resolve;
     });
   }
   attempt(context, call, () => call.end());

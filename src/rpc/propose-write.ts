@@ -1,6 +1,6 @@
 /**
- * Proposes a client's write only if the caller may touch its keys. The apply decides again, and
- * finally; this check keeps a caller without permission from growing the log or testing the quota.
+ * Proposes a client's write only if the caller may touch its keys. The apply makes the final
+ * decision; this check keeps an unauthorized caller from growing the log or probing the quota.
  */
 import type { ApplyResponse } from "../apply/index.ts";
 import type { ServerCall } from "../grpc/index.ts";

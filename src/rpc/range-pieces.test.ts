@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RangePieces } from "./range-pieces.ts";
 
-test("range pieces: one that was released → handed out again, empty; released twice → an error", () => {
+test("RangePieces: a released piece is reused empty, and a double release asserts", () => {
   const pieces = new RangePieces();
   const piece = pieces.acquire();
   piece.byte(1);
@@ -13,7 +13,7 @@ test("range pieces: one that was released → handed out again, empty; released 
   assert.equal(piece.length, 0);
 });
 
-test("range pieces: one that a large record has grown → counted by its size, and not kept", () => {
+test("RangePieces: a piece that has grown counts at its full size, and is not reused", () => {
   const pieces = new RangePieces();
   const piece = pieces.acquire();
   assert.equal(pieces.isExhausted, false);

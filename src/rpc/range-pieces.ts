@@ -7,7 +7,7 @@ import { assert, ByteWriter } from "../base/index.ts";
 /** A piece is full from this size on. The record that fills it may end beyond. */
 export const PIECE_BYTES = 256 * 1024;
 const CAPACITY_BYTES = PIECE_BYTES + 32 * 1024;
-/** While the pieces in use are larger together, each response stops after its current slice. */
+/** Once the pieces in use reach this size, responses stop buffering after their current slice. */
 const IN_USE_BYTES_MAX = 16 * 1024 * 1024;
 /** Enough for a few pages of Kubernetes objects at once. */
 const FREE_MAX = 16;

@@ -9,8 +9,8 @@ import {
 } from "../wire/index.ts";
 import { Desk } from "./fixture.test.ts";
 
-test("rangeStream: a write is acknowledged while it asks whether it is up to date → shown (RS-07)", async () => {
-  // The revision was taken when the request came, so that a follower showed what it had then.
+test("RangeStream: sees a write that is applied during its ReadIndex round (RS-07)", async () => {
+  // Regression: the revision was taken when the request arrived, so followers served stale data.
   const desk = new Desk();
   const { member } = desk;
   member.readIndex = (waiter) => {

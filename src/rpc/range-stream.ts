@@ -34,7 +34,7 @@ export function serveRangeStream(
   const refusal = checkRange(request) ?? checkStreamable(request);
   if (refusal !== undefined) return failCall(call, refusal);
   if (request.sortTarget !== SortTarget.KEY) return serveRange(context, asUnaryRange(call), bytes);
-  // Made only when it may read: it takes the revision of that moment.
+  // Construct it only after the ReadIndex round: the constructor takes the current revision.
   const start = (): void => {
     context.access.requireRange(call, request);
     new RangeStream(context, call, request).start();

@@ -33,8 +33,8 @@ import { leaseMethods } from "./lease.ts";
 import { maintenanceMethods } from "./maintenance.ts";
 import { watchMethods } from "./watch.ts";
 
-/** So often those who only listen are told what has become of the member's state. */
-const DOUBT_CHECK_MS = 1_000;
+/** How often open streams and health watchers are checked for a change in quarantine. */
+const QUARANTINE_CHECK_MS = 1_000;
 
 export interface Rpc {
   readonly methods: MethodTable;
@@ -57,7 +57,7 @@ export function openRpc(options: RpcOptions): Rpc {
   );
   const versions = new ClientVersions();
   const gate = new Gate(options);
-  const doubtCheck = options.timers.every(DOUBT_CHECK_MS, () => {
+  const quarantineCheck = options.timers.every(QUARANTINE_CHECK_MS, () => {
     gate.checkDoubt();
     health.refresh();
   });
@@ -81,7 +81,7 @@ export function openRpc(options: RpcOptions): Rpc {
     methods,
     clientRequests: versions.counts,
     drain: () => {
-      doubtCheck.cancel();
+      quarantineCheck.cancel();
       gate.close();
       health.stop();
     },

@@ -34,7 +34,7 @@ const nested = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => (
 const check = (success: RequestOp[], failure: RequestOp[] = []) =>
   checkTxn(branch(success, failure), 128);
 
-test("validate: an empty key is refused everywhere (KV-01, PU-01, DL-01)", () => {
+test("validate: an empty key is refused in a range, put or delete (KV-01, PU-01, DL-01)", () => {
   assert.equal(checkRange(emptyRangeRequest()), errors.EmptyKey);
   assert.equal(checkPut(emptyPutRequest()), errors.EmptyKey);
   assert.equal(checkDeleteRange(emptyDeleteRangeRequest()), errors.EmptyKey);
@@ -49,7 +49,7 @@ test("validate: a sort order or target that does not exist is refused (KV-04)", 
   assert.equal(checkRange({ ...request, sortOrder: 2, sortTarget: 4 }), undefined);
 });
 
-test("validate: a value or lease beside the flag that ignores it is refused (PU-04, PU-05)", () => {
+test("checkPut: a value with ignore_value, or a lease with ignore_lease, is refused (PU-04, PU-05)", () => {
   const request = { ...emptyPutRequest(), key: "k" };
   const withValue = { ...request, ignoreValue: true, value: Buffer.from("v") };
   assert.equal(checkPut(withValue), errors.ValueProvided);
@@ -57,7 +57,7 @@ test("validate: a value or lease beside the flag that ignores it is refused (PU-
   assert.equal(checkPut({ ...request, ignoreValue: true, ignoreLease: true }), undefined);
 });
 
-test("validate: too many operations, counted per list and passed down (TX-02, FR-09)", () => {
+test("checkTxn: the operation limit applies per list, and nested lists get the remainder (TX-02, FR-09)", () => {
   const many = (count: number) => Array.from({ length: count }, (_, at) => put(`k${at}`));
   assert.equal(check(many(128)), undefined);
   assert.equal(check(many(129)), errors.TooManyOps);
@@ -69,7 +69,7 @@ test("validate: too many operations, counted per list and passed down (TX-02, FR
   assert.equal(checkTxn(compares, 128), errors.TooManyOps);
 });
 
-test("validate: each operation inside a transaction is checked as if it stood alone (TX-03)", () => {
+test("checkTxn: each operation is validated like a standalone request (TX-03)", () => {
   assert.equal(check([range("")]), errors.EmptyKey);
   assert.equal(check([], [del("")]), errors.EmptyKey);
   assert.equal(check([{ kind: "none" }]), errors.KeyNotFound);
@@ -78,7 +78,7 @@ test("validate: each operation inside a transaction is checked as if it stood al
   assert.equal(checkTxn({ ...branch([]), compare: [compare] }, 128), errors.EmptyKey);
 });
 
-test("validate: a key that one branch writes twice is refused (TX-04)", () => {
+test("checkTxn: a key that one branch writes twice is refused (TX-04)", () => {
   assert.equal(check([put("a"), put("a")]), errors.DuplicateKey);
   assert.equal(check([put("b"), del("a", "c")]), errors.DuplicateKey);
   assert.equal(check([del("a"), put("a")]), errors.DuplicateKey);
@@ -86,7 +86,7 @@ test("validate: a key that one branch writes twice is refused (TX-04)", () => {
   assert.equal(check([put("a")], [put("a")]), undefined, "the branches exclude each other");
 });
 
-test("validate: nested branches may overlap each other, not what stands around them (TX-04)", () => {
+test("checkTxn: nested branches may overlap each other, but not the operations around them (TX-04)", () => {
   assert.equal(check([nested([put("a")], [put("a")])]), undefined);
   assert.equal(check([nested([put("a")]), put("a")]), errors.DuplicateKey);
   assert.equal(check([nested([put("a")]), nested([put("a")])]), errors.DuplicateKey);
@@ -94,17 +94,17 @@ test("validate: nested branches may overlap each other, not what stands around t
   assert.equal(check([del("a", "z"), nested([nested([], [put("m")])])]), errors.DuplicateKey);
 });
 
-test("validate: an end of \\0 is compared literally, as etcd does (TX-04)", () => {
+test("checkTxn: a range end of \\0 is compared literally, as in etcd (TX-04)", () => {
   assert.equal(check([del("a", "\0"), put("b")]), undefined);
 });
 
-test("validate: many overlapping deletes join to one interval and still refuse (TX-04)", () => {
+test("checkTxn: a put within many overlapping deletes is refused (TX-04)", () => {
   const deletes = Array.from({ length: 100 }, (_, at) => del(`k${at}`, `k${at + 2}`));
   assert.equal(check([...deletes, put("k50")]), errors.DuplicateKey);
   assert.equal(check([...deletes, put("j")]), undefined);
 });
 
-test("validate: an alarm action or type that does not exist is refused (MA-01, DV-01)", () => {
+test("checkAlarm: an unknown action or type is refused (MA-01, DV-01)", () => {
   const memberId = 1n;
   assert.equal(checkAlarm({ action: 99, memberId, alarm: 1 }), errors.InvalidAlarm);
   assert.equal(checkAlarm({ action: 1, memberId, alarm: 3 }), errors.InvalidAlarm);
@@ -112,9 +112,9 @@ test("validate: an alarm action or type that does not exist is refused (MA-01, D
   assert.equal(checkAlarm({ action: 2, memberId, alarm: 2 }), undefined);
 });
 
-// `health` sends operators to `etcdctl alarm disarm` when such a member never comes back; it was
-// refused, and the alarm stood for ever.
-test("validate: TIME_TRAVEL is asked for and lifted by anyone, raised by members alone (MA-01)", () => {
+// Regression: `health` recommends `etcdctl alarm disarm` if a rolled-back member never returns, but
+// that was refused, so the alarm stayed forever.
+test("checkAlarm: clients may list and disarm TIME_TRAVEL, but not raise it (MA-01)", () => {
   const of = { memberId: 1n, alarm: AlarmType.TIME_TRAVEL };
   assert.equal(checkAlarm({ ...of, action: AlarmAction.GET }), undefined);
   assert.equal(checkAlarm({ ...of, action: AlarmAction.DEACTIVATE }), undefined);

@@ -1,6 +1,6 @@
 /**
- * What is refused before a request is proposed or read: the same checks for a request
- * that stands alone and for one inside a transaction. Pure; answers the refusal or undefined.
+ * Validates requests before they are proposed or read, with the same checks for a standalone
+ * request and for one inside a transaction. Pure; each check returns an error or undefined.
  */
 import type { Key } from "../base/index.ts";
 import { type EtcdError, errors } from "../errors/index.ts";
@@ -49,13 +49,13 @@ export function checkTxn(request: TxnRequest, operationsMax: number): Refusal {
 export function checkAlarm(request: AlarmRequest): Refusal {
   const { action, alarm } = request;
   if (action < AlarmAction.GET || action > AlarmAction.DEACTIVATE) return errors.InvalidAlarm;
-  // Raised by members alone, and lifted by whoever knows that the member will not come back.
+  // Only members raise it. An operator may disarm it if the member will not come back.
   if (alarm === AlarmType.TIME_TRAVEL && action !== AlarmAction.ACTIVATE) return undefined;
   const isKnown = alarm >= AlarmType.NONE && alarm <= AlarmType.CORRUPT;
   return isKnown ? undefined : errors.InvalidAlarm;
 }
 
-/** Counts and fields, depth first. A nested transaction gets what its parent left (TX-02). */
+/** Checks counts and fields, depth first. Nested transactions get the unused budget (TX-02). */
 function checkTxnShape(request: TxnRequest, budget: number): Refusal {
   const widest = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (widest > budget) return errors.TooManyOps;
@@ -93,9 +93,9 @@ interface Writes {
 }
 
 /**
- * [lo, hi), compared literally: etcd gives a "\0" end no special meaning here. Lists of them are
- * sorted and disjoint, so that joining two takes one pass: a request is at most 128 wide in sum
- * over its levels, which bounds the work whatever a client sends.
+ * [lo, hi), compared literally: etcd gives a "\0" end no special meaning here. Lists of intervals
+ * are sorted and disjoint, so joining two takes one pass. `--max-txn-ops` limits the sum of the
+ * list lengths along each nesting path.
  */
 interface Interval {
   readonly lo: Key;

@@ -31,7 +31,7 @@ import {
 } from "../wire/index.ts";
 import { type CallerClient, failedWith } from "./caller-client.ts";
 
-/** Of the lease that is granted to a caller who brings none. Nobody renews it. */
+/** The TTL of the lease granted to a caller that brings none. Nobody renews it. */
 const DEFAULT_TTL_SECONDS = 60;
 
 /** A contender's key, and the revision that created it. */
@@ -41,7 +41,7 @@ export interface Place {
 }
 
 export interface Joined extends Place {
-  /** Of this call's write: the create revision, unless the call adopted the key. */
+  /** The revision of this call's write: the create revision, unless it adopted the key. */
   readonly modRevision: number;
   readonly isFirst: boolean;
 }

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import type { WatchSink } from "../watch/index.ts";
 import { Desk } from "./fixture.test.ts";
 
-/** 200 clients with `prev_kv` and a delete of 8 MB took 2.6 GB. */
-test("watch: 20 clients are sent the same 8 MB → they are in memory once", async () => {
+/** Regression: an 8 MB delete sent to 200 clients with `prev_kv` took 2.6 GB. */
+test("Watch: 8 MB of events for 20 clients are held in memory once", async () => {
   const desk = new Desk();
   const sinks: WatchSink[] = [];
   const open = desk.member.openWatchStream.bind(desk.member);

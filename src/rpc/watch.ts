@@ -1,6 +1,6 @@
 /**
- * etcdserverpb.Watch: one hub stream per gRPC stream. The hub decides what is sent and when; this
- * file turns it into WatchResponse messages and the connection's room into `ready`.
+ * etcdserverpb.Watch: one hub stream per gRPC stream. The hub decides what is sent and when. This
+ * file encodes the WatchResponse messages, and calls `ready` when the connection drains.
  */
 import { EtcdError, errors, statusText } from "../errors/index.ts";
 import type { Method, ServerStream } from "../grpc/index.ts";
@@ -33,7 +33,7 @@ class WatchCall implements WatchSink {
   /** The last fragment of a response is still to come. */
   #isInFragments = false;
   readonly #permissions = new WatchPermissions();
-  /** Of the watch that is being created. */
+  /** The caller and range of the watch that is being created. */
   #creating: WatchedKeys | undefined;
   /** Set while watches are canceled because their permission is gone. */
   #cancelReason = "";
@@ -133,11 +133,11 @@ class WatchCall implements WatchSink {
     }
     this.#call.beginMessage(writer.length + encodedEvents.length);
     this.#call.sendPiece(writer.view());
-    // All who watch the same are sent the same buffer.
+    // Watchers of the same events share this buffer.
     return this.#sent(this.#call.sendPiece(encodedEvents, false), isFragment);
   }
 
-  /** What the client asks between two fragments waits: nothing may come before the last one. */
+  /** Pauses requests between fragments, since no other response may come before the last one. */
   #sent(hasRoom: boolean, isFragment: boolean): boolean {
     const wasInFragments = this.#isInFragments;
     this.#isInFragments = isFragment;
@@ -169,7 +169,7 @@ class WatchCall implements WatchSink {
       events: [],
     });
     const hasRoom = this.#call.send(writer.view());
-    // A client that does not read its answers may not ask for more of them.
+    // Take no more requests from a client that does not read its responses.
     if (!hasRoom) this.#call.pauseMessages();
     return this.#sent(hasRoom, false);
   }
