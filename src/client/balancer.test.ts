@@ -4,7 +4,7 @@ import { errors } from "../errors/index.ts";
 import { headerAnswer, rangeAnswer, World } from "./fixture.test.ts";
 import { EXTRA_ENDPOINTS_MAX } from "./limits.ts";
 
-test("balance: reads go to all connected endpoints in turn", async () => {
+test("Balancer: reads go round-robin to all connected endpoints", async () => {
   const world = new World(3);
   await world.connectAll();
   for (let count = 0; count < 9; count += 1) await world.end(world.client.kv.get("k"));
@@ -15,7 +15,7 @@ test("balance: reads go to all connected endpoints in turn", async () => {
   world.client.close();
 });
 
-test("balance: an endpoint that could not serve is left alone while others can", async () => {
+test("Balancer: an endpoint that returned UNAVAILABLE is avoided for a while", async () => {
   const world = new World(3);
   await world.connectAll();
   world.server(1).fate = () => errors.NoLeader;
@@ -27,7 +27,7 @@ test("balance: an endpoint that could not serve is left alone while others can",
   world.client.close();
 });
 
-test("failover: a killed endpoint's share goes to the others, and back when it is there", async () => {
+test("Balancer: calls fail over from a killed endpoint, and return when it is back", async () => {
   const world = new World(2);
   await world.connectAll();
   world.server(0).kill();
@@ -40,7 +40,7 @@ test("failover: a killed endpoint's share goes to the others, and back when it i
   world.client.close();
 });
 
-test("failover: rests between attempts to connect grow to a bound", async () => {
+test("Link: the reconnect backoff grows up to a maximum", async () => {
   const world = new World(1);
   world.server(0).isDown = true;
   const call = world.client.kv.get("k", { timeoutMs: 60_000 });
@@ -52,7 +52,7 @@ test("failover: rests between attempts to connect grow to a bound", async () => 
   world.client.close();
 });
 
-test("failover: a host that takes connections and says nothing has failed in time", async () => {
+test("Link: a host that accepts a connection but never responds times out", async () => {
   const world = new World(1, { connectTimeoutMs: 500 });
   world.server(0).isMute = true;
   const call = world.client.kv.get("k", { failFast: true });
@@ -62,7 +62,7 @@ test("failover: a host that takes connections and says nothing has failed in tim
   world.client.close();
 });
 
-test("failover: a server that went silent is dropped by keepalive, its read asked anew", async () => {
+test("Link: keepalive drops a silent server, and its read is retried on another", async () => {
   const world = new World(2, { timeoutMs: 60_000 });
   await world.connectAll();
   const silent = world.server(0);
@@ -81,7 +81,7 @@ test("failover: a server that went silent is dropped by keepalive, its read aske
   world.client.close();
 });
 
-test("failover: a server that stopped answering gets no more than a second's calls", async () => {
+test("Balancer: a server that stops responding gets no new calls after one second", async () => {
   const world = new World(2);
   await world.connectAll();
   const [stopped, other] = [world.server(0), world.server(1)];
@@ -97,7 +97,7 @@ test("failover: a server that stopped answering gets no more than a second's cal
   await world.end(Promise.allSettled(ends));
 });
 
-test("failover: a server that goes away finishes its calls, new ones go elsewhere", async () => {
+test("Balancer: a draining server finishes its calls, and new calls go elsewhere", async () => {
   const world = new World(2);
   await world.connectAll();
   const [leaving, staying] = [world.server(0), world.server(1)];
@@ -120,7 +120,7 @@ test("failover: a server that goes away finishes its calls, new ones go elsewher
   world.client.close();
 });
 
-test("endpoints: replaced ones are closed, kept ones keep their connection", async () => {
+test("setEndpoints: closes removed endpoints and keeps the other connections", async () => {
   const world = new World(3);
   await world.connectAll();
   world.client.setEndpoints(["http://s0:1/", "s2:1"]);
@@ -143,8 +143,8 @@ test("endpoints: replaced ones are closed, kept ones keep their connection", asy
   world.client.close();
 });
 
-test("endpoints: replaced while a write is under way there → it is answered first", async () => {
-  // The write failed, and nobody could tell whether it had been done.
+test("setEndpoints: a write in flight on a removed endpoint completes first", async () => {
+  // Regression: the write failed with an unknown outcome.
   const world = new World(2);
   await world.connectAll();
   for (const server of world.servers) server.fate = () => "silence";
@@ -163,7 +163,7 @@ test("endpoints: replaced while a write is under way there → it is answered fi
   world.client.close();
 });
 
-test("endpoints: replaced while a call is under way there → the client's end ends it", async () => {
+test("Client.close: ends a call in flight on a removed endpoint", async () => {
   const world = new World(2);
   world.server(0).fate = () => "silence";
   const call = world.client.kv.put("k", "v", { endpoint: "s0:1" });
@@ -175,7 +175,7 @@ test("endpoints: replaced while a call is under way there → the client's end e
   assert.equal(world.server(0).connections, 0);
 });
 
-test("endpoints: one that is named is asked alone, also when it is not the client's", async () => {
+test("Balancer: a pinned call goes only to its endpoint, even an unconfigured one", async () => {
   const world = new World(2);
   world.client.setEndpoints(["http://s0:1"]);
   await world.end(world.client.kv.get("k", { endpoint: "s1:1" }));
@@ -189,8 +189,8 @@ test("endpoints: one that is named is asked alone, also when it is not the clien
   assert.equal(world.server(1).connections, 0);
 });
 
-test("endpoints: one that is waited for by name is replaced → the wait goes on", async () => {
-  // The wait was for a connection that had been given up for good: a watch hung for ever.
+test("setEndpoints: calls pinned to a removed endpoint keep waiting for it", async () => {
+  // Regression: they waited for a link that was closed, so a watch hung forever.
   const world = new World(2);
   world.server(0).isDown = true;
   const watch = world.client.watch("k", { endpoint: "s0:1" });
@@ -204,7 +204,7 @@ test("endpoints: one that is waited for by name is replaced → the wait goes on
   world.client.close();
 });
 
-test("endpoints: one that is asked by name is replaced, and lost → asked there anew", async () => {
+test("setEndpoints: a pinned read is retried on a removed endpoint after a disconnect", async () => {
   const world = new World(2);
   const server = world.server(0);
   server.fate = () => "silence";
@@ -219,7 +219,7 @@ test("endpoints: one that is asked by name is replaced, and lost → asked there
   world.client.close();
 });
 
-test("endpoints: too many are waited for by name → the first of them is told", async () => {
+test("Balancer: with too many pinned endpoints, calls waiting for the oldest fail", async () => {
   const world = new World(EXTRA_ENDPOINTS_MAX + 2);
   for (const server of world.servers) server.isDown = true;
   const [own, ...others] = world.client.endpoints as [string, ...string[]];
@@ -235,9 +235,9 @@ test("endpoints: too many are waited for by name → the first of them is told",
   }
 });
 
-test("endpoints: another is asked by name → nothing that waits for the client's goes there", async () => {
-  // A write that waited for its cluster was sent to the first endpoint that came up, be it one of
-  // another cluster whose status was asked for.
+test("Balancer: an unpinned call never goes to an endpoint that is not configured", async () => {
+  // Regression: a waiting write went to the first endpoint that connected, even one of another
+  // cluster that was only asked for its status.
   const world = new World(2, { endpoints: ["http://s0:1"] });
   const [own, other] = [world.server(0), world.server(1)];
   own.isDown = true;

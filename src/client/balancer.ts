@@ -1,6 +1,6 @@
 /**
- * The endpoints of a client: calls go to the connected ones in turn, those that lately could not
- * serve come last, and calls wait here while none is connected.
+ * Picks an endpoint for each call: round-robin over the connected ones, with those that failed
+ * recently last. Calls wait here while none is connected.
  */
 import { Code } from "../errors/index.ts";
 import type { Clock } from "../io/index.ts";
@@ -8,13 +8,13 @@ import { ClientError, closing } from "./error.ts";
 import { EXTRA_ENDPOINTS_MAX, SUSPECT_MS, WAITING_CALLS_MAX } from "./limits.ts";
 import { Link, type LinkEvents, type LinkOptions } from "./link.ts";
 
-/** Who waits for a connection. */
+/** A call that waits for a connection. */
 export interface Waiter {
-  /** Set: only this one will do, whether it is the client's or not. */
+  /** If set, the call is pinned to this endpoint, which need not be a configured one. */
   readonly endpoint: string | undefined;
-  /** Does not wait for a second attempt to connect. */
+  /** Fail as soon as every candidate endpoint has failed to connect. */
   readonly failFast: boolean;
-  /** Called once, or `fail`. */
+  /** At most one of `connected` and `failed` is called for each wait. */
   connected(link: Link): void;
   failed(error: ClientError): void;
 }
@@ -23,20 +23,20 @@ export class Balancer implements LinkEvents {
   readonly #options: LinkOptions;
   readonly #clock: Clock;
   #links: Link[];
-  /** Endpoints that were named by a call, the longest unused first. */
+  /** Links for pinned endpoints that are not configured, least recently used first. */
   readonly #extra = new Map<string, Link>();
-  /** No longer the client's, with calls that are still under way. */
+  /** Links removed by `setEndpoints` that still have calls in flight. */
   #retired: Link[] = [];
   readonly #waiters = new Set<Waiter>();
-  readonly #resting = new Set<Waiter>();
-  #turn: number;
-  #isAwake = false;
+  readonly #backingOff = new Set<Waiter>();
+  #nextIndex: number;
+  #isStarted = false;
   isClosed = false;
 
   constructor(endpoints: readonly string[], options: LinkOptions, turn: number) {
     this.#options = options;
     this.#clock = options.clock;
-    this.#turn = turn;
+    this.#nextIndex = turn;
     this.#links = endpoints.map((endpoint) => new Link(endpoint, options, this));
   }
 
@@ -49,8 +49,8 @@ export class Balancer implements LinkEvents {
   }
 
   /**
-   * Endpoints in both lists keep their connections. The others answer the unary calls that they
-   * have; then their streams end, which go on elsewhere.
+   * Endpoints in both lists keep their connections. Removed ones finish their unary calls and then
+   * close; watches and lease renewals resume on another endpoint.
    */
   setEndpoints(endpoints: readonly string[]): void {
     const kept = new Map(this.#links.map((link) => [link.endpoint, link]));
@@ -61,14 +61,14 @@ export class Balancer implements LinkEvents {
     });
     for (const link of kept.values()) link.retire();
     this.#retired = [...this.#retired, ...kept.values()].filter(({ isClosed }) => !isClosed);
-    if (this.#isAwake) for (const link of this.#links) link.wake();
-    // An endpoint that was named need not be the client's: who waits for it waits on.
+    if (this.#isStarted) for (const link of this.#links) link.wake();
+    // A pinned call keeps waiting even if its endpoint was removed.
     for (const { endpoint } of this.#waiters) {
       if (endpoint !== undefined) this.linkOf(endpoint).wake();
     }
   }
 
-  /** The link of one endpoint, the client's own or another. */
+  /** Returns the link to `endpoint`, and creates an extra one if it is not configured. */
   linkOf(endpoint: string): Link {
     const own = this.#links.find((link) => link.endpoint === endpoint);
     if (own !== undefined) return own;
@@ -94,46 +94,43 @@ export class Balancer implements LinkEvents {
     }
   }
 
-  /**
-   * The connected endpoint whose turn it is, or the one that is named; undefined when none is
-   * connected.
-   */
+  /** Returns the next connected link, or that of `endpoint`; undefined if not connected. */
   pick(endpoint?: string): Link | undefined {
     if (endpoint !== undefined) {
       const named = this.linkOf(endpoint);
       return named.client === undefined ? undefined : named;
     }
-    if (!this.#isAwake) this.#wakeAll();
+    if (!this.#isStarted) this.#connectAll();
     const nowMs = this.#clock.monotonicMs();
     const count = this.#links.length;
     let second = -1;
     for (let step = 0; step < count; step += 1) {
-      const at = (this.#turn + step) % count;
+      const at = (this.#nextIndex + step) % count;
       const link = this.#links[at] as Link;
       if (link.client === undefined) continue;
       if (!link.isDoubtful(nowMs)) {
-        this.#turn = at + 1;
+        this.#nextIndex = at + 1;
         return link;
       }
       if (second < 0) second = at;
     }
     if (second < 0) return undefined;
-    this.#turn = second + 1;
+    this.#nextIndex = second + 1;
     return this.#links[second];
   }
 
-  /** All are connected to from the first call on that may go to any. */
-  #wakeAll(): void {
-    this.#isAwake = true;
+  /** Connects to all endpoints. This is deferred until the first call that is not pinned. */
+  #connectAll(): void {
+    this.#isStarted = true;
     for (const link of this.#links) link.wake();
   }
 
-  /** The member behind it could not serve: others are asked first for a while. */
+  /** Prefers other endpoints for SUSPECT_MS, because this member could not serve a call. */
   suspect(link: Link): void {
     link.suspectUntilMs = this.#clock.monotonicMs() + SUSPECT_MS;
   }
 
-  /** Tells the waiter of a connection, maybe before this returns. */
+  /** Queues the waiter until a link connects. It may fail before this returns. */
   wait(waiter: Waiter): void {
     if (this.isClosed) return waiter.failed(closing());
     if (this.#waiters.size >= WAITING_CALLS_MAX) {
@@ -141,33 +138,33 @@ export class Balancer implements LinkEvents {
       return waiter.failed(new ClientError(Code.RESOURCE_EXHAUSTED, text, { isUnprocessed: true }));
     }
     this.#waiters.add(waiter);
-    if (waiter.endpoint === undefined) this.#wakeAll();
+    if (waiter.endpoint === undefined) this.#connectAll();
     else this.linkOf(waiter.endpoint).wake();
-    if (waiter.failFast) this.#failHopeless(waiter);
+    if (waiter.failFast) this.#failIfUnreachable(waiter);
   }
 
-  /** It rests between attempts: it is told only of the client's end. */
+  /** Registers a call that is backing off, so that `close` can fail it at once. */
   rest(waiter: Waiter): void {
-    this.#resting.add(waiter);
+    this.#backingOff.add(waiter);
   }
 
   stopWaiting(waiter: Waiter): void {
     this.#waiters.delete(waiter);
-    this.#resting.delete(waiter);
+    this.#backingOff.delete(waiter);
   }
 
-  #wanted(waiter: Waiter): readonly Link[] {
+  #candidates(waiter: Waiter): readonly Link[] {
     return waiter.endpoint === undefined ? this.#links : [this.linkOf(waiter.endpoint)];
   }
 
-  /** Why none of the waiter's endpoints is connected; "" while one may still be. */
+  /** The connection errors of the waiter's endpoints; "" unless all of them have failed. */
   failureOf(waiter: Waiter): string {
-    const links = this.#wanted(waiter);
+    const links = this.#candidates(waiter);
     if (links.some((link) => link.failure === "")) return "";
     return links.map(({ failure }) => failure).join("; ");
   }
 
-  #failHopeless(waiter: Waiter): void {
+  #failIfUnreachable(waiter: Waiter): void {
     const detail = this.failureOf(waiter);
     if (detail === "" || !this.#waiters.delete(waiter)) return;
     const { endpoint } = waiter;
@@ -176,7 +173,7 @@ export class Balancer implements LinkEvents {
   }
 
   linkReady(link: Link): void {
-    // Of another endpoint, which may be of another cluster, only who names it is told.
+    // An extra endpoint may belong to another cluster, so only calls pinned to it may use it.
     const isOwn = this.#links.includes(link);
     for (const waiter of this.#waiters) {
       if (waiter.endpoint === undefined ? !isOwn : waiter.endpoint !== link.endpoint) continue;
@@ -187,16 +184,16 @@ export class Balancer implements LinkEvents {
   }
 
   linkFailed(): void {
-    for (const waiter of this.#waiters) if (waiter.failFast) this.#failHopeless(waiter);
+    for (const waiter of this.#waiters) if (waiter.failFast) this.#failIfUnreachable(waiter);
   }
 
   close(): void {
     this.isClosed = true;
     const links = [...this.#links, ...this.#extra.values(), ...this.#retired];
     for (const link of links) link.close();
-    const waiters = [...this.#waiters, ...this.#resting];
+    const waiters = [...this.#waiters, ...this.#backingOff];
     this.#waiters.clear();
-    this.#resting.clear();
+    this.#backingOff.clear();
     for (const waiter of waiters) waiter.failed(closing());
   }
 }

@@ -1,4 +1,4 @@
-/** What a call needs of the client that makes it. */
+/** The client state that a call depends on. */
 import type { HeaderList } from "../http2/index.ts";
 import type { Clock, Timers } from "../io/index.ts";
 import type { Balancer } from "./balancer.ts";
@@ -13,10 +13,10 @@ export interface CoreOptions {
   readonly timeoutMs: number;
   readonly sendBytesMax: number;
   readonly credentials: { readonly name: string; readonly password: string } | undefined;
-  /** A token that was got elsewhere; it is not renewed. */
+  /** An auth token supplied by the user. It is not renewed. */
   readonly token: string | undefined;
   readonly requireLeader: boolean;
-  /** Makes an endpoint's URL whole. */
+  /** Normalizes an endpoint to a URL with a scheme. */
   readonly endpointUrl: (endpoint: string) => string;
 }
 

@@ -34,62 +34,62 @@ export interface ClientOptions {
    * is https when `tls` is given. At least one.
    */
   readonly endpoints: readonly string[];
-  /** Makes "host:port" mean https, and says whom to trust and who we are. */
+  /** Trusted CAs and the client certificate. Also makes "host:port" mean https. */
   readonly tls?: TlsOptions | undefined;
   readonly user?: { readonly name: string; readonly password: string } | undefined;
-  /** A token that was got elsewhere, in place of `user`. */
+  /** An existing auth token, instead of `user`. It is not renewed. */
   readonly token?: string | undefined;
-  /** Stands before every key of kv, watch, lock and election. */
+  /** A prefix added to every key of KV calls, watches, locks and elections. */
   readonly namespace?: string | undefined;
-  /** For unary calls that do not say, milliseconds; Infinity = none. Default 10 000. */
+  /** Default timeout of unary calls, in milliseconds; Infinity = none. Default 10 000. */
   readonly timeoutMs?: number | undefined;
-  /** To reach an endpoint, TLS and HTTP/2 settings included, milliseconds. Default 5 000. */
+  /** Connection timeout in milliseconds, including TLS and HTTP/2 setup. Default 5 000. */
   readonly connectTimeoutMs?: number | undefined;
   /**
-   * A server that owes an answer and is silent for `timeMs` (default 6 000; servers refuse less
-   * than 5 000) is asked whether it is there; without a sign of life for `timeoutMs` (default
-   * 3 000) its connection is dropped.
+   * While a call is open, a server that is silent for `timeMs` (default 6 000; servers reject less
+   * than 5 000) is pinged. If it stays silent for another `timeoutMs` (default 3 000), the
+   * connection is dropped.
    */
   readonly keepalive?: {
     readonly timeMs?: number | undefined;
     readonly timeoutMs?: number | undefined;
     readonly permitWithoutStream?: boolean | undefined;
   };
-  /** Every call is refused by members that know of no leader. */
+  /** Makes members that have no leader reject calls at once. Default false. */
   readonly requireLeader?: boolean | undefined;
-  /** Largest request sent, bytes. Default 2 MiB. */
+  /** Maximum request size in bytes. Default 2 MiB. */
   readonly sendBytesMax?: number | undefined;
-  /** Largest message taken, bytes. Default 2 GiB. */
+  /** Maximum response size in bytes. Default 2 GiB. */
   readonly receiveBytesMax?: number | undefined;
   readonly userAgent?: string | undefined;
 }
 
 export interface TlsOptions {
-  /** PEM. Missing: the authorities that Node trusts. */
+  /** CA certificates in PEM. Default: the CAs that Node.js trusts. */
   readonly ca?: string | Buffer | undefined;
-  /** PEM; with `key`, for servers that ask who we are. */
+  /** Client certificate in PEM, used with `key` for mutual TLS. */
   readonly cert?: string | Buffer | undefined;
   readonly key?: string | Buffer | undefined;
-  /** Takes any certificate. Whoever stands between may then read and change everything. */
+  /** Accepts any server certificate, which allows man-in-the-middle attacks. */
   readonly insecureSkipVerify?: boolean | undefined;
-  /** The name that the certificate must be good for, instead of the endpoint's host. */
+  /** The name to verify the server certificate against. Default: the endpoint's host. */
   readonly serverName?: string | undefined;
 }
 
-/** What the library needs of the machine. */
+/** The clocks, timers, randomness and sockets that a client uses. `connect` supplies them. */
 export interface ClientSeams {
   readonly clock: Clock;
   /** For guards: a clock that also counts time in suspend. Default: `clock`. */
   readonly bootClock?: Clock;
-  /** A timer that was not cancelled should keep the process alive: a call may wait for it. */
+  /** Pending timers should keep the process alive, since a call may be waiting for one. */
   readonly timers: Timers;
-  /** For those that only repeat while a connection is open. */
+  /** For periodic work on open connections. These need not keep the process alive. */
   readonly backgroundTimers: Timers;
   readonly entropy: Entropy;
   readonly open: (endpoint: string, timeoutMs: number, signal: AbortSignal) => Promise<Opened>;
 }
 
-/** A client of a cluster. Made by `connect`; it connects when first used. */
+/** A client of one cluster. Create it with `connect`; it connects on first use. */
 export class Client {
   readonly kv: Kv;
   readonly lease: Lease;
@@ -112,7 +112,7 @@ export class Client {
     this.maintenance = new Maintenance(core);
   }
 
-  /** With their schemes, in the order given. */
+  /** The endpoint URLs, with their schemes, in the order given. */
   get endpoints(): readonly string[] {
     return this.#core.balancer.endpoints;
   }
@@ -122,7 +122,7 @@ export class Client {
     this.#core.balancer.setEndpoints(urlsOf(endpoints, this.#core.options.endpointUrl));
   }
 
-  /** Takes the client URLs of all started members as the endpoints. */
+  /** Replaces the endpoints with the client URLs of all started voting members. */
   async syncEndpoints(options: CallOptions = {}): Promise<void> {
     const { members } = await this.cluster.memberList(options);
     const urls = members.filter((member) => !member.isLearner).flatMap((m) => m.clientUrls);
@@ -140,8 +140,8 @@ export class Client {
   }
 
   /**
-   * This client's password or token as HTTP headers, for a member's page at `url`. None for a URL
-   * without TLS, unless the client has such an endpoint itself.
+   * Returns the client's password or token as HTTP headers for a request to a member at `url`.
+   * Returns none for a URL without TLS, unless the client itself uses such an endpoint.
    */
   credentialHeaders(url: string): Record<string, string> {
     const { credentials, token } = this.#core.options;
@@ -152,12 +152,12 @@ export class Client {
     return { authorization: `Basic ${pair.toString("base64")}` };
   }
 
-  /** Calls to one member. The endpoint need not be among the client's. */
+  /** Returns an API for calls to one member. It need not be one of the client's endpoints. */
   at(endpoint: string): MemberClient {
     return new MemberClient(this.#core, endpoint);
   }
 
-  /** Changes of keys as they happen, or from `startRevision` on. Begins at once. */
+  /** Watches keys for changes from now, or from `startRevision`. The watch starts at once. */
   watch(key: Bytes, options: WatchOptions = {}): Watch {
     const hub = this.#hubOf({
       requireLeader: options.requireLeader ?? true,
@@ -170,8 +170,8 @@ export class Client {
   }
 
   /**
-   * Asks for a "progress" batch on all watches that want them. It comes when they have all events
-   * there are, from old etcd (3.4.23) also before that; ask again when it does not.
+   * Requests a "progress" batch on all watches that set `progressNotify`. The server sends it only
+   * if the watches have caught up (etcd 3.4.23 may send it earlier), so retry if none comes.
    */
   requestProgress(): void {
     for (const hub of this.#hubs.values()) hub.requestProgress();
@@ -194,7 +194,7 @@ export class Client {
     return Session.open(this.lease, options);
   }
 
-  /** Waits for the lock `name` and takes it, for as long as `session` lives or until `unlock`. */
+  /** Acquires the lock `name`, waiting if needed. It is held until `unlock` or session end. */
   lock(name: Bytes, session: Session, options: LockOptions = {}): Promise<Lock> {
     return Lock.acquire(this, session, name, options);
   }
@@ -213,17 +213,17 @@ export class Client {
     return Guard.open(runtime, options, this.#guards);
   }
 
-  /** Any unary call, such as one of METHODS. Rejects with ClientError. */
+  /** Makes any unary call, such as one of METHODS. Rejects with ClientError. */
   unary<Q, R>(method: UnaryMethod<Q, R>, request: Q, options: CallOptions = {}): Promise<R> {
     return this.#core.unary(method, request, options);
   }
 
-  /** Any streaming call, such as one of STREAMS; resolves when a connection carries it. */
+  /** Opens any stream, such as one of STREAMS. Resolves once an endpoint is connected. */
   stream<Q, R>(method: StreamMethod<Q, R>, options: CallOptions = {}): Promise<Duplex<Q, R>> {
     return this.#core.stream(method, options);
   }
 
-  /** Ends every call and closes every connection. Nothing of the client is left after it. */
+  /** Ends all calls and closes all connections. */
   close(): void {
     this.#core.close();
     // Their work may still be stopping, so their registrations are left to expire.
@@ -237,7 +237,7 @@ export class Client {
 
 const URL_FORM = /^(https?|unixs?):\/\//;
 
-/** How "host:port" and a trailing slash are read. */
+/** Returns a function that adds the default scheme and removes trailing slashes. */
 function urlReader(isTls: boolean): (endpoint: string) => string {
   return (endpoint) => {
     const text = endpoint.trim();
@@ -256,7 +256,7 @@ function coreOf(options: ClientOptions, seams: ClientSeams): Core {
   const { clock, timers } = seams;
   const { keepalive, user } = options;
   let prng: Prng | undefined;
-  /** Seeded when there is something to choose: a short command does not wait for OpenSSL. */
+  /** Seeds lazily, so that a short command with one endpoint need not initialize OpenSSL. */
   const below = (count: number): number => {
     if (count === 1) return 0;
     prng ??= new Prng(seams.entropy.bytes(4).readUInt32LE());

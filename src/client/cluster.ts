@@ -3,11 +3,11 @@ import { METHODS } from "./methods.ts";
 import type { CallOptions, MemberAddResponse, MemberListResponse } from "./types.ts";
 
 export interface MemberListOptions extends CallOptions {
-  /** False: as the member asked knows it, which may be old. Default true. */
+  /** If false, the member responds from its local state, which may be stale. Default true. */
   readonly linearizable?: boolean | undefined;
 }
 
-/** The members of the cluster. */
+/** The cluster membership API. */
 export class Cluster {
   readonly #core: Core;
 

@@ -9,7 +9,7 @@ import {
   World,
 } from "./fixture.test.ts";
 
-/** The watch on the server's `count`th stream is ended: a compaction has overtaken it. */
+/** Cancels the watch on the server's `count`th stream as compacted. */
 async function overtake(world: World, count: number): Promise<void> {
   const stream = (): WatchEnd | undefined => world.server(0).watches[count - 1];
   await world.untilTrue(() => stream()?.creates.length === 1);
@@ -17,9 +17,9 @@ async function overtake(world: World, count: number): Promise<void> {
   stream()?.send({ watchId: 1, canceled: true, compactRevision: 20 });
 }
 
-test("lock: who waits is overtaken by a compaction → looks again, and has its turn", async () => {
-  // Nothing had happened to the key that was waited for. After a compaction and a restart of the
-  // server the watch of it could not go on, and whoever waited was told "compacted".
+test("Lock: a waiter whose watch is compacted reads the queue again and acquires", async () => {
+  // Regression: after a compaction and a server restart, the watch on an unchanged key could not
+  // resume, and the waiter failed with "compacted".
   const world = new World(1);
   const server = world.server(0);
   server.fate = () => grantAnswer(7n, 60);
@@ -34,7 +34,7 @@ test("lock: who waits is overtaken by a compaction → looks again, and has its 
   world.client.close();
 });
 
-test("election: an observer is overtaken by a compaction → tells who leads now", async () => {
+test("Election.observe: reports the current leader after its watch is compacted", async () => {
   const world = new World(1);
   world.server(0).fate = () => rangeAnswer("first");
   const leaders = world.client.election("e").observe();

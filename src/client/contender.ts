@@ -16,7 +16,7 @@ import type { Bytes, KeyValue, ResponseHeader, TxnResponse } from "./types.ts";
 import type { UnaryOptions } from "./unary-call.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
 
-/** What recipes need of a client. */
+/** The part of a client that locks and elections use. */
 export interface RecipeClient {
   readonly kv: Kv;
   watch(key: Bytes, options?: WatchOptions): Watch;
@@ -35,11 +35,11 @@ export function lockedByAnother(): ClientError {
   return new ClientError(Code.ABORTED, "mutex: Locked by another session");
 }
 
-/** What the calls of one session know about one key. It exists while one of them waits or holds. */
+/** State shared by one session's calls for one key, while any of them waits or holds. */
 interface Claim {
   waiters: number;
   isGranted: boolean;
-  /** Of their latest write of the key. 0 = none; undefined = a write has an unknown outcome. */
+  /** Revision of their last write. 0 = none; undefined = a write has an unknown outcome. */
   modRevision: number | undefined;
   createRevision: number;
   /** They created the key, or may have. If not, another user of the lease may hold the lock. */
@@ -267,20 +267,20 @@ function isTransient(error: unknown): boolean {
 }
 
 /**
- * An idle watch can be overtaken by a compaction while its server is away. Locks and elections need
- * no history: they read the keys again, and watch from there.
+ * Rethrows any error but "compacted". An idle watch can be compacted while it is disconnected.
+ * Locks and elections need no history: they read the keys again, and watch from there.
  */
 export function unlessCompacted(error: unknown): void {
   if (!isRefusal(error, "Compacted")) throw error;
 }
 
-/** Why there was no turn: without its lease a session is over, whoever notices it first. */
+/** Maps the error of a failed wait to SessionExpired if the session or its lease has ended. */
 export function failureOf(session: Session, error: unknown): unknown {
   const isOver = session.over.aborted || isRefusal(error, "LeaseNotFound");
   return isOver ? refusal("SessionExpired") : error;
 }
 
-/** A wait ends too when the session is over: nothing would come of it any more. */
+/** Returns a signal that aborts when the caller's signal does or the session ends. */
 export function withSession(
   { over }: Session,
   { signal }: WaitOptions,

@@ -62,8 +62,8 @@ export class Core implements CallContext {
   }
 
   /**
-   * A stream for one request, once its first answer is there: with another token where the one at
-   * hand is refused. Without a time limit there is no waiting for servers that are down.
+   * Sends one request on a new stream and waits for the first response, logging in again if the
+   * token is rejected. Without `timeoutMs`, it fails fast if no server can be reached.
    */
   async ask<Q, R>(
     method: StreamMethod<Q, R>,
@@ -85,7 +85,7 @@ export class Core implements CallContext {
     }
   }
 
-  /** The fields of a call's metadata. */
+  /** The gRPC metadata for a call. */
   metadata(options: CallOptions): HeaderList {
     const needsLeader = options.requireLeader ?? this.options.requireLeader;
     return needsLeader ? this.#leaderFields : this.#fields;
@@ -97,12 +97,12 @@ export class Core implements CallContext {
     this.#leaderFields = [...LEADER_FIELD, ...this.#fields];
   }
 
-  /** Whether a token must be got before a call is sent. */
+  /** Whether the client must authenticate before it sends a call. */
   get needsLogin(): boolean {
     return this.options.credentials !== undefined && this.#token === undefined;
   }
 
-  /** Whether a call that failed so may succeed with a new token. */
+  /** Whether a call that failed with `error` may succeed with a new token. */
   isTokenRefused(error: ClientError): boolean {
     if (this.options.credentials === undefined) return false;
     return (
@@ -113,8 +113,8 @@ export class Core implements CallContext {
   }
 
   /**
-   * Gets a token: one request for all calls that need it meanwhile, so it goes to whichever of the
-   * client's endpoints is there; only when none is, to `connected`.
+   * Fetches a token. Concurrent callers share one request, so it goes to any connected endpoint of
+   * the client, and to `connected` only if there is none.
    */
   login(connected?: string): Promise<void> {
     this.#login ??= this.#authenticate(connected).finally(() => {
@@ -132,7 +132,7 @@ export class Core implements CallContext {
     try {
       this.#setToken(await this.unary(METHODS.authenticate, credentials, options));
     } catch (error) {
-      // Users may be set up before they are enforced: calls then go without a token.
+      // Credentials may be configured before auth is enabled. Calls then carry no token.
       if (!isRefusal(error, "AuthNotEnabled")) throw error;
       this.#setToken("");
       this.#fields = NO_FIELDS;
@@ -140,7 +140,7 @@ export class Core implements CallContext {
     }
   }
 
-  /** What ended a stream to `endpoint`, which may have been a message that cannot be read. */
+  /** Converts a stream's failure to a ClientError. UNAVAILABLE marks `endpoint` suspect. */
   streamFailed(error: unknown, endpoint: string | undefined): ClientError {
     if (!(error instanceof ClientError)) return new ClientError(Code.INTERNAL, String(error));
     if (endpoint !== undefined && error.code === Code.UNAVAILABLE) {

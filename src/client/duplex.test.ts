@@ -4,7 +4,7 @@ import { errors } from "../errors/index.ts";
 import { World } from "./fixture.test.ts";
 import { STREAMS } from "./methods.ts";
 
-test("stream: a reader that does not read holds the server back, and misses nothing", async () => {
+test("DuplexCall: a slow reader applies backpressure and misses no message", async () => {
   const world = new World(1);
   const stream = await world.end(world.client.stream(STREAMS.watch));
   const [server] = world.server(0).watches;
@@ -26,7 +26,7 @@ test("stream: a reader that does not read holds the server back, and misses noth
   world.client.close();
 });
 
-test("stream: sends both ways, half-closes, ends plainly or with the server's refusal", async () => {
+test("DuplexCall: sends, half-closes, and ends normally or with the server's error", async () => {
   const world = new World(1);
   const stream = await world.end(world.client.stream(STREAMS.watch));
   await stream.send({ kind: "progress" });
@@ -52,7 +52,7 @@ test("stream: sends both ways, half-closes, ends plainly or with the server's re
   world.client.close();
 });
 
-test("stream: aborted while waiting for a connection, and when open", async () => {
+test("Client.stream: can be aborted while it waits for a connection and once open", async () => {
   const world = new World(1);
   const control = new AbortController();
   world.server(0).isDown = true;
@@ -73,8 +73,8 @@ test("stream: aborted while waiting for a connection, and when open", async () =
   world.client.close();
 });
 
-test("stream: a snapshot or a range of a server that is down → UNAVAILABLE at once", async () => {
-  // Without a time limit, which snapshots should not have, both waited for ever.
+test("snapshot and getStream: fail at once if the server is down and no timeout is set", async () => {
+  // Regression: without a timeout, which is normal for snapshots, both waited forever.
   const world = new World(1);
   world.server(0).isDown = true;
   await assert.rejects(world.end(world.client.at("s0:1").snapshot()), /ECONNREFUSED/);

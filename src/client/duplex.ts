@@ -1,4 +1,4 @@
-/** Streaming calls as users see them: a queue of what came, and the server is held back by it. */
+/** Streaming calls as async iterators. A full receive queue applies backpressure. */
 import { Code } from "../errors/index.ts";
 import { type ClientCall, type GrpcClient, INCARNATION_FIELD } from "../grpc/index.ts";
 import type { Timer } from "../io/index.ts";
@@ -120,7 +120,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
   #readers: Reader<R>[] = [];
   #drained: (() => void)[] = [];
   #isPaused = false;
-  /** Set at the end; undefined inside = status OK. */
+  /** Set when the stream has ended. `error` is undefined for status OK. */
   #end: { readonly error: ClientError | undefined } | undefined = undefined;
 
   constructor(options: {
@@ -144,7 +144,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
     this.cancel();
   }
 
-  /** Known from the first message on. Empty: the cluster has none yet. Undefined: etcd. */
+  /** Known after the first message. Empty if the cluster has none yet; undefined for etcd. */
   get incarnation(): string | undefined {
     return this.#call.headers?.get(INCARNATION_FIELD);
   }
@@ -205,10 +205,10 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
     this.#drain();
     const readers = this.#readers;
     this.#readers = [];
-    for (const reader of readers) this.#tellEnd(reader);
+    for (const reader of readers) this.#notifyEnd(reader);
   }
 
-  #tellEnd(reader: Reader<R>): void {
+  #notifyEnd(reader: Reader<R>): void {
     const error = this.#end?.error;
     if (error === undefined) reader.resolve({ value: undefined, done: true });
     else reader.reject(error);
@@ -220,7 +220,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
       const message = this.#queue.shift();
       if (message === undefined) {
         if (this.#end === undefined) this.#readers.push(reader);
-        else this.#tellEnd(reader);
+        else this.#notifyEnd(reader);
         return;
       }
       resolve({ value: message, done: false });
@@ -230,7 +230,7 @@ export class DuplexCall<Q, R> implements Duplex<Q, R> {
     });
   }
 
-  /** Waits for the first message, which stays to be read. Rejects when a failure comes instead. */
+  /** Waits for the first message without consuming it. Rejects if the stream fails first. */
   async first(): Promise<void> {
     const { value } = await this.next();
     if (value !== undefined) this.#queue.unshift(value);

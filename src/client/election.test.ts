@@ -5,7 +5,7 @@ import { Election } from "./election.ts";
 import type { GetOptions } from "./types.ts";
 import type { WatchOptions } from "./watch.ts";
 
-/** Of the candidates' keys, in the order of their creation: what each says since which revision. */
+/** Each candidate key's [revision, value] changes, oldest key first. Undefined = deleted. */
 const HISTORY: Readonly<Record<string, readonly (readonly [number, string | undefined])[]>> = {
   "e/a": [
     [5, "a"],
@@ -19,7 +19,7 @@ const HISTORY: Readonly<Record<string, readonly (readonly [number, string | unde
   "e/c": [[7, "c"]],
 };
 
-/** A store that has come as far as `now` says. */
+/** A fake client that serves HISTORY, with `now()` as the current revision. */
 function store(now: () => number): RecipeClient {
   const header = () => ({ clusterId: 1n, memberId: 1n, revision: now(), raftTerm: 1 });
   const get = async (_: Buffer, { revision = 0 }: GetOptions) => {
@@ -39,8 +39,8 @@ function store(now: () => number): RecipeClient {
   return { kv: { get }, watch } as unknown as RecipeClient;
 }
 
-test("election: leaders change faster than an observer reads → it is told of each", async () => {
-  // After a leader had gone it was asked who leads now: who led in between was left out.
+test("Election.observe: reports every leader, even to a slow reader", async () => {
+  // Regression: after a leader left it read the current leader, skipping those in between.
   let revision = 7;
   const seen: string[] = [];
   const client = store(() => revision);

@@ -10,12 +10,12 @@ import type { Session } from "./session.ts";
 import { compare, op } from "./txn.ts";
 import type { Bytes, CallOptions, KeyValue, ResponseHeader } from "./types.ts";
 
-/** Won: the right to speak for the election's name, as long as the session lives. */
+/** A won election. It lasts until `resign` or until the session ends. */
 export class Leadership {
   readonly #client: RecipeClient;
   readonly #contender: Contender;
 
-  /** By `Election.campaign`. */
+  /** Use `Election.campaign` to get one. */
   constructor(client: RecipeClient, contender: Contender) {
     this.#client = client;
     this.#contender = contender;
@@ -38,7 +38,7 @@ export class Leadership {
     return this.session.lost;
   }
 
-  /** Says something new as the leader. Rejects with "election: not leader" when it is over. */
+  /** Updates the leader's value. Rejects with "election: not leader" if leadership is lost. */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<ResponseHeader> {
     const { header, succeeded } = await this.#client.kv
       .txn()
@@ -49,31 +49,31 @@ export class Leadership {
     return header;
   }
 
-  /** Steps down; nothing happens when it was over already. */
+  /** Steps down. Does nothing if the leadership has already ended. */
   resign(): Promise<ResponseHeader> {
     return this.#contender.release();
   }
 }
 
-/** An election: candidates line up under a name, and the one that came first leads. */
+/** A leader election: candidates queue under a name, and the oldest one leads. */
 export class Election {
   readonly #client: RecipeClient;
   readonly #name: Bytes;
 
-  /** By `Client.election`. */
+  /** Use `Client.election` to get one. */
   constructor(client: RecipeClient, name: Bytes) {
     this.#client = client;
     this.#name = name;
   }
 
-  /** Lines up with `value` and resolves when it leads. */
+  /** Enters the election with `value`, and resolves once elected. */
   async campaign(session: Session, value: Bytes, options: WaitOptions = {}): Promise<Leadership> {
     const contender = new Contender(this.#client, session, this.#name);
     await contender.acquire(value, { signal: options.signal });
     return new Leadership(this.#client, contender);
   }
 
-  /** The leader's key and value. Rejects with "election: no leader". */
+  /** Returns the leader's key and value, or rejects with "election: no leader". */
   async leader(options: CallOptions = {}): Promise<{ header: ResponseHeader; kv: KeyValue }> {
     const { header, kv } = await this.#first(options);
     if (kv === undefined) throw refusal("ElectionNoLeader");
@@ -96,11 +96,11 @@ export class Election {
   }
 
   /**
-   * The leader, and each one and each value that follows. Ends when the loop is left. What was
-   * compacted before it could be told is left out, and the value that stands may then come twice.
+   * Yields the current leader, then every later leader and proclaimed value, until the caller
+   * leaves the loop. Changes lost to a compaction are skipped; the current value may then repeat.
    */
   async *observe({ signal }: WaitOptions = {}): AsyncGenerator<KeyValue, void, void> {
-    /** When the last one went; whoever led then may be gone by now. 0 = who leads now is asked. */
+    /** Where the last change of leader happened, to read the next one there. 0 = latest. */
     let revision = 0;
     for (;;) {
       const first = await this.#first({ signal, revision }).catch(unlessCompacted);
@@ -110,12 +110,12 @@ export class Election {
         yield first.kv;
         revision = yield* this.#follow(first.kv.key, startRevision, signal);
       } else if (first !== undefined) {
-        revision = await this.#untilSomeone(startRevision, signal);
+        revision = await this.#waitForCandidate(startRevision, signal);
       }
     }
   }
 
-  /** What one leader says until it steps down; when that was, 0 = that was compacted. */
+  /** Yields one leader's values. Returns the revision of its deletion, or 0 if compacted. */
   async *#follow(
     key: Buffer,
     startRevision: number,
@@ -134,8 +134,8 @@ export class Election {
     return 0;
   }
 
-  /** When the next candidate came; 0 = that was compacted. */
-  async #untilSomeone(startRevision: number, signal: AbortSignal | undefined): Promise<number> {
+  /** Waits for a candidate. Returns the revision at which it joined, or 0 if compacted. */
+  async #waitForCandidate(startRevision: number, signal: AbortSignal | undefined): Promise<number> {
     const watch = this.#client.watch(this.#prefix(), {
       prefix: true,
       startRevision,

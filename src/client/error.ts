@@ -5,20 +5,20 @@ const idByText: ReadonlyMap<string, ErrorId> = new Map(
 );
 
 /**
- * A call that did not succeed. `message` is the server's text as sent (etcd's exact one), or what
- * gRPC clients say where the server said nothing: "context canceled", "context deadline exceeded".
+ * A failed call. `message` is the server's text, which matches etcd's, or the usual gRPC text for a
+ * client-side failure, such as "context canceled" or "context deadline exceeded".
  */
 export class ClientError extends Error {
   override readonly name = "ClientError";
   /** The gRPC status code. */
   readonly code: Code;
-  /** Whose answer it was; undefined when no endpoint was reached. */
+  /** The endpoint that the error relates to, if known. */
   readonly endpoint: string | undefined;
-  /** What else is known: the failure of the last connection, for an operator to read. */
+  /** The underlying cause for an operator to read, such as the last connection error. */
   readonly detail: string | undefined;
   /**
-   * True when the server has certainly not acted on the request, because it never got or refused
-   * it unread. False: it may or may not have acted.
+   * True if the request certainly had no effect, because the server never received it or rejected
+   * it unread. If false, the outcome is unknown.
    */
   readonly isUnprocessed: boolean;
 
@@ -34,7 +34,7 @@ export class ClientError extends Error {
     this.isUnprocessed = more.isUnprocessed ?? false;
   }
 
-  /** Which refusal of etcd's table this is, such as "Compacted"; undefined for other texts. */
+  /** The name of this etcd error, such as "Compacted"; undefined for other messages. */
   get id(): ErrorId | undefined {
     return idByText.get(this.message);
   }
@@ -45,7 +45,7 @@ export class ClientError extends Error {
   }
 }
 
-/** Whether `error` is that refusal: `isRefusal(error, "LeaseNotFound")`. */
+/** Whether `error` is the etcd error named `id`: `isRefusal(error, "LeaseNotFound")`. */
 export function isRefusal(error: unknown, id: ErrorId): boolean {
   return error instanceof ClientError && error.message === errors[id].message;
 }

@@ -1,4 +1,4 @@
-/** A client and the servers it knows in one process: time and bytes move when a test says so. */
+/** A client and fake servers in one process. Tests control time and network delivery. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Code } from "../errors/index.ts";
@@ -39,7 +39,7 @@ const SILENT: Logger = {
   child: () => SILENT,
 };
 
-/** Turns after which a test that still waits is hung. */
+/** Rounds of 50 simulated milliseconds after which a waiting test counts as hung. */
 const ROUNDS_MAX = 2_000;
 
 export const HEADER: ResponseHeader = { clusterId: 7n, memberId: 1n, revision: 10, raftTerm: 2 };
@@ -54,7 +54,7 @@ const UNARY = [
   "/etcdserverpb.Auth/Authenticate",
 ];
 
-/** What a server does with a call: a response, a refusal, or nothing at all. */
+/** How a server handles a call: with a response, an error, or no reply. */
 export type Fate = Buffer | { readonly code: Code; readonly message: string } | "silence";
 
 export function rangeAnswer(value: string): Buffer {
@@ -157,7 +157,7 @@ export class WatchEnd {
 }
 
 export class FakeServer {
-  /** What was asked for, in order: names of methods. */
+  /** The names of the methods called, in order. */
   readonly asked: string[] = [];
   cancelled = 0;
   readonly metadata: (string | undefined)[] = [];
@@ -165,9 +165,9 @@ export class FakeServer {
   readonly renewals: ServerStream[] = [];
   /** Refuses connections. */
   isDown = false;
-  /** What is sent to it waits, as with a process that was stopped. */
+  /** Delivers no data, like a process that got SIGSTOP. */
   isStopped = false;
-  /** Takes connections and says nothing on them. */
+  /** Accepts connections but never responds on them. */
   isMute = false;
   opened = 0;
   fate: (path: string) => Fate = () => rangeAnswer("v");
@@ -181,7 +181,7 @@ export class FakeServer {
     this.#server = this.#start({});
   }
 
-  /** The server starts anew, with these limits. */
+  /** Serves new connections with these options. */
   restart(options: Partial<GrpcServerOptions>): void {
     this.#server = this.#start(options);
   }
@@ -226,7 +226,7 @@ export class FakeServer {
     else call.fail(fate.code, fate.message);
   }
 
-  /** Answers what was met with silence. */
+  /** Responds to the calls that were left pending by "silence". */
   answerHeld(): void {
     for (const call of this.#held.splice(0)) call.respond(rangeAnswer("late"));
   }
@@ -290,12 +290,12 @@ export class World {
     return server;
   }
 
-  /** Everything that was asked of any server. */
+  /** The names of the methods called on all servers. */
   get asked(): string[] {
     return this.servers.flatMap(({ asked }) => asked);
   }
 
-  /** Every server that is up is connected to, and nothing was asked of any. */
+  /** Connects to every server that is up, then clears the recorded calls. */
   async connectAll(): Promise<void> {
     const calls = this.client.endpoints.map((endpoint) => {
       return this.client.at(endpoint).status({ failFast: true });
@@ -304,7 +304,7 @@ export class World {
     for (const server of this.servers) server.asked.length = 0;
   }
 
-  /** Lets bytes travel and promises settle until nothing moves. */
+  /** Delivers data and runs callbacks until the network is idle. */
   async settle(): Promise<void> {
     for (let quiet = 0; quiet < 2; ) {
       this.time.turn();
@@ -321,7 +321,7 @@ export class World {
     }
   }
 
-  /** Lets time pass until the promise settles; what became of it. */
+  /** Advances time until the promise settles, and returns its result. */
   async end<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false;
     const settled = promise.finally(() => {
@@ -342,7 +342,7 @@ export class World {
   }
 }
 
-test("fixture: a call goes to a server and comes back", async () => {
+test("World: a call reaches a fake server and returns its response", async () => {
   const world = new World(1);
   const { kvs, header } = await world.end(world.client.kv.get("k"));
   assert.equal(kvs[0]?.value.toString(), "v");

@@ -16,7 +16,7 @@ async function resumedWatch(world: World) {
   return { watch, server, stream: server.watches[1] as WatchEnd };
 }
 
-test("history: a member that only lags does not end the watch", async () => {
+test("Watch: resuming on a member that merely lags does not end the watch", async () => {
   const world = new World(1);
   const { watch, server, stream } = await resumedWatch(world);
   server.fate = () => headerAnswer(25);
@@ -29,7 +29,7 @@ test("history: a member that only lags does not end the watch", async () => {
   world.client.close();
 });
 
-test("history: events are withheld until a lower revision has been explained", async () => {
+test("Watch: after a lower revision, events are withheld until a reset is ruled out", async () => {
   const world = new World(1);
   const { watch, server, stream } = await resumedWatch(world);
   server.fate = () => headerAnswer(16);
@@ -42,7 +42,7 @@ test("history: events are withheld until a lower revision has been explained", a
   world.client.close();
 });
 
-test("history: another cluster ID or incarnation is a reset, a missing incarnation is not", () => {
+test("SeenHistory: a changed cluster ID or incarnation is a reset; a missing one is not", () => {
   const history = new SeenHistory();
   assert.equal(history.checkIdentity(HEADER, undefined), undefined);
   assert.equal(history.checkIdentity(HEADER, "aa"), undefined);

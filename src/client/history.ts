@@ -6,7 +6,7 @@ import { Code } from "../errors/index.ts";
 import { ClientError } from "./error.ts";
 import type { ResponseHeader } from "./types.ts";
 
-/** What gave the reset away. etcd has no incarnations, so only the last two apply to it. */
+/** How the reset was detected. etcd has no incarnations, so only the last two apply to it. */
 export type ClusterResetReason = "incarnation" | "cluster-id" | "revision";
 
 /**

@@ -7,7 +7,7 @@ import { grantAnswer, renewal, World } from "./fixture.test.ts";
 
 const LEASE = 0x77n;
 
-test("lease: renewed each third of its time to live, all on one stream (LE-04)", async () => {
+test("keepAlive: renews after a third of the TTL, all leases on one stream (LE-04)", async () => {
   const world = new World(1);
   const server = world.server(0);
   const renewed: number[] = [];
@@ -27,7 +27,7 @@ test("lease: renewed each third of its time to live, all on one stream (LE-04)",
   world.client.close();
 });
 
-test("lease: unknown to the server → lost, with LeaseNotFound as its reason (LE-04)", async () => {
+test("keepAlive: a lease unknown to the server is lost with LeaseNotFound (LE-04)", async () => {
   const world = new World(1);
   const server = world.server(0);
   const keeper = world.client.lease.keepAlive(LEASE);
@@ -39,7 +39,7 @@ test("lease: unknown to the server → lost, with LeaseNotFound as its reason (L
   world.client.close();
 });
 
-test("lease: no server for its time to live → lost, not before", async () => {
+test("keepAlive: with no server reachable, a lease is lost only as its TTL runs out", async () => {
   const world = new World(1);
   const server = world.server(0);
   const keeper = world.client.lease.keepAlive(LEASE);
@@ -55,20 +55,20 @@ test("lease: no server for its time to live → lost, not before", async () => {
   world.client.close();
 });
 
-/** Milliseconds from now until it is aborted. */
+/** Milliseconds from now until `lost` is aborted. */
 async function lostAfter(world: World, { lost }: { readonly lost: AbortSignal }): Promise<number> {
   const beganMs = world.time.monotonicMs();
   await world.untilTrue(() => lost.aborted);
   return world.time.monotonicMs() - beganMs;
 }
 
-/** Between its last third and its end. */
+/** Asserts that the loss was reported in the last third of the TTL. */
 function assertInTime(lostMs: number, ttlMs: number): void {
   assert.ok(lostMs > (ttlMs * 2) / 3 && lostMs <= ttlMs, `${lostMs} of ${ttlMs} ms`);
 }
 
-test("session: its first renewal is not answered → lost before its lease ends", async () => {
-  // It was hoped for 10 s whatever the lease was: up to 8 s long a lock had two holders.
+test("Session: is lost before its lease expires if the first renewal gets no response", async () => {
+  // Regression: the client waited 10 s whatever the TTL, so a lock had two holders for up to 8 s.
   const world = new World(1);
   world.server(0).fate = () => grantAnswer(LEASE, 2);
   const session = await world.end(world.client.session({ ttlSeconds: 2 }));
@@ -76,7 +76,7 @@ test("session: its first renewal is not answered → lost before its lease ends"
   world.client.close();
 });
 
-test("session: the grant's answer is late → its time counts from the question", async () => {
+test("Session: the TTL counts from when the grant was sent, not from a late response", async () => {
   const world = new World(1);
   await world.connectAll();
   const server = world.server(0);
@@ -89,7 +89,7 @@ test("session: the grant's answer is late → its time counts from the question"
   world.client.close();
 });
 
-test("session: no server for a while, then one → its time counts from when that was asked", async () => {
+test("Session: time spent waiting for a connection does not count against the TTL", async () => {
   const world = new World(1);
   const server = world.server(0);
   server.fate = () => grantAnswer(LEASE, 2);
@@ -101,20 +101,20 @@ test("session: no server for a while, then one → its time counts from when tha
   world.client.close();
 });
 
-test("lease: a renewal is answered late → its time counts from that one's question", async () => {
+test("keepAlive: after a late response, the TTL counts from when its request was sent", async () => {
   const world = new World(1);
   await world.connectAll();
   const server = world.server(0);
   const keeper = world.client.lease.keepAlive(LEASE);
   await world.pass(4_000);
-  // The second question is on its way when the first is answered.
+  // The second request is in flight when the first gets its response.
   assert.equal(server.asked.length, 2);
   server.renewals[0]?.send(renewal(LEASE, 6));
   assertInTime(4_000 + (await lostAfter(world, keeper)), 6_000);
   world.client.close();
 });
 
-test("lease: renewed at another endpoint when the one in use is lost", async () => {
+test("keepAlive: moves to another endpoint when the connection is lost", async () => {
   const world = new World(2);
   await world.connectAll();
   const keeper = world.client.lease.keepAlive(LEASE);
@@ -135,9 +135,9 @@ test("lease: renewed at another endpoint when the one in use is lost", async () 
   world.client.close();
 });
 
-test("lease: the member in use answers no more → renewed at another one in time", async () => {
-  // A frozen member keeps its connections: for 9 s nobody else was asked, and shorter leases ended,
-  // with the locks on them, while a majority served.
+test("keepAlive: moves away from an unresponsive member before the lease expires", async () => {
+  // Regression: a frozen member keeps its connections open, so no other was tried for 9 s. Shorter
+  // leases and their locks expired although a majority was available.
   const world = new World(2);
   await world.connectAll();
   const keeper = world.client.lease.keepAlive(LEASE);
@@ -155,8 +155,8 @@ test("lease: the member in use answers no more → renewed at another one in tim
   world.client.close();
 });
 
-test("lease: renewed once, at a member without a leader → another one is asked", async () => {
-  // It failed with "etcdserver: no leader" while the others served; etcd's clients ask on.
+test("keepAliveOnce: retries on another member if the first has no leader", async () => {
+  // Regression: it failed with "etcdserver: no leader", where etcd's clients retry.
   const world = new World(2);
   await world.connectAll();
   const once = world.client.lease.keepAliveOnce(LEASE);
@@ -170,8 +170,8 @@ test("lease: renewed once, at a member without a leader → another one is asked
   world.client.close();
 });
 
-test("lease: what onRenewed throws is the caller's, and the renewals go on", async () => {
-  // It was swallowed and ended the stream: leases were renewed 40 times a second on ever new ones.
+test("keepAlive: an exception in onRenewed is uncaught and does not stop renewals", async () => {
+  // Regression: it was swallowed and ended the stream, which was reopened 40 times a second.
   const world = new World(1);
   const server = world.server(0);
   const thrown: string[] = [];
@@ -191,7 +191,7 @@ test("lease: what onRenewed throws is the caller's, and the renewals go on", asy
   }
 });
 
-test("lease: closing the client loses what it kept", async () => {
+test("keepAlive: closing the client reports its leases as lost", async () => {
   const world = new World(1);
   const keeper = world.client.lease.keepAlive(LEASE);
   await world.settle();

@@ -1,9 +1,9 @@
 /**
- * Renews leases, all on one stream, each after a third of its time to live. A lease is lost when
- * the server says that it does not know it, or when its time has passed without an answer.
+ * Renews all leases on one stream, each after a third of its TTL. A lease is lost when the server
+ * does not know it, or when its TTL runs out without a response.
  *
- * That time counts from when the grant or the renewal was sent. The server's began later, so `lost`
- * comes before another can hold what hangs on the lease.
+ * The TTL counts from when the grant or renewal was sent. The server starts counting later, so
+ * `lost` fires before another client can acquire a lock that depends on the lease.
  */
 import { errors } from "../errors/index.ts";
 import type { Timer } from "../io/index.ts";
@@ -16,9 +16,9 @@ import { Rest } from "./rest.ts";
 import type { LeaseKeepAliveResponse } from "./types.ts";
 
 export interface KeepAliveOptions {
-  /** What the lease still has, if known: how long to hope for the first answer. */
+  /** The lease's remaining TTL, if known: how long to wait for the first renewal. */
   readonly ttlSeconds?: number | undefined;
-  /** After each renewal. */
+  /** Called after each successful renewal. */
   readonly onRenewed?: ((response: LeaseKeepAliveResponse) => void) | undefined;
 }
 
@@ -26,24 +26,24 @@ export interface KeepAliveOptions {
 export interface LeaseKeeper {
   readonly id: bigint;
   /**
-   * Aborted when the lease is no longer renewed and may be gone: its `reason` is the ClientError
-   * that says why. Not by `stop`.
+   * Aborted when renewal has failed and the lease may have expired. Its `reason` is a ClientError.
+   * `stop` does not abort it.
    */
   readonly lost: AbortSignal;
-  /** Renews no more; the lease lives until its time has passed. */
+  /** Stops renewing. The lease remains until its TTL runs out. */
   stop(): void;
 }
 
-/** Hoped for while it is not known what the time to live is. */
-const FIRST_ANSWER_MS = 10_000;
+/** How long to wait for the first renewal when the TTL is unknown. */
+const FIRST_RESPONSE_MS = 10_000;
 
 class Keeper implements LeaseKeeper {
   readonly id: bigint;
   readonly onRenewed: KeepAliveOptions["onRenewed"];
-  /** When to ask next, and when to give up. */
+  /** Monotonic times at which to send the next renewal, and to declare the lease lost. */
   askMs: number;
   deadlineMs: number;
-  /** Asked on this stream, and not answered yet. */
+  /** A renewal was sent on the current stream and has no response yet. */
   isOwed = false;
   readonly #lost = new AbortController();
   readonly #remove: (keeper: Keeper) => void;
@@ -57,7 +57,7 @@ class Keeper implements LeaseKeeper {
     this.id = id;
     this.onRenewed = onRenewed;
     this.askMs = fromMs;
-    this.deadlineMs = fromMs + (ttlSeconds === undefined ? FIRST_ANSWER_MS : ttlSeconds * 1000);
+    this.deadlineMs = fromMs + (ttlSeconds === undefined ? FIRST_RESPONSE_MS : ttlSeconds * 1000);
     this.#remove = remove;
   }
 
@@ -65,7 +65,7 @@ class Keeper implements LeaseKeeper {
     return this.#lost.signal;
   }
 
-  /** On a new stream. */
+  /** Makes a renewal due at once. Called for each new stream. */
   askAnew(nowMs: number): void {
     this.askMs = nowMs;
     this.isOwed = false;
@@ -83,10 +83,10 @@ class Keeper implements LeaseKeeper {
 
 export class KeepAliveHub {
   readonly #core: Core;
-  readonly #rest: Rest;
+  readonly #backoff: Rest;
   readonly #keepers = new Map<bigint, Set<Keeper>>();
   #stream: DuplexCall<{ id: bigint }, LeaseKeepAliveResponse> | undefined = undefined;
-  /** When the renewals of each lease were sent that this stream has not answered, in order. */
+  /** Send times of each lease's pending renewals on this stream, oldest first. */
   #sentMs = new Map<bigint, number[]>();
   #abort = new AbortController();
   #ticker: Timer | undefined = undefined;
@@ -94,10 +94,10 @@ export class KeepAliveHub {
 
   constructor(core: Core) {
     this.#core = core;
-    this.#rest = new Rest(core.timers, core.options.jitter);
+    this.#backoff = new Rest(core.timers, core.options.jitter);
   }
 
-  /** `fromMs`: when the lease's time began. */
+  /** `fromMs` is the monotonic time from which the TTL counts. */
   keep(
     id: bigint,
     options: KeepAliveOptions,
@@ -129,7 +129,7 @@ export class KeepAliveHub {
     this.#ticker = undefined;
     this.#abort.abort();
     this.#abort = new AbortController();
-    this.#rest.end();
+    this.#backoff.end();
   }
 
   close(): void {
@@ -146,16 +146,16 @@ export class KeepAliveHub {
   async #run(): Promise<void> {
     this.#isRunning = true;
     while (this.#keepers.size > 0) {
-      const error = await this.#once(this.#abort.signal);
+      const error = await this.#runStream(this.#abort.signal);
       this.#stream = undefined;
       if (this.#keepers.size === 0) break;
       if (this.#core.isTokenRefused(error)) await this.#core.login().catch(() => undefined);
-      await this.#rest.take();
+      await this.#backoff.take();
     }
     this.#isRunning = false;
   }
 
-  async #once(signal: AbortSignal): Promise<ClientError> {
+  async #runStream(signal: AbortSignal): Promise<ClientError> {
     let endpoint: string | undefined;
     try {
       const options = { signal, requireLeader: true };
@@ -169,7 +169,7 @@ export class KeepAliveHub {
       }
       this.#tick();
       for await (const response of stream) {
-        this.#rest.reset();
+        this.#backoff.reset();
         this.#receive(response);
       }
     } catch (error) {
@@ -178,45 +178,45 @@ export class KeepAliveHub {
     return closing();
   }
 
-  /** Asks for those whose turn it is, and gives up those whose time has passed. */
+  /** Sends the renewals that are due, and declares expired leases lost. */
   #tick(): void {
     const nowMs = this.#core.clock.monotonicMs();
     let isSilent = false;
     for (const [id, keepers] of this.#keepers) {
       let isDue = false;
       for (const keeper of keepers) {
-        // The next look would come too late.
+        // The next tick would be too late.
         if (nowMs + LEASE_TICK_MS >= keeper.deadlineMs) {
           keeper.lose(new ClientError(errors.LeaseNotFound.code, NOT_RENEWED));
         } else if (nowMs >= keeper.askMs) {
           isDue = true;
           isSilent ||= keeper.isOwed;
           keeper.isOwed = true;
-          // Asked again after as long, if no answer comes.
+          // Without a response, resend after a third of the remaining time.
           keeper.askMs = nowMs + Math.max((keeper.deadlineMs - nowMs) / 3, LEASE_TICK_MS);
         }
       }
-      if (isDue) this.#ask(id, nowMs);
+      if (isDue) this.#sendRenewal(id, nowMs);
     }
-    if (isSilent) this.#leave();
+    if (isSilent) this.#switchEndpoint();
   }
 
-  /** A member that owes an answer when it is asked anew may be frozen; another may be in time. */
-  #leave(): void {
+  /** Abandons a member that left a renewal pending and may be frozen, to try another. */
+  #switchEndpoint(): void {
     const { balancer } = this.#core;
     if (this.#stream === undefined || balancer.size === 1) return;
     balancer.suspect(balancer.linkOf(this.#stream.endpoint));
     this.#stream.cancel();
   }
 
-  #ask(id: bigint, nowMs: number): void {
+  #sendRenewal(id: bigint, nowMs: number): void {
     if (this.#stream === undefined) return;
     this.#sentMs.set(id, [...(this.#sentMs.get(id) ?? []), nowMs]);
     this.#stream.send({ id }).catch(() => undefined);
   }
 
-  /** When the renewal was sent that is answered now. */
-  #answered(id: bigint): number | undefined {
+  /** Removes the lease's oldest pending renewal and returns its send time. */
+  #takeSentMs(id: bigint): number | undefined {
     const [sentMs, ...others] = this.#sentMs.get(id) ?? [];
     if (others.length > 0) this.#sentMs.set(id, others);
     else this.#sentMs.delete(id);
@@ -224,7 +224,7 @@ export class KeepAliveHub {
   }
 
   #receive(response: LeaseKeepAliveResponse): void {
-    const sentMs = this.#answered(response.id);
+    const sentMs = this.#takeSentMs(response.id);
     const keepers = this.#keepers.get(response.id);
     if (keepers === undefined || sentMs === undefined) return;
     const { LeaseNotFound } = errors;
@@ -237,7 +237,7 @@ export class KeepAliveHub {
       keeper.isOwed = false;
       keeper.deadlineMs = sentMs + ttlMs;
       keeper.askMs = sentMs + ttlMs / 3;
-      // What it throws is not ours: it must not end the stream.
+      // Deferred, so that an exception in the callback cannot end the stream.
       queueMicrotask(() => keeper.onRenewed?.(response));
     }
   }

@@ -1,4 +1,4 @@
-/** KV and Watch: from what users hand in to wire messages, and from wire bytes to what they get. */
+/** Converts KV arguments to wire messages, and wire responses to the public types. */
 import { latin1FromBytes, latin1FromText, type Key } from "../base/index.ts";
 import {
   decodeDeleteRangeResponse,
@@ -34,7 +34,7 @@ import type {
   TxnResult,
 } from "./types.ts";
 
-/** A key as rooms below hold it. */
+/** Converts a key to its internal form, a Latin-1 string with one character per byte. */
 export function keyOf(bytes: Bytes): Key {
   return typeof bytes === "string" ? latin1FromText(bytes) : latin1FromBytes(bytes);
 }
@@ -54,7 +54,7 @@ export function endOfPrefix(prefix: Key): Key {
   return "\0";
 }
 
-/** `key` and `rangeEnd` on the wire, behind `namespace`. */
+/** `key` and `rangeEnd` as sent, with the namespace prefix. */
 export interface WireSpan {
   readonly key: Key;
   readonly rangeEnd: Key;
@@ -69,7 +69,7 @@ export function spanOf(key: Bytes, span: KeySpan, namespace: Key): WireSpan {
   let end: Key = span.rangeEnd === undefined ? "" : keyOf(span.rangeEnd);
   if (span.prefix === true) end = start === "" ? "\0" : endOfPrefix(start);
   else if (span.fromKey === true) end = "\0";
-  // An empty key with a range stands for the first key there is.
+  // In a range, an empty start key means the smallest possible key.
   if (start === "" && end !== "") start = namespace === "" ? "\0" : "";
   if (namespace === "") return { key: start, rangeEnd: end };
   if (end === "\0") end = endOfPrefix(namespace);
@@ -113,7 +113,7 @@ export function putRequestOf(
 ): WirePutRequest {
   const inner = keyOf(key);
   return {
-    // The server refuses an empty key; behind a namespace it would not.
+    // Leave an empty key unprefixed, so that the server rejects it.
     key: inner === "" ? "" : namespace + inner,
     value: valueOf(value),
     lease: put.lease ?? 0n,
@@ -133,7 +133,7 @@ export function deleteRequestOf(
 
 /* Responses */
 
-/** `bytes` stays in use by the value. `strip` bytes of namespace are taken off the key. */
+/** The value is a view into `bytes`. `strip` is the length of the namespace to remove. */
 export function keyValueOf(bytes: EncodedKeyValue, strip = 0): KeyValue {
   const kv = decodeKeyValue(bytes);
   return {
@@ -164,7 +164,7 @@ function deleteOf(response: WireDeleteResponse, header: ResponseHeader, strip: n
   return { header, deleted: response.deleted, prevKvs };
 }
 
-/** What stands in a transaction's answers: the revision alone (FR-30). */
+/** The header of a response inside a transaction holds only the revision (FR-30). */
 function innerHeader(revision: number): ResponseHeader {
   return { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 };
 }

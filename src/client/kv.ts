@@ -25,7 +25,7 @@ import type {
   TxnResponse,
 } from "./types.ts";
 
-/** Keys and values. With a namespace, keys go out behind it and come back without it. */
+/** The key-value API. A namespace is added to keys in requests and removed in responses. */
 export class Kv {
   readonly #core: Core;
   readonly #namespace: Key;
@@ -54,9 +54,9 @@ export class Kv {
   }
 
   /**
-   * As `get`, but the server sends a large range in pieces and never holds all of it. Servers older
-   * than 3.7 refuse with UNIMPLEMENTED, and all refuse orders but the keys' and revision bounds. No
-   * time limit unless `timeoutMs` is given, and then no waiting for servers that are down.
+   * Like `get`, but the server streams a large range in chunks instead of buffering it. Servers
+   * before 3.7 return UNIMPLEMENTED. Revision filters and sorting other than by key are rejected.
+   * Without `timeoutMs` there is no timeout, and the call fails fast if no server can be reached.
    */
   async getStream(key: Bytes, options: GetOptions = {}): Promise<RangeResponse> {
     const request = rangeRequestOf(key, options, this.#namespace);
@@ -80,13 +80,13 @@ export class Kv {
     return this.#core.unary(this.#methods.deleteRange, request, options);
   }
 
-  /** Gives up the history before `revision`. */
+  /** Discards the history before `revision`. */
   compact(revision: number, options: CompactOptions = {}): Promise<HeaderResponse> {
     const request = { revision, physical: options.physical ?? false };
     return this.#core.unary(METHODS.compact, request, options);
   }
 
-  /** A transaction to be filled; with `parts`: begun with what they hold. */
+  /** Returns a transaction builder, initialized from `parts` if given. */
   txn(parts?: TxnParts): TxnBuilder {
     const builder = new TxnBuilder((whole, options) => this.commit(whole, options));
     if (parts === undefined) return builder;

@@ -16,7 +16,7 @@ import type {
 import type { UnaryOptions } from "./unary-call.ts";
 
 export interface GrantOptions extends CallOptions {
-  /** 0n or missing: the server chooses. */
+  /** The lease ID. If 0n or omitted, the server chooses one. */
   readonly id?: bigint | undefined;
 }
 
@@ -52,12 +52,12 @@ export class Lease {
     return this.#hub.keep(granted.id, { ttlSeconds: granted.ttlSeconds }, fromMs);
   }
 
-  /** Ends the lease and deletes its keys. */
+  /** Revokes the lease and deletes its keys. */
   revoke(id: bigint, options: CallOptions = {}): Promise<HeaderResponse> {
     return this.#core.unary(METHODS.leaseRevoke, { id }, options);
   }
 
-  /** Of a client with a namespace: only the keys in it. */
+  /** Returns the remaining TTL. With a namespace, only keys inside it are listed. */
   async timeToLive(id: bigint, options: TimeToLiveOptions = {}): Promise<LeaseTimeToLiveResponse> {
     const request = { id, keys: options.keys ?? false };
     const response = await this.#core.unary(METHODS.leaseTimeToLive, request, options);
@@ -70,7 +70,7 @@ export class Lease {
     return this.#core.unary(METHODS.leaseLeases, {}, options);
   }
 
-  /** Renews the lease, all of a client's on one stream, until `stop` or until it is lost. */
+  /** Renews the lease until `stop` or until it is lost. All leases share one stream. */
   keepAlive(id: bigint, options: KeepAliveOptions = {}): LeaseKeeper {
     return this.#hub.keep(id, options);
   }
@@ -83,7 +83,7 @@ export class Lease {
   }
 }
 
-/** A stream of one question and one answer is a unary call, and is tried again like one. */
+/** One request and one response on the stream, sent as a unary call so that it is retried. */
 const RENEW_ONCE: UnaryMethod<{ id: bigint }, LeaseKeepAliveResponse> = {
   ...STREAMS.leaseKeepAlive,
   repeat: "read",

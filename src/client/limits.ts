@@ -1,58 +1,57 @@
 /** Limits of the client library, each with what happens when it is reached. */
 
-/** Time a unary call may take when nobody said. Beyond: DEADLINE_EXCEEDED. */
+/** Default timeout of a unary call. Beyond: DEADLINE_EXCEEDED. */
 export const TIMEOUT_MS_DEFAULT = 10_000;
 /** Time from the first packet to the server's HTTP/2 settings. Beyond: the endpoint has failed. */
 export const CONNECT_TIMEOUT_MS_DEFAULT = 5_000;
-/** Rest between attempts to connect, doubled from the first to the second by each failure. */
+/** Reconnect backoff: starts at the minimum and doubles with each failure, up to the maximum. */
 export const RECONNECT_MS_MIN = 50;
 export const RECONNECT_MS_MAX = 2_000;
-/** A connection that was lost sooner counts as an attempt that failed. */
+/** A connection that is lost sooner than this counts as a failed attempt. */
 export const STABLE_MS = 1_000;
-/** Share by which rests vary, so that many clients do not come all at once. */
+/** Random variation of backoff delays, as a fraction, so that clients do not retry in step. */
 export const JITTER = 0.2;
-/** An endpoint that answered UNAVAILABLE is asked only when there is no other, for this long. */
+/** After an endpoint fails to serve a call, other endpoints are preferred for this long. */
 export const SUSPECT_MS = 3_000;
-/** An endpoint that owes answers and gave none for this long is asked when there is no other. */
+/** Other endpoints are preferred to one with pending calls and no response for this long. */
 export const SILENT_MS = 1_000;
-/** Attempts of one call. Beyond: its last failure stands. */
+/** Attempts per call. Beyond: the call fails with its last error. */
 export const ATTEMPTS_MAX = 100;
-/** Rest between rounds of attempts over all endpoints, doubled from the first to the second. */
+/** Backoff between rounds of attempts over all endpoints, doubling from minimum to maximum. */
 export const RETRY_MS_MIN = 25;
 export const RETRY_MS_MAX = 1_000;
 /** Calls that wait for a connection. Beyond: RESOURCE_EXHAUSTED. */
 export const WAITING_CALLS_MAX = 100_000;
 /**
- * Endpoints asked by name beside the client's own. Beyond: the longest unused is closed, and what
- * waits for it gets RESOURCE_EXHAUSTED.
+ * Pinned endpoints besides the configured ones. Beyond: the least recently used is closed, and
+ * calls that wait for it get RESOURCE_EXHAUSTED.
  */
 export const EXTRA_ENDPOINTS_MAX = 64;
-/** Messages kept for a reader of a stream. Beyond: the server is given no more window. */
+/** Unread messages buffered per stream. Beyond: flow control pauses the server. */
 export const STREAM_MESSAGES_MAX = 16;
-/** Largest request, unless the client says otherwise (etcd's clients'). */
+/** Default maximum request size, the same as in etcd's clients. */
 export const SEND_BYTES_MAX_DEFAULT = 2 * 1024 * 1024;
 export const RECEIVE_BYTES_MAX_DEFAULT = 0x7fff_ffff;
 /**
- * Silence after which a server that owes an answer is asked whether it is there. Together less than
- * TIMEOUT_MS_DEFAULT, so that a read can still be asked of another; servers refuse to be asked more
- * often than each 5 s.
+ * Silence after which a server with open calls is pinged. With the ping timeout this is less than
+ * TIMEOUT_MS_DEFAULT, so a read can still be retried elsewhere. Servers allow one ping per 5 s.
  */
 export const KEEPALIVE_TIME_MS_DEFAULT = 6_000;
 export const KEEPALIVE_TIMEOUT_MS_DEFAULT = 3_000;
-/** What servers are told as `client-api-version` (FR-22). */
+/** Sent to servers as `client-api-version` (FR-22). */
 export const CLIENT_API_VERSION = "3.7";
 /**
- * What a watch keeps for its reader. Beyond: the watch is ended at the server and begun again where
- * it stopped once the reader has taken all.
+ * Unread events buffered per watch. Beyond: the watch is cancelled on the server, and resumes where
+ * it stopped once the reader has emptied the queue.
  */
 export const WATCH_QUEUE_BYTES_MAX = 4 * 1024 * 1024;
 export const WATCH_QUEUE_BATCHES_MAX = 256;
-/** Fragments of one answer kept until it is whole. Beyond: whole revisions are handed out. */
+/** Buffered fragments of one response. Beyond: the complete revisions are delivered early. */
 export const WATCH_FRAGMENTS_BYTES_MAX = 8 * 1024 * 1024;
-/** How often it is looked at which leases are to be renewed. */
+/** Interval of the check for leases that are due for renewal. */
 export const LEASE_TICK_MS = 250;
-/** Time to live of a session's lease when nobody said (etcd's). */
+/** Default TTL of a session's lease, the same as in etcd's clients. */
 export const SESSION_TTL_SECONDS_DEFAULT = 60;
-/** A watch stream on a cluster that has no incarnation yet asks for it this often, at this pace. */
+/** Number and interval of a watch stream's polls while the cluster has no incarnation yet. */
 export const INCARNATION_POLLS_MAX = 60;
 export const INCARNATION_POLL_MS = 250;

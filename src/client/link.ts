@@ -1,7 +1,7 @@
 /**
- * One endpoint and the connection to it: opened when first wanted, opened again after each loss
- * with growing rests. A connection counts only when the server's HTTP/2 settings have come, so a
- * host that accepts and says nothing is a failed one.
+ * The connection to one endpoint, opened on first use and reopened with exponential backoff. It is
+ * ready only once the server's HTTP/2 settings arrive, so a host that accepts a connection but
+ * never responds counts as failed.
  */
 import { errorText } from "../base/index.ts";
 import type { ClientGroup, GrpcClient } from "../grpc/index.ts";
@@ -17,11 +17,11 @@ import {
 export interface Keepalive {
   readonly timeMs: number;
   readonly timeoutMs: number;
-  /** Asks even while no call is open. Servers refuse it unless told to allow it (FR-05). */
+  /** Pings even while no call is open. Servers reject this by default (FR-05). */
   readonly permitWithoutStream: boolean;
 }
 
-/** A byte stream that begins to flow with `start`. */
+/** A connection that delivers no data until `start` is called. */
 export type Opened = Connection & { start(): void };
 
 /** What links share. */
@@ -29,9 +29,9 @@ export interface LinkOptions {
   readonly group: ClientGroup;
   readonly clock: Clock;
   readonly timers: Timers;
-  /** Opens a byte stream; rejects, at once when `signal` is aborted. */
+  /** Opens a connection. Rejects on failure, and at once when `signal` is aborted. */
   readonly open: (endpoint: string, timeoutMs: number, signal: AbortSignal) => Promise<Opened>;
-  /** A rest varied at random. */
+  /** Randomizes a backoff delay. */
   readonly jitter: (ms: number) => number;
   readonly connectTimeoutMs: number;
   readonly receiveBytesMax: number;
@@ -49,24 +49,24 @@ export class Link {
   readonly endpoint: string;
   /** Set while calls can be made. */
   client: GrpcClient | undefined = undefined;
-  /** Why it cannot be connected to; "" while that is not known. */
+  /** The last connection error; "" before any failure and after a successful connect. */
   failure = "";
-  /** Until then it is asked only when there is no other. */
+  /** Until this monotonic time, other endpoints are preferred. */
   suspectUntilMs = Number.NEGATIVE_INFINITY;
   isClosed = false;
   readonly #options: LinkOptions;
   readonly #events: LinkEvents;
-  /** Connections of which the server has said that it goes away: their calls end first. */
-  readonly #leaving = new Set<GrpcClient>();
+  /** Connections that received GOAWAY and are finishing their calls. */
+  readonly #draining = new Set<GrpcClient>();
   #attempt: AbortController | undefined = undefined;
   #opening: GrpcClient | undefined = undefined;
   #timer: Timer | undefined = undefined;
   #failures = 0;
   #readySinceMs = 0;
   #isRetired = false;
-  /** Unary calls under way, and when one was last answered or the first of them began. */
+  /** Unary calls in flight, and the time of the last response (or of the first call). */
   #calls = 0;
-  #answeredMs = 0;
+  #lastResponseMs = 0;
 
   constructor(endpoint: string, options: LinkOptions, events: LinkEvents) {
     this.endpoint = endpoint;
@@ -79,21 +79,21 @@ export class Link {
   }
 
   callBegan(nowMs: number): void {
-    if (this.#calls === 0) this.#answeredMs = nowMs;
+    if (this.#calls === 0) this.#lastResponseMs = nowMs;
     this.#calls += 1;
   }
 
-  /** `isAnswered`: by the server, not by giving up. */
+  /** `isAnswered` is false if the call timed out or was cancelled. */
   callEnded(nowMs: number, isAnswered: boolean): void {
     this.#calls -= 1;
-    if (isAnswered) this.#answeredMs = nowMs;
+    if (isAnswered) this.#lastResponseMs = nowMs;
     if (this.#isRetired && this.#calls === 0) this.close();
   }
 
-  /** Others should be asked first: it lately could not serve, or does not answer at present. */
+  /** Whether to prefer other endpoints, because this one failed recently or is unresponsive. */
   isDoubtful(nowMs: number): boolean {
     if (this.suspectUntilMs > nowMs) return true;
-    return this.#calls > 0 && nowMs - this.#answeredMs > SILENT_MS;
+    return this.#calls > 0 && nowMs - this.#lastResponseMs > SILENT_MS;
   }
 
   /** Begins to connect, unless that is under way. */
@@ -101,7 +101,7 @@ export class Link {
     if (this.isIdle && !this.isClosed) this.#connect();
   }
 
-  /** Closes when the unary calls under way have ended: a write may not be asked anew. */
+  /** Closes once the unary calls in flight have ended, since a write cannot be retried. */
   retire(): void {
     this.#isRetired = true;
     if (this.#calls === 0) this.close();
@@ -112,7 +112,7 @@ export class Link {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#attempt?.abort();
-    for (const client of this.#leaving) client.close();
+    for (const client of this.#draining) client.close();
     this.#opening?.close();
     this.client?.close();
   }
@@ -145,7 +145,7 @@ export class Link {
       limits: { receiveMessageBytesMax: receiveBytesMax },
       ...(keepalive && { keepalive }),
       onReady: () => this.#ready(attempt, client),
-      onGoaway: () => this.#leave(attempt, client),
+      onGoaway: () => this.#onGoaway(attempt, client),
       onClose: (reason) => this.#lost(attempt, client, reason),
     });
     this.#opening = client;
@@ -164,31 +164,31 @@ export class Link {
     this.#events.linkReady(this);
   }
 
-  /** The calls under way go on; new ones need a new connection. */
-  #leave(attempt: AbortController, client: GrpcClient): void {
+  /** Handles GOAWAY: calls in flight continue, and new ones need a new connection. */
+  #onGoaway(attempt: AbortController, client: GrpcClient): void {
     if (this.client !== client) {
       this.#fail(attempt, client.closeReason);
       return;
     }
-    this.#leaving.add(client);
-    this.#gone();
+    this.#draining.add(client);
+    this.#reconnect();
   }
 
   #lost(attempt: AbortController, client: GrpcClient, reason: string): void {
-    this.#leaving.delete(client);
-    if (this.client === client) this.#gone();
+    this.#draining.delete(client);
+    if (this.client === client) this.#reconnect();
     else this.#fail(attempt, reason);
   }
 
-  /** The connection in use is no more: another is opened at once if it had held for a while. */
-  #gone(): void {
+  /** Reconnects at once if the lost connection had been stable, otherwise after a backoff. */
+  #reconnect(): void {
     this.client = undefined;
     if (this.isClosed || this.#isRetired) return;
     if (this.#options.clock.monotonicMs() - this.#readySinceMs >= STABLE_MS) {
       this.#failures = 0;
       this.#connect();
     } else {
-      this.#rest();
+      this.#backOff();
     }
   }
 
@@ -203,15 +203,15 @@ export class Link {
     opening?.close();
     if (this.isClosed) return;
     this.failure = reason;
-    this.#rest();
+    this.#backOff();
     this.#events.linkFailed(this);
   }
 
-  #rest(): void {
+  #backOff(): void {
     const { timers, jitter } = this.#options;
-    const restMs = Math.min(RECONNECT_MS_MIN * 2 ** this.#failures, RECONNECT_MS_MAX);
+    const backoffMs = Math.min(RECONNECT_MS_MIN * 2 ** this.#failures, RECONNECT_MS_MAX);
     this.#failures = Math.min(this.#failures + 1, 16);
-    this.#timer = timers.after(jitter(restMs), () => {
+    this.#timer = timers.after(jitter(backoffMs), () => {
       this.#timer = undefined;
       this.#connect();
     });
@@ -223,7 +223,7 @@ function partsOf(endpoint: string): { scheme: "http" | "https"; authority: strin
   const at = endpoint.indexOf("://");
   const name = endpoint.slice(0, at);
   const scheme = name.endsWith("s") ? "https" : "http";
-  // What stands behind unix:// is a path, which is no authority.
+  // A unix:// URL holds a path, which is not a valid authority.
   const authority = name.startsWith("unix") ? "localhost" : endpoint.slice(at + 3);
   return { scheme, authority };
 }

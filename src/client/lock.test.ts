@@ -5,7 +5,7 @@ import { grantAnswer, txnAnswer, World } from "./fixture.test.ts";
 import type { Lock } from "./lock.ts";
 import type { Session } from "./session.ts";
 
-/** A session at a server where the lock is held since `holder`. */
+/** Opens a session on a server where the lock holder's key has create revision `holder`. */
 async function open(holder: number): Promise<{ world: World; session: Session }> {
   const world = new World(1);
   world.server(0).fate = (path) => {
@@ -16,9 +16,9 @@ async function open(holder: number): Promise<{ world: World; session: Session }>
   return { world, session: await world.end(world.client.session()) };
 }
 
-test("lock: two tasks share a session → one after the other holds it", async () => {
-  // A session has one key for each lock: the second task found it there and held the lock as well,
-  // and when it gave up its wait, the key of the first was gone.
+test("Lock: two tasks that share a session hold the lock one at a time", async () => {
+  // Regression: a session has one key per lock, so the second task found it and also held the lock,
+  // and cancelling its wait deleted the first task's key.
   const { world, session } = await open(10);
   const first = await world.end(world.client.lock("lock", session));
   let second: Lock | undefined;
@@ -38,8 +38,8 @@ test("lock: two tasks share a session → one after the other holds it", async (
   world.client.close();
 });
 
-test("lock: its session is closed while it waits → ends at once", async () => {
-  // It ended when the holder left, which may be never.
+test("Lock: a wait ends at once when its session is closed", async () => {
+  // Regression: it ended only when the holder released the lock.
   const { world, session } = await open(5);
   const waiting = world.client.lock("lock", session);
   waiting.catch(() => undefined);

@@ -15,15 +15,14 @@ export interface LockOptions extends WaitOptions {
 }
 
 /**
- * A lock that is held. It is only as good as the session's lease: when `session.lost` is aborted,
- * another may hold it. Work that must not happen twice compares the key's
- * `createRevision` with `revision` in its transactions.
+ * A held lock. It depends on the session's lease: once `lost` is aborted, another client may hold
+ * it. To fence a write, compare the `createRevision` of `key` with `revision` in its transaction.
  */
 export class Lock {
   readonly #contender: Contender;
   readonly #endTurn: () => void;
 
-  /** By `Client.lock`. */
+  /** Use `Client.lock` to get one. */
   constructor(contender: Contender, endTurn: () => void) {
     this.#contender = contender;
     this.#endTurn = endTurn;
@@ -54,7 +53,7 @@ export class Lock {
     return this.#contender.key;
   }
 
-  /** Revision at which the key was created: rises with each holder, so it can fence off others. */
+  /** The key's create revision. It rises with each holder, so it serves as a fencing token. */
   get revision(): number {
     return this.#contender.revision;
   }

@@ -7,7 +7,7 @@ import { STREAMS } from "./methods.ts";
 
 const TOKEN = Buffer.concat([Buffer.from([0x12, 2]), Buffer.from("t1")]);
 
-/** Members that want a token: `login` is what becomes of a request for one. */
+/** Servers with auth enabled. `login` gives the outcome of each Authenticate call. */
 function guarded(count: number, login: () => Fate, options: Partial<ClientOptions> = {}): World {
   const world = new World(count, { user: { name: "root", password: "secret" }, ...options });
   for (const server of world.servers) {
@@ -16,7 +16,7 @@ function guarded(count: number, login: () => Fate, options: Partial<ClientOption
   return world;
 }
 
-test("login: one token for all calls, a new one when it is refused (FR-34)", async () => {
+test("Core.login: calls share one token, which is replaced when rejected (FR-34)", async () => {
   const world = new World(1, { user: { name: "root", password: "secret" } });
   const server = world.server(0);
   let token = 0;
@@ -41,7 +41,7 @@ test("login: one token for all calls, a new one when it is refused (FR-34)", asy
   world.client.close();
 });
 
-test("credential headers: a member advertises a URL without TLS to a client that uses it → none", () => {
+test("credentialHeaders: a client that uses TLS gives none for a plaintext URL", () => {
   const world = guarded(1, () => TOKEN);
   const basic = { authorization: `Basic ${Buffer.from("root:secret").toString("base64")}` };
   assert.deepEqual(world.client.credentialHeaders("http://s1:1/care"), basic);
@@ -51,7 +51,7 @@ test("credential headers: a member advertises a URL without TLS to a client that
   world.client.close();
 });
 
-test("login: where users are not enforced yet, calls go without a token", async () => {
+test("Core.login: calls carry no token while auth is not enabled", async () => {
   const world = new World(1, { user: { name: "root", password: "secret" } });
   const server = world.server(0);
   server.fate = (path) => {
@@ -63,9 +63,9 @@ test("login: where users are not enforced yet, calls go without a token", async 
   world.client.close();
 });
 
-test("login: a member asked by name is down → all other calls are answered", async () => {
-  // All calls share one login. It went to the endpoint of the call that came first: when that one
-  // was dead, `endpoint health` of three members said that none is healthy.
+test("Core.login: a call pinned to a dead member does not block other calls", async () => {
+  // Regression: the shared login went to the first call's endpoint. If that member was dead,
+  // `endpoint health` reported all three as unhealthy.
   const world = guarded(3, () => TOKEN);
   world.server(0).isDown = true;
   const calls = world.client.endpoints.map((endpoint) => {
@@ -79,7 +79,7 @@ test("login: a member asked by name is down → all other calls are answered", a
   world.client.close();
 });
 
-test("login: none of the client's endpoints is there → asked of the one that is named", async () => {
+test("Core.login: uses the pinned endpoint if no configured one is connected", async () => {
   const world = guarded(2, () => TOKEN);
   world.client.setEndpoints(["s0:1"]);
   world.server(0).isDown = true;
@@ -88,7 +88,7 @@ test("login: none of the client's endpoints is there → asked of the one that i
   world.client.close();
 });
 
-test("login: a member without a leader cannot do it → another one is asked", async () => {
+test("Core.login: retries on another member if the first has no leader", async () => {
   const fates: Fate[] = [errors.NoLeader, TOKEN];
   const world = guarded(2, () => fates.shift() ?? "silence");
   await world.end(world.client.kv.put("k", "v"));
@@ -96,8 +96,8 @@ test("login: a member without a leader cannot do it → another one is asked", a
   world.client.close();
 });
 
-test("login: no answer → a call and a stream end in their own time, or when aborted", async () => {
-  // A call with a time limit of 500 ms took 9 s.
+test("Core.login: calls and streams honor their timeout and signal while it hangs", async () => {
+  // Regression: a call with a timeout of 500 ms took 9 s.
   const world = guarded(1, () => "silence");
   const beganMs = world.time.monotonicMs();
   const control = new AbortController();
@@ -113,7 +113,7 @@ test("login: no answer → a call and a stream end in their own time, or when ab
   world.client.close();
 });
 
-test("login: it takes longer than it may → who has time left begins another", async () => {
+test("Core.login: after it times out, a call with time left logs in again", async () => {
   const fates: Fate[] = ["silence", TOKEN];
   const world = guarded(1, () => fates.shift() ?? "silence", { timeoutMs: 1_000 });
   const short = world.client.kv.get("k");
@@ -124,8 +124,8 @@ test("login: it takes longer than it may → who has time left begins another", 
   world.client.close();
 });
 
-test("login: the token has expired when a snapshot is asked for → with a new one", async () => {
-  // Nothing renewed it: of a program that takes a snapshot each hour, all but the first failed.
+test("snapshot: logs in again if the token has expired", async () => {
+  // Regression: the token was not renewed, so of hourly snapshots only the first succeeded.
   const world = guarded(1, () => TOKEN);
   await world.end(world.client.kv.get("k"));
   const fates: Fate[] = [errors.InvalidAuthToken, TOKEN, Buffer.alloc(0)];

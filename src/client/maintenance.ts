@@ -18,15 +18,15 @@ import type {
 const DOWNGRADE_ACTIONS = { validate: 0, enable: 1, cancel: 2 } as const;
 
 /**
- * For the calls that may rightly take long: no limit unless one is given. Nothing would then end
- * the wait for a member that is down, so there is none.
+ * For calls that may take long: there is no timeout by default. Such a call fails fast, since it
+ * would otherwise wait forever for a member that is down.
  */
 function unlimited(options: CallOptions): CallOptions {
   if (options.timeoutMs !== undefined) return options;
   return { failFast: true, ...options, timeoutMs: Number.POSITIVE_INFINITY };
 }
 
-/** Calls about the cluster as a whole; the member that answers does not matter. */
+/** Cluster-wide maintenance calls, which any member can serve. */
 export class Maintenance {
   readonly #core: Core;
 
@@ -34,7 +34,7 @@ export class Maintenance {
     this.#core = core;
   }
 
-  /** Alarms that are raised: all, or those of one kind. */
+  /** Lists the active alarms: all of them, or those of one kind. */
   alarms(kind: AlarmKind = "none", options: CallOptions = {}): Promise<AlarmResponse> {
     return this.#alarm(AlarmAction.GET, 0n, kind, options);
   }
@@ -43,7 +43,7 @@ export class Maintenance {
     return this.#alarm(AlarmAction.ACTIVATE, memberId, kind, options);
   }
 
-  /** Answers with what was cleared: exactly that member's alarm, or nothing. */
+  /** Clears one member's alarm. The response lists it, or is empty if it was not active. */
   deactivateAlarm(memberId: bigint, kind: AlarmKind, options: CallOptions = {}) {
     return this.#alarm(AlarmAction.DEACTIVATE, memberId, kind, options);
   }
@@ -58,7 +58,7 @@ export class Maintenance {
     return this.#core.unary(METHODS.alarm, request, options);
   }
 
-  /** `version` is "X.Y". */
+  /** Validates, enables or cancels a downgrade to `version`, given as "X.Y". */
   downgrade(
     action: "validate" | "enable" | "cancel",
     version: string,
@@ -71,7 +71,7 @@ export class Maintenance {
 
 /** Calls to one member, named by its endpoint. */
 export class MemberClient {
-  /** With its scheme. */
+  /** The member's URL, with its scheme. */
   readonly endpoint: string;
   readonly #core: Core;
 
@@ -80,47 +80,47 @@ export class MemberClient {
     this.endpoint = core.options.endpointUrl(endpoint);
   }
 
-  #here<T extends CallOptions>(options: T): T {
+  #pinned<T extends CallOptions>(options: T): T {
     return { ...options, endpoint: this.endpoint };
   }
 
   status(options: CallOptions = {}): Promise<StatusResponse> {
-    return this.#core.unary(METHODS.status, {}, this.#here(options));
+    return this.#core.unary(METHODS.status, {}, this.#pinned(options));
   }
 
-  /** Of the key space at `revision`, 0 = now. */
+  /** Hashes the key-value history up to `revision`; 0 = the current revision. */
   hashKv(revision = 0, options: CallOptions = {}): Promise<HashKvResponse> {
-    return this.#core.unary(METHODS.hashKv, { revision }, this.#here(options));
+    return this.#core.unary(METHODS.hashKv, { revision }, this.#pinned(options));
   }
 
-  /** Of the member's whole store. */
+  /** Hashes the member's whole store. */
   hash(options: CallOptions = {}): Promise<HashResponse> {
-    return this.#core.unary(METHODS.hash, {}, this.#here(options));
+    return this.#core.unary(METHODS.hash, {}, this.#pinned(options));
   }
 
   /**
-   * Gives free space of the store's file back. No time limit unless `timeoutMs` is given, and then
-   * no waiting for a member that cannot be connected to.
+   * Releases the free space in the member's database file. Without `timeoutMs` there is no timeout,
+   * and the call fails fast if the member cannot be reached.
    */
   defragment(options: CallOptions = {}): Promise<MaybeHeaderResponse> {
-    return this.#core.unary(METHODS.defragment, {}, this.#here(unlimited(options)));
+    return this.#core.unary(METHODS.defragment, {}, this.#pinned(unlimited(options)));
   }
 
-  /** To be sent to the leader. */
+  /** Transfers leadership to `targetId`. This member must be the leader. */
   moveLeader(targetId: bigint, options: CallOptions = {}): Promise<MaybeHeaderResponse> {
-    return this.#core.unary(METHODS.moveLeader, { targetId }, this.#here(options));
+    return this.#core.unary(METHODS.moveLeader, { targetId }, this.#pinned(options));
   }
 
-  /** gRPC's own health question. */
+  /** Calls the standard gRPC health check. */
   health(service = "", options: CallOptions = {}): Promise<HealthStatus> {
-    return this.#core.unary(METHODS.health, { service }, this.#here(options));
+    return this.#core.unary(METHODS.health, { service }, this.#pinned(options));
   }
 
   /**
-   * The member's store as a file in pieces; the last one is its SHA-256 digest. Time limits are as
-   * with `defragment`.
+   * Streams a snapshot of the member's store in chunks; the last chunk is its SHA-256 digest.
+   * Timeouts work as for `defragment`.
    */
   snapshot(options: CallOptions = {}): Promise<Duplex<Record<never, never>, SnapshotChunk>> {
-    return this.#core.ask(STREAMS.snapshot, {}, this.#here(options));
+    return this.#core.ask(STREAMS.snapshot, {}, this.#pinned(options));
   }
 }

@@ -1,6 +1,6 @@
 /**
- * What a failed call of a method allows (FR-34). "read": it changes nothing, so it is tried again
- * on any UNAVAILABLE. "write": only when it was certainly not processed.
+ * A method's retry policy (FR-34). "read": safe to repeat, so it is retried on any UNAVAILABLE.
+ * "write": retried only if it was certainly not processed.
  */
 export type Repeat = "read" | "write";
 
@@ -10,11 +10,11 @@ export interface UnaryMethod<Q, R> {
   readonly path: string;
   readonly repeat: Repeat;
   encode(request: Q): Buffer;
-  /** Views into `bytes` are allowed. Throws MalformedError. */
+  /** The result may hold views into `bytes`. Throws MalformedError. */
   decode(bytes: Buffer): R;
 }
 
-/** A call with messages in one direction or both. */
+/** A server-streaming or bidirectional call. */
 export interface StreamMethod<Q, R> {
   readonly path: string;
   encode(request: Q): Buffer;

@@ -1,4 +1,4 @@
-/** The calls of etcd's API that this library makes, and what a failed one allows (FR-34). */
+/** The etcd API methods that this library calls, with their retry policies (FR-34). */
 import { ByteReader } from "../base/index.ts";
 import {
   type AlarmRequest,
@@ -118,7 +118,7 @@ const NO_MEMBER: GeneratedMember = {
   isLearner: false,
 };
 
-/** The four responses that hold header and members alone have the same fields. */
+/** Decodes the list, remove, update and promote responses, which have the same fields. */
 function decodeMembers(bytes: Buffer): t.MemberListResponse {
   const response = decodeMessage(MemberListResponseSchema, bytes);
   return { header: headerOf(response.header), members: response.members.map(memberOf) };
@@ -169,7 +169,7 @@ function decodeTimeToLive(bytes: Buffer): t.LeaseTimeToLiveResponse {
   };
 }
 
-/** Unary calls by name. KV requests hold wire keys; kv.ts makes them from what users hand in. */
+/** Unary methods by name. KV requests take wire messages, with keys as Latin-1 strings. */
 export const METHODS = {
   range: unary(
     "KV/Range",
@@ -275,7 +275,7 @@ export const METHODS = {
 
   alarm: unary(
     "Maintenance/Alarm",
-    // Setting or clearing an alarm twice does no more than once.
+    // Setting or clearing an alarm is idempotent.
     "read",
     (request: AlarmRequest) => marshal(encodeAlarmRequest, request),
     (bytes): t.AlarmResponse => {
@@ -356,7 +356,7 @@ export const METHODS = {
 
 /** Streams by name. */
 export const STREAMS = {
-  /** Pieces of a RangeResponse: joined, they are the whole one (RS-04). */
+  /** Yields chunks that concatenate to one encoded RangeResponse (RS-04). */
   rangeStream: {
     path: "/etcdserverpb.KV/RangeStream",
     encode: (request: RangeRequest) => marshal(encodeRangeRequest, request),
@@ -389,7 +389,7 @@ export const STREAMS = {
   },
 } as const satisfies Record<string, StreamMethod<never, unknown>>;
 
-/** Field 1 of a RangeStreamResponse, as it came. */
+/** Returns field 1 of a RangeStreamResponse, still encoded. */
 function rangePiece(bytes: Buffer): Buffer {
   const reader = new ByteReader(bytes);
   const pieces: Buffer[] = [];

@@ -1,4 +1,4 @@
-/** `connect` on real sockets: what it opens it closes. */
+/** Tests `connect` on real sockets. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GrpcServer, type Method } from "../grpc/index.ts";
@@ -31,7 +31,7 @@ function handles(): string[] {
   return process.getActiveResourcesInfo().filter((kind) => kinds.includes(kind));
 }
 
-test("connect: calls, watches, leases and connects under way leave no handle behind", async () => {
+test("connect: close releases all handles of calls, watches, leases and pending dials", async () => {
   const server = new GrpcServer({
     methods: METHODS,
     clock: systemClock,
@@ -45,7 +45,7 @@ test("connect: calls, watches, leases and connects under way leave no handle beh
     logger: SILENT,
   });
   assert.ok(listener !== undefined);
-  // Nobody listens at the second, and at the third nobody answers (RFC 5737).
+  // The second endpoint refuses connections, and the third never responds (RFC 5737).
   const endpoints = [listener.url, "http://127.0.0.1:1", "http://192.0.2.1:2379"];
   const before = handles();
   for (let round = 0; round < 5; round += 1) {
@@ -69,7 +69,7 @@ test("connect: calls, watches, leases and connects under way leave no handle beh
   await listener.close();
 });
 
-test("connect: an endpoint that is no URL is named in the error", async () => {
+test("connect: the error names an endpoint with an invalid URL", async () => {
   const client = connect({ endpoints: ["ftp://x"] });
   await assert.rejects(client.kv.get("k", { failFast: true }), (error: unknown) => {
     return error instanceof ClientError && /ftp:\/\/x/.test(error.message);

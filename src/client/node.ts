@@ -12,8 +12,8 @@ import {
 import { Client, type ClientOptions, type ClientSeams, type TlsOptions } from "./client.ts";
 
 /**
- * A client of the cluster at `options.endpoints`. Nothing is sent before the first call. Call
- * `close` when done: open connections keep the process alive.
+ * Creates a client of the cluster at `options.endpoints`. Nothing is sent before the first call.
+ * Call `close` when done, since open connections keep the process alive.
  */
 export function connect(options: ClientOptions): Client {
   const tls = tlsOf(options.tls ?? {});
@@ -23,7 +23,7 @@ export function connect(options: ClientOptions): Client {
     timers: holdingTimers,
     backgroundTimers: systemTimers,
     entropy: systemEntropy,
-    // A URL that is not understood is a rejection too.
+    // Async, so that an invalid URL rejects instead of throwing.
     open: async (endpoint, timeoutMs, signal) =>
       await openConnection(endpoint, { tls, timeoutMs, signal }),
   };

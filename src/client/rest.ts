@@ -1,11 +1,11 @@
 import type { Timer, Timers } from "../io/index.ts";
 import { RETRY_MS_MAX, RETRY_MS_MIN } from "./limits.ts";
 
-/** Rests between attempts, each twice as long as the one before, until something succeeds. */
+/** Exponential backoff between attempts. */
 export class Rest {
   readonly #timers: Timers;
   readonly #jitter: (ms: number) => number;
-  #taken = 0;
+  #attempts = 0;
   #timer: Timer | undefined = undefined;
   #wake: () => void = () => undefined;
 
@@ -14,22 +14,22 @@ export class Rest {
     this.#jitter = jitter;
   }
 
-  /** Resolves after the next rest, or at once when `end` is called. */
+  /** Resolves after the next delay, or at once when `end` is called. */
   take(): Promise<void> {
-    const restMs = Math.min(RETRY_MS_MIN * 2 ** this.#taken, RETRY_MS_MAX);
-    this.#taken = Math.min(this.#taken + 1, 16);
+    const delayMs = Math.min(RETRY_MS_MIN * 2 ** this.#attempts, RETRY_MS_MAX);
+    this.#attempts = Math.min(this.#attempts + 1, 16);
     return new Promise((resolve) => {
       this.#wake = resolve;
-      this.#timer = this.#timers.after(this.#jitter(restMs), resolve);
+      this.#timer = this.#timers.after(this.#jitter(delayMs), resolve);
     });
   }
 
-  /** The next rest is a short one again. */
+  /** Returns to the minimum delay. */
   reset(): void {
-    this.#taken = 0;
+    this.#attempts = 0;
   }
 
-  /** Ends the rest that is being taken. */
+  /** Cuts the current delay short. */
   end(): void {
     this.#timer?.cancel();
     this.#wake();

@@ -5,9 +5,9 @@ import { SESSION_TTL_SECONDS_DEFAULT } from "./limits.ts";
 import type { CallOptions } from "./types.ts";
 
 export interface SessionOptions extends CallOptions {
-  /** Of the lease that is granted. Default 60. */
+  /** The TTL of the lease to grant. Default 60. */
   readonly ttlSeconds?: number | undefined;
-  /** A lease that is there already; it is renewed, not granted. */
+  /** An existing lease to keep alive, instead of granting one. */
   readonly lease?: bigint | undefined;
 }
 
@@ -17,12 +17,12 @@ export class Session {
   readonly #keeper: LeaseKeeper;
   readonly #leases: Lease;
   readonly #closed = new AbortController();
-  /** Locks that are held or waited for, by their keys; each settles when it is free again. */
+  /** Locks held or awaited through this session, by key. Each resolves on release. */
   readonly #turns = new Map<string, Promise<void>>();
-  /** Aborted when it is lost or closed: nobody gets anything through it any more. */
+  /** Aborted when the session is lost, closed or orphaned. */
   readonly over: AbortSignal;
 
-  /** By `Client.session`. */
+  /** Use `Client.session` to get one. */
   constructor(leases: Lease, keeper: LeaseKeeper) {
     this.lease = keeper.id;
     this.#leases = leases;
@@ -41,13 +41,13 @@ export class Session {
     return this.#keeper.lost;
   }
 
-  /** Renews no more, but does not end the lease: what hangs on it stays for its time to live. */
+  /** Stops renewing without revoking the lease. Its keys remain until the TTL runs out. */
   orphan(): void {
     this.#keeper.stop();
     this.#closed.abort();
   }
 
-  /** Ends the lease, and everything that hangs on it. */
+  /** Revokes the lease, which deletes its keys and releases its locks. */
   async close(options: CallOptions = {}): Promise<void> {
     this.orphan();
     await this.#leases.revoke(this.lease, options);
@@ -59,8 +59,8 @@ export class Session {
   }
 
   /**
-   * For `Client.lock`: a session has one key for each lock, so those who share it take turns before
-   * they stand in line with others. Resolves with what ends the turn.
+   * Used by `Client.lock`. A session has one key per lock, so tasks that share the session take
+   * turns locally before they join the lock's queue. Resolves with a function that ends the turn.
    */
   async takeTurn(key: Buffer, signal: AbortSignal): Promise<() => void> {
     const name = key.toString("latin1");

@@ -23,7 +23,7 @@ export type Relation = "=" | "!=" | ">" | "<";
 /** One condition; made by `compare`. */
 export interface Compare {
   readonly key: Bytes;
-  /** With a span: it must hold for all keys in it. */
+  /** If this selects a range, the condition must hold for every key in it. */
   readonly span: KeySpan;
   readonly relation: Relation;
   readonly operand: NonNullable<WireCompare["operand"]>;
@@ -118,8 +118,8 @@ function requestOpOf(part: Op, namespace: Key): RequestOp {
 }
 
 /**
- * Collects a transaction: `kv.txn().if(...).andThen(...).orElse(...).commit()`. Each call adds to
- * what stands there.
+ * Builds a transaction: `kv.txn().if(...).andThen(...).orElse(...).commit()`. Repeated calls append
+ * to the same list.
  */
 export class TxnBuilder implements TxnParts {
   readonly compare: Compare[] = [];
@@ -136,13 +136,13 @@ export class TxnBuilder implements TxnParts {
     return this;
   }
 
-  /** Runs when all compares hold. */
+  /** Adds operations that run if all compares hold. */
   andThen(...ops: readonly Op[]): this {
     this.success.push(...ops);
     return this;
   }
 
-  /** Runs when one does not. */
+  /** Adds operations that run if any compare fails. */
   orElse(...ops: readonly Op[]): this {
     this.failure.push(...ops);
     return this;

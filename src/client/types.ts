@@ -1,41 +1,38 @@
 /**
- * What a user of the client library hands in and gets back. Field names are etcd's in camelCase;
- * ids of leases, members and clusters are bigint (0n = none), revisions, terms, indexes and counts
- * are numbers, durations carry their unit.
+ * Request and response types of the client library. Field names are etcd's, in camelCase. Lease,
+ * member and cluster IDs are bigint (0n = none); revisions, terms, indexes and counts are numbers.
+ * Names of durations include their unit.
  */
 import type { ResponseHeader } from "../wire/index.ts";
 
 export type { ResponseHeader };
 
-/** A key or value: text is taken as UTF-8, bytes as they are (read before the call returns). */
+/** A key or value. Strings are encoded as UTF-8; bytes are read before the call returns. */
 export type Bytes = string | Uint8Array;
 
-/** What every call takes. */
+/** Options that every call accepts. */
 export interface CallOptions {
-  /** Ends the call with "context canceled" when aborted; the server is told. */
+  /** Aborting it fails the call with "context canceled" and cancels it on the server. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Milliseconds that the call may take, retries and waiting for a connection included, then it
-   * fails with DEADLINE_EXCEEDED. Missing: the client's `timeoutMs`. Infinity: none.
+   * Timeout in milliseconds, including retries and waiting for a connection. The call then fails
+   * with DEADLINE_EXCEEDED. Unary calls default to the client's `timeoutMs`. Infinity = none.
    */
   readonly timeoutMs?: number | undefined;
-  /** Only this endpoint is asked; it need not be among the client's. */
+  /** Pins the call to this endpoint, which need not be one of the client's. */
   readonly endpoint?: string | undefined;
-  /** Refused at once by a member that knows of no leader (FR-21). */
+  /** Makes a member that has no leader reject the call at once (FR-21). */
   readonly requireLeader?: boolean | undefined;
-  /**
-   * A write that may be sent again although it may have been carried out, because it does nothing
-   * the second time: it is then retried like a read.
-   */
+  /** Marks a write as idempotent, so that it is retried like a read. */
   readonly isRepeatable?: boolean | undefined;
   /**
-   * Fails with UNAVAILABLE as soon as no endpoint could be connected to, instead of trying until
-   * `timeoutMs`.
+   * Fails with UNAVAILABLE as soon as all endpoints have failed to connect, instead of retrying
+   * until `timeoutMs`.
    */
   readonly failFast?: boolean | undefined;
 }
 
-/** `Buffer`s in an answer are views of the message that came; copy one to keep it for long. */
+/** A key-value pair. `value` is a view into the response; copy it to keep it for long. */
 export interface KeyValue {
   readonly key: Buffer;
   readonly createRevision: number;
@@ -45,9 +42,9 @@ export interface KeyValue {
   readonly lease: bigint;
 }
 
-/** Which keys: one of the three, or none for `key` alone. */
+/** Selects a range of keys. Set at most one field; with none, only `key` is selected. */
 export interface KeySpan {
-  /** All keys from `key` up to this one, which is left out. */
+  /** All keys from `key` up to, but excluding, this one. */
   readonly rangeEnd?: Bytes | undefined;
   /** All keys that begin with `key`; with an empty key all keys. */
   readonly prefix?: boolean | undefined;
@@ -56,11 +53,11 @@ export interface KeySpan {
 }
 
 export interface GetRequest extends KeySpan {
-  /** Most pairs returned; 0 = all. */
+  /** The maximum number of pairs to return; 0 = no limit. */
   readonly limit?: number | undefined;
-  /** The store as it was at this revision; 0 = now. */
+  /** The revision to read at; 0 = the current one. */
   readonly revision?: number | undefined;
-  /** True: answered by the member asked from what it has, which may be old. */
+  /** If true, the member responds from its local state, which may be stale. */
   readonly serializable?: boolean | undefined;
   readonly sortOrder?: "none" | "ascend" | "descend" | undefined;
   readonly sortTarget?: "key" | "version" | "create" | "mod" | "value" | undefined;
@@ -75,9 +72,9 @@ export interface GetRequest extends KeySpan {
 export interface PutRequest {
   readonly lease?: bigint | undefined;
   readonly prevKv?: boolean | undefined;
-  /** Keeps the value that is there; the value given must be empty. */
+  /** Keeps the key's current value. The value given must be empty. */
   readonly ignoreValue?: boolean | undefined;
-  /** Keeps the lease that is there. */
+  /** Keeps the key's current lease. */
   readonly ignoreLease?: boolean | undefined;
 }
 
@@ -94,7 +91,7 @@ export interface GetOptions extends GetRequest, IncarnationOptions {}
 export interface PutOptions extends PutRequest, CallOptions {}
 export interface DeleteOptions extends DeleteRequest, CallOptions {}
 export interface CompactOptions extends CallOptions {
-  /** Answers when the revisions are gone from the store's file as well. */
+  /** Waits until the compacted revisions are removed from the database file. */
   readonly physical?: boolean | undefined;
 }
 
@@ -103,7 +100,7 @@ export interface RangeResponse {
   readonly kvs: readonly KeyValue[];
   /** There are more pairs than `limit`. */
   readonly more: boolean;
-  /** All that match, whatever `limit` is. */
+  /** The number of keys in the range, regardless of `limit`. */
   readonly count: number;
   /** With `withIncarnation`: the history that was read. See `Client.incarnation`. */
   readonly incarnation?: string | undefined;
@@ -120,12 +117,12 @@ export interface DeleteResponse {
   readonly prevKvs: readonly KeyValue[];
 }
 
-/** Header alone: compact, revoke. */
+/** The response of compact and revoke. */
 export interface HeaderResponse {
   readonly header: ResponseHeader;
 }
 
-/** Answers of a transaction's operations in their order; their headers hold only the revision. */
+/** The response to one operation of a transaction. Its header holds only the revision. */
 export type TxnResult =
   | { readonly kind: "range"; readonly range: RangeResponse }
   | { readonly kind: "put"; readonly put: PutResponse }
@@ -134,7 +131,7 @@ export type TxnResult =
 
 export interface TxnResponse {
   readonly header: ResponseHeader;
-  /** Whether the compares held, so that the `then` operations ran. */
+  /** Whether the compares held, so that the `success` operations ran. */
   readonly succeeded: boolean;
   readonly responses: readonly TxnResult[];
   /** With `withIncarnation`: the history that was read. See `Client.incarnation`. */
@@ -144,7 +141,7 @@ export interface TxnResponse {
 export interface LeaseGrantResponse {
   readonly header: ResponseHeader;
   readonly id: bigint;
-  /** What the server made of the wish. */
+  /** The granted TTL, which may differ from the requested one. */
   readonly ttlSeconds: number;
 }
 
@@ -161,7 +158,7 @@ export interface LeaseTimeToLiveResponse {
   /** Seconds left; -1 = the lease is unknown. */
   readonly ttlSeconds: number;
   readonly grantedTtlSeconds: number;
-  /** Keys attached, when they were asked for. */
+  /** The attached keys, if the `keys` option was set. */
   readonly keys: readonly Buffer[];
 }
 
@@ -179,7 +176,7 @@ export interface ClusterMember {
   readonly isLearner: boolean;
 }
 
-/** Of list, remove, update and promote. */
+/** The response of member list, remove, update and promote. */
 export interface MemberListResponse {
   readonly header: ResponseHeader;
   readonly members: readonly ClusterMember[];
@@ -189,7 +186,7 @@ export interface MemberAddResponse extends MemberListResponse {
   readonly member: ClusterMember;
 }
 
-/** `time_travel` is raised by Holdfast alone: the member lost what it had promised. */
+/** Only Holdfast raises `time_travel`: the member's disk rolled back to an earlier state. */
 export type AlarmKind = "none" | "nospace" | "corrupt" | "time_travel";
 
 export interface MemberAlarm {
@@ -207,7 +204,7 @@ export interface StatusResponse {
   readonly version: string;
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
-  /** 0 where the server does not say. */
+  /** 0 if the server does not report it. */
   readonly dbSizeQuotaBytes: number;
   /** 0n = no leader is known. */
   readonly leader: bigint;
@@ -216,7 +213,7 @@ export interface StatusResponse {
   readonly raftAppliedIndex: number;
   readonly errors: readonly string[];
   readonly isLearner: boolean;
-  /** "" where the server does not say, as the next two. */
+  /** This and the next two fields are "" or false if the server does not report them. */
   readonly storageVersion: string;
   readonly downgradeEnabled: boolean;
   readonly downgradeTargetVersion: string;
@@ -229,11 +226,11 @@ export interface HashResponse {
 
 export interface HashKvResponse extends HashResponse {
   readonly compactRevision: number;
-  /** 0 where the server does not say. */
+  /** 0 if the server does not report it. */
   readonly hashRevision: number;
 }
 
-/** Servers answer with or without a header here (FR-28). */
+/** A response in which some servers omit the header (FR-28). */
 export interface MaybeHeaderResponse {
   readonly header: ResponseHeader | undefined;
 }
@@ -249,19 +246,19 @@ export interface SnapshotChunk {
   readonly header: ResponseHeader | undefined;
   readonly remainingBytes: number;
   readonly blob: Buffer;
-  /** Storage version, "" where the server does not say. */
+  /** The storage version; "" if the server does not report it. */
   readonly version: string;
 }
 
 export type HealthStatus = "unknown" | "serving" | "notServing" | "serviceUnknown";
 
-/** A bidirectional or server stream. Reading and cancelling are the caller's. */
+/** A bidirectional or server stream. The caller must read it to its end or cancel it. */
 export interface Duplex<Q, R> extends AsyncIterableIterator<R> {
   readonly endpoint: string;
   /** Sends one message; resolves when more may be sent. Rejects when the stream is over. */
   send(request: Q): Promise<void>;
-  /** No more messages from this side. */
+  /** Tells the server that no more messages will be sent. */
   halfClose(): void;
-  /** Ends the stream; a reader that waits is told "context canceled". */
+  /** Cancels the stream. A pending read rejects with "context canceled". */
   cancel(): void;
 }

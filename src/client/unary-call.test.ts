@@ -17,7 +17,7 @@ function failure(promise: Promise<unknown>): Promise<ClientError> {
   );
 }
 
-test("retry: a read refused with UNAVAILABLE is asked of others at once (FR-34)", async () => {
+test("UnaryCall: a read is retried on other endpoints at once after UNAVAILABLE (FR-34)", async () => {
   const world = new World(3);
   await world.connectAll();
   let refusals = 2;
@@ -38,7 +38,7 @@ test("retry: a read refused with UNAVAILABLE is asked of others at once (FR-34)"
   world.client.close();
 });
 
-test("retry: a read goes on through rounds of refusals, within its deadline (FR-34)", async () => {
+test("UnaryCall: a read is retried with backoff until its deadline (FR-34)", async () => {
   const world = new World(2, { timeoutMs: 4_000 });
   for (const server of world.servers) server.fate = () => CHANGED;
   const error = await world.end(failure(world.client.kv.get("k")));
@@ -51,7 +51,7 @@ test("retry: a read goes on through rounds of refusals, within its deadline (FR-
 });
 
 for (const refusal of [errors.LeaderChanged, errors.Timeout, errors.NoLeader]) {
-  test(`retry: a write refused with "${refusal.message}" is not repeated (FR-34)`, async () => {
+  test(`UnaryCall: a write is not retried after "${refusal.message}" (FR-34)`, async () => {
     const world = new World(3);
     for (const server of world.servers) server.fate = () => refusal;
     const error = await world.end(failure(world.client.kv.put("k", "v")));
@@ -62,7 +62,7 @@ for (const refusal of [errors.LeaderChanged, errors.Timeout, errors.NoLeader]) {
   });
 }
 
-test("retry: a write whose connection breaks under way is not repeated (FR-34)", async () => {
+test("UnaryCall: a write is not retried if its connection breaks in flight (FR-34)", async () => {
   const world = new World(2);
   for (const server of world.servers) server.fate = () => "silence";
   const ended = failure(world.client.kv.put("k", "v"));
@@ -76,7 +76,7 @@ test("retry: a write whose connection breaks under way is not repeated (FR-34)",
   world.client.close();
 });
 
-test("retry: a write that a server refused unread is sent elsewhere (FR-34)", async () => {
+test("UnaryCall: a write that a server rejected unread is retried elsewhere (FR-34)", async () => {
   const world = new World(2);
   const http2 = { ...GRPC_LIMITS_DEFAULT.http2, queuedBytesRefuse: -1 };
   for (const server of world.servers) server.fate = () => headerAnswer();
@@ -87,7 +87,7 @@ test("retry: a write that a server refused unread is sent elsewhere (FR-34)", as
   world.client.close();
 });
 
-test("retry: texts of balancers that went nowhere let a write be repeated (FR-34)", async () => {
+test("UnaryCall: a write is retried after gRPC's no-connection errors (FR-34)", async () => {
   const world = new World(1);
   const fates: Fate[] = [
     { code: Code.UNAVAILABLE, message: "there is no connection available" },
@@ -100,7 +100,7 @@ test("retry: texts of balancers that went nowhere let a write be repeated (FR-34
   world.client.close();
 });
 
-test("retry: what a learner does not serve is asked of another member (FR-25, FR-34)", async () => {
+test("UnaryCall: a call that a learner rejects goes to another member (FR-25, FR-34)", async () => {
   const world = new World(2);
   world.server(0).fate = () => errors.NotSupportedForLearner;
   world.server(1).fate = () => headerAnswer();
@@ -110,7 +110,7 @@ test("retry: what a learner does not serve is asked of another member (FR-25, FR
   world.client.close();
 });
 
-test("retry: a write that says it is repeatable is retried like a read", async () => {
+test("UnaryCall: a write with isRepeatable is retried like a read", async () => {
   const world = new World(1);
   const fates: Fate[] = [CHANGED, headerAnswer()];
   world.server(0).fate = () => fates.shift() ?? "silence";
@@ -119,7 +119,7 @@ test("retry: a write that says it is repeatable is retried like a read", async (
   world.client.close();
 });
 
-test("retry: a repeatable write that no leader took in time is sent again", async () => {
+test("UnaryCall: a repeatable write is retried after a server-side timeout", async () => {
   const world = new World(1);
   const fates: Fate[] = [errors.DeadlineExceeded, headerAnswer()];
   world.server(0).fate = () => fates.shift() ?? "silence";
@@ -128,8 +128,8 @@ test("retry: a repeatable write that no leader took in time is sent again", asyn
   world.client.close();
 });
 
-test("retry: one member's data is in doubt → reads are answered by the others", async () => {
-  // Older members of Holdfast refuse so while they are being healed: one read of three failed.
+test("UnaryCall: a read is retried on other members if one returns DATA_LOSS", async () => {
+  // Regression: older Holdfast members return this during repair, so one read in three failed.
   const world = new World(3);
   await world.connectAll();
   world.server(0).fate = () => errors.Corrupt;
@@ -138,7 +138,7 @@ test("retry: one member's data is in doubt → reads are answered by the others"
   world.client.close();
 });
 
-test("retry: all say that their data is in doubt → DATA_LOSS; a write is not repeated", async () => {
+test("UnaryCall: after DATA_LOSS a read tries each member once; a write is not retried", async () => {
   const world = new World(3);
   await world.connectAll();
   for (const server of world.servers) server.fate = () => errors.Corrupt;
@@ -155,7 +155,7 @@ test("retry: all say that their data is in doubt → DATA_LOSS; a write is not r
   world.client.close();
 });
 
-test("retry: other refusals end reads and writes at once", async () => {
+test("UnaryCall: other errors fail the call at once", async () => {
   const world = new World(2);
   for (const server of world.servers) server.fate = () => errors.Compacted;
   const error = await world.end(failure(world.client.kv.get("k", { revision: 1 })));
@@ -164,7 +164,7 @@ test("retry: other refusals end reads and writes at once", async () => {
   world.client.close();
 });
 
-test("deadline: a server that does not answer → DEADLINE_EXCEEDED in time (FR-33)", async () => {
+test("UnaryCall: fails with DEADLINE_EXCEEDED if the server does not respond (FR-33)", async () => {
   const world = new World(1);
   world.server(0).fate = () => "silence";
   await world.connectAll();
@@ -176,7 +176,7 @@ test("deadline: a server that does not answer → DEADLINE_EXCEEDED in time (FR-
   world.client.close();
 });
 
-test("deadline: nobody to connect to → DEADLINE_EXCEEDED that says why", async () => {
+test("UnaryCall: DEADLINE_EXCEEDED lists the connection errors if no server is up", async () => {
   const world = new World(2);
   for (const server of world.servers) server.isDown = true;
   const error = await world.end(failure(world.client.kv.put("k", "v", { timeoutMs: 1_000 })));
@@ -185,7 +185,7 @@ test("deadline: nobody to connect to → DEADLINE_EXCEEDED that says why", async
   world.client.close();
 });
 
-test("deadline: with failFast nobody to connect to → UNAVAILABLE at once", async () => {
+test("UnaryCall: with failFast, fails with UNAVAILABLE at once if no server is up", async () => {
   const world = new World(2);
   for (const server of world.servers) server.isDown = true;
   const beganMs = world.time.monotonicMs();
@@ -196,8 +196,8 @@ test("deadline: with failFast nobody to connect to → UNAVAILABLE at once", asy
   world.client.close();
 });
 
-test("deadline: a call that has none, to a member that is down → UNAVAILABLE at once", async () => {
-  // `defrag` waited for that member for ever, and never came to those after it.
+test("defragment: without a timeout, fails at once if the member is down", async () => {
+  // Regression: `defrag` waited forever for that member and never reached the next.
   const world = new World(1);
   world.server(0).isDown = true;
   const member = world.client.at("http://s0:1");
@@ -207,7 +207,7 @@ test("deadline: a call that has none, to a member that is down → UNAVAILABLE a
   world.client.close();
 });
 
-test("abort: before, while waiting and under way → context canceled, server told", async () => {
+test("UnaryCall: can be aborted before it starts, while it waits and in flight", async () => {
   const world = new World(1);
   const control = new AbortController();
   world.server(0).isDown = true;
@@ -229,8 +229,8 @@ test("abort: before, while waiting and under way → context canceled, server to
   world.client.close();
 });
 
-test("abort: a write without a time limit that waits for a server → it is never sent", async () => {
-  // It stayed in line, and was sent when a server came back, long after its caller had given up.
+test("UnaryCall: a write without a timeout is never sent if aborted while it waits", async () => {
+  // Regression: it stayed queued, and was sent when a server came back.
   const world = new World(1);
   world.server(0).isDown = true;
   const control = new AbortController();
@@ -246,7 +246,7 @@ test("abort: a write without a time limit that waits for a server → it is neve
   world.client.close();
 });
 
-test("limits: a request above sendBytesMax is not sent", async () => {
+test("UnaryCall: a request above sendBytesMax is not sent", async () => {
   const world = new World(1, { sendBytesMax: 100 });
   const error = await failure(world.client.kv.put("k", Buffer.alloc(200)));
   assert.equal(error.code, Code.RESOURCE_EXHAUSTED);
@@ -255,7 +255,7 @@ test("limits: a request above sendBytesMax is not sent", async () => {
   world.client.close();
 });
 
-test("limits: an answer above receiveBytesMax is refused before it is kept (FR-01)", async () => {
+test("UnaryCall: a response above receiveBytesMax is rejected (FR-01)", async () => {
   const world = new World(1, { receiveBytesMax: 100 });
   world.server(0).fate = () => rangeAnswer("x".repeat(200));
   const error = await world.end(failure(world.client.kv.get("k")));
@@ -264,7 +264,7 @@ test("limits: an answer above receiveBytesMax is refused before it is kept (FR-0
   world.client.close();
 });
 
-test("answer: bytes that are no message → INTERNAL, nothing breaks", async () => {
+test("UnaryCall: a malformed response fails with INTERNAL, and later calls work", async () => {
   const world = new World(1);
   world.server(0).fate = () => Buffer.from([0xff, 0xff, 0xff]);
   const error = await world.end(failure(world.client.kv.get("k")));
@@ -274,7 +274,7 @@ test("answer: bytes that are no message → INTERNAL, nothing breaks", async () 
   world.client.close();
 });
 
-test("close: a call that rests between attempts is told at once", async () => {
+test("Client.close: fails a call that is backing off at once", async () => {
   const world = new World(1);
   world.server(0).fate = () => CHANGED;
   const resting = failure(world.client.kv.get("k"));
@@ -284,7 +284,7 @@ test("close: a call that rests between attempts is told at once", async () => {
   assert.equal((await resting).message, "grpc: the client connection is closing");
 });
 
-test("close: what waits and what is under way is told, nothing is left", async () => {
+test("Client.close: fails waiting and in-flight calls, and closes all connections", async () => {
   const world = new World(2);
   world.server(0).fate = () => "silence";
   world.server(1).isDown = true;

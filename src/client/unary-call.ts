@@ -1,8 +1,7 @@
 /**
- * One unary call over all its attempts (FR-34). What changes nothing is tried again on any
- * UNAVAILABLE; what writes only when the server has certainly not acted on it; either on another
- * endpoint first, then after a rest, always within the call's deadline. A member whose data is in
- * doubt (DATA_LOSS) speaks for itself alone: reads go on to the others, once round.
+ * One unary call with all its retries (FR-34). A read is retried on any UNAVAILABLE, a write only
+ * if the server certainly did not process it. Retries go to the other endpoints first, then back
+ * off, all within the deadline. DATA_LOSS concerns one member only, so a read tries each once.
  */
 import { Code, errors } from "../errors/index.ts";
 import { type ClientCall, INCARNATION_FIELD } from "../grpc/index.ts";
@@ -16,21 +15,21 @@ import { METHODS } from "./methods.ts";
 import type { UnaryMethod } from "./method.ts";
 import type { CallOptions } from "./types.ts";
 
-/** What gRPC's balancers say when a call went nowhere; the two that let etcd's clients retry. */
-const NOWHERE: ReadonlySet<string> = new Set([
+/** gRPC balancer errors for a call that was never sent. etcd's clients retry on these two. */
+const NOT_SENT_MESSAGES: ReadonlySet<string> = new Set([
   "there is no address available",
   "there is no connection available",
 ]);
 
-/** After these others are asked first for a while. */
-const UNFIT: ReadonlySet<Code> = new Set([
+/** After these codes, other endpoints are preferred for a while. */
+const SUSPECT_CODES: ReadonlySet<Code> = new Set([
   Code.UNAVAILABLE,
   Code.DEADLINE_EXCEEDED,
   Code.DATA_LOSS,
 ]);
 
 export interface UnaryOptions extends CallOptions {
-  /** Told the monotonic time of each attempt as it begins; an answer is to the last. */
+  /** Called with the monotonic start time of each attempt. The response is to the last one. */
   readonly onSent?: ((nowMs: number) => void) | undefined;
   /** Asks for the cluster's incarnation; called before the call resolves, if the server has one. */
   readonly onIncarnation?: ((incarnation: string) => void) | undefined;
@@ -48,10 +47,10 @@ export class UnaryCall<Q, R> implements Waiter {
   readonly #deadlineMs: number;
   #attempts = 0;
   #logins = 0;
-  /** Attempts in a row that ended in DATA_LOSS: it stands when there are as many as endpoints. */
-  #doubts = 0;
+  /** Consecutive DATA_LOSS errors. The call fails when there are as many as endpoints. */
+  #dataLossCount = 0;
   #isDone = false;
-  /** While it waits or rests; undefined while an attempt is under way. */
+  /** The deadline or backoff timer; undefined while an attempt is in flight. */
   #timer: Timer | undefined = undefined;
   #call: ClientCall | undefined = undefined;
   #lastLink: Link | undefined = undefined;
@@ -110,9 +109,9 @@ export class UnaryCall<Q, R> implements Waiter {
   }
 
   #startTimer(): void {
-    const restMs = this.#deadlineMs - this.#core.clock.monotonicMs();
-    if (restMs === Number.POSITIVE_INFINITY) return;
-    this.#timer = this.#core.timers.after(Math.max(restMs, 0), () => this.#expire());
+    const leftMs = this.#deadlineMs - this.#core.clock.monotonicMs();
+    if (leftMs === Number.POSITIVE_INFINITY) return;
+    this.#timer = this.#core.timers.after(Math.max(leftMs, 0), () => this.#expire());
   }
 
   #stopTimer(): void {
@@ -135,8 +134,8 @@ export class UnaryCall<Q, R> implements Waiter {
     const { clock, needsLogin } = this.#core;
     if (needsLogin && (this.#method as unknown) !== METHODS.authenticate) return this.#logIn(link);
     const nowMs = clock.monotonicMs();
-    const restMs = this.#deadlineMs - nowMs;
-    if (restMs <= 0) return this.#expire();
+    const leftMs = this.#deadlineMs - nowMs;
+    if (leftMs <= 0) return this.#expire();
     link.callBegan(nowMs);
     this.#options.onSent?.(nowMs);
     this.#attempts += 1;
@@ -145,7 +144,7 @@ export class UnaryCall<Q, R> implements Waiter {
     const fields = this.#core.metadata(this.#options);
     const metadata = onIncarnation === undefined ? fields : [...fields, INCARNATION_FIELD, "?"];
     const options =
-      restMs === Number.POSITIVE_INFINITY ? { metadata } : { metadata, timeoutMs: restMs };
+      leftMs === Number.POSITIVE_INFINITY ? { metadata } : { metadata, timeoutMs: leftMs };
     let isEnded = false;
     const call = client.unary(
       this.#method.path,
@@ -153,8 +152,8 @@ export class UnaryCall<Q, R> implements Waiter {
       (code, message, response, ended) => {
         isEnded = true;
         this.#call = undefined;
-        const isGivenUp = this.#isDone || code === Code.DEADLINE_EXCEEDED;
-        link.callEnded(clock.monotonicMs(), !isGivenUp);
+        const isAbandoned = this.#isDone || code === Code.DEADLINE_EXCEEDED;
+        link.callEnded(clock.monotonicMs(), !isAbandoned);
         if (this.#isDone) return;
         if (code !== Code.OK) return this.#refused(code, message, ended.isUnprocessed, link);
         const incarnation = onIncarnation && ended.headers?.get(INCARNATION_FIELD);
@@ -196,37 +195,37 @@ export class UnaryCall<Q, R> implements Waiter {
       return;
     }
     const isLearner = text === errors.NotSupportedForLearner.message;
-    if (UNFIT.has(code) || isLearner) core.balancer.suspect(link);
+    if (SUSPECT_CODES.has(code) || isLearner) core.balancer.suspect(link);
     const width = this.endpoint === undefined ? core.balancer.size : 1;
-    this.#doubts = code === Code.DATA_LOSS ? this.#doubts + 1 : 0;
-    const isOver = this.#attempts >= ATTEMPTS_MAX || this.#doubts >= width;
-    if (isOver || !this.#mayRepeat(error, isLearner)) {
+    this.#dataLossCount = code === Code.DATA_LOSS ? this.#dataLossCount + 1 : 0;
+    const isOver = this.#attempts >= ATTEMPTS_MAX || this.#dataLossCount >= width;
+    if (isOver || !this.#mayRetry(error, isLearner)) {
       this.#fail(error);
       return;
     }
     this.#lastError = error;
     if (this.#attempts % width !== 0) this.#go();
-    else this.#rest(Math.floor(this.#attempts / width) - 1);
+    else this.#backOff(Math.floor(this.#attempts / width) - 1);
   }
 
-  #mayRepeat(error: ClientError, isLearner: boolean): boolean {
+  #mayRetry(error: ClientError, isLearner: boolean): boolean {
     if (isLearner) return this.endpoint === undefined && this.#core.balancer.size > 1;
     const isRepeatable = this.#method.repeat === "read" || this.#options.isRepeatable === true;
     if (error.code === Code.DATA_LOSS) return isRepeatable;
-    // A member that had no leader to give it to says so before the call's own deadline.
+    // A member that has no leader may time out before the call's own deadline.
     if (error.code === Code.DEADLINE_EXCEEDED) {
       return isRepeatable && this.#core.clock.monotonicMs() < this.#deadlineMs;
     }
     if (error.code !== Code.UNAVAILABLE) return false;
-    return isRepeatable || error.isUnprocessed || NOWHERE.has(error.message);
+    return isRepeatable || error.isUnprocessed || NOT_SENT_MESSAGES.has(error.message);
   }
 
-  #rest(round: number): void {
+  #backOff(round: number): void {
     const { clock, timers, options } = this.#core;
-    const restMs = options.jitter(Math.min(RETRY_MS_MIN * 2 ** Math.min(round, 16), RETRY_MS_MAX));
+    const delayMs = options.jitter(Math.min(RETRY_MS_MIN * 2 ** Math.min(round, 16), RETRY_MS_MAX));
     const leftMs = this.#deadlineMs - clock.monotonicMs();
     this.#core.balancer.rest(this);
-    this.#timer = timers.after(Math.max(0, Math.min(restMs, leftMs)), () => {
+    this.#timer = timers.after(Math.max(0, Math.min(delayMs, leftMs)), () => {
       this.#timer = undefined;
       this.#core.balancer.stopWaiting(this);
       if (this.#deadlineMs <= clock.monotonicMs()) this.#expire();
@@ -247,12 +246,12 @@ export class UnaryCall<Q, R> implements Waiter {
     );
   }
 
-  /** The login is shared, and may have begun long before this call: its time is not the call's. */
+  /** The shared login may have started long before this call, so its timeout is not final. */
   #loginFailed(error: unknown): void {
     const isLate = error instanceof ClientError && error.code === Code.DEADLINE_EXCEEDED;
     if (!isLate || this.#isDone) return this.#fail(error);
     this.#stopTimer();
-    this.#rest(0);
+    this.#backOff(0);
   }
 
   #expire(): void {
@@ -270,7 +269,7 @@ export class UnaryCall<Q, R> implements Waiter {
     this.#isDone = true;
     this.#options.signal?.removeEventListener("abort", this);
     this.#timer?.cancel();
-    // Also without a timer: a call that may take for ever waits like any other.
+    // Needed even without a timer: a call that has no timeout is also a waiter.
     this.#core.balancer.stopWaiting(this);
   }
 }

@@ -5,7 +5,7 @@ import { ClientError } from "./error.ts";
 import { HEADER, type WatchEnd, World } from "./fixture.test.ts";
 import { CompactedError, type Watch, type WatchBatch } from "./watch.ts";
 
-/** Reads on and on; what came, and how it ended. */
+/** Reads a watch in the background. `end` resolves with its error, if any. */
 function read(watch: Watch): { batches: WatchBatch[]; end: Promise<unknown> } {
   const batches: WatchBatch[] = [];
   const end = (async () => {
@@ -18,7 +18,7 @@ function revisions(batches: readonly WatchBatch[]): number[] {
   return batches.flatMap(({ events }) => events.map(({ kv }) => kv.modRevision));
 }
 
-/** The newest stream that any server has, once it has this many watches. */
+/** Waits for `streams` streams in all, and for `creates` requests on the open one. */
 async function streamOf(world: World, streams: number, creates = 1): Promise<WatchEnd> {
   const all = (): WatchEnd[] => world.servers.flatMap(({ watches }) => watches);
   await world.untilTrue(() => all().length === streams);
@@ -29,7 +29,7 @@ async function streamOf(world: World, streams: number, creates = 1): Promise<Wat
   return stream;
 }
 
-test("watch: goes on at the next revision on another endpoint, repeats are dropped", async () => {
+test("WatchHub: resumes at the next revision on another endpoint, without duplicates", async () => {
   const world = new World(2);
   const { batches } = read(world.client.watch("k"));
   const first = await streamOf(world, 1);
@@ -49,7 +49,7 @@ test("watch: goes on at the next revision on another endpoint, repeats are dropp
   world.client.close();
 });
 
-test("watch: lost before any event → goes on after the revision it was created at", async () => {
+test("WatchHub: a watch with no events yet resumes after its creation revision", async () => {
   const world = new World(1);
   const watch = world.client.watch("k");
   read(watch);
@@ -63,7 +63,7 @@ test("watch: lost before any event → goes on after the revision it was created
   world.client.close();
 });
 
-test("watch: progress moves the revision to go on from, told only when asked for", async () => {
+test("WatchHub: per-watch progress advances nextRevision; delivery is opt-in", async () => {
   const world = new World(1);
   const quiet = world.client.watch("k");
   const told = world.client.watch("k", { progressNotify: true });
@@ -88,9 +88,9 @@ test("watch: progress moves the revision to go on from, told only when asked for
   world.client.close();
 });
 
-test("watch: progress is told ahead of the history that is owed → no event is lost", async () => {
-  // etcd 3.4.23 answers a request for progress at once. The watch took itself to be that far: it
-  // threw the history away as repeats, and would not have asked for it on another stream.
+test("WatchHub: no event is lost if a progress response overtakes pending events", async () => {
+  // Regression: etcd 3.4.23 responds to a progress request at once. The watch advanced to that
+  // revision, dropped the pending events as duplicates, and would have resumed after them.
   const world = new World(1);
   const { batches } = read(world.client.watch("k", { startRevision: 5 }));
   const first = await streamOf(world, 1);
@@ -108,7 +108,7 @@ test("watch: progress is told ahead of the history that is owed → no event is 
   const second = await streamOf(world, 2);
   assert.equal(second.creates[0]?.startRevision, 7);
   second.created(2, 30);
-  // Told of this watch alone, and ahead of its events all the same: they are none the less new.
+  // Even if per-watch progress overtakes events, they must still be delivered.
   second.send({ watchId: 2, header: { ...HEADER, revision: 30 } });
   second.events(2, [6, 7, 31]);
   await world.untilTrue(() => batches.length === 2);
@@ -116,7 +116,7 @@ test("watch: progress is told ahead of the history that is owed → no event is 
   world.client.close();
 });
 
-test("watch: fragments are put together; lost in the middle, all of them come anew", async () => {
+test("WatchHub: joins fragments, and requests a partial response again on reconnect", async () => {
   const world = new World(1);
   const { batches } = read(world.client.watch("k", { startRevision: 5 }));
   const first = await streamOf(world, 1);
@@ -139,7 +139,7 @@ test("watch: fragments are put together; lost in the middle, all of them come an
   world.client.close();
 });
 
-test("watch: endless fragments do not pile up: whole revisions are handed out", async () => {
+test("WatchHub: delivers complete revisions early when too many fragments are buffered", async () => {
   const world = new World(1);
   const { batches } = read(world.client.watch("k", { startRevision: 1 }));
   const stream = await streamOf(world, 1);
@@ -157,7 +157,7 @@ test("watch: endless fragments do not pile up: whole revisions are handed out", 
   world.client.close();
 });
 
-test("watch: a reader that does not read leaves the stream and comes back, no gap", async () => {
+test("WatchHub: a slow reader's watch is paused and later resumes without a gap", async () => {
   const world = new World(1);
   const slow = world.client.watch("k", { startRevision: 1 });
   const quick = read(world.client.watch("k", { startRevision: 1 }));
@@ -190,7 +190,7 @@ test("watch: a reader that does not read leaves the stream and comes back, no ga
   world.client.close();
 });
 
-test("watch: the start was compacted → CompactedError says up to where (WA-06)", async () => {
+test("WatchHub: CompactedError gives the compact revision (WA-06)", async () => {
   const world = new World(1);
   const { end } = read(world.client.watch("k", { startRevision: 3 }));
   const stream = await streamOf(world, 1);
@@ -203,7 +203,7 @@ test("watch: the start was compacted → CompactedError says up to where (WA-06)
   world.client.close();
 });
 
-test("watch: a refusal in the cancel reason is that error (WA-03, WA-07)", async () => {
+test("WatchHub: a cancel reason becomes the watch's error (WA-03, WA-07)", async () => {
   const world = new World(1);
   const [one, two, three] = ["a", "b", "c"].map((key) => read(world.client.watch(key)));
   const stream = await streamOf(world, 1, 3);
@@ -226,8 +226,8 @@ test("watch: a refusal in the cancel reason is that error (WA-03, WA-07)", async
   world.client.close();
 });
 
-test("watch: its token is refused, and the next ones too → two logins, then it fails", async () => {
-  // It logged in for ever: each refusal counted as an answer after which all is well.
+test("WatchHub: a watch fails if its token is still rejected after two new logins", async () => {
+  // Regression: each rejection reset the login count, so it logged in forever.
   const world = new World(1, { user: { name: "root", password: "secret" } });
   const server = world.server(0);
   server.fate = () => Buffer.concat([Buffer.from([0x12, 2]), Buffer.from("t1")]);
@@ -243,7 +243,7 @@ test("watch: its token is refused, and the next ones too → two logins, then it
   world.client.close();
 });
 
-test("watch: cancelled without a reason it is begun again", async () => {
+test("WatchHub: recreates a watch that the server cancels without a reason", async () => {
   const world = new World(1);
   const { batches } = read(world.client.watch("k"));
   const stream = await streamOf(world, 1);
@@ -257,7 +257,7 @@ test("watch: cancelled without a reason it is begun again", async () => {
   world.client.close();
 });
 
-test("watch: a stream refused for good ends all its watches", async () => {
+test("WatchHub: a permanent stream error fails all watches on the stream", async () => {
   const world = new World(1);
   const { end } = read(world.client.watch("k"));
   const stream = await streamOf(world, 1);
@@ -266,7 +266,7 @@ test("watch: a stream refused for good ends all its watches", async () => {
   world.client.close();
 });
 
-test("watch: leaving the loop cancels it, the last one ends the stream", async () => {
+test("WatchHub: leaving the loop cancels a watch, and the last one closes the stream", async () => {
   const world = new World(1);
   const one = world.client.watch("k");
   const two = world.client.watch("k");
@@ -289,7 +289,7 @@ test("watch: leaving the loop cancels it, the last one ends the stream", async (
   world.client.close();
 });
 
-test("watch: ended before the server took it on → cancelled there when it does", async () => {
+test("WatchHub: a watch cancelled during creation is then cancelled on the server", async () => {
   const world = new World(1);
   const early = world.client.watch("k");
   const { batches } = read(world.client.watch("k"));
@@ -305,7 +305,7 @@ test("watch: ended before the server took it on → cancelled there when it does
   world.client.close();
 });
 
-test("watch: one whose reader is behind is not begun again on a new stream", async () => {
+test("WatchHub: a paused watch resumes on a new stream only after its queue is read", async () => {
   const world = new World(1);
   const slow = world.client.watch("k", { startRevision: 1 });
   read(world.client.watch("other"));
@@ -328,7 +328,7 @@ test("watch: one whose reader is behind is not begun again on a new stream", asy
   world.client.close();
 });
 
-test("watch: its signal and the client's end are told to who reads", async () => {
+test("WatchHub: aborting the signal or closing the client rejects the reader", async () => {
   const world = new World(1);
   const control = new AbortController();
   const aborted = read(world.client.watch("k", { signal: control.signal }));
@@ -343,7 +343,7 @@ test("watch: its signal and the client's end are told to who reads", async () =>
   assert.match(String(await world.end(read(world.client.watch("k")).end)), /closing/);
 });
 
-test("watch: wants a leader unless told not to (FR-21)", async () => {
+test("WatchHub: requires a leader by default (FR-21)", async () => {
   const world = new World(1);
   read(world.client.watch("k"));
   read(world.client.watch("k", { requireLeader: false }));
@@ -352,7 +352,7 @@ test("watch: wants a leader unless told not to (FR-21)", async () => {
   world.client.close();
 });
 
-test("watch: events that cannot be read end the stream, and it is begun again", async () => {
+test("WatchHub: reopens the stream after a malformed event", async () => {
   const world = new World(1);
   const { batches } = read(world.client.watch("k", { startRevision: 1 }));
   const first = await streamOf(world, 1);

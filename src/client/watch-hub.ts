@@ -1,6 +1,6 @@
 /**
- * Many watches on one stream. When the stream is lost, each goes on from its own next revision on
- * another, at another endpoint if there is one, unless the cluster was wiped or restored meanwhile.
+ * Multiplexes watches on one stream. If the stream is lost, each watch resumes from its own next
+ * revision, on another endpoint if possible, unless the cluster was wiped or restored meanwhile.
  */
 import { Code } from "../errors/index.ts";
 import type { Timer } from "../io/index.ts";
@@ -20,8 +20,8 @@ export interface WatchGroup {
   readonly endpoint: string | undefined;
 }
 
-/** With these a server will not take the stream at any other time either. */
-const LASTING: ReadonlySet<number> = new Set([
+/** Permanent errors: reopening the stream would not help. */
+const PERMANENT_CODES: ReadonlySet<number> = new Set([
   Code.INVALID_ARGUMENT,
   Code.PERMISSION_DENIED,
   Code.UNAUTHENTICATED,
@@ -40,11 +40,11 @@ export class WatchHub implements WatchHost {
   readonly #group: WatchGroup;
   readonly #subscriptions = new Set<Subscription>();
   readonly #byId = new Map<WatchId, Subscription>();
-  readonly #rest: Rest;
-  /** Creates that were sent and not answered: the answers come in their order. */
+  readonly #backoff: Rest;
+  /** Pending create requests. The server responds to them in order. */
   #creating: Creation[] = [];
   #stream: WatchStream | undefined = undefined;
-  /** Of the cluster behind the current stream. */
+  /** The incarnation of the cluster behind the current stream. */
   #incarnation: string | undefined = undefined;
   #incarnationPoll: Timer | undefined = undefined;
   #abort = new AbortController();
@@ -55,7 +55,7 @@ export class WatchHub implements WatchHost {
   constructor(core: Core, group: WatchGroup) {
     this.#core = core;
     this.#group = group;
-    this.#rest = new Rest(core.timers, core.options.jitter);
+    this.#backoff = new Rest(core.timers, core.options.jitter);
   }
 
   add(subscription: Subscription): void {
@@ -74,7 +74,7 @@ export class WatchHub implements WatchHost {
     if (this.#subscriptions.size === 0) this.#stop();
   }
 
-  /** Others on the stream must not wait for a slow reader, so it leaves the stream. */
+  /** Cancels a slow reader's watch on the server, so that it does not block the others. */
   park(subscription: Subscription): void {
     subscription.isParked = true;
     this.#cancel(subscription);
@@ -85,7 +85,7 @@ export class WatchHub implements WatchHost {
     if (this.#stream !== undefined && !subscription.isOver) this.#create(subscription);
   }
 
-  /** Asks the server up to which revision all watches have all (WA-13). */
+  /** Asks the server for the revision up to which all watches have caught up (WA-13). */
   requestProgress(): void {
     this.#send({ kind: "progress" });
   }
@@ -98,11 +98,11 @@ export class WatchHub implements WatchHost {
   #stop(): void {
     this.#abort.abort();
     this.#abort = new AbortController();
-    this.#rest.end();
+    this.#backoff.end();
   }
 
   #send(request: WatchRequest): void {
-    // When the stream is over, everything that is still wanted is sent on the next.
+    // A failure means that the stream has ended. The remaining watches are recreated on the next.
     this.#stream?.send(request).catch(() => undefined);
   }
 
@@ -117,14 +117,14 @@ export class WatchHub implements WatchHost {
   #cancel(subscription: Subscription): void {
     const { watchId } = subscription;
     subscription.watchId = 0;
-    // One that is not answered yet is cancelled when it is.
+    // A watch whose create is still pending is cancelled in #created.
     if (watchId !== 0 && this.#byId.delete(watchId)) this.#send({ kind: "cancel", watchId });
   }
 
   async #run(): Promise<void> {
     this.#isRunning = true;
     while (this.#subscriptions.size > 0) {
-      const error = await this.#once(this.#abort.signal);
+      const error = await this.#runStream(this.#abort.signal);
       this.#stream = undefined;
       this.#incarnationPoll?.cancel();
       this.#byId.clear();
@@ -132,14 +132,14 @@ export class WatchHub implements WatchHost {
       for (const subscription of this.#subscriptions) subscription.watchId = 0;
       if (this.#subscriptions.size === 0) break;
       const isNewToken = await this.#renewToken(error);
-      if (!isNewToken && LASTING.has(error.code)) this.#failAll(error);
-      else await this.#rest.take();
+      if (!isNewToken && PERMANENT_CODES.has(error.code)) this.#failAll(error);
+      else await this.#backoff.take();
     }
     this.#isRunning = false;
   }
 
-  /** One stream from its opening to its end; how it ended. */
-  async #once(signal: AbortSignal): Promise<ClientError> {
+  /** Runs one stream until it ends, and returns the reason. */
+  async #runStream(signal: AbortSignal): Promise<ClientError> {
     let endpoint: string | undefined;
     try {
       const stream = await this.#core.stream(STREAMS.watch, { ...this.#group, signal });
@@ -152,7 +152,7 @@ export class WatchHub implements WatchHost {
       this.#incarnation = stream.incarnation || undefined;
       if (stream.incarnation === "") this.#pollIncarnation(stream, INCARNATION_POLLS_MAX);
       for await (const response of stream) {
-        this.#rest.reset();
+        this.#backoff.reset();
         this.#receive(response);
       }
     } catch (error) {
@@ -196,8 +196,8 @@ export class WatchHub implements WatchHost {
       if (reset === undefined) this.#create(subscription);
       else subscription.fail(reset);
     } catch (error) {
-      if (error instanceof ClientError && LASTING.has(error.code)) subscription.fail(error);
-      // The member cannot tell; the next stream may go to one that can.
+      if (error instanceof ClientError && PERMANENT_CODES.has(error.code)) subscription.fail(error);
+      // This member cannot serve the read. The next stream may reach one that can.
       else stream.cancel();
     }
   }
@@ -263,13 +263,13 @@ export class WatchHub implements WatchHost {
     if (response.compactRevision > 0) {
       subscription.fail(new CompactedError(response.compactRevision));
     } else if (response.cancelReason !== "") {
-      this.#refused(subscription, refusalOf(response.cancelReason));
+      this.#refused(subscription, parseCancelReason(response.cancelReason));
     } else {
       this.#create(subscription);
     }
   }
 
-  /** A new token goes with a new stream. */
+  /** The token is sent when a stream opens, so a new token needs a new stream. */
   #refused(subscription: Subscription, error: ClientError): void {
     if (this.#core.isTokenRefused(error) && this.#logins < 2) {
       this.#logins += 1;
@@ -286,7 +286,7 @@ export class WatchHub implements WatchHost {
 const STATUS = /^rpc error: code = (\w+) desc = (.*)$/s;
 
 /** The error in a cancel reason, which is a status as Go prints it or a bare text (WA-03..07). */
-function refusalOf(reason: string): ClientError {
+function parseCancelReason(reason: string): ClientError {
   const match = STATUS.exec(reason);
   if (match === null) return new ClientError(Code.UNKNOWN, reason);
   const name = (match[1] as string).replaceAll(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase();

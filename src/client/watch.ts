@@ -1,4 +1,4 @@
-/** One watch as its reader sees it: what came and was not read yet, and where to go on. */
+/** The client side of one watch: its queue of unread events and the revision to resume from. */
 import type { Key } from "../base/index.ts";
 import { Code, errors } from "../errors/index.ts";
 import type { RangeRequest, WatchCreateRequest, WatchId, WatchResponse } from "../wire/index.ts";
@@ -13,29 +13,29 @@ import {
 import type { Bytes, KeySpan, KeyValue, ResponseHeader } from "./types.ts";
 
 export interface WatchOptions extends KeySpan {
-  /** The first revision wanted; 0 or missing: what comes after the watch was created. */
+  /** The first revision to deliver. If 0 or omitted, only changes after the watch's creation. */
   readonly startRevision?: number | undefined;
-  /** The incarnation in which `startRevision` was read. In another: ClusterResetError. */
+  /** The incarnation in which `startRevision` was read. A mismatch is a ClusterResetError. */
   readonly incarnation?: string | undefined;
-  /** With each event the pair as it was before, where the store still has it. */
+  /** Includes the previous key-value pair in each event, unless it has been compacted. */
   readonly prevKv?: boolean | undefined;
-  /** Batches without events too, each saying up to which revision all is known. */
+  /** Also delivers "progress" batches, which give the revision that the watch has reached. */
   readonly progressNotify?: boolean | undefined;
-  /** Kinds of events that are not wanted. */
+  /** Event types to omit. */
   readonly filters?: readonly ("noPut" | "noDelete")[] | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Only this endpoint is asked. */
+  /** Pins the watch to this endpoint. */
   readonly endpoint?: string | undefined;
   /**
-   * Goes to another endpoint when the one in use loses its leader (FR-21). Default true: without it
-   * a watch on a member that is cut off hears nothing and does not know.
+   * Moves to another endpoint when the current one loses its leader (FR-21). Default true. If
+   * false, a watch on a partitioned member silently stops receiving events.
    */
   readonly requireLeader?: boolean | undefined;
 }
 
 export interface WatchEvent {
   readonly type: "put" | "delete";
-  /** Of a delete: key and modRevision alone. */
+  /** For a delete, only `key` and `modRevision` are set. */
   readonly kv: KeyValue;
   readonly prevKv: KeyValue | undefined;
 }
@@ -48,8 +48,8 @@ export interface WatchBatch {
 }
 
 /**
- * The revision to go on from was given up by a compaction: events may be missing. Read the keys
- * anew, and watch from after what was read.
+ * The revision to resume from has been compacted, so events may be missing. Read the keys again,
+ * and watch from the revision after that read.
  */
 export class CompactedError extends ClientError {
   /** The oldest revision that can still be watched. */
@@ -62,23 +62,23 @@ export class CompactedError extends ClientError {
 }
 
 /**
- * Events without gap and without repetition, over any number of connections. Ends with an
- * exception (CompactedError, ClusterResetError, the server's refusal, "context canceled" by its
- * signal), or normally by `cancel` or by leaving the loop.
+ * Yields events without gaps or duplicates, across reconnects. It ends normally on `cancel` or when
+ * the loop is left. It throws CompactedError, ClusterResetError, a server error, or "context
+ * canceled" if its signal is aborted.
  */
 export interface Watch extends AsyncIterableIterator<WatchBatch> {
-  /** Resolves when the server has first taken it on: later changes are in it. */
+  /** Resolves when the server first creates the watch. It sees all later changes. */
   readonly created: Promise<ResponseHeader>;
-  /** Every event below this revision has been handed out or is queued; 0 = not known yet. */
+  /** Every event below this revision has been delivered or queued; 0 = not known yet. */
   readonly nextRevision: number;
   /** The history that the revisions belong to. See `Client.incarnation`. */
   readonly incarnation: string | undefined;
   cancel(): void;
 }
 
-/** What a subscription asks of the stream that it shares. */
+/** What a subscription needs from the shared stream. */
 export interface WatchHost {
-  /** The reader is behind: no more events. */
+  /** Pauses the watch because its reader is behind. */
   park(subscription: Subscription): void;
   unpark(subscription: Subscription): void;
   remove(subscription: Subscription): void;
@@ -99,7 +99,7 @@ const DONE = { value: undefined, done: true } as const;
 export class Subscription implements Watch {
   readonly created: Promise<ResponseHeader>;
   nextRevision: number;
-  /** Its id on the present stream; 0 = none. */
+  /** The watch ID on the current stream; 0 = none. */
   watchId: WatchId = 0;
   isParked = false;
   readonly history: SeenHistory;
@@ -108,16 +108,16 @@ export class Subscription implements Watch {
   readonly #wantsProgress: boolean;
   readonly #strip: number;
   readonly #signal: AbortSignal | undefined;
-  /** Events before it have been handed out, or are older than the watch. */
+  /** Events below this revision were already delivered or queued, or predate the watch. */
   #eventsFrom: number;
-  #isCreated: (header: ResponseHeader) => void = () => undefined;
-  #isRefused: (error: unknown) => void = () => undefined;
+  #resolveCreated: (header: ResponseHeader) => void = () => undefined;
+  #rejectCreated: (error: unknown) => void = () => undefined;
   #queue: Queued[] = [];
   #queuedBytes = 0;
   #readers: Reader[] = [];
   #fragments: WatchEvent[] = [];
   #fragmentBytes = 0;
-  /** Set when it is over; `error` undefined = by its reader. */
+  /** Set when the watch has ended. `error` is undefined if the reader cancelled it. */
   #end: { readonly error: ClientError | undefined } | undefined = undefined;
 
   constructor(host: WatchHost, key: Bytes, options: WatchOptions, namespace: Key) {
@@ -125,7 +125,7 @@ export class Subscription implements Watch {
     this.history = new SeenHistory(options.incarnation);
     this.#create = {
       ...spanOf(key, options, namespace),
-      // Moves the revision to go on from also while nothing happens to the keys.
+      // Always on, so that the resume revision advances while the keys are idle.
       progressNotify: true,
       filters: (options.filters ?? []).map((filter) => (filter === "noPut" ? 0 : 1)),
       prevKv: options.prevKv ?? false,
@@ -136,10 +136,10 @@ export class Subscription implements Watch {
     this.nextRevision = options.startRevision ?? 0;
     this.#eventsFrom = this.nextRevision;
     this.created = new Promise((resolve, reject) => {
-      this.#isCreated = resolve;
-      this.#isRefused = reject;
+      this.#resolveCreated = resolve;
+      this.#rejectCreated = reject;
     });
-    // Who does not ask is not told.
+    // Avoid an unhandled rejection if the caller ignores `created`.
     this.created.catch(() => undefined);
     this.#signal = options.signal;
     this.#signal?.addEventListener("abort", this);
@@ -153,12 +153,12 @@ export class Subscription implements Watch {
     return this.history.incarnation;
   }
 
-  /** A cheap linearizable read that whoever may watch these keys is permitted to make. */
+  /** A cheap linearizable read that any user who may watch these keys is permitted to make. */
   get probe(): RangeRequest {
     return { ...rangeRequestOf("", { countOnly: true }, ""), key: this.#create.key };
   }
 
-  /** What to send to begin or go on. */
+  /** Returns the request that starts or resumes the watch, and drops buffered fragments. */
   request(watchId: number): WatchCreateRequest {
     this.#forgetFragments();
     return { ...this.#create, startRevision: this.nextRevision, watchId };
@@ -172,11 +172,11 @@ export class Subscription implements Watch {
 
   accepted(header: ResponseHeader): void {
     this.history.advance(header.revision);
-    if (this.nextRevision === 0) this.#goOnAfter(header.revision);
-    this.#isCreated(header);
+    if (this.nextRevision === 0) this.#resumeAfter(header.revision);
+    this.#resolveCreated(header);
   }
 
-  #goOnAfter(revision: number): void {
+  #resumeAfter(revision: number): void {
     this.history.advance(revision);
     this.nextRevision = revision + 1;
     this.#eventsFrom = revision + 1;
@@ -185,8 +185,8 @@ export class Subscription implements Watch {
   receive(response: WatchResponse): void {
     for (const { type, kv: bytes, prevKv } of response.events) {
       const kv = keyValueOf(bytes, this.#strip);
-      // A server that goes back further than asked is no reason to repeat anything. What it said of
-      // its progress is none to leave out what it sends after all.
+      // Drop duplicates. Do not compare with nextRevision: a progress notification may have
+      // advanced it past events that were still pending.
       if (kv.modRevision < this.#eventsFrom) continue;
       const before = prevKv === undefined ? undefined : keyValueOf(prevKv, this.#strip);
       this.#fragments.push({ type, kv, prevKv: before });
@@ -200,7 +200,7 @@ export class Subscription implements Watch {
     if (response.events.length === 0) this.progress(header);
   }
 
-  /** How many of the held events belong to revisions of which all events are there. */
+  /** The number of buffered events that belong to complete revisions. */
   #wholeRevisions(): number {
     const last = this.#fragments.at(-1)?.kv.modRevision;
     return this.#fragments.findIndex(({ kv }) => kv.modRevision === last);
@@ -212,7 +212,7 @@ export class Subscription implements Watch {
     const bytes = this.#fragmentBytes;
     this.#fragments = this.#fragments.slice(count);
     this.#fragmentBytes = 0;
-    this.#goOnAfter((events.at(-1) as WatchEvent).kv.modRevision);
+    this.#resumeAfter((events.at(-1) as WatchEvent).kv.modRevision);
     this.#push({ kind: "events", header, events }, bytes);
   }
 
@@ -224,8 +224,8 @@ export class Subscription implements Watch {
   }
 
   /**
-   * The answer to a request for progress, which is for the whole stream. Nothing is built on it:
-   * etcd 3.4.23 gives it at once, also while it still owes events.
+   * Passes on a progress notification without advancing the resume revision. etcd 3.4.23 responds
+   * to a stream-wide progress request at once, even while events are pending.
    */
   tellProgress(header: ResponseHeader): void {
     if (this.#wantsProgress) this.#push({ kind: "progress", header, events: [] }, 0);
@@ -244,7 +244,7 @@ export class Subscription implements Watch {
     if (isFull && !this.isParked) this.#host.park(this);
   }
 
-  /** It is over once the reader has taken what is queued. */
+  /** Ends the watch. The reader gets `error` after the batches that are already queued. */
   fail(error: ClientError): void {
     this.#finish({ error });
   }
@@ -255,10 +255,10 @@ export class Subscription implements Watch {
     this.#signal?.removeEventListener("abort", this);
     this.#forgetFragments();
     this.#host.remove(this);
-    this.#isRefused(end.error ?? new ClientError(Code.CANCELLED, "context canceled"));
+    this.#rejectCreated(end.error ?? new ClientError(Code.CANCELLED, "context canceled"));
     const readers = this.#readers;
     this.#readers = [];
-    for (const reader of readers) this.#tellEnd(reader, end);
+    for (const reader of readers) this.#notifyEnd(reader, end);
   }
 
   #forgetFragments(): void {
@@ -266,7 +266,7 @@ export class Subscription implements Watch {
     this.#fragmentBytes = 0;
   }
 
-  #tellEnd(reader: Reader, { error }: { readonly error: ClientError | undefined }): void {
+  #notifyEnd(reader: Reader, { error }: { readonly error: ClientError | undefined }): void {
     if (error === undefined) reader.resolve(DONE);
     else reader.reject(error);
   }
@@ -278,7 +278,7 @@ export class Subscription implements Watch {
       const queued = this.#queue.shift();
       if (queued === undefined) {
         if (this.#end === undefined) this.#readers.push({ resolve, reject });
-        else this.#tellEnd({ resolve, reject }, this.#end);
+        else this.#notifyEnd({ resolve, reject }, this.#end);
         return;
       }
       this.#queuedBytes -= queued.bytes;
