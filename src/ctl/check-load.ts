@@ -1,4 +1,4 @@
-/** What `check perf` and `check datascale` share: load models, connections, keys, tidying up. */
+/** Shared by `check perf` and `check datascale`: load sizes, connections, keys and cleanup. */
 import { randomBytes } from "node:crypto";
 import type { Client } from "../client/index.ts";
 import { CliError, Exit, type Flags, switchFlag, textFlag } from "../cli/index.ts";
@@ -32,7 +32,7 @@ export function loadOf<T>(flags: Flags, models: Readonly<Record<"s" | "m" | "l" 
 
 const CLEAN_UP_MS_MAX = 30_000;
 
-/** Connections of their own for the clients of a load; a password is asked for once. */
+/** One client for each load worker. The password is prompted for only once. */
 export class LoadClients {
   readonly clients: readonly Client[];
   readonly #prefix: string;
@@ -80,7 +80,7 @@ export class LoadClients {
     await client.kv.put(Buffer.concat([Buffer.from(this.#prefix), key]), value);
   }
 
-  /** Deletes what was put; compacts and defragments if the flags say so. */
+  /** Deletes the test keys, then compacts and defragments if the flags ask for it. */
   async cleanUp(context: Context, flags: Flags): Promise<void> {
     const { kv, endpoints } = this.#first;
     const options = { prefix: true, timeoutMs: CLEAN_UP_MS_MAX };
@@ -103,7 +103,7 @@ export class LoadClients {
   }
 }
 
-/** Aborted by Ctrl-C, so that what was put is deleted before the command ends. */
+/** Returns a signal that Ctrl-C aborts, so that a command can clean up before it exits. */
 export function untilInterrupted({ io }: Context): { signal: AbortSignal; end: () => void } {
   const stop = new AbortController();
   return { signal: stop.signal, end: io.onInterrupt(() => stop.abort()) };

@@ -1,25 +1,25 @@
 /**
- * Whose command line is spoken. `--compat` alone means the second API, as etcdctl with
- * ETCDCTL_API=2; `--compat=3.2`, or ETCDCTL_COMPAT, means the etcdctl of that version: its columns,
- * its lines, and up to 3.3 the second API unless ETCDCTL_API=3 asks for the third.
+ * Selects which etcdctl to emulate. A bare `--compat` selects the v2 API, like ETCDCTL_API=2.
+ * `--compat=3.2` or ETCDCTL_COMPAT selects that version's output and, up to 3.3, the v2 API unless
+ * ETCDCTL_API=3 is set.
  */
 import { CliError, CliExit, type CliIo, Exit } from "../cli/index.ts";
 
-/** The etcdctl that this is unless told otherwise. */
+/** The minor version of etcdctl that is emulated by default. */
 export const NEWEST_MINOR = 7;
-/** The last etcdctl that spoke the second API when nothing was said. */
+/** The last minor version of etcdctl that defaulted to the v2 API. */
 const LAST_MINOR_OF_V2 = 3;
 
 export interface Compat {
-  /** Y of the etcdctl 3.Y that is to be equalled. */
+  /** The minor version of etcdctl to emulate: Y in 3.Y. */
   readonly minor: number;
-  /** The second API is asked for; a command that it alone has asks for it too. */
+  /** Whether the v2 API was requested. A v2-only command also selects it, in run.ts. */
   readonly isV2: boolean;
   /** The command line without `--compat`. */
   readonly words: readonly string[];
 }
 
-/** Throws CliError for a version or an API that is none. */
+/** Throws CliError for an unknown version, and CliExit for an unknown API. */
 export function readCompat(given: readonly string[], io: CliIo): Compat {
   const dash = given.indexOf("--");
   const before = dash === -1 ? given : given.slice(0, dash);

@@ -28,7 +28,7 @@ echo "\${COMPREPLY[*]}"`,
   return bash.stdout.toString().split("\n").slice(0, -1);
 }
 
-test("CT-30 completion bash: commands, their parts, flags and values → offered", () => {
+test("completion bash: offers commands, subcommands, flags and values (CT-30)", () => {
   const found = offered([
     ["etcdctl", "le"],
     ["etcdctl", "lease", "k"],
@@ -55,7 +55,7 @@ test("CT-30 completion bash: commands, their parts, flags and values → offered
   ]);
 });
 
-test("CT-30 completion zsh, fish, powershell: every command and flag → named", async () => {
+test("completion: zsh, fish and powershell scripts name every command and flag (CT-30)", async () => {
   const texts = await Promise.all(["zsh", "fish", "powershell"].map(script));
   for (const entry of CTL.commands) {
     const { flags } = await entry.load();

@@ -6,7 +6,7 @@ import { envNameOf, FORMATS, GLOBAL_FLAGS, readEnvironment } from "./globals.ts"
 
 export type Format = (typeof FORMATS)[number] | "pretty";
 
-/** One answer in each format that has it; what is missing is refused with exit code 4. */
+/** A response's formatters. Asking for a format that is missing fails with exit code 4. */
 export interface Printable {
   simple(): string | Uint8Array;
   json?(): string;
@@ -31,9 +31,9 @@ export class Context {
   readonly flags: Flags;
   /** The words after the program's name, as typed. */
   readonly words: readonly string[];
-  /** Y of the etcdctl 3.Y whose lines and columns are wanted. */
+  /** The minor version of etcdctl whose output to emulate: Y in 3.Y. */
   readonly minor: number;
-  /** How many arguments stood before `--`; undefined without one. */
+  /** The number of arguments before `--`; undefined if there is no `--`. */
   readonly dashAt: number | undefined;
   readonly program: Program<never>;
   #isSettled = false;
@@ -49,7 +49,7 @@ export class Context {
     this.program = call.program;
   }
 
-  /** Reads the environment into the flags, once; commands that ask no server do without. */
+  /** Merges the environment into the flags, once. Commands that contact no server skip this. */
   settle(): void {
     if (this.#isSettled) return;
     this.#isSettled = true;
@@ -62,7 +62,7 @@ export class Context {
     return this.flags.on("hex");
   }
 
-  /** Ends the command with exit code 4 when it is none that is known. */
+  /** The output format. An unknown one fails with exit code 4. */
   get format(): Format {
     if (this.#format !== undefined) return this.#format;
     this.settle();
@@ -73,19 +73,19 @@ export class Context {
     return format;
   }
 
-  /** Milliseconds that a short command may take. */
+  /** The value of --command-timeout, in milliseconds. */
   get timeoutMs(): number {
     this.settle();
     return this.flags.durationMs("command-timeout");
   }
 
-  /** One for the whole command, opened at the first call. Its `close` is the frame's. */
+  /** The command's shared client, opened on first use. `runCtl` closes it. */
   client(): Promise<Client> {
     this.#client ??= this.#open();
     return this.#client;
   }
 
-  /** Writes an answer in the format that was asked for. */
+  /** Prints a response in the requested format. */
   print(answer: Printable): void {
     const { format } = this;
     const make = answer[format];
@@ -110,7 +110,7 @@ export class Context {
 
   async #open(): Promise<Client> {
     this.settle();
-    // Refused before anything is sent, as etcdctl does.
+    // Reject an unknown format before anything is sent, as etcdctl does.
     void this.format;
     const { openClient } = await import("../cli/connection/open-client.ts");
     return await openClient(this.flags, this.io);

@@ -1,4 +1,4 @@
-/** The endpoints that a command asks one by one. */
+/** The endpoints for commands that contact each member separately. */
 import { CliError, type Flags, switchFlag } from "../cli/index.ts";
 import type { Context } from "./context.ts";
 
@@ -7,11 +7,11 @@ export const CLUSTER_FLAG = switchFlag(
   "use the client URLs of all cluster members instead of --endpoints",
 );
 
-/** As they were typed, or as the cluster has them with --cluster. */
+/** The endpoints as typed or, with --cluster, the client URLs of all members. */
 export async function endpointsOf(context: Context, flags: Flags): Promise<readonly string[]> {
   const client = await context.client();
   if (!flags.on("cluster")) {
-    // Those of a discovery are known to the client alone.
+    // With SRV discovery, only the client knows the endpoints.
     const isTyped = flags.text("discovery-srv") === "";
     return isTyped ? flags.list("endpoints") : client.endpoints;
   }

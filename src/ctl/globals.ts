@@ -1,6 +1,6 @@
 /**
- * The flags that every command takes, and the environment behind them: `ETCDCTL_<FLAG>` for each,
- * not both at once, and what is unknown there is told.
+ * The flags that every command takes, and their `ETCDCTL_<FLAG>` environment variables. Setting
+ * both is an error, and an unknown variable causes a warning.
  */
 import {
   CliExit,
@@ -30,7 +30,7 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   },
 ].toSorted((a, b) => (a.name < b.name ? -1 : 1));
 
-/** Read by `watch` itself, and by the choice of the API. */
+/** Variables without a flag. They are read by `watch` and by compat.ts. */
 const NO_FLAGS = new Set([
   "ETCDCTL_WATCH_KEY",
   "ETCDCTL_WATCH_RANGE_END",
@@ -43,8 +43,8 @@ export function envNameOf(flag: string): string {
 }
 
 /**
- * Adds what the environment says to what the command line said. A variable whose flag was given
- * too ends the command; a value that cannot be read is passed over, as etcdctl does.
+ * Merges the environment into `flags`. A variable whose flag is also given is fatal. An invalid
+ * value is ignored with a warning, as in etcdctl.
  */
 export function readEnvironment(flags: Flags, io: CliIo, known: readonly FlagSpec[]): void {
   for (const spec of known) {
@@ -72,7 +72,7 @@ const SHADOWED =
   "conflicting environment variable is shadowed by corresponding command-line flag " +
   "(either unset environment variable or disable flag))";
 
-/** A line of the log that comes before a command's own output. */
+/** Writes a JSON log line to stderr. */
 function note(io: CliIo, level: string, msg: string, variable: string): void {
   const line = { level, ts: new Date().toISOString(), msg, "environment-variable": variable };
   io.stderr(`${goJson(line)}\n`);

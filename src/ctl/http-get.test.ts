@@ -24,13 +24,13 @@ async function serving(t: TestContext, answer: string | undefined): Promise<stri
   return `http://127.0.0.1:${address.port}`;
 }
 
-test("http get: any status → the page", async (t) => {
+test("httpGet: resolves for any HTTP status", async (t) => {
   const url = await serving(t, "HTTP/1.1 503 No\r\ncontent-length: 2\r\n\r\nno");
   const page = await httpGet(url, { tls: undefined, timeoutMs: GENEROUS_MS });
   assert.deepEqual(page, { status: 503, headers: { "content-length": "2" }, body: "no" });
 });
 
-test("http get: accepted and never answered → an error at the bound, no wait", async (t) => {
+test("httpGet: times out if the server accepts but never responds", async (t) => {
   const url = await serving(t, undefined);
   const begin = performance.now();
   await assert.rejects(httpGet(url, { tls: undefined, timeoutMs: 50 }), {
@@ -40,12 +40,12 @@ test("http get: accepted and never answered → an error at the bound, no wait",
   assert.ok(performance.now() - begin < GENEROUS_MS / 2);
 });
 
-test("http get: half an answer → an error at the bound", async (t) => {
+test("httpGet: rejects a truncated response", async (t) => {
   const url = await serving(t, "HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nhalf");
   await assert.rejects(httpGet(url, { tls: undefined, timeoutMs: GENEROUS_MS }), HttpGetError);
 });
 
-test("http get: nobody listens, no URL → told in Go's words", async (t) => {
+test("httpGet: reports connection and URL errors in Go's wording", async (t) => {
   const url = await serving(t, "");
   const { port } = new URL(url);
   await assert.rejects(httpGet("http://127.0.0.1:1/x", { tls: undefined, timeoutMs: 5_000 }), {
@@ -56,8 +56,8 @@ test("http get: nobody listens, no URL → told in Go's words", async (t) => {
   assert.equal(goDialText(`here:${port}`, "ENOTFOUND"), "dial tcp: lookup here: no such host");
 });
 
-// A member behind a socket file served gRPC to the same commands, and its pages were not had.
-test("http get: unix:// → the page of the server at that socket", async (t) => {
+// Regression: on a Unix socket, gRPC worked but the HTTP pages could not be fetched.
+test("httpGet: fetches a unix:// URL from the server at that socket", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-http-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const path = join(directory, "client.sock");

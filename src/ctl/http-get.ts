@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { TlsOptions } from "../client/index.ts";
 
-/** Pages are small; whoever sends more is no member. */
+/** The default response limit. A member's status pages are far smaller. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface HttpGetOptions {
@@ -26,9 +26,9 @@ export interface HttpPage {
   readonly body: string;
 }
 
-/** Why a page could not be had: `dial tcp 127.0.0.1:2379: connect: connection refused`. */
+/** A failed request, such as `dial tcp 127.0.0.1:2379: connect: connection refused`. */
 export class HttpGetError extends Error {
-  /** The system's name for it, as ECONNREFUSED; ETIMEDOUT where the bound was reached. */
+  /** The system error code, such as ECONNREFUSED; ETIMEDOUT if `timeoutMs` expired. */
   readonly code: string;
 
   constructor(message: string, code: string) {
@@ -51,7 +51,7 @@ export function httpGet(url: string, given: HttpGetOptions): Promise<HttpPage> {
   const isTls = page.protocol === "https:";
   return new Promise((resolve, reject) => {
     const options = { ...http, agent: false, socketPath, ...(isTls && tlsOptions(tls)) };
-    // Not by an import, which would load all of fetch with it (docs/design/runtime.md).
+    // An import would also load all of fetch (docs/design/runtime.md).
     const { request } = process.getBuiltinModule(isTls ? "node:https" : "node:http");
     const call = request(page, options);
     const fail = (error: Error & { code?: string }): void => {
@@ -76,11 +76,11 @@ export function httpGet(url: string, given: HttpGetOptions): Promise<HttpPage> {
 
 interface Target {
   readonly page: URL;
-  /** Undefined: a host is asked. */
+  /** Undefined for a TCP connection. */
   readonly socketPath: string | undefined;
 }
 
-/** Behind `unix://` stands the path of a socket; the page is what follows its last slash. */
+/** In a `unix://` URL, the last path segment is the page and the rest is the socket path. */
 function targetOf(url: string): Target {
   const [, tls, socketPath, page] = /^unix(s?):\/\/(.+)(\/[^/]*)$/.exec(url) ?? [];
   if (socketPath === undefined) return { page: new URL(url), socketPath };
@@ -125,11 +125,11 @@ function goText(
   const code = error.code ?? "";
   if (socketPath !== undefined && code in CALLS) return `dial unix ${socketPath}: ${CALLS[code]}`;
   const address = `${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
-  // What OpenSSL adds to its reason are lines of its own source.
+  // Prefer `reason`: OpenSSL's full message includes its own source locations.
   return goDialText(address, code) ?? error.reason ?? error.message;
 }
 
-/** What Go says when it cannot connect; undefined for anything else. */
+/** Go's message for a connection error; undefined for other codes. */
 export function goDialText(address: string, code: string): string | undefined {
   const call = CALLS[code];
   if (call !== undefined) return `dial tcp ${address}: ${call}`;

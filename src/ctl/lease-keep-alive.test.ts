@@ -7,8 +7,8 @@ import { GLOBAL_FLAGS } from "./globals.ts";
 import { leaseKeepAlive } from "./commands/lease.ts";
 import { CTL } from "./registry.ts";
 
-test("lease keep-alive: a format that it does not have → exit code 4 (CT-10)", async () => {
-  // It printed nothing, renewed the lease 40 times a second, and ran until it was killed.
+test("lease keep-alive: an unsupported output format exits with code 4 (CT-10)", async () => {
+  // Regression: it printed nothing and renewed the lease 40 times a second until killed.
   let isStopped = false;
   const header = { clusterId: 1n, memberId: 1n, revision: 1, raftTerm: 1 };
   const lost = new AbortController();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type LoadOptions, runLoad } from "./load.ts";
 
-/** Time that passes only while somebody sleeps; a put takes `putMs`. */
+/** Options with a simulated clock that only sleeps and puts advance. A put takes `putMs`. */
 function world(putMs: number, more: Partial<LoadOptions> = {}): LoadOptions {
   let nowMs = 0;
   return {
@@ -19,7 +19,7 @@ function world(putMs: number, more: Partial<LoadOptions> = {}): LoadOptions {
   };
 }
 
-test("load: fast answers → the rate asked for, no more", async () => {
+test("runLoad: does not exceed the requested rate", async () => {
   const { count, slowestSeconds, errors } = await runLoad(world(1));
   assert.deepEqual(
     { count, slowestSeconds, errors: errors.size },
@@ -31,7 +31,7 @@ test("load: fast answers → the rate asked for, no more", async () => {
   );
 });
 
-test("load: slow answers → what was reached, and how slow", async () => {
+test("runLoad: reports the achieved rate and latency when puts are slow", async () => {
   const { perSecond, slowestSeconds, stddevSeconds } = await runLoad(world(500));
   assert.deepEqual(
     { perSecond, slowestSeconds, stddevSeconds },
@@ -43,7 +43,7 @@ test("load: slow answers → what was reached, and how slow", async () => {
   );
 });
 
-test("load: a count → as many, by all workers together", async () => {
+test("runLoad: all workers together make countMax puts", async () => {
   const by = new Map<number, number>();
   const options = world(0, { workers: 3, countMax: 7, perSecondMax: Number.POSITIVE_INFINITY });
   const { count } = await runLoad({
@@ -54,7 +54,7 @@ test("load: a count → as many, by all workers together", async () => {
   assert.equal(by.size, 3);
 });
 
-test("load: failed puts → counted by their text; an abort ends the run", async () => {
+test("runLoad: counts errors by message, and stops when aborted", async () => {
   const stop = new AbortController();
   let asked = 0;
   const result = await runLoad(

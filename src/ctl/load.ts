@@ -1,18 +1,18 @@
-/** Puts by many clients at a rate, measured: what the `check` commands run. */
+/** The load generator of the `check` commands: rate-limited concurrent puts, with latencies. */
 
 export interface LoadOptions {
   readonly workers: number;
-  /** Infinity = as fast as they are answered. */
+  /** Infinity = no rate limit. */
   readonly perSecondMax: number;
-  /** Whichever comes first ends it. */
+  /** The run ends at this count or after `durationMsMax`, whichever comes first. */
   readonly countMax: number;
   readonly durationMsMax: number;
   readonly signal: AbortSignal;
-  /** Milliseconds that only go on. */
+  /** A monotonic clock in milliseconds. */
   readonly now: () => number;
   readonly sleep: (ms: number) => Promise<void>;
   readonly put: (worker: number) => Promise<unknown>;
-  /** After each put, with how many are done. */
+  /** Called after each put, with the number that have succeeded. */
   readonly onDone: (count: number) => void;
 }
 
@@ -22,7 +22,7 @@ export interface LoadResult {
   readonly slowestSeconds: number;
   /** Standard deviation of the latencies. */
   readonly stddevSeconds: number;
-  /** How often each error came. */
+  /** The count of each error message. */
   readonly errors: ReadonlyMap<string, number>;
 }
 
@@ -55,11 +55,11 @@ class LoadRun {
 
   async work(worker: number): Promise<void> {
     const { now, put, onDone } = this.#options;
-    while (await this.#isTurnTaken()) {
+    while (await this.#waitForSlot()) {
       const begin = now();
       try {
         await put(worker);
-        this.#note(now() - begin);
+        this.#recordLatency(now() - begin);
       } catch (error) {
         const text = (error as Error).message;
         this.#errors.set(text, (this.#errors.get(text) ?? 0) + 1);
@@ -68,8 +68,8 @@ class LoadRun {
     }
   }
 
-  /** Waits for the next place in the rate; false when the run is over. */
-  async #isTurnTaken(): Promise<boolean> {
+  /** Waits for the rate limiter's next slot. Returns false when the run is over. */
+  async #waitForSlot(): Promise<boolean> {
     const { now, sleep, signal, countMax, durationMsMax } = this.#options;
     if (this.#begun >= countMax || signal.aborted) return false;
     const at = Math.max(now(), this.#nextMs);
@@ -80,7 +80,7 @@ class LoadRun {
     return !signal.aborted;
   }
 
-  #note(ms: number): void {
+  #recordLatency(ms: number): void {
     this.#done += 1;
     this.#slowestMs = Math.max(this.#slowestMs, ms);
     this.#sumMs += ms;

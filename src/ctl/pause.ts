@@ -1,6 +1,6 @@
-/** Waiting that Ctrl-C ends. */
+/** An abortable sleep. */
 
-/** False when it was interrupted. */
+/** Sleeps for `ms`. Resolves with false if `signal` was aborted. */
 export function isPausedFor(ms: number, signal: AbortSignal): Promise<boolean> {
   if (signal.aborted) return Promise.resolve(false);
   return new Promise((resolve) => {

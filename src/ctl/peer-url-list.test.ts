@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { peerUrlList } from "./peer-url-list.ts";
 
-test("peer URLs: what members can have → a list as typed (CT-18)", () => {
+test("peerUrlList: returns valid URLs as typed (CT-18)", () => {
   const good = ["http://a:1", "https://[::1]:2380", "unix://x/y"];
   assert.deepEqual(peerUrlList(good.join(",")), good);
 });
 
-test("peer URLs: what they cannot → refused in etcd's words (CT-18)", () => {
+test("peerUrlList: rejects invalid URLs with etcd's messages (CT-18)", () => {
   const cases = [
     ["bad", "URL scheme must be http, https, unix, or unixs: bad"],
     ["ftp://a:1", "URL scheme must be http, https, unix, or unixs: ftp://a:1"],

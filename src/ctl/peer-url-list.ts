@@ -1,7 +1,7 @@
 /** Peer URLs as they are typed, checked as etcd's client checks them before it sends them. */
 import { CliError } from "../cli/index.ts";
 
-/** Throws CliError in etcd's words. */
+/** Throws CliError with etcd's messages. */
 export function peerUrlList(text: string): string[] {
   const urls = text.split(",");
   for (const url of urls) {

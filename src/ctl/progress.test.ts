@@ -15,7 +15,7 @@ function screen(isTerminal: boolean): { io: CliIo; text: () => string } {
 
 const options = { what: "fetching", total: 0, unit: "bytes" } as const;
 
-test("progress: on a terminal → one line, redrawn ten times a second at most, then wiped", () => {
+test("Progress: redraws one line at most ten times a second, then erases it", () => {
   const { io, text } = screen(true);
   let nowMs = 0;
   const progress = new Progress(io, { ...options, now: () => nowMs });
@@ -32,7 +32,7 @@ test("progress: on a terminal → one line, redrawn ten times a second at most, 
   assert.ok(text().endsWith("M\x1b[K\r\x1b[K"));
 });
 
-test("progress: how much there is is not known → the time that has passed", () => {
+test("Progress: shows the elapsed time if the total is unknown", () => {
   const { io, text } = screen(true);
   let nowMs = 0;
   const progress = new Progress(io, { ...options, now: () => nowMs });
@@ -41,7 +41,7 @@ test("progress: how much there is is not known → the time that has passed", ()
   assert.equal(text(), "\rfetching  1.5 s\x1b[K");
 });
 
-test("progress: no terminal → nothing is written", () => {
+test("Progress: writes nothing without a terminal", () => {
   const { io, text } = screen(false);
   const progress = new Progress(io, { ...options, now: () => 0 });
   progress.show(1, 2);

@@ -1,21 +1,21 @@
 /**
- * A line that tells how far long work has come. On a terminal it is redrawn in place and wiped at
- * the end; elsewhere nothing is written, so that scripts read results alone.
+ * A progress line, redrawn in place on a terminal and erased at the end. Without a terminal nothing
+ * is written, so that scripts see only results.
  */
 import { humanBytes } from "../base/index.ts";
 import type { CliIo } from "../cli/index.ts";
 
-/** How often it is drawn at most. */
+/** The minimum interval between redraws. */
 const DRAW_MS = 100;
 const BAR_COLUMNS = 24;
 
 export interface ProgressOptions {
   /** What is being done: `fetching snapshot`. */
   readonly what: string;
-  /** 0 = not known: then the time that has passed is shown. */
+  /** 0 = unknown, in which case the elapsed time is shown. */
   readonly total: number;
   readonly unit: "bytes" | "things";
-  /** Milliseconds that only go on. */
+  /** A monotonic clock in milliseconds. */
   readonly now: () => number;
 }
 

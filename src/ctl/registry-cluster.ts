@@ -1,4 +1,4 @@
-/** Commands about the cluster and its members; the second API's are among them. */
+/** The cluster and member commands, for the v3 and v2 APIs. */
 import type { Entry } from "./command.ts";
 
 const member = () => import("./commands/member.ts");
@@ -8,7 +8,7 @@ const alarm = () => import("./commands/alarm.ts");
 const downgrade = () => import("./commands/downgrade.ts");
 const memberV2 = () => import("./v2/member.ts");
 
-/** Also a verb of its own, and the same with either API. */
+/** Also available as `holdfast health`. It is the same for both APIs. */
 const HEALTH: Entry = {
   group: "Cluster",
   name: "health",
@@ -16,7 +16,7 @@ const HEALTH: Entry = {
   load: async () => (await import("./health/command.ts")).health,
 };
 
-/** Commands of the third API. */
+/** Commands of the v3 API. */
 export const CLUSTER_COMMANDS: readonly Entry[] = [
   HEALTH,
   {
@@ -189,7 +189,7 @@ export const CLUSTER_COMMANDS: readonly Entry[] = [
   },
 ];
 
-/** Commands of the second API. */
+/** Commands of the v2 API. */
 export const CLUSTER_COMMANDS_V2: readonly Entry[] = [
   HEALTH,
   {

@@ -1,6 +1,6 @@
 /**
- * Every command, with what is needed to list it; the rest is loaded when it is called. A command is
- * added by a file in commands/ that exports a Command, and a row here.
+ * Every command's name and summary. Its code is loaded when it runs. To add a command, export a
+ * Command from a file in commands/ and add a row here.
  */
 import { completionCommands, type Program } from "../cli/index.ts";
 import { type Command, type Entry, type Group, GROUPS } from "./command.ts";
@@ -22,7 +22,7 @@ function row(
     : { group, name, summary, load, aliases };
 }
 
-/** Commands of the third API. */
+/** Commands of the v3 API. */
 export const COMMANDS: readonly Entry[] = [
   row(
     "Key-value",
@@ -228,8 +228,8 @@ export const COMMANDS: readonly Entry[] = [
 ];
 
 /**
- * Commands as etcdctl has them with ETCDCTL_API=2, called so or with --compat. They get the global
- * flags of the third API, and flags of their own.
+ * Commands of the v2 API, selected by ETCDCTL_API=2 or --compat. They take the v3 global flags as
+ * well as their own.
  */
 export const COMMANDS_V2: readonly Entry[] = [...KEY_ENTRIES_V2, ...CLUSTER_COMMANDS_V2];
 

@@ -35,7 +35,7 @@ async function run(words: readonly string[], env: Record<string, string> = {}): 
   return { code, stdout: out.join(""), stderr: err.join("") };
 }
 
-test("CT help: every command → a usage, and examples that can be read", async () => {
+test("ctl help: every command has a usage and examples that parse", async () => {
   for (const entry of [...COMMANDS, ...COMMANDS_V2]) {
     const command = await entry.load();
     assert.ok(command.examples.length > 0, `${entry.name} has no example`);
@@ -59,7 +59,7 @@ test("CT help: every command → a usage, and examples that can be read", async 
   }
 });
 
-test("CT help: of all, of a group, of a topic", async () => {
+test("ctl help: lists all commands, a group, one command, and the global options", async () => {
   const root = await run([]);
   assert.equal(root.code, 0);
   for (const { name, summary } of COMMANDS) {
@@ -72,14 +72,14 @@ test("CT help: of all, of a group, of a topic", async () => {
   for (const { name } of GLOBAL_FLAGS) assert.ok(options.includes(`--${name}`), name);
 });
 
-test("CT names: beginnings that only one command has, and aliases → that command", async () => {
+test("runCtl: accepts unique command prefixes and aliases", async () => {
   assert.equal((await run(["ver"])).stdout, (await run(["version"])).stdout);
   assert.match((await run(["compact", "--help"])).stdout, /^compaction - /);
   assert.match((await run(["lease", "time", "--help"])).stdout, /^lease timetolive - /);
   assert.equal((await run(["e", "--help"])).code, 1);
 });
 
-test("CT names: no command → said, exit code 1", async () => {
+test("runCtl: reports an unknown command, with exit code 1", async () => {
   assert.deepEqual(await run(["nothing"]), {
     code: 1,
     stdout: "",
@@ -87,14 +87,14 @@ test("CT names: no command → said, exit code 1", async () => {
   });
 });
 
-test("CT ETCDCTL_API=2: a command that only the third API has → said clearly", async () => {
+test("runCtl: explains that a v3 command is unavailable with ETCDCTL_API=2", async () => {
   const { code, stderr } = await run(["put", "a", "b"], { ETCDCTL_API: "2" });
   assert.equal(code, 1);
   assert.match(stderr, /not available with the v2 API \(ETCDCTL_API=2 or --compat\)/);
   assert.equal((await run(["get"], { ETCDCTL_API: "4" })).stderr, "unsupported API version 4\n");
 });
 
-test("CT environment: a variable beside its flag → both named, exit code 1", async () => {
+test("runCtl: a flag that conflicts with its environment variable exits with code 1", async () => {
   const words = ["--endpoints", "127.0.0.1:1", "get", "a"];
   const { code, stderr } = await run(words, { ETCDCTL_ENDPOINTS: "127.0.0.1:2" });
   assert.equal(code, 1);
@@ -108,7 +108,7 @@ test("CT environment: a variable beside its flag → both named, exit code 1", a
   assert.equal(line["environment-variable"], "ETCDCTL_ENDPOINTS");
 });
 
-test("CT environment: a variable that means nothing → a warning, and it goes on", async () => {
+test("runCtl: warns about an unknown ETCDCTL_ variable and continues", async () => {
   const { code, stderr } = await run(["get", "a", "-w", "xml"], { ETCDCTL_NONSENSE: "1" });
   assert.equal(code, 4);
   const [warning, error] = stderr.split("\n");
@@ -116,20 +116,20 @@ test("CT environment: a variable that means nothing → a warning, and it goes o
   assert.equal(error, "Error: unsupported output format");
 });
 
-test("member replace: a name instead of an ID → rejected, with where to find the ID", async () => {
+test("member replace: rejects a name, and says where to find the ID", async () => {
   const { code, stderr } = await run(["member", "replace", "m4"]);
   assert.equal(code, 128);
   assert.match(stderr, /expecting ID in Hex; give the member's ID from `holdfast health`/);
 });
 
-test("CT --debug: the settings as the environment would hold them", async () => {
+test("ctl --debug: prints the settings as environment variables", async () => {
   const { stderr } = await run(["get", "a", "--debug", "--hex", "-w", "xml"]);
   assert.match(stderr, /^ETCDCTL_COMMAND_TIMEOUT=5s$/m);
   assert.match(stderr, /^ETCDCTL_ENDPOINTS=\[127.0.0.1:2379\]$/m);
   assert.match(stderr, /^ETCDCTL_HEX=true$/m);
 });
 
-test("CT TLS: half a key pair, files that are not there → said, exit code 128", async () => {
+test("runCtl: a certificate without a key, or a missing TLS file, exits with code 128", async () => {
   assert.deepEqual(await run(["get", "a", "--cert=x"]), {
     code: 128,
     stdout: "",
@@ -139,15 +139,15 @@ test("CT TLS: half a key pair, files that are not there → said, exit code 128"
   assert.deepEqual([code, stderr], [128, "Error: open /no/such: no such file or directory\n"]);
 });
 
-test("CT-31 commands that are etcdutl's since 3.6 → said where they are, exit code 1", async () => {
+test("runCtl: points to etcdutl for the commands that moved there in 3.6 (CT-31)", async () => {
   const { code, stdout, stderr } = await run(["snapshot", "restore", "a.db", "--data-dir", "x"]);
   assert.deepEqual([code, stdout], [1, ""]);
   assert.match(stderr, /"snapshot restore" works on files.*\(holdfast utl snapshot restore\)/);
   assert.match((await run(["migrate", "--data-dir=x"])).stderr, /holdfast utl migrate/);
 });
 
-// It waited for ever: without a limit for the transfer there was none for the connection either.
-test("CT-20 snapshot save: nobody answers → told at once, nothing is left", async (t) => {
+// Regression: with no timeout for the transfer, it also waited forever for a connection.
+test("snapshot save: fails at once if the server is down, and leaves no file (CT-20)", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-ctl-"));
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const path = join(directory, "s.db");
@@ -157,8 +157,8 @@ test("CT-20 snapshot save: nobody answers → told at once, nothing is left", as
   assert.deepEqual(readdirSync(directory), []);
 });
 
-// They said "All promises were rejected".
-test("CT dead endpoints: commands that ask all at once → why none answers", async () => {
+// Regression: the error was "All promises were rejected".
+test("care log, top and rolling-restart: report each endpoint's error if all are down", async () => {
   for (const words of [
     ["care", "log"],
     ["top", "--once"],

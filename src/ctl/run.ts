@@ -27,15 +27,15 @@ export async function runCtl(words: readonly string[], io: CliIo): Promise<numbe
   }
 }
 
-/** A login that fails counts as a connection that cannot be made, as in etcdctl. */
+/** A failed login gets the bad-connection exit code, as in etcdctl. */
 function exitCodeOf(error: Error): number {
   if (error instanceof CliError) return error.exitCode;
   return error.message === errors.AuthFailed.message ? Exit.BAD_CONNECTION : Exit.ERROR;
 }
 
 /**
- * "context deadline exceeded" says nothing of why; what the client knows of it comes before, as a
- * line of the log, so that the error itself stays as scripts expect it.
+ * "context deadline exceeded" gives no cause. Log the underlying connection error on a separate
+ * line first, so that the error message stays as scripts expect it.
  */
 function noteConnection(error: unknown, io: CliIo): void {
   const { cause } = error as Error;

@@ -1,4 +1,4 @@
-/** The calls of the Auth service that the commands make. Answers keep the bytes they came in. */
+/** The Auth service methods that the commands call. Responses keep their encoded bytes. */
 import type { ResponseHeader, UnaryMethod } from "../../client/index.ts";
 import {
   AuthDisableRequestSchema,

@@ -10,14 +10,14 @@ async function read(input: string | Buffer): Promise<[password: string, warnings
   return [await askNewPassword(io, "ann", false), warnings];
 }
 
-test("new password: one word, however it was saved → that word, without a warning", async () => {
+test("askNewPassword: reads one word without a warning, in any encoding or line ending", async () => {
   const utf16 = Buffer.from("\ufeffplüm\r\n", "utf16le");
   for (const input of ["plüm", "plüm\n\n", "plüm\nplüm\n", "\ufeffplüm\r\n", utf16]) {
     assert.deepEqual(await read(input), ["plüm", ""]);
   }
 });
 
-test("new password: several words → all of them; whatever is left out → a warning", async () => {
+test("askNewPassword: keeps all words of the line, and warns about dropped input", async () => {
   for (const [input, password, warning] of [
     ["my four plain words\n", "my four plain words", /whole line/],
     ["plum \n", "plum", /white space/],
@@ -29,7 +29,7 @@ test("new password: several words → all of them; whatever is left out → a wa
   }
 });
 
-test("new password: empty or not UTF-8 → refused", async () => {
+test("askNewPassword: rejects an empty password and invalid UTF-8", async () => {
   for (const input of ["", "\n", "\ufeff \r\n"])
     await assert.rejects(read(input), /empty password/);
   await assert.rejects(read(Buffer.from("plüm", "latin1")), /not valid UTF-8/);

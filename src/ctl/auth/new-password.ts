@@ -1,8 +1,8 @@
-/** The password that `user add` and `user passwd` set. It is never cut or left empty in silence. */
+/** Reads the password for `user add` and `user passwd`. It is never silently cut or empty. */
 import { userText } from "../../base/index.ts";
 import { CliError, type CliIo, Exit } from "../../cli/index.ts";
 
-/** Twice at the terminal, or once from stdin. Throws CliError. */
+/** Prompts twice on the terminal if `isAsked`, otherwise reads stdin. Throws CliError. */
 export async function askNewPassword(io: CliIo, name: string, isAsked: boolean): Promise<string> {
   if (!isAsked) return passwordFromStdin(io);
   const first = await io.readPassword(`Password of ${name}: `);

@@ -1,4 +1,4 @@
-/** Answers of the Auth service in every format. */
+/** Formats Auth service responses. */
 import type { Printable } from "../context.ts";
 import { headerFields, headerJson } from "../print/header.ts";
 import { type GoJson, goJson, omitEmpty } from "../print/json.ts";
@@ -10,7 +10,7 @@ interface Style {
   readonly minor: number;
 }
 
-/** A change that was made: `line` says which. */
+/** The response to a change. `line` is the message for the simple format. */
 export function printDone(answer: Answer, line: string, style: Style): Printable {
   return {
     ...encoded(answer, {}),
@@ -76,7 +76,7 @@ function permissionFields({ type, key, rangeEnd }: Permission): string {
 
 const ALL = "\t[, <open ended>\n";
 
-/** Since 3.6 it is said that root may everything. */
+/** Since 3.6, etcdctl shows the root role as having access to all keys. */
 function roleLines(name: string, permissions: readonly Permission[], minor: number): string {
   if (minor >= 6 && name === "root" && permissions.length === 0) {
     return `Role ${name}\nKV Read:\n${ALL}KV Write:\n${ALL}`;
@@ -98,7 +98,7 @@ function rangeLine({ key, rangeEnd }: Permission): string {
   return `\t[${first}, ${end}${isPrefix ? ` (prefix ${first})` : ""}\n`;
 }
 
-/** The end of all keys that begin with `key`; a zero byte where there is none. */
+/** The range end for the prefix `key`; a zero byte if the range has no upper bound. */
 export function prefixEnd(key: Buffer): Buffer {
   for (let at = key.length - 1; at >= 0; at -= 1) {
     const byte = key[at] as number;

@@ -8,7 +8,7 @@ import { TypedReader } from "./typed.ts";
 
 const HEIGHT = 3;
 
-test("typed: arrows, pages, letters; a sequence in two parts; Escape alone", () => {
+test("TypedReader: decodes arrows, page keys, letters, split sequences and a lone Escape", () => {
   const reader = new TypedReader();
   assert.deepEqual(reader.read("\x1b[A\x1bOB\x1b[5~\x1b[1;5C"), ["up", "down", "pageUp"]);
   assert.deepEqual(reader.read("\x1b["), []);
@@ -20,7 +20,7 @@ test("typed: arrows, pages, letters; a sequence in two parts; Escape alone", () 
   ]);
 });
 
-/** A terminal of three lines over keys in memory. */
+/** A browser with a three-line screen over in-memory keys. */
 async function open(keys: readonly string[]) {
   const all = keys.map((key) => Buffer.from(key));
   const within = (from: Buffer, to: Buffer): Buffer[] =>
@@ -45,7 +45,7 @@ async function open(keys: readonly string[]) {
   const typed = new TypedReader();
   return {
     all,
-    /** The lines to be seen, `>` before the chosen one, and the foot; "end" when it is over. */
+    /** Types `text`; returns the screen, with `>` on the selected line, or ["end"] on quit. */
     async type(text: string): Promise<string[]> {
       for (const one of typed.read(text)) {
         if (!(await browser.type(one, HEIGHT))) return ["end"];
@@ -59,7 +59,7 @@ async function open(keys: readonly string[]) {
 
 const DOWN = "\x1b[B";
 
-test("browse: down into directories, a value by lines, and back", async () => {
+test("Browser: opens directories, scrolls a value, and goes back", async () => {
   const { type } = await open(["a/b/1", "a/c", "d", "e", "f"]);
   assert.deepEqual(await type(""), ["(all keys)", ">a/", " d", " e", "1 of 4"]);
   assert.deepEqual(await type(DOWN.repeat(9)), ["(all keys)", " d", " e", ">f", "4 of 4"]);
@@ -70,13 +70,13 @@ test("browse: down into directories, a value by lines, and back", async () => {
   ]);
   assert.equal((await type("\x1b[F")).at(-1), "lines 3 to 5 of 5");
   assert.deepEqual(await type("\x1b[D\x1b[D\x1b[D"), ["(all keys)", ">a/", " d", " e", "1 of 4"]);
-  // Typed ahead of what is shown.
+  // Type-ahead: two keys arrive before the screen is redrawn.
   assert.equal((await type(`\r\r`))[0], "a/b/");
   assert.deepEqual(await type("q"), ["end"]);
   assert.deepEqual(await (await open([])).type("\r"), ["(all keys)", "no keys"]);
 });
 
-test("browse: search goes to the first at or behind, backspace and Escape take it back", async () => {
+test("Browser: search jumps to the first key at or after the text, and can be cancelled", async () => {
   const { type, all } = await open(["apple", "banana", "cherry", "date"]);
   assert.equal((await type("/cx\x7f")).at(-1), "/c");
   assert.deepEqual(await type("\r"), ["(all keys)", ">cherry", " date", "1 of 2"]);
@@ -89,7 +89,7 @@ test("browse: search goes to the first at or behind, backspace and Escape take i
   assert.deepEqual(await type("\x03"), ["end"]);
 });
 
-test("browse: a level larger than what is kept → told, and reached by search", async () => {
+test("Browser: reports a truncated level, and search reaches the rest of it", async () => {
   const keys = Array.from({ length: ENTRIES_MAX + 1_000 }, (_, at) => `k${100_000 + at}`);
   const { type } = await open(keys);
   assert.match((await type("\x1b[F")).at(-1) ?? "", /^only the first 10000 are listed; search/);

@@ -1,17 +1,17 @@
-/** Where one is among the keys, and what each key that is typed does. Knows no terminal. */
+/** The navigation state and key bindings of `browse`, without terminal I/O. */
 import type { KeyValue } from "../../client/index.ts";
 import { type KeyReader, Level, type LevelEntry, shown, startsWith } from "../keys/level.ts";
 import type { Typed } from "./typed.ts";
 
-/** Entries of one level that are kept; a search begins behind them. */
+/** Entries loaded per level. Later ones can be reached by search. */
 export const ENTRIES_MAX = 10_000;
 const SEARCH_MAX = 256;
 
 export interface BrowserOptions {
-  /** A new one sees the keys as they are then. */
+  /** Creates a reader. Each reader sees the keys at one revision, that of its first read. */
   readonly reader: () => KeyReader;
   readonly get: (key: Buffer) => Promise<KeyValue | undefined>;
-  /** A value as lines, for people. */
+  /** Formats a value as lines for display. */
   readonly linesOf: (pair: KeyValue) => readonly string[];
   readonly separator: Buffer;
   readonly root: Buffer;
@@ -20,7 +20,7 @@ export interface BrowserOptions {
 export interface Screen {
   readonly title: string;
   readonly lines: readonly string[];
-  /** Which of the lines is chosen; -1 = none. */
+  /** The index of the selected line; -1 = none. */
   readonly chosen: number;
   readonly foot: string;
 }
@@ -36,10 +36,10 @@ interface Place {
 export class Browser {
   readonly #options: BrowserOptions;
   #reader: KeyReader;
-  /** From the root to where one is. */
+  /** The open directories, from the root to the current one. */
   #places: Place[] = [];
   #value: { readonly name: string; readonly lines: readonly string[]; first: number } | undefined;
-  /** What is being typed behind `/`. */
+  /** The search text being typed after `/`. */
   #search: string | undefined;
   #note = "";
 
@@ -50,10 +50,10 @@ export class Browser {
 
   async open(): Promise<void> {
     this.#places = [this.#place(this.#options.root)];
-    await this.#fill(this.#here, 1);
+    await this.#fill(this.#current, 1);
   }
 
-  /** False: the end is wanted. `height` is that of the list. */
+  /** Handles one keystroke, and returns false to quit. `height` is the list's height. */
   async type(typed: Typed, height: number): Promise<boolean> {
     this.#note = "";
     if (typed === "interrupt") return false;
@@ -63,7 +63,7 @@ export class Browser {
     return true;
   }
 
-  /** What is to be seen, `height` lines of it at most. */
+  /** Returns the screen contents, with at most `height` lines in the list. */
   async screen(height: number): Promise<Screen> {
     const value = this.#value;
     if (value !== undefined) {
@@ -73,8 +73,8 @@ export class Browser {
       const foot = `lines ${value.first + 1} to ${last} of ${value.lines.length}  ← back  q quit`;
       return { title: value.name, lines, chosen: -1, foot };
     }
-    const here = this.#here;
-    await this.#settle(here, height);
+    const here = this.#current;
+    await this.#readAhead(here, height);
     if (here.chosen < here.first) here.first = here.chosen;
     if (here.chosen >= here.first + height) here.first = here.chosen - height + 1;
     const lines = here.entries.slice(here.first, here.first + height).map(({ name }) => name);
@@ -90,7 +90,7 @@ export class Browser {
     return `${chosen + 1} of ${all}  ↑↓ choose  → open  ← back  / search  r reload  q quit`;
   }
 
-  get #here(): Place {
+  get #current(): Place {
     return this.#places.at(-1) as Place;
   }
 
@@ -104,16 +104,16 @@ export class Browser {
     while (entries.length < wanted && !level.isOver) entries.push(...(await level.more()));
   }
 
-  /** What is chosen is one that is there, and what comes next is read. */
-  async #settle(here: Place, height: number): Promise<void> {
+  /** Reads ahead by two screens, and clamps the selection to the entries that exist. */
+  async #readAhead(here: Place, height: number): Promise<void> {
     await this.#fill(here, Math.max(here.first, here.chosen) + 2 * height);
     here.chosen = Math.max(0, Math.min(here.chosen, here.entries.length - 1));
   }
 
   async #typeInList(typed: Typed, height: number): Promise<boolean> {
-    const here = this.#here;
-    // More may have been typed than was shown.
-    await this.#settle(here, height);
+    const here = this.#current;
+    // Type-ahead may have moved the selection past the loaded entries.
+    await this.#readAhead(here, height);
     if (typeof typed === "object") return await this.#typeLetter(typed.letter);
     if (typed === "up") here.chosen -= 1;
     else if (typed === "down") here.chosen += 1;
@@ -134,23 +134,23 @@ export class Browser {
   async #typeLetter(letter: string): Promise<boolean> {
     if (letter === "q") return false;
     if (letter === "/") this.#search = "";
-    else if (letter === "k") this.#here.chosen -= 1;
-    else if (letter === "j") this.#here.chosen += 1;
+    else if (letter === "k") this.#current.chosen -= 1;
+    else if (letter === "j") this.#current.chosen += 1;
     else if (letter === "r") await this.#reload();
     return true;
   }
 
-  /** Sees the keys as they are now; those above are read anew when one comes back to them. */
+  /** Reloads at the latest revision. Parent levels are read again when they are shown. */
   async #reload(): Promise<void> {
     this.#reader = this.#options.reader();
-    const chosen = this.#here.chosen;
+    const chosen = this.#current.chosen;
     this.#places = this.#places.map(({ path }) => this.#place(path));
-    await this.#fill(this.#here, chosen + 1);
-    this.#here.chosen = chosen;
+    await this.#fill(this.#current, chosen + 1);
+    this.#current.chosen = chosen;
   }
 
   async #enter(): Promise<void> {
-    const entry = this.#here.entries[this.#here.chosen];
+    const entry = this.#current.entries[this.#current.chosen];
     if (entry === undefined) return;
     if (entry.isDirectory) {
       this.#places.push(this.#place(entry.path));
@@ -185,9 +185,9 @@ export class Browser {
     }
   }
 
-  /** Goes to the first name at or behind `search`; those before it are read again with `r`. */
+  /** Jumps to the first name at or after `search`. `r` brings back the earlier names. */
   async #find(search: string): Promise<void> {
-    const { path } = this.#here;
+    const { path } = this.#current;
     const from = Buffer.concat([path, Buffer.from(search)]);
     const place = this.#place(path, from);
     await this.#fill(place, 1);

@@ -1,4 +1,4 @@
-/** `browse`: the terminal's side of paging through keys. */
+/** `browse`: the terminal I/O of the key browser. */
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CliError, type CliIo, Exit } from "../../cli/index.ts";
@@ -9,12 +9,12 @@ import { prettyValue } from "../pretty/pretty.ts";
 import { Browser, type Screen } from "./browser.ts";
 import { TypedReader } from "./typed.ts";
 
-/** The other screen, without a cursor; what was there comes back afterwards. */
+/** Enter and leave the terminal's alternate screen, with the cursor hidden. */
 const ENTER = "\x1b[?1049h\x1b[?25l";
 const LEAVE = "\x1b[?25h\x1b[?1049l";
-/** Of a value that is shown. */
+/** Lines shown of one value. */
 const LINES_MAX = 10_000;
-/** Chunks of typing that wait; who types faster loses letters. */
+/** Input chunks that may be queued. Further input is dropped. */
 const TYPED_MAX = 64;
 
 export const browse: Command = {
@@ -46,7 +46,7 @@ export const browse: Command = {
       root: Buffer.from(args[0] ?? ""),
     });
     await browser.open();
-    await converse(context, browser);
+    await runInputLoop(context, browser);
   },
 };
 
@@ -54,16 +54,16 @@ function notTerminal(): CliError {
   return new CliError("browse needs a terminal; use `etcdctl tree` in scripts");
 }
 
-/** Until the end is wanted. The terminal is put back however it ends. */
-async function converse({ io }: Context, browser: Browser): Promise<void> {
+/** Runs the input loop until the user quits, and always restores the terminal. */
+async function runInputLoop({ io }: Context, browser: Browser): Promise<void> {
   const typing: string[] = [];
   let wake = (): void => undefined;
   let isOver = false;
-  const untype = io.onTyped((text) => {
+  const stopReading = io.onTyped((text) => {
     if (typing.length < TYPED_MAX) typing.push(text);
     wake();
   });
-  if (untype === undefined) throw notTerminal();
+  if (stopReading === undefined) throw notTerminal();
   const unhook = io.onInterrupt(() => {
     isOver = true;
     wake();
@@ -72,7 +72,7 @@ async function converse({ io }: Context, browser: Browser): Promise<void> {
   try {
     const reader = new TypedReader();
     for (;;) {
-      // The first and the last line are not the list's.
+      // The title and the footer take one line each.
       const height = Math.max(1, heightOf(io) - 2);
       io.stdout(drawn(io, await browser.screen(height)));
       while (typing.length === 0 && !isOver) {
@@ -88,11 +88,11 @@ async function converse({ io }: Context, browser: Browser): Promise<void> {
   } finally {
     io.stdout(LEAVE);
     unhook();
-    untype();
+    stopReading();
   }
 }
 
-/** A terminal that does not know its size says 0. */
+/** A terminal of unknown size reports 0 rows. */
 function heightOf({ rows }: CliIo): number {
   return rows || 24;
 }

@@ -1,4 +1,4 @@
-/** What a terminal sends, as keys. */
+/** A keystroke decoded from terminal input. */
 
 export type Typed =
   | "up"
@@ -36,7 +36,7 @@ const CONTROLS: Readonly<Record<string, Typed>> = {
   "\u007f": "backspace",
 };
 
-/** Keeps the beginning of a sequence that has not come whole. */
+/** Decodes terminal input, and buffers an incomplete escape sequence for the next call. */
 export class TypedReader {
   #rest = "";
 

@@ -25,7 +25,7 @@ export const authEnable = plain("enable", "require clients to authenticate", asy
     await client.unary(AUTH.enable, {}, { timeoutMs });
   } catch (error) {
     if (!isRefusal(error, "RootRoleNotExist")) throw error;
-    // The user is there; the role that it is to have is made for it.
+    // The root user exists but lacks the root role, so create and grant it.
     await client.unary(AUTH.roleAdd, { name: "root" }, { timeoutMs });
     await client.unary(AUTH.userGrant, { user: "root", role: "root" }, { timeoutMs });
     await client.unary(AUTH.enable, {}, { timeoutMs });

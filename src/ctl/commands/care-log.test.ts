@@ -10,7 +10,7 @@ const row = {
   done: "it was told",
 };
 
-test("care log: rows of a member's page as text that no terminal obeys", () => {
+test("careText: escapes terminal control characters in a member's events", () => {
   const rows = careRows(JSON.stringify({ memberId: "a", log: [row] }), "m1") ?? [];
   assert.deepEqual(rows, [{ member: "m1", ...row }]);
   assert.equal(
@@ -21,7 +21,7 @@ test("care log: rows of a member's page as text that no terminal obeys", () => {
   assert.equal(careText([]), "no integrity or repair events\n");
 });
 
-test("care log: a page that is none → undefined; rows that lack something → empty there", () => {
+test("careRows: returns undefined for an invalid page, and tolerates missing fields", () => {
   for (const page of ["404 page not found", "null", "{}", '{"log":3}']) {
     assert.equal(careRows(page, "m1"), undefined);
   }

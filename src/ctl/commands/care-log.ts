@@ -1,4 +1,4 @@
-/** `care log`: what members have found wrong and done about it, from their own journals. */
+/** `care log`: prints the integrity and repair events from each member's journal. */
 import type { ClusterMember } from "../../client/index.ts";
 import { CliError, CliExit, Exit, textFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
@@ -70,7 +70,7 @@ async function rowsOf(asker: Asker, member: ClusterMember): Promise<RepairEventR
   throw failed("it has no event log; is it a Holdfast server?");
 }
 
-/** Undefined when it is no such page. */
+/** Parses a member's /care page. Returns undefined if it holds no event log. */
 export function careRows(page: string, member: string): RepairEventRow[] | undefined {
   let log: unknown;
   try {
@@ -89,7 +89,7 @@ export function careRows(page: string, member: string): RepairEventRow[] | undef
   });
 }
 
-/** Three lines an entry; nothing in it is obeyed by a terminal. */
+/** Formats each event as three lines, with control characters escaped. */
 export function careText(rows: readonly RepairEventRow[]): string {
   if (rows.length === 0) return "no integrity or repair events\n";
   const plain = (text: string): string => quote(text).slice(1, -1).replaceAll('\\"', '"');

@@ -11,7 +11,7 @@ const GOOD: LoadResult = {
   errors: new Map(),
 };
 
-test("check perf: all well → PASS, in etcdctl's words (CT-25)", () => {
+test("check perf: prints PASS in etcdctl's wording if all limits are met (CT-25)", () => {
   assert.deepEqual(judge(GOOD, 150), {
     text:
       "PASS: Throughput is 150 writes/s\nPASS: Slowest request took 0.012346s\n" +
@@ -20,7 +20,7 @@ test("check perf: all well → PASS, in etcdctl's words (CT-25)", () => {
   });
 });
 
-test("check perf: too few, too slow, unsteady, errors → FAIL, each told (CT-25)", () => {
+test("check perf: fails on low throughput, high latency, high stddev or errors (CT-25)", () => {
   const cases: [Partial<LoadResult>, RegExp][] = [
     [{ perSecond: 135 }, /^FAIL: Throughput too low: 136 writes\/s$/m],
     [{ slowestSeconds: 0.51 }, /^Slowest request took too long: 0\.510000s$/m],

@@ -1,4 +1,4 @@
-/** `check perf` (CT-25): does the cluster keep up with a load, and with how steady a hand? */
+/** `check perf` (CT-25): checks throughput and latency under a fixed write rate. */
 import { errorLines, LOAD_FLAGS, LoadClients, loadOf, untilInterrupted } from "../check-load.ts";
 import { CliExit, Exit, textFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
@@ -79,14 +79,14 @@ export function judge(
   const { perSecond, slowestSeconds, stddevSeconds, errors } = result;
   const rate = Math.floor(perSecond) + 1;
   const isFast = perSecond / perSecondMax > THROUGHPUT_SHARE_MIN;
-  const isSwift = slowestSeconds <= SLOWEST_SECONDS_MAX;
+  const isLatencyOk = slowestSeconds <= SLOWEST_SECONDS_MAX;
   const isSteady = stddevSeconds <= STDDEV_SECONDS_MAX;
-  const hasPassed = errors.size === 0 && isFast && isSwift && isSteady;
+  const hasPassed = errors.size === 0 && isFast && isLatencyOk && isSteady;
   const slowest = slowestSeconds.toFixed(6);
   const stddev = stddevSeconds.toFixed(6);
   const text = [
     isFast ? `PASS: Throughput is ${rate} writes/s` : `FAIL: Throughput too low: ${rate} writes/s`,
-    isSwift
+    isLatencyOk
       ? `PASS: Slowest request took ${slowest}s`
       : `Slowest request took too long: ${slowest}s`,
     isSteady ? `PASS: Stddev is ${stddev}s` : `Stddev too high: ${stddev}s`,

@@ -26,7 +26,7 @@ export const defrag: Command = {
   },
 };
 
-/** False when it failed, which has been told. */
+/** Defragments one member. On failure, prints the error and returns false. */
 export async function defragment(context: Context, endpoint: string): Promise<boolean> {
   const client = await context.client();
   const { io, flags } = context;
@@ -40,7 +40,7 @@ export async function defragment(context: Context, endpoint: string): Promise<bo
     now,
   });
   const ticker = io.isTerminal ? setInterval(() => progress.show(0), DRAW_MS) : undefined;
-  // Which etcdctl said how long it took: 3.6.
+  // etcdctl prints the duration since 3.6.
   const took = (): string => (context.minor >= 6 ? `. took ${formatDuration(now() - begin)}` : "");
   let failure: Error | undefined;
   try {

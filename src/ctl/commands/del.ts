@@ -7,7 +7,7 @@ import { printDelete } from "../print/kv.ts";
 import { quote } from "../../base/index.ts";
 import { checkSpanFlags, spanOf } from "./spans.ts";
 
-/** As `del` on the command line and as an operation of `txn`. */
+/** Shared by the `del` command and the `del` operation of `txn`. */
 export const DEL_FLAGS = [
   switchFlag("from-key", "delete all keys greater than or equal to the key, in byte order"),
   switchFlag("prefix", "delete all keys with this prefix"),
@@ -15,8 +15,8 @@ export const DEL_FLAGS = [
   switchFlag("range", "delete a range of keys without the warning and delay"),
 ];
 
-/** Time that a person has to say no. */
-const REGRET_MS = 2_000;
+/** How long the user has to cancel a range delete. */
+const CANCEL_DELAY_MS = 2_000;
 
 export const del: Command = {
   usage: "[options] <key> [range_end]",
@@ -31,14 +31,15 @@ export const del: Command = {
   flags: DEL_FLAGS,
   run: async (context, args, flags) => {
     const { key, request } = delRequest(args, flags);
-    if (args.length > 1 && !flags.on("range") && context.io.isTerminal) await regret(context, args);
+    if (args.length > 1 && !flags.on("range") && context.io.isTerminal)
+      await warnAndWait(context, args);
     const client = await context.client();
     const answer = await client.kv.delete(key, { ...request, timeoutMs: context.timeoutMs });
     context.print(printDelete(answer, context));
   },
 };
 
-/** What is asked; throws CliError in etcdctl's words. */
+/** Builds the request from the arguments. Throws CliError with etcdctl's messages. */
 export function delRequest(
   args: readonly string[],
   flags: Flags,
@@ -54,19 +55,19 @@ export function delRequest(
   return { key, request: { ...spanOf(args, flags), prevKv: flags.on("prev-kv") } };
 }
 
-/** Two keys may have been meant as two keys. A script does not read this, and need not wait. */
-async function regret({ io }: Context, args: readonly string[]): Promise<void> {
+/** Warns and waits, since the user may have meant two keys, not a range. Terminals only. */
+async function warnAndWait({ io }: Context, args: readonly string[]): Promise<void> {
   io.stderr(
     `Warning: Keys between ${quote(args[0] as string)} and ${quote(args[1] as string)} will be ` +
       "deleted. Please interrupt the command within next 2 seconds to cancel. " +
       "You can provide `--range` flag to avoid the delay.\n",
   );
-  const isRegretted = await new Promise<boolean>((resolve) => {
-    const timer = setTimeout(() => resolve(false), REGRET_MS);
+  const isCancelled = await new Promise<boolean>((resolve) => {
+    const timer = setTimeout(() => resolve(false), CANCEL_DELAY_MS);
     io.onInterrupt(() => {
       clearTimeout(timer);
       resolve(true);
     });
   });
-  if (isRegretted) throw new CliExit(Exit.INTERRUPTED);
+  if (isCancelled) throw new CliExit(Exit.INTERRUPTED);
 }

@@ -1,4 +1,4 @@
-/** `endpoint health`, `status` and `hashkv` (CT-14 to CT-16): every endpoint at once. */
+/** `endpoint health`, `status` and `hashkv` (CT-14 to CT-16). Each queries in parallel. */
 import { type AlarmKind, type Client, isRefusal } from "../../client/index.ts";
 import { CliError, CliExit, countFlag, Exit, formatDuration } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
@@ -25,14 +25,14 @@ export const endpointHealth: Command = {
     const endpoints = await endpointsOf(context, flags);
     const client = await context.client();
     const found = await Promise.all(endpoints.map((endpoint) => probe(context, client, endpoint)));
-    if (context.format === "simple") tellHealth(context, found);
+    if (context.format === "simple") printHealthLines(context, found);
     else context.print(printHealth(found, context));
     if (found.some(({ isHealthy }) => !isHealthy)) throw new CliError("unhealthy cluster");
   },
 };
 
-/** What is wrong goes to stderr; up to 3.4 everything did. */
-function tellHealth(context: Context, found: readonly EndpointHealth[]): void {
+/** Unhealthy endpoints go to stderr. Up to etcdctl 3.4, healthy ones did too. */
+function printHealthLines(context: Context, found: readonly EndpointHealth[]): void {
   for (const one of found) {
     if (one.isHealthy && context.minor > 4) context.out(healthLine(one));
     else context.err(healthLine(one));
@@ -50,11 +50,11 @@ async function probe(
   try {
     await client.kv.get("health", left);
   } catch (failure) {
-    // Who may not read that key was told so after the members had agreed on the state.
+    // "Permission denied" still proves that the linearizable read reached a quorum.
     if (!isRefusal(failure, "PermissionDenied")) error = (failure as Error).message;
   }
   const took = formatDuration(performance.now() - begin);
-  // Up to 3.4 nobody asked for alarms.
+  // etcdctl checks alarms since 3.5.
   if (error === "" && minor > 4) {
     left.timeoutMs = Math.max(1, timeoutMs - (performance.now() - begin));
     error = await alarmsAt(client, left);
@@ -86,7 +86,7 @@ export const endpointStatus: Command = {
   examples: [{ line: "etcdctl endpoint status --cluster -w table", says: "show every member" }],
   flags: [CLUSTER_FLAG],
   run: async (context, _, flags) => {
-    const { found, failure } = await askAll(context, await endpointsOf(context, flags), {
+    const { found, failure } = await queryAll(context, await endpointsOf(context, flags), {
       what: "status",
       ask: (client, endpoint, options) => client.at(endpoint).status(options),
     });
@@ -107,7 +107,7 @@ export const endpointHashKv: Command = {
   flags: [CLUSTER_FLAG, countFlag("rev", 0, "maximum revision to hash (default: the latest)")],
   run: async (context, _, flags) => {
     const revision = flags.count("rev");
-    const { found, failure } = await askAll(context, await endpointsOf(context, flags), {
+    const { found, failure } = await queryAll(context, await endpointsOf(context, flags), {
       what: "hash",
       ask: (client, endpoint, options) => client.at(endpoint).hashKv(revision, options),
     });
@@ -116,7 +116,7 @@ export const endpointHashKv: Command = {
   },
 };
 
-interface Question<T> {
+interface Query<T> {
   readonly what: string;
   readonly ask: (
     client: Client,
@@ -125,11 +125,11 @@ interface Question<T> {
   ) => Promise<T>;
 }
 
-/** In the order of the endpoints; those that fail are told on stderr. */
-async function askAll<T>(
+/** Queries all endpoints in parallel. Results keep their order; failures go to stderr. */
+async function queryAll<T>(
   context: Context,
   endpoints: readonly string[],
-  question: Question<T>,
+  question: Query<T>,
 ): Promise<{ readonly found: readonly At<T>[]; readonly failure: Error | undefined }> {
   const client = await context.client();
   const { timeoutMs } = context;

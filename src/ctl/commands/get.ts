@@ -5,7 +5,7 @@ import type { Command } from "../command.ts";
 import { printRange } from "../print/kv.ts";
 import { checkSpanFlags, spanOf } from "./spans.ts";
 
-/** As `get` on the command line and as an operation of `txn`. */
+/** Shared by the `get` command and the `get` operation of `txn`. */
 export const GET_FLAGS = [
   textFlag("consistency", "l", "linearizable (l) or serializable (s)", ["l", "s"]),
   switchFlag("count-only", "get only the count; needs --write-out=fields"),
@@ -87,7 +87,7 @@ const ORDERS: Readonly<Record<string, GetRequest["sortOrder"]>> = {
   DESCEND: "descend",
 };
 
-/** What is asked; throws CliError in etcdctl's words. */
+/** Builds the request from the arguments. Throws CliError with etcdctl's messages. */
 export function getRequest(
   args: readonly string[],
   flags: Flags,
@@ -145,7 +145,7 @@ function revisionBounds(flags: Flags): GetRequest {
   return bounds;
 }
 
-/** The value of `--consistency`, of get and of member list. */
+/** Parses `--consistency` for `get` and `member list`. */
 export function isSerializable(text: string): boolean {
   if (text !== "s" && text !== "l") throw badFeature(`unknown consistency flag "${text}"`);
   return text === "s";

@@ -39,7 +39,7 @@ export const leaseGrant: Command = {
     );
     const { lease } = await context.client();
     const { timeoutMs } = context;
-    const answer = await saying("failed to grant lease", lease.grant(ttl, { timeoutMs }));
+    const answer = await withErrorPrefix("failed to grant lease", lease.grant(ttl, { timeoutMs }));
     context.print(printGrant(answer, context));
   },
 };
@@ -55,7 +55,7 @@ export const leaseRevoke: Command = {
     const id = leaseId(args, "lease revoke command needs 1 argument");
     const { lease } = await context.client();
     const { timeoutMs } = context;
-    const answer = await saying("failed to revoke lease", lease.revoke(id, { timeoutMs }));
+    const answer = await withErrorPrefix("failed to revoke lease", lease.revoke(id, { timeoutMs }));
     context.print(printRevoke(id, answer, context));
   },
 };
@@ -74,7 +74,7 @@ export const leaseTimeToLive: Command = {
     const { lease } = await context.client();
     const keys = flags.on("keys");
     const { timeoutMs } = context;
-    const answer = await reaching(lease.timeToLive(id, { keys, timeoutMs }));
+    const answer = await withConnectionExit(lease.timeToLive(id, { keys, timeoutMs }));
     context.print(printTimeToLive(answer, keys, context));
   },
 };
@@ -85,7 +85,7 @@ export const leaseList: Command = {
   flags: [],
   run: async (context) => {
     const { lease } = await context.client();
-    const answer = await reaching(lease.leases({ timeoutMs: context.timeoutMs }));
+    const answer = await withConnectionExit(lease.leases({ timeoutMs: context.timeoutMs }));
     context.print(printLeases(answer, context));
   },
 };
@@ -103,7 +103,9 @@ export const leaseKeepAlive: Command = {
     const id = leaseId(args, "lease keep-alive command needs lease ID as argument");
     if (!flags.on("once")) return await keepAlive(context, id);
     const { lease } = await context.client();
-    const answer = await reaching(lease.keepAliveOnce(id, { timeoutMs: context.timeoutMs }));
+    const answer = await withConnectionExit(
+      lease.keepAliveOnce(id, { timeoutMs: context.timeoutMs }),
+    );
     context.print(printKeepAlive(answer, context));
   },
 };
@@ -141,7 +143,7 @@ function parsed<T>(parse: () => T, say: (why: string) => string): T {
   }
 }
 
-async function saying<T>(what: string, answer: Promise<T>): Promise<T> {
+async function withErrorPrefix<T>(what: string, answer: Promise<T>): Promise<T> {
   try {
     return await answer;
   } catch (error) {
@@ -149,8 +151,8 @@ async function saying<T>(what: string, answer: Promise<T>): Promise<T> {
   }
 }
 
-/** Whatever these are refused for counts as a bad connection, as etcdctl has it. */
-async function reaching<T>(answer: Promise<T>): Promise<T> {
+/** Turns any failure into the bad-connection exit code, as etcdctl does for these calls. */
+async function withConnectionExit<T>(answer: Promise<T>): Promise<T> {
   try {
     return await answer;
   } catch (error) {

@@ -5,7 +5,7 @@ import type { Context } from "../context.ts";
 import { type Child, CliError, Exit } from "../../cli/index.ts";
 import { printRange } from "../print/kv.ts";
 
-/** Time that a command has to end by itself when its lock is gone. */
+/** Grace period between SIGTERM and SIGKILL for a command whose lock was lost. */
 const KILL_MS = 5_000;
 
 export const lock: Command = {
@@ -59,30 +59,30 @@ async function runHolding(context: Context, held: Lock, command: readonly string
     ETCD_LOCK_KEY: held.key.toString("utf8"),
     ETCD_LOCK_REV: String(held.revision),
   });
-  const stopTelling = context.io.onInterrupt((signal) => {
-    // Ctrl-C reaches it from the terminal.
+  const stopForwarding = context.io.onInterrupt((signal) => {
+    // The child gets SIGINT directly from the terminal.
     if (signal === "SIGTERM") child.kill("SIGTERM");
   });
   const dismiss = endWith(held.lost, child);
   const { exitCode, error } = await child.ended;
   dismiss();
-  stopTelling();
+  stopForwarding();
   if (held.lost.aborted) throw new CliError("session expired");
   await held.unlock();
   if (error !== undefined) throw new CliError(error, exitCode);
 }
 
-/** Ends the child when `lost` is aborted; the returned function calls it off. */
+/** Terminates the child when `lost` is aborted. The returned function cancels this. */
 function endWith(lost: AbortSignal, child: Child): () => void {
   let timer: NodeJS.Timeout | undefined;
-  const tell = (): void => {
+  const terminate = (): void => {
     child.kill("SIGTERM");
     timer = setTimeout(() => child.kill("SIGKILL"), KILL_MS);
   };
-  if (lost.aborted) tell();
-  else lost.addEventListener("abort", tell);
+  if (lost.aborted) terminate();
+  else lost.addEventListener("abort", terminate);
   return () => {
-    lost.removeEventListener("abort", tell);
+    lost.removeEventListener("abort", terminate);
     clearTimeout(timer);
   };
 }
@@ -104,7 +104,7 @@ export async function firstOf(...signals: readonly AbortSignal[]): Promise<void>
   await new Promise((resolve) => any.addEventListener("abort", resolve));
 }
 
-/** Nothing is left behind; servers that cannot be reached end the lease by themselves. */
+/** Revokes the session's lease. If that fails, the lease expires on its own. */
 export async function end(session: Session, { timeoutMs }: Context): Promise<void> {
   if (session.lost.aborted) return;
   await session.close({ timeoutMs }).catch(() => undefined);

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import type { Client, GetOptions } from "../../client/index.ts";
 import { Mirror } from "./make-mirror.ts";
 
-test("make-mirror: a user who may read the prefix alone → reads nothing else (CT-28)", async () => {
-  // Pages were read from a key on, without an end: `etcdserver: permission denied`.
+test("make-mirror: reads no keys outside the prefix (CT-28)", async () => {
+  // Regression: pages had no range end, so a user limited to the prefix was denied.
   const spans: string[] = [];
   const header = { clusterId: 1n, memberId: 1n, revision: 7, raftTerm: 1 };
   const get = async (key: Buffer, { rangeEnd }: GetOptions) => {

@@ -1,4 +1,4 @@
-/** `make-mirror` (CT-28): the keys of one cluster in another, and their changes as they happen. */
+/** `make-mirror` (CT-28): copies keys to another cluster, then replicates their changes. */
 import {
   type Client,
   connect,
@@ -23,9 +23,9 @@ import { dialTimeoutOf, readPem } from "../../cli/connection/open-client.ts";
 
 const PAGE_PAIRS = 1_000;
 const REPORT_MS = 30_000;
-/** As the servers have it unless they are told otherwise. */
+/** The server's default for --max-txn-ops. */
 const OPS_MAX_DEFAULT = 128;
-/** Pairs that are copied together. Servers take 1.5 MiB in one request, unless told otherwise. */
+/** Bytes per batch of the initial copy. The server's default request limit is 1.5 MiB. */
 const COPY_BYTES_MAX = 1024 * 1024;
 
 const FLAGS: readonly FlagSpec[] = [
@@ -99,7 +99,7 @@ function badArgs(message: string): CliError {
   return new CliError(message, Exit.BAD_ARGS);
 }
 
-/** Of a key as it is in the source, its name in the destination. */
+/** Returns a function that maps a source key to its destination key. */
 export function renamer(flags: Flags): (key: Buffer) => Buffer {
   const prefix = Buffer.from(flags.text("prefix"));
   const isStripped = flags.on("no-dest-prefix");
@@ -109,8 +109,8 @@ export function renamer(flags: Flags): (key: Buffer) => Buffer {
       "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one",
     );
   }
-  const become = isStripped || given !== "" ? Buffer.from(given) : prefix;
-  return (key) => Buffer.concat([become, key.subarray(prefix.length)]);
+  const destPrefix = isStripped || given !== "" ? Buffer.from(given) : prefix;
+  return (key) => Buffer.concat([destPrefix, key.subarray(prefix.length)]);
 }
 
 async function openDestination(context: Context, flags: Flags, endpoint: string): Promise<Client> {
@@ -153,11 +153,11 @@ export class Mirror {
     this.#options = options;
   }
 
-  /** All keys as they are at one revision, which is given back. */
+  /** Copies all keys as of one revision, and returns that revision. */
   async copyAll(signal: AbortSignal): Promise<number> {
     const { source, rename } = this.#options;
     const prefix = Buffer.from(this.#options.prefix);
-    // Nothing else is asked for: the user may be allowed the prefix alone.
+    // Read only within the prefix, since the user may have no access outside it.
     const span = prefix.length === 0 ? { fromKey: true } : { rangeEnd: prefixEnd(prefix) };
     const options = { ...span, signal, limit: PAGE_PAIRS };
     let page = await source.kv.get(prefix, options);
@@ -176,7 +176,7 @@ export class Mirror {
     }
   }
 
-  /** Every change from `startRevision` on, until the signal or a failure. */
+  /** Replicates changes from `startRevision` until `signal` is aborted or a call fails. */
   async follow(startRevision: number, signal: AbortSignal): Promise<void> {
     const { source, prefix } = this.#options;
     for await (const batch of source.watch(prefix, { prefix: true, startRevision, signal })) {
@@ -194,7 +194,7 @@ export class Mirror {
     return type === "put" ? op.put(key, kv.value) : op.delete(key);
   }
 
-  /** What belongs to one revision is one transaction, unless it is too large for one. */
+  /** Commits `ops` as one transaction, or as several if there are more than `opsMax`. */
   async #send(ops: readonly Op[], signal: AbortSignal): Promise<void> {
     const { target, opsMax } = this.#options;
     for (let at = 0; at < ops.length; at += opsMax) {
@@ -205,7 +205,7 @@ export class Mirror {
   }
 }
 
-/** In order. A pair that is larger by itself stands alone. */
+/** Splits pairs into batches of COPY_BYTES_MAX, in order. A larger pair gets its own batch. */
 function byBytes(kvs: readonly KeyValue[]): KeyValue[][] {
   const parts: KeyValue[][] = [];
   let partBytes = Number.POSITIVE_INFINITY;

@@ -1,4 +1,4 @@
-/** `member replace`: the seven steps from a lost member to a new one that votes. */
+/** `member replace`: replaces a lost member with a new one. */
 import { CliError, Exit, type Flags, parseUint64, switchFlag, textFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";

@@ -42,7 +42,7 @@ function idOf(text: string): bigint {
   }
 }
 
-/** Undefined when all answered and none leads; rejects when the one that leads may be silent. */
+/** Undefined if all endpoints respond and none leads. Rejects if none leads and one failed. */
 async function findLeader(
   client: Client,
   timeoutMs: number,

@@ -4,7 +4,7 @@ import { CliError, Exit, type Flags, parseInt64, switchFlag, textFlag } from "..
 import type { Command } from "../command.ts";
 import { printPut } from "../print/kv.ts";
 
-/** As `put` on the command line and as an operation of `txn`. */
+/** Shared by the `put` command and the `put` operation of `txn`. */
 export const PUT_FLAGS = [
   switchFlag("ignore-lease", "keep the key's current lease"),
   switchFlag("ignore-value", "keep the key's current value"),
@@ -37,7 +37,7 @@ export const put: Command = {
 
 const WHAT_IT_NEEDS = "put command needs 1 argument and input from stdin or 2 arguments";
 
-/** What is asked, the value aside; throws CliError in etcdctl's words. */
+/** Builds the request, except for the value. Throws CliError with etcdctl's messages. */
 export function putRequest(args: readonly string[], flags: Flags): PutRequest {
   if (args.length === 0) throw badArgs(WHAT_IT_NEEDS);
   const ignoreValue = flags.on("ignore-value");

@@ -1,4 +1,4 @@
-/** `rolling-restart`: restarts and upgrades, one member at a time, with the service going on. */
+/** `rolling-restart`: restarts or upgrades one member at a time, without downtime. */
 import { CliError, Exit, type Flags, switchFlag, textFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";

@@ -16,12 +16,12 @@ function check(file: Buffer, pieceBytes: number): void {
   digest.verify();
 }
 
-test("snapshot save: the digest at the end fits, however the pieces fall (CT-20)", () => {
+test("TrailingDigest: accepts a valid snapshot for any chunk size (CT-20)", () => {
   const file = snapshot(4_096);
   for (const pieceBytes of [1, 31, 32, 33, 512, 4_096, 10_000]) check(file, pieceBytes);
 });
 
-test("snapshot save: a flipped bit, a missing end → refused, exit code 5 (CT-20)", () => {
+test("TrailingDigest: rejects a corrupt or truncated snapshot with exit code 5 (CT-20)", () => {
   const file = snapshot(4_096);
   const flipped = Buffer.from(file);
   flipped[100] = 8;

@@ -10,7 +10,7 @@ import { CliError, Exit } from "../../cli/index.ts";
 import { Progress } from "../progress.ts";
 
 const DIGEST_BYTES = 32;
-/** Stores are made of whole sectors; the digest stands behind them. */
+/** A database file's size is a multiple of this. The digest is appended after it. */
 const SECTOR_BYTES = 512;
 const FILE_MODE = 0o600;
 
@@ -70,20 +70,20 @@ async function openPart(part: string): Promise<FileHandle> {
   }
 }
 
-/** As Go says it: `open /nope/s.db.part: no such file or directory`. */
+/** Formats the error as Go does: `open /nope/s.db.part: no such file or directory`. */
 function goText(error: NodeJS.ErrnoException): string {
   const [, what = error.message] = /^[A-Z]+: ([^,]*),/.exec(error.message) ?? [];
   return `${error.syscall} ${error.path}: ${what}`;
 }
 
-/** Rejects unless the digest at the end fits what came before. Gives the server's version. */
+/** Downloads the snapshot and verifies its digest. Returns the server's storage version. */
 async function fetchInto(
   context: Context,
   member: MemberClient,
   file: FileHandle,
 ): Promise<string> {
   const { io, flags } = context;
-  // The transfer may take as long as it takes; a member that cannot be reached is told at once.
+  // The transfer has no timeout by default, but an unreachable member fails at once.
   const limit = flags.isGiven("command-timeout") ? { timeoutMs: context.timeoutMs } : {};
   const options = { failFast: true, ...limit };
   const now = (): number => performance.now();
@@ -108,13 +108,13 @@ function totalOf(done: number, { remainingBytes }: SnapshotChunk): number {
   return done + remainingBytes;
 }
 
-/** The SHA-256 of everything but the last 32 bytes, which should be it. */
+/** Verifies that a stream's last 32 bytes are the SHA-256 of everything before them. */
 export class TrailingDigest {
   readonly #hash: Hash = createHash("sha256");
   #tail: Buffer = Buffer.alloc(0);
   bytes = 0;
 
-  /** Copies what it keeps. */
+  /** Adds a chunk. The caller may reuse `blob` afterwards. */
   take(blob: Buffer): void {
     this.bytes += blob.length;
     const all = Buffer.concat([this.#tail, blob]);
@@ -123,7 +123,7 @@ export class TrailingDigest {
     this.#tail = all.subarray(cut);
   }
 
-  /** Throws CliError when the file is no whole snapshot. */
+  /** Throws CliError if the snapshot is truncated or corrupt. */
   verify(): void {
     if (this.bytes % SECTOR_BYTES !== DIGEST_BYTES) {
       throw failed(`sha256 checksum not found [bytes: ${this.bytes}]`);
@@ -137,7 +137,7 @@ export class TrailingDigest {
   }
 }
 
-/** So that the new name survives a loss of power. */
+/** Makes the rename durable. */
 async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, "r");
   try {

@@ -1,8 +1,8 @@
-/** Which keys a command means: an argument, two, or flags. */
+/** The key range of `get` and `del`, from their arguments and flags. */
 import type { KeySpan } from "../../client/index.ts";
 import { CliError, Exit, type Flags } from "../../cli/index.ts";
 
-/** `--prefix` and `--from-key`, of get and of del, are for one argument, and not for both. */
+/** Rejects `--prefix` together with `--from-key`. */
 export function checkSpanFlags(flags: Flags): void {
   if (flags.on("prefix") && flags.on("from-key")) {
     throw new CliError(

@@ -1,4 +1,4 @@
-/** `tree`: the keys as a tree, with how many there are and how large. */
+/** `tree`: shows the keys as a tree, with counts and sizes. */
 import type { Client } from "../../client/index.ts";
 import { CliError, countFlag, Exit, switchFlag, textFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
@@ -6,7 +6,7 @@ import { keyReaderOf } from "../keys/level.ts";
 import { writeTree } from "../keys/tree.ts";
 
 const LINES_MAX = 10_000;
-/** Values of a page: at most these many, of 1.5 MiB each where nobody raised the limit. */
+/** Keys per page with --sizes. It is small because a value may be 1.5 MiB by default. */
 const SIZED_KEYS = 64;
 
 export const SEPARATOR_FLAG = textFlag("separator", "/", "separator between the parts of a key");

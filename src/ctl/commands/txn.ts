@@ -42,7 +42,7 @@ async function readParts(context: Context, isInteractive: boolean): Promise<TxnP
     const found: T[] = [];
     for (;;) {
       const { value } = await lines.next();
-      // A last line without its end counts for nothing, as in etcdctl.
+      // As in etcdctl, a last line without a newline is an EOF error.
       if (!(value as string | undefined)?.endsWith("\n")) {
         throw new CliError("EOF", Exit.INVALID_INPUT);
       }

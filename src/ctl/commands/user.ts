@@ -147,7 +147,7 @@ export const userRevokeRole: Command = {
   },
 };
 
-/** The arguments, when there are so many. Throws CliError. */
+/** Returns the arguments, or throws CliError with `need` unless there are exactly `count`. */
 export function exactly(args: readonly string[], count: number, need: string): [string, string] {
   if (args.length !== count) throw new CliError(need, Exit.BAD_ARGS);
   return [args[0] ?? "", args[1] ?? ""];

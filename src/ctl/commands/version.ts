@@ -1,4 +1,4 @@
-/** `version`: of the tool, not of a server. */
+/** `version`: prints the client's version, not a server's. */
 import type { Command } from "../command.ts";
 
 /** Newest patch release of each minor version whose output was compared. */

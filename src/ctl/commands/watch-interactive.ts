@@ -1,17 +1,17 @@
-/** `watch -i`: watches and requests for progress, one a line. */
+/** `watch -i`: reads `watch` and `progress` commands from stdin, one per line. */
 import type { Watch } from "../../client/index.ts";
 import type { Context } from "../context.ts";
 import { CliError, Exit, FlagError, Flags, parseFlags } from "../../cli/index.ts";
 import { argify, byteString, shown } from "../txn/words.ts";
 import { begin, show, WATCH_FLAGS, watchPlan } from "./watching.ts";
 
-/** Until the lines end, which counts as an error; `preset` are the keys of the environment. */
+/** Runs until EOF, which is an error. `preset` is the key and range from the environment. */
 export async function watchInteractively(
   context: Context,
   preset: readonly string[],
 ): Promise<void> {
   const client = await context.client();
-  /** Of each watch, whether its next sign of progress was asked for. */
+  /** Each watch, and whether a `progress` command awaits its next notification. */
   const asked: { isAsked: boolean; readonly watching: Watch }[] = [];
   const failure = Promise.withResolvers<never>();
   failure.promise.catch(() => undefined);
@@ -44,7 +44,7 @@ export async function watchInteractively(
       context.err(`Invalid command: ${line} (watch and progress supported)\n`);
     } else if (words[0] === "progress") {
       for (const state of asked) state.isAsked = true;
-      // A watch that is not there yet would not be answered.
+      // A watch that is not created yet would get no progress notification.
       void Promise.allSettled(asked.map(({ watching }) => watching.created)).then(() =>
         client.requestProgress(),
       );

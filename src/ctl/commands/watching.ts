@@ -1,4 +1,4 @@
-/** What `watch` and `watch -i` have in common: plans, and showing what comes. */
+/** Shared by `watch` and `watch -i`: argument parsing and event output. */
 import type { Client, Watch, WatchBatch } from "../../client/index.ts";
 import { CliError, CliExit, countFlag, Exit, type Flags, switchFlag } from "../../cli/index.ts";
 import type { Context } from "../context.ts";
@@ -21,7 +21,7 @@ export interface WatchPlan {
   readonly command: readonly string[];
 }
 
-/** `preset` are the keys of the environment. Throws CliError in etcdctl's words. */
+/** `preset` is the key and range from the environment. Throws etcdctl's errors as CliError. */
 export function watchPlan(
   args: readonly string[],
   dashAt: number | undefined,
@@ -54,7 +54,7 @@ export function begin(client: Client, { keys }: WatchPlan, flags: Flags, wantsPr
   });
 }
 
-/** Shows a watch until the server ends it. `isProgressShown` is asked at each sign of progress. */
+/** Prints a watch until it ends. `isProgressShown` is called for each progress batch. */
 export async function show(
   context: Context,
   watching: Watch,

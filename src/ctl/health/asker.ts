@@ -1,4 +1,4 @@
-/** Asks members over the network: gRPC by the command's client, pages by HTTP. */
+/** Queries members over gRPC with the command's client, and over HTTP for status pages. */
 import type { Client } from "../../client/index.ts";
 import type { Context } from "../context.ts";
 import { httpGet } from "../http-get.ts";

@@ -49,10 +49,10 @@ export const health: Command = {
     const format = formatOf(context);
     const client = await context.client();
     const asker = askerOf(context, client, flags.durationMs("timeout"));
-    const look = await lookOrEnd(context, asker, client.endpoints);
+    const look = await checkOrExit(context, asker, client.endpoints);
     const found = assess(look, context.minor);
     if (format === "json") context.out(healthJson(found));
-    else tell(context, flags, look, found);
+    else printReport(context, flags, look, found);
     if (flags.on("watch"))
       return await watch(context, flags, asker, { look, found, endpoints: client.endpoints });
     if (!found.isHealthy) throw new CliExit(EXIT_NOT_HEALTHY);
@@ -65,7 +65,7 @@ function formatOf(context: Context): "simple" | "json" {
   throw new CliError(`${format} not supported as output format`, Exit.BAD_FEATURE);
 }
 
-async function lookOrEnd(
+async function checkOrExit(
   context: Context,
   asker: Asker,
   endpoints: readonly string[],
@@ -87,7 +87,7 @@ async function lookOrEnd(
   }
 }
 
-function tell(context: Context, flags: Flags, look: Look, found: Assessment): void {
+function printReport(context: Context, flags: Flags, look: Look, found: Assessment): void {
   const lines = look.members.flatMap(({ health: { lines: told } }) => told).join("");
   const seed = `${lines}cluster is ${found.verdict}\n`;
   context.out(flags.on("brief") ? seed : `${seed}\n${glance(context, found)}`);
@@ -96,7 +96,7 @@ function tell(context: Context, flags: Flags, look: Look, found: Assessment): vo
 function glance({ io }: Context, found: Assessment): string {
   return glanceText(found, {
     hasColours: io.isTerminal && (io.env["NO_COLOR"] ?? "") === "",
-    // A terminal that does not know its width says 0.
+    // A terminal of unknown width reports 0 columns.
     columns: (io.isTerminal && io.columns) || Number.MAX_SAFE_INTEGER,
   });
 }
@@ -107,7 +107,7 @@ interface Seen {
   readonly found: Assessment;
 }
 
-/** Until Ctrl-C, which is no failure. A look that fails is told, and the next one is taken. */
+/** Repeats the check until Ctrl-C, which is not an error. A failed check does not end it. */
 async function watch(context: Context, flags: Flags, asker: Asker, first: Seen): Promise<void> {
   const isLive = context.io.isTerminal && formatOf(context) === "simple";
   const pauseMs = flags.durationMs("interval");
@@ -117,7 +117,7 @@ async function watch(context: Context, flags: Flags, asker: Asker, first: Seen):
   const unhook = context.io.onInterrupt(() => stop.abort());
   try {
     while (await isPausedFor(pauseMs, stop.signal)) {
-      const now = await lookAgain(context, asker, seen).catch((error: unknown) => {
+      const now = await checkAgain(context, asker, seen).catch((error: unknown) => {
         if (!hasFailed) context.err(`${(error as Error).message}\n`);
         hasFailed = true;
       });
@@ -133,7 +133,7 @@ async function watch(context: Context, flags: Flags, asker: Asker, first: Seen):
   }
 }
 
-async function lookAgain({ minor }: Context, asker: Asker, before: Seen): Promise<Seen> {
+async function checkAgain({ minor }: Context, asker: Asker, before: Seen): Promise<Seen> {
   const look = await lookAt(asker, before.endpoints);
   return { ...before, look, found: assess(look, minor, before.look) };
 }

@@ -9,7 +9,7 @@ interface Fake {
   readonly name: string;
   readonly state?: "up" | "down" | "unstarted" | "alone";
   readonly isLeader?: boolean;
-  /** Of who answers at its address. */
+  /** The cluster ID of the server that responds at its address. */
   readonly clusterId?: bigint;
   readonly isLearner?: boolean;
   readonly applied?: number;
@@ -89,11 +89,11 @@ const found = async (fakes: readonly Fake[], alarms: readonly MemberAlarm[] = []
 const problems = ({ troubles }: { troubles: readonly string[] }): string[] =>
   troubles.map((trouble) => trouble.replace(/\. Risk: .*/, ""));
 
-/** The members as given, but for what one of them is. */
+/** The default members, with overrides for the one called `name`. */
 const but = (name: string, other: Partial<Fake>): Fake[] =>
   PLAIN.map((fake) => (fake.name === name ? { ...fake, ...other } : fake));
 
-test("health: no leader, and /care wants a user → asks for credentials, and reports no outage", async () => {
+test("health: asks for credentials if there is no leader and /care requires a user", async () => {
   const page = JSON.stringify({ clusterId: "1", revision: 1, findings: [], needs: "user" });
   const asker: Asker = {
     ...askerOf([]),
@@ -103,7 +103,7 @@ test("health: no leader, and /care wants a user → asks for credentials, and re
   await assert.rejects(lookAt(asker, ["http://a:2379"]), /needs credentials; pass --user/);
 });
 
-test("health: three members that are well → no trouble, one more may fail", async () => {
+test("health: three healthy members have no problems and tolerate one failure", async () => {
   const { verdict, leader, spare, troubles, rows } = await found(PLAIN);
   assert.deepEqual(
     { verdict, leader, spare, troubles },
@@ -120,7 +120,7 @@ test("health: three members that are well → no trouble, one more may fail", as
   );
 });
 
-test("health: one member down → degraded, who it is, and that no more may fail", async () => {
+test("health: with one member down, reports degraded, names it, and tolerates no failure", async () => {
   const { verdict, spare, troubles, rows } = await found(but("b", { state: "down" }));
   assert.deepEqual(
     { verdict, spare, role: rows[1]?.role },
@@ -133,17 +133,16 @@ test("health: one member down → degraded, who it is, and that no more may fail
   assert.match(troubles.join("\n"), /^no further voter may fail.*\nb: it does not respond/);
 });
 
-// It answers, so it was said that one more may fail: the next one that was taken down ended the
-// service.
-test("health: one member cut off from the others, and not from us → no more may fail", async () => {
+// Regression: it responds, so one failure seemed tolerable, but stopping another lost quorum.
+test("health: a member partitioned from its peers leaves no failure tolerance", async () => {
   const { spare, answeringVoters, troubles } = await found(but("b", { state: "alone" }));
   assert.deepEqual({ spare, answeringVoters }, { spare: 0, answeringVoters: 3 });
   assert.match(troubles.join("\n"), /^no further voter may fail.*\nb: it has no leader/);
 });
 
-// The majority was thought lost, the survivor had become a cluster of its own, and the others came
-// back as the old one: "cluster is healthy", it was said, with two leaders.
-test("health: another cluster answers at a member's address → told, and not counted", async () => {
+// Regression: a survivor was forced into a new cluster and the others came back as the old one. The
+// result was "cluster is healthy", with two leaders.
+test("health: a server of another cluster at a member's address is reported, not counted", async () => {
   const { verdict, spare, rows, troubles } = await found(but("b", { clusterId: 0xbadn }));
   assert.deepEqual([verdict, spare, rows[1]?.role], ["degraded", 0, "silent"]);
   assert.match(
@@ -152,13 +151,13 @@ test("health: another cluster answers at a member's address → told, and not co
   );
 });
 
-// It asked to replace "the one that is missing now", and there was none.
-test("health: two voters, both there → none may fail, and nobody is missed", async () => {
+// Regression: it advised replacing a missing member, although none was missing.
+test("health: two healthy voters tolerate no failure, but have no problems", async () => {
   const { verdict, spare, troubles } = await found(PLAIN.slice(0, 2));
   assert.deepEqual({ verdict, spare, troubles }, { verdict: "healthy", spare: 0, troubles: [] });
 });
 
-test("health: two of three down → unavailable, and how many must come back", async () => {
+test("health: with two of three down, reports unavailable and how many must return", async () => {
   const { verdict, spare, troubles } = await found([
     { id: 1n, name: "a", state: "down" },
     { id: 2n, name: "b", state: "alone" },
@@ -169,7 +168,7 @@ test("health: two of three down → unavailable, and how many must come back", a
   assert.ok(troubles.some((trouble) => trouble.startsWith("b: it has no leader")));
 });
 
-test("health: an alarm → every member unhealthy, the majority is still there, what to do", async () => {
+test("health: an alarm makes the cluster unavailable despite quorum, and gives advice", async () => {
   const alarms = [{ memberId: 2n, alarm: "nospace" }] as const;
   const full = but("b", { inUseBytes: 1_000_000 });
   const { verdict, spare, troubles, rows } = await found(full, alarms);
@@ -178,16 +177,16 @@ test("health: an alarm → every member unhealthy, the majority is still there, 
   assert.match(troubles.join("\n"), /^b: alarm NOSPACE: the storage quota is used up.*compaction/);
 });
 
-// Something else had filled the disk of one member. It was said to compact and to disarm, which
-// brought the alarm back each time.
-test("health: NOSPACE with room in the quota → to make room on the disk", async () => {
+// Regression: other files had filled a member's disk. The advice was to compact and disarm, after
+// which the alarm came back each time.
+test("health: NOSPACE below the quota points to a full disk", async () => {
   const { troubles } = await found(PLAIN, [{ memberId: 2n, alarm: "nospace" }]);
   assert.match(troubles.join("\n"), /^b: alarm NOSPACE although .* its disk may be nearly full/);
 });
 
-// Whoever asked without the cluster's certificates was told that its majority was lost, and sent to
-// disaster recovery, while every member was well.
-test("health: TLS keeps members from being asked → what to give, no majority is missed", async () => {
+// Regression: without the cluster's certificates, a healthy cluster was reported as having lost
+// quorum, with advice to start disaster recovery.
+test("health: a TLS failure names the flag to pass, and is not reported as lost quorum", async () => {
   const tlsCode = "UNABLE_TO_VERIFY_LEAF_SIGNATURE";
   const closed = await found(PLAIN.map((fake) => ({ ...fake, tlsCode })));
   assert.equal(closed.verdict, "unknown");
@@ -207,9 +206,9 @@ test("health: TLS keeps members from being asked → what to give, no majority i
   assert.match(lost.troubles[0] ?? "", /^no quorum: 1 more of the 3 voters/);
 });
 
-// A leader that served every request was told as one that does not answer: its pages were elsewhere
+// Regression: a healthy leader was reported as unreachable because it served HTTP elsewhere
 // (--listen-client-http-urls).
-test("health: client URLs without HTTP → judged by Status", async () => {
+test("health: uses Status if the client URLs serve no HTTP", async () => {
   const hasNoPages = true;
   const { verdict, troubles } = await found(PLAIN.map((fake) => ({ ...fake, hasNoPages })));
   assert.deepEqual({ verdict, troubles }, { verdict: "healthy", troubles: [] });
@@ -218,8 +217,7 @@ test("health: client URLs without HTTP → judged by Status", async () => {
   assert.deepEqual(problems(alone).slice(1), ["b: it has no leader"]);
 });
 
-// Only members' own alarms were looked at: "no trouble found", while every request was refused.
-test("health: a member whose /health hangs while Status responds → unhealthy, and named", async () => {
+test("health: a member is unhealthy if /health hangs while Status responds", async () => {
   const stuck = await found(but("b", { isStuck: true }));
   assert.equal(stuck.verdict, "degraded");
   assert.deepEqual(problems(stuck), [
@@ -227,7 +225,8 @@ test("health: a member whose /health hangs while Status responds → unhealthy, 
   ]);
 });
 
-test("health: an alarm for all, or of a member that was removed → told, with what to do", async () => {
+// Regression: only per-member alarms were checked, so no problem was shown while requests failed.
+test("health: reports cluster-wide alarms and those of removed members, with advice", async () => {
   const { verdict, troubles } = await found(PLAIN, [
     { memberId: 0n, alarm: "corrupt" },
     { memberId: 77n, alarm: "nospace" },
@@ -243,7 +242,7 @@ test("health: an alarm for all, or of a member that was removed → told, with w
   assert.match(troubles[2] ?? "", /^alarm TIME_TRAVEL of removed member 4e.*clears by itself/);
 });
 
-test("health: added and never started → told where to start it", async () => {
+test("health: says where to start a member that was added but never started", async () => {
   const { troubles, rows } = await found(but("c", { state: "unstarted" }));
   assert.equal(rows[2]?.role, "unstarted");
   assert.match(
@@ -252,7 +251,7 @@ test("health: added and never started → told where to start it", async () => {
   );
 });
 
-test("health: a learner counts for no majority", async () => {
+test("health: a learner does not count towards quorum", async () => {
   const { voters, spare, rows } = await found([...PLAIN, { id: 4n, name: "d", isLearner: true }]);
   assert.deepEqual(
     { voters, spare, role: rows[3]?.role },
@@ -260,7 +259,7 @@ test("health: a learner counts for no majority", async () => {
   );
 });
 
-test("health: what a member is behind, and what it says of itself, is told", async () => {
+test("health: reports a member's lag and the errors in its status", async () => {
   const { troubles, rows } = await found(but("b", { applied: 10, errors: ["memory is low"] }));
   assert.equal(rows[1]?.lagEntries, 4_990);
   assert.deepEqual(problems({ troubles }), [
@@ -269,7 +268,7 @@ test("health: what a member is behind, and what it says of itself, is told", asy
   ]);
 });
 
-test("health: a disk that went back in time → the alarm, and what the member knows of it", async () => {
+test("health: reports a disk rollback with its alarm and the member's reason", async () => {
   const why = "it acknowledged index 31, and its log ends at 18";
   const readyz = `[-]time_travel failed: ${why}\n[-]linearizable_read failed: no leader\n[+]x ok\n`;
   const { troubles } = await found(but("b", { readyz }), [{ memberId: 2n, alarm: "time_travel" }]);
@@ -280,8 +279,8 @@ test("health: a disk that went back in time → the alarm, and what the member k
   assert.deepEqual(problems({ troubles }).slice(1), [`b: not ready: time_travel: ${why}`]);
 });
 
-// With one clock wrong, it was said of each member that its clock differs, or of one that is right.
-test("health: a slow disk, a wrong clock, a cut way, few descriptors → a line each", async () => {
+// Regression: with one wrong clock, every member or a correct one was blamed.
+test("health: reports quota use, slow disk, clock skew, a lost peer and descriptor use", async () => {
   const metrics = [
     'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.001"} 1',
     'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.5"} 100',
@@ -300,13 +299,13 @@ test("health: a slow disk, a wrong clock, a cut way, few descriptors → a line 
   ]);
 });
 
-test("health: nothing flows to a member that is down → told once, of the member", async () => {
+test("health: a member that is down is not also reported as a lost peer connection", async () => {
   const metrics = 'etcd_network_active_peers{Local="1",Remote="2"} 0\n';
   const fakes = but("b", { state: "down" }).map((fake) => ({ ...fake, metrics }));
   assert.ok((await found(fakes)).troubles.every((trouble) => !trouble.includes("no connection")));
 });
 
-test("health: heartbeats that went out late since the look before → told", async () => {
+test("health: reports heartbeats that were sent late since the previous check", async () => {
   const name = "etcd_server_heartbeat_send_failures_total";
   const before = await lookAt(askerOf(but("a", { metrics: `${name} 5\n` })));
   const now = await lookAt(askerOf(but("a", { metrics: `${name} 8\n` })));
@@ -314,7 +313,7 @@ test("health: heartbeats that went out late since the look before → told", asy
   assert.match(assess(now, 7, before).troubles[0] ?? "", /^a: 3 heartbeats were sent late/);
 });
 
-test("health: a glance is a row for each member, lines cut at the terminal's width", async () => {
+test("glanceText: prints one row per member, cut at the terminal's width", async () => {
   const text = glanceText(await found(but("b", { state: "down" })), {
     hasColours: false,
     columns: 30,
@@ -323,11 +322,11 @@ test("health: a glance is a row for each member, lines cut at the terminal's wid
   assert.equal(lines[0], "MEMBER  ID  ROLE         VERSI");
   assert.equal(lines[1], "a       1   leader       3.7.1");
   assert.equal(lines[2], "b       2   unreachable  -");
-  // Troubles are sentences: they wrap.
+  // Problem descriptions are not cut.
   assert.ok((lines[6] ?? "").startsWith("! no further voter may fail. Risk: the next failure"));
 });
 
-test("health: JSON has the numbers, and none that JSON does not know", async () => {
+test("healthJson: lists the members, and replaces Infinity with a finite number", async () => {
   const metrics = 'etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"} 3\n';
   const text = healthJson(await found(but("b", { metrics })));
   const { members, verdict } = JSON.parse(text) as {
@@ -342,7 +341,7 @@ test("health: JSON has the numbers, and none that JSON does not know", async () 
   assert.equal(members[1]?.fsyncSeconds, Number.MAX_VALUE);
 });
 
-test("health: what has changed between two looks, a line each", async () => {
+test("changes: prints one line for each difference between two checks", async () => {
   const before = await found(PLAIN);
   const now = await found([...but("b", { state: "down" }).slice(0, 2)]);
   assert.deepEqual(changes(before, now, "12:00").split("\n").slice(0, 3), [
@@ -353,8 +352,8 @@ test("health: what has changed between two looks, a line each", async () => {
   assert.equal(changes(now, now, "12:01"), "");
 });
 
-// `holdfast health` on the host of a member with TLS said "connection lost", and no more.
-test("health: no endpoint answers for want of TLS → what to give", () => {
+// Regression: against a TLS member, `holdfast health` said only "connection lost".
+test("tlsHintOf: names the scheme or flag that fixes a TLS connection error", () => {
   const hintAfter = (detail: string) => tlsHintOf(`connection error: desc = "${detail}"`);
   assert.match(hintAfter("connection lost"), /use an https/);
   assert.match(hintAfter("cannot connect to https://a:1: SELF_SIGNED_CERT_IN_CHAIN"), /--cacert/);
@@ -375,7 +374,7 @@ test("health: the endpoint is a standby → ask a voter, instead of starting mem
   ]);
 });
 
-test("health: no member lists the others → those that wait for a majority say so", async () => {
+test("waitingMembers: reports members that are running but waiting for a quorum", async () => {
   const pages: Readonly<Record<string, string>> = {
     "http://a:1/health": '{"health":"false","reason":"RAFT NO LEADER"}',
     "http://b:1/health": '{"health":"true"}',
@@ -387,7 +386,7 @@ test("health: no member lists the others → those that wait for a majority say 
   const urls = ["http://a:1", "http://b:1", "http://c:1", "http://d:1"];
   assert.deepEqual(await waitingMembers(asker, urls), [
     "http://a:1 is running and waiting for a quorum: RAFT NO LEADER; start the other members",
-    // All had been put back from copies, and ran.
+    // As if all members had been restored from old disk copies and started.
     "http://d:1 is running and waiting for a quorum: " +
       "TIME TRAVEL:it was started 3 times; see its log",
   ]);

@@ -1,4 +1,4 @@
-/** A look as text for people, as JSON for programs, and what changed from one to the next. */
+/** Formats a health assessment as text or JSON, and the changes between two assessments. */
 import { type Assessment, bytesText, type MemberRow, secondsText } from "../../health/index.ts";
 
 const HEAD = ["MEMBER", "ID", "ROLE", "VERSION", "LAG", "DB SIZE", "FSYNC", "CLOCK", "ALARMS"];
@@ -11,11 +11,11 @@ const YELLOW = "33";
 
 export interface GlanceStyle {
   readonly hasColours: boolean;
-  /** Longer lines are cut there. */
+  /** The terminal width, at which the table and the summary are cut. */
   readonly columns: number;
 }
 
-/** The table, who may fail yet, and what is wrong. */
+/** The member table, the failure tolerance and the list of problems. */
 export function glanceText(found: Assessment, style: GlanceStyle): string {
   const cells = found.rows.map(cellsOf);
   const widths = HEAD.map((head, at) => {
@@ -90,7 +90,7 @@ export function healthJson(found: Assessment): string {
   return `${JSON.stringify({ ...rest, members })}\n`;
 }
 
-/** A line for each thing that is no longer as it was; `at` stands before each. */
+/** One line for each change between two assessments, prefixed with the time `at`. */
 export function changes(before: Assessment, now: Assessment, at: string): string {
   const lines: string[] = [];
   if (now.verdict !== before.verdict) lines.push(`cluster is ${now.verdict}`);

@@ -29,7 +29,7 @@ async function names(reader: KeyReader, path: string, from?: string): Promise<st
   return found;
 }
 
-test("level: names up to the next separator, each directory once, its inside jumped over", async () => {
+test("Level: lists each key and directory once, and skips directory contents", async () => {
   const many = Array.from({ length: 5_000 }, (_, at) => `a/${at}`);
   const reader = readerOf([...many, "a", "b", "c/x", "c/y/z", "/root"]);
   assert.deepEqual(await names(reader, ""), ["/", "a", "a/", "b", "c/"]);
@@ -40,7 +40,7 @@ test("level: names up to the next separator, each directory once, its inside jum
   assert.deepEqual(await names(readerOf([]), ""), []);
 });
 
-test("level: keys of any bytes; what a terminal would obey is quoted", async () => {
+test("Level: handles binary keys, and quotes control characters", async () => {
   const reader = readerOf(["\xff\xff/a", "\xff\xff/b", "\xff\xff"]);
   assert.deepEqual(await names(reader, ""), ['"\\xff\\xff"', '"\\xff\\xff/"']);
   assert.equal(endOf(Buffer.of(0xff, 0xff)).length, 0);
@@ -49,7 +49,7 @@ test("level: keys of any bytes; what a terminal would obey is quoted", async () 
   assert.deepEqual(await names(readerOf(["a/", "a/b"]), "a/"), [".", "b"]);
 });
 
-test("tree: counts, sizes, depth, and no more lines than wanted", async () => {
+test("writeTree: prints counts and sizes, within the depth and line limits", async () => {
   const reader = readerOf(["a/b/1", "a/b/2", "a/c", "z"]);
   const draw = async (depth: number, linesMax = 100, isSized = false): Promise<string[]> => {
     const lines: string[] = [];

@@ -1,24 +1,23 @@
 /**
- * Keys as a file system: what lies between two separators is a name, and names that lead on are
- * directories. One level is read in pages of keys without values; the inside of a directory is
- * jumped over.
+ * Presents keys as a file system, in which each prefix that ends in the separator is a directory. A
+ * level is read in pages of keys without values, skipping the contents of its directories.
  */
 import type { Client, RangeResponse } from "../../client/index.ts";
 import { readableText } from "../pretty/bytes.ts";
 import { quote } from "../../base/index.ts";
 
-/** Keys of one page. */
+/** Keys per page. */
 export const PAGE_KEYS = 256;
 
 export interface LevelEntry {
-  /** The key, or the beginning that all keys of the directory have, separator included. */
+  /** The key, or the directory's prefix including the separator. */
   readonly path: Buffer;
-  /** What is shown: its part behind the level's own path. */
+  /** The display name, relative to the level's path. */
   readonly name: string;
   readonly isDirectory: boolean;
 }
 
-/** Reads keys in order, all as of one revision; a test hands in its own. */
+/** Reads keys in order, all at one revision. */
 export interface KeyReader {
   /** Keys in [from, to). An empty `to` is the end of all keys. */
   page(from: Buffer, to: Buffer, limit: number): Promise<KeyPage>;
@@ -35,7 +34,7 @@ export function keyReaderOf(client: Client, timeoutMs: number): KeyReader {
   let revision = 0;
   const range = async (from: Buffer, to: Buffer, more: object): Promise<RangeResponse> => {
     const span = to.length === 0 ? { fromKey: true } : { rangeEnd: to };
-    // No key is empty, and none may be asked for.
+    // The server rejects an empty key, so start at the smallest one.
     const key = from.length === 0 ? ZERO : from;
     const answer = await client.kv.get(key, { ...span, ...more, revision, timeoutMs });
     if (revision === 0) revision = answer.header.revision;
@@ -44,14 +43,14 @@ export function keyReaderOf(client: Client, timeoutMs: number): KeyReader {
   return {
     page: async (from, to, limit) => {
       const { kvs, more } = await range(from, to, { keysOnly: true, limit });
-      // Copied: a view would keep the whole answer in memory.
+      // Copy the keys, since a view would keep the whole response in memory.
       return { keys: kvs.map(({ key }) => Buffer.from(key)), hasMore: more };
     },
     count: async (from, to) => (await range(from, to, { countOnly: true })).count,
   };
 }
 
-/** The first key behind all that begin with `prefix`; empty = there is none. */
+/** The range end for `prefix`; empty if the range has no upper bound. */
 export function endOf(prefix: Buffer): Buffer {
   for (let at = prefix.length - 1; at >= 0; at -= 1) {
     const byte = prefix[at] as number;
@@ -63,7 +62,7 @@ export function endOf(prefix: Buffer): Buffer {
   return Buffer.alloc(0);
 }
 
-/** Goes through one level from where it stopped. */
+/** A cursor over the entries of one directory. */
 export class Level {
   readonly path: Buffer;
   readonly #reader: KeyReader;
@@ -72,7 +71,7 @@ export class Level {
   #cursor: Buffer;
   #isOver = false;
 
-  /** `from`: the first key that is wanted, at least `path`. */
+  /** `from` is the first key to list. It must not sort before `path`. */
   constructor(reader: KeyReader, separator: Buffer, path: Buffer, from = path) {
     this.#reader = reader;
     this.#separator = separator;
@@ -99,7 +98,7 @@ export class Level {
     if (!hasMore || last === undefined) this.#isOver = true;
     else {
       const from = last.isDirectory ? endOf(last.path) : Buffer.concat([last.path, ZERO]);
-      // Behind the last possible name there is nothing.
+      // No key can sort after this directory.
       if (from.length === 0) this.#isOver = true;
       this.#cursor = from;
     }
@@ -111,7 +110,7 @@ export class Level {
     const isDirectory = at !== -1;
     const path = isDirectory ? key.subarray(0, at + this.#separator.length) : key;
     const rest = path.subarray(this.path.length);
-    // A key that is the beginning of the others.
+    // A key equal to the directory's own prefix is shown as ".".
     return { path, name: rest.length === 0 ? "." : shown(rest), isDirectory };
   }
 }
@@ -122,7 +121,7 @@ export function startsWith(key: Buffer, prefix: Buffer): boolean {
   return key.length >= prefix.length && key.subarray(0, prefix.length).equals(prefix);
 }
 
-/** As text without anything that a terminal would obey. */
+/** The bytes as text, quoted if they are invalid UTF-8 or contain control characters. */
 export function shown(bytes: Buffer): string {
   const text = readableText(bytes);
   return text === undefined || /[\n\r\t]/.test(text) ? quote(bytes) : text;

@@ -1,12 +1,12 @@
-/** A tree of keys as lines; below its depth, and beside its keys, only counts. */
+/** Prints keys as a tree. Directories at the depth limit show only their key count. */
 import { humanBytes } from "../../base/index.ts";
 import { endOf, type KeyReader, Level, type LevelEntry } from "./level.ts";
 
 export interface TreeOptions {
   readonly separator: Buffer;
-  /** Levels that are opened. */
+  /** The number of levels to expand. */
   readonly depth: number;
-  /** Lines of a tree at most. */
+  /** The maximum number of entries to print. */
   readonly linesMax: number;
   /** Bytes of keys and values in [from, to); undefined = sizes are not wanted. */
   readonly bytesOf: ((from: Buffer, to: Buffer) => Promise<number>) | undefined;
@@ -44,7 +44,7 @@ class TreeWriter {
     if (depth === 0) return true;
     const level = new Level(this.#reader, this.#options.separator, path);
     let held: LevelEntry | undefined;
-    // One entry is held back: the last one is drawn otherwise.
+    // Hold one entry back, because the last one is drawn differently.
     while (!level.isOver) {
       for (const entry of await level.more()) {
         if (held !== undefined && !(await this.#entry(held, indent, depth, false))) return false;

@@ -1,4 +1,4 @@
-/** A command for a member's host, as `--exec` has it: `ssh %h systemctl restart etcd`. */
+/** Expands and runs an `--exec` template, such as `ssh %h systemctl restart etcd`. */
 import type { ClusterMember } from "../../client/index.ts";
 import { CliError, type CliIo, Exit } from "../../cli/index.ts";
 
@@ -6,10 +6,10 @@ import { CliError, type CliIo, Exit } from "../../cli/index.ts";
 export const PLACEHOLDERS =
   "%h host of its peer URL, %n name, %i id, %e client URL, %p peer URL, %% a percent sign";
 
-/** What a shell takes as it is. Members name themselves: nothing of it may become a command. */
+/** Characters that are safe in a shell. Member names are untrusted, so allow no others. */
 const PLAIN = /^[A-Za-z0-9@+=:,._/[\]-]*$/;
 
-/** Throws CliError for a letter that stands for nothing, and for a value a shell would read. */
+/** Throws CliError for an unknown placeholder or a value that is unsafe in a shell. */
 export function hostCommand(
   template: string,
   member: ClusterMember,
@@ -42,12 +42,12 @@ export function hostCommand(
   });
 }
 
-/** Of a URL, an IPv6 address without its brackets; "" when there is none. */
+/** The URL's host, without the brackets of an IPv6 address; "" if it has none. */
 export function hostOf(url: string): string {
   return /^[a-z]+:\/\/(?:\[([^\]]*)\]|([^:/]*))/.exec(url)?.slice(1).find(Boolean) ?? "";
 }
 
-/** Runs it by the shell with our output. Throws CliError when it fails or does not end in time. */
+/** Runs `command` in a local shell with our stdio. Throws CliError on failure or timeout. */
 export async function runOnHost(io: CliIo, command: string, timeoutMs: number): Promise<void> {
   const child = io.start(["/bin/sh", "-c", command], {});
   let isLate = false;

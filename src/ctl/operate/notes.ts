@@ -1,7 +1,6 @@
 /**
- * What a command that works member by member has begun, in a file of this host, so that the same
- * command goes on after it was stopped or killed. Losing the file loses no data: what is written in
- * it is only what the cluster itself no longer tells.
+ * A local state file that lets `member replace` and `rolling-restart` resume after an interruption.
+ * It records only what the cluster no longer reports, so losing it loses no cluster data.
  */
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
@@ -18,14 +17,14 @@ export const STATE_FLAG: FlagSpec = {
 /** `T` is plain JSON. */
 export class Notes<T> {
   readonly path: string;
-  readonly #isOurs: (value: unknown) => value is T;
+  readonly #isValid: (value: unknown) => value is T;
 
-  constructor(path: string, isOurs: (value: unknown) => value is T) {
+  constructor(path: string, isValid: (value: unknown) => value is T) {
     this.path = path;
-    this.#isOurs = isOurs;
+    this.#isValid = isValid;
   }
 
-  /** Undefined when there are none. Throws CliError when they cannot be read. */
+  /** Returns undefined if the file does not exist. Throws CliError if it cannot be read. */
   read(): T | undefined {
     let value: unknown;
     try {
@@ -34,11 +33,11 @@ export class Notes<T> {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
       throw this.#failed("cannot be read", error as Error);
     }
-    if (this.#isOurs(value)) return value;
+    if (this.#isValid(value)) return value;
     throw this.#failed("is not a valid state file", new Error("delete it to start over"));
   }
 
-  /** In place as a whole or not at all. Throws CliError when it cannot be written. */
+  /** Replaces the file atomically. Throws CliError if it cannot be written. */
   write(value: T): void {
     try {
       mkdirSync(dirname(this.path), { recursive: true });
@@ -62,7 +61,7 @@ export class Notes<T> {
   }
 }
 
-/** `name` is the file's, where --state-file does not say. */
+/** The value of --state-file, or else the file `name` in the user's state directory. */
 export function notesPath(io: CliIo, flags: Flags, name: string): string {
   const given = flags.text(STATE_FLAG.name);
   if (given !== "") return given;

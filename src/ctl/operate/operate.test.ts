@@ -31,7 +31,7 @@ interface FakeMember {
   version: string;
 }
 
-/** A cluster that does at once what it is told, and a command that dies at the step it is told. */
+/** A fake cluster that applies changes at once, and can kill the command at a chosen step. */
 class World {
   members: FakeMember[];
   leader = 1n;
@@ -76,7 +76,7 @@ class World {
     member.applied = this.committed - 6;
   }
 
-  /** Before and after each thing that is done, the command may be killed. */
+  /** Performs an action. The command may be killed before or after it. */
   step(what: string, act: () => void): void {
     this.#count();
     this.did.push(what);
@@ -120,7 +120,7 @@ class World {
       alarms: async () => this.alarms,
       status: async (url) => {
         const found = find(url);
-        // It catches up while it is looked at.
+        // Each status call advances its catch-up.
         found.applied = Math.min(this.committed, found.applied + this.caughtUpPerLook);
         const { id, applied, isLearner, version } = found;
         return {
@@ -161,7 +161,7 @@ function rolling(world: World, path: string, more: { expectVersion?: string } = 
   });
 }
 
-test("rolling restart: followers first, the leader last and moved away before", async () => {
+test("RollingRestart: restarts followers, then transfers leadership and restarts the leader", async () => {
   const world = new World(3);
   world.caughtUpPerLook = 2;
   await rolling(world, newPath()).run();
@@ -170,7 +170,7 @@ test("rolling restart: followers first, the leader last and moved away before", 
   assert.match(world.text, /3 members restarted; every member has caught up/);
 });
 
-test("rolling restart: killed at every step → the same call goes on, nobody left out", async () => {
+test("RollingRestart: resumes after a kill at any step, and skips no member", async () => {
   for (let steps = 0; steps < 8; steps += 1) {
     const world = new World(3);
     const path = newPath();
@@ -187,7 +187,7 @@ test("rolling restart: killed at every step → the same call goes on, nobody le
   }
 });
 
-test("rolling restart: not healthy, no majority to spare, no start time → refused", async () => {
+test("RollingRestart: refuses if unhealthy, if quorum would be lost, or without start times", async () => {
   const refused = async (change: (world: World) => void, why: RegExp, count = 3) => {
     const world = new World(count);
     change(world);
@@ -205,7 +205,7 @@ test("rolling restart: not healthy, no majority to spare, no start time → refu
     (world) => (world.alarms = [{ memberId: 2n, alarm: "corrupt" }]),
     /m2 has an active alarm: CORRUPT/,
   );
-  // It stands for all members, was nobody's, and the first of them was restarted.
+  // Regression: a cluster-wide alarm matched no member, so the first member was restarted.
   await refused(
     (world) => (world.alarms = [{ memberId: 0n, alarm: "corrupt" }]),
     /m1 has an active alarm: CORRUPT; m2 has/,
@@ -217,7 +217,7 @@ test("rolling restart: not healthy, no majority to spare, no start time → refu
   await refused(() => undefined, /with 2 voters the cluster loses quorum/, 2);
 });
 
-test("rolling restart: one that does not come back → ended there, told what to do", async () => {
+test("RollingRestart: stops with advice if a member does not come back", async () => {
   const world = new World(3);
   world.exec = (member) => (member.isUp = false);
   await assert.rejects(
@@ -233,7 +233,7 @@ test("rolling restart: one that does not come back → ended there, told what to
   assert.deepEqual(world.did, ["exec m2", "exec m2"]);
 });
 
-test("rolling restart: an expected version → who has it is passed over, who has not ends it", async () => {
+test("RollingRestart: skips members at the expected version, and stops on a wrong one", async () => {
   const world = new World(3);
   world.member(2).version = "3.8.0";
   const upgrade = (path: string) => rolling(world, path, { expectVersion: "3.8.0" });
@@ -247,8 +247,8 @@ test("rolling restart: an expected version → who has it is passed over, who ha
   assert.deepEqual(world.did, ["exec m3", "move to m2", "exec m1"]);
 });
 
-test("rolling restart: back with the old version, installed then → executed once more", async () => {
-  // That its process was another one counted as done: the same error came for ever.
+test("RollingRestart: a rerun restarts a member that came back with the old version", async () => {
+  // Regression: its new process counted as done, so every rerun failed with the same error.
   const world = new World(3);
   const path = newPath();
   const upgrade = () => rolling(world, path, { expectVersion: "3.8.0" }).run();
@@ -261,8 +261,8 @@ test("rolling restart: back with the old version, installed then → executed on
   assert.deepEqual(world.did, ["exec m2", "exec m2", "exec m3", "move to m2", "exec m1"]);
 });
 
-test("rolling restart: restarts by itself with the old version → has its turn all the same", async () => {
-  // It counted as done, and the upgrade as complete.
+test("RollingRestart: still upgrades a member that restarted by itself with the old version", async () => {
+  // Regression: it counted as done, and the upgrade as complete.
   const world = new World(3);
   world.exec = (member) => {
     world.restart(member);
@@ -276,8 +276,8 @@ test("rolling restart: restarts by itself with the old version → has its turn 
   );
 });
 
-test("rolling restart: notes of long ago → told, and everyone is restarted", async () => {
-  // That restart was ended by hand; weeks later the next one found all done, and did nothing.
+test("RollingRestart: reports a stale state file, and restarts all members", async () => {
+  // Regression: after a restart was finished by hand, the next one weeks later did nothing.
   const world = new World(3);
   const path = newPath();
   world.steps = 3;
@@ -296,7 +296,7 @@ test("rolling restart: notes of long ago → told, and everyone is restarted", a
   assert.deepEqual(world.did, ["exec m2", "exec m3", "move to m2", "exec m1"]);
 });
 
-test("rolling restart: notes of another command, or of none → refused by name", async () => {
+test("RollingRestart: rejects a state file that is invalid or from another command", async () => {
   const world = new World(3);
   const path = newPath();
   const notes = new Notes<RollingNotes>(path, isRollingNotes);
@@ -345,7 +345,7 @@ function lostThird(): World {
 
 const SEVEN = ["remove", "add", "exec m3", "promote"];
 
-test("replace: removed, added as a learner, started, caught up, promoted", async () => {
+test("Replacement: removes the member, then adds, starts and promotes a learner", async () => {
   const world = lostThird();
   const path = newPath();
   assert.match(await replacing(world, path).plan(), /^1\. remove member 3 \(m3\)\n2\. add http:/);
@@ -358,7 +358,7 @@ test("replace: removed, added as a learner, started, caught up, promoted", async
   assert.match(world.text, /m3 votes as member 4; the replacement is complete\n$/);
 });
 
-test("replace: killed at every step → the same call goes on from there", async () => {
+test("Replacement: resumes after a kill at any step", async () => {
   for (let steps = 0; steps < 8; steps += 1) {
     const world = lostThird();
     const path = newPath();
@@ -373,7 +373,7 @@ test("replace: killed at every step → the same call goes on from there", async
   }
 });
 
-test("replace: a learner → the one in its place is one too, after a kill as well", async () => {
+test("Replacement: a learner is replaced by a learner, also after a kill", async () => {
   for (let steps = 0; steps < 4; steps += 1) {
     const world = lostThird();
     const path = newPath();
@@ -389,7 +389,7 @@ test("replace: a learner → the one in its place is one too, after a kill as we
   }
 });
 
-test("replace: the leader itself → the leadership is moved first", async () => {
+test("Replacement: transfers leadership first when it replaces the leader", async () => {
   const world = lostThird();
   world.member(3).isUp = true;
   world.leader = 3n;
@@ -397,7 +397,7 @@ test("replace: the leader itself → the leadership is moved first", async () =>
   assert.deepEqual(world.did, ["move to m1", ...SEVEN]);
 });
 
-test("replace: no majority of others, nobody of that id, not started → refused, told why", async () => {
+test("Replacement: explains a missing quorum, an unknown ID and a member that never starts", async () => {
   const world = lostThird();
   world.member(2).isUp = false;
   await assert.rejects(
@@ -420,9 +420,9 @@ test("replace: no majority of others, nobody of that id, not started → refused
   );
 });
 
-// A member that was cut off from the others, and not from us, answered first: it was still a member
-// when it had been removed. `member replace` removed it again, and ended with "member not found".
-test("replace: the member is cut off and knows the old members → those of the majority count", async () => {
+// Regression: a partitioned member responded first, and still listed itself after its removal.
+// `member replace` removed it again and failed with "member not found".
+test("listByMajority: prefers the quorum's member list to that of a partitioned member", async () => {
   const clientOf = (hasMajority: boolean) => {
     const memberList = async ({ endpoint = "", linearizable = true }) => {
       if (endpoint === "cut-off" && !linearizable) return "old";
@@ -436,7 +436,7 @@ test("replace: the member is cut off and knows the old members → those of the 
   assert.equal(await listByMajority(clientOf(false), 1_000), "old");
 });
 
-test("host command: every letter, an address of six, what a shell would read → refused", () => {
+test("hostCommand: expands all placeholders and IPv6 hosts, and rejects unsafe values", () => {
   const member = {
     ...{ id: 0xabn, name: "a", isLearner: false },
     ...{ peerUrls: ["https://[fd00::1]:2380"], clientUrls: ["https://c:2379"] },
@@ -453,7 +453,7 @@ test("host command: every letter, an address of six, what a shell would read →
   );
 });
 
-test("operate: commands → a usage that names the letters", () => {
+test("rolling-restart and member replace: the help lists the --exec placeholders", () => {
   assert.match(rollingRestart.description ?? "", /%h host of its peer URL/);
   assert.match(memberReplace.description ?? "", /%c initial cluster/);
 });

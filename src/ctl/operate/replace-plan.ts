@@ -1,14 +1,14 @@
-/** How far the replacing of a member has come, told by what the cluster says. Pure. */
+/** Derives the next step of a member replacement from the cluster's state. No I/O. */
 import { quorumSize } from "../../base/index.ts";
 import type { ClusterMember } from "../../client/index.ts";
 import { CliError } from "../../cli/index.ts";
 import { type ClusterView, isServing, type MemberView, votersOf } from "./view.ts";
 
-/** What the cluster no longer tells once the old member is removed. */
+/** What the cluster no longer reports once the old member is removed. */
 export interface ReplaceNotes {
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** It had no vote, and the one in its place gets none. */
+  /** The old member was a learner, so its replacement is not promoted. */
   readonly isLearner: boolean;
 }
 
@@ -26,9 +26,9 @@ export function isReplaceNotes(value: unknown): value is ReplaceNotes {
 export type ReplaceStep =
   | { readonly is: "remove"; readonly old: MemberView }
   | { readonly is: "add" }
-  /** It has never run. */
+  /** The new member has never started. */
   | { readonly is: "start"; readonly fresh: MemberView }
-  /** It has run once, and is to be caught up with the leader. */
+  /** The new member has started, and must catch up with the leader. */
   | { readonly is: "catch up"; readonly fresh: MemberView }
   | { readonly is: "promote"; readonly fresh: MemberView }
   | { readonly is: "done"; readonly fresh: MemberView };
@@ -37,11 +37,11 @@ export interface ReplaceWish {
   readonly oldId: bigint;
   readonly peerUrls: readonly string[];
   readonly isLearner: boolean;
-  /** Whether it was seen to have caught up by this run. */
+  /** Whether this run has seen the new member catch up. */
   readonly isCaughtUp: boolean;
 }
 
-/** Throws CliError when somebody else holds the peer URLs. */
+/** Throws CliError if another member has the wanted peer URLs. */
 export function nextStep(view: ClusterView, wish: ReplaceWish): ReplaceStep {
   const old = view.members.find(({ member }) => member.id === wish.oldId);
   const fresh = view.members.find(
@@ -58,12 +58,12 @@ export function nextStep(view: ClusterView, wish: ReplaceWish): ReplaceStep {
   return { is: fresh.member.isLearner && !wish.isLearner ? "promote" : "done", fresh };
 }
 
-/** What is missing for the voters besides the old one to change the members; undefined: nothing. */
+/** Explains why the other voters lack the quorum to remove `old`; undefined if they have it. */
 export function quorumTrouble(view: ClusterView, old: MemberView): string | undefined {
   const voters = votersOf(view);
   const others = voters.filter((one) => one !== old);
   const serving = others.filter((one) => isServing(view, one));
-  const needed = old.member.isLearner ? quorumSize(voters.length) : wantedOf(voters.length);
+  const needed = old.member.isLearner ? quorumSize(voters.length) : quorumForRemoval(voters.length);
   if (serving.length >= needed) return undefined;
   const silent = others.filter((one) => !serving.includes(one)).map(({ name }) => name);
   const missing = silent.length === 0 ? "" : `; missing: ${silent.join(", ")}`;
@@ -73,8 +73,8 @@ export function quorumTrouble(view: ClusterView, old: MemberView): string | unde
   );
 }
 
-/** To remove one that votes: a majority with it, which is one without it too. */
-function wantedOf(voters: number): number {
+/** Removing a voter needs a quorum of the configurations both before and after the removal. */
+function quorumForRemoval(voters: number): number {
   return Math.max(quorumSize(voters), quorumSize(voters - 1));
 }
 

@@ -1,6 +1,6 @@
 /**
- * Puts a new member in the place of an old one: quorum, remove, add, start, catch up, promote. What
- * is next is told by the cluster at each step, so a run that was killed goes on at its place.
+ * Replaces a member: check quorum, remove, add, start, catch up, promote. Each step is derived from
+ * the cluster's current state, so an interrupted run resumes where it stopped.
  */
 import { type Client, isRefusal } from "../../client/index.ts";
 import { Code } from "../../errors/index.ts";
@@ -20,11 +20,11 @@ import { type Found, waitFor } from "./wait.ts";
 
 export interface ReplaceOptions extends Operation {
   readonly oldId: bigint;
-  /** Of the new member; "" and none = as the old one's. */
+  /** The new member's name and peer URLs. If empty, those of the old member are used. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly isVoter: boolean;
-  /** "" = a person starts it. */
+  /** The command that starts the new member; "" = the operator starts it. */
   readonly exec: string;
   readonly notes: Notes<ReplaceNotes>;
   readonly changes: MemberChanges;
@@ -63,7 +63,7 @@ const ELECTION_MS = 10_000;
 
 export class Replacement {
   readonly #options: ReplaceOptions;
-  /** What the new member is to be. */
+  /** The new member's name, peer URLs and role, once resolved. */
   #wanted: ReplaceNotes | undefined;
   #isCaughtUp = false;
 
@@ -71,10 +71,10 @@ export class Replacement {
     this.#options = options;
   }
 
-  /** What would be done from where the cluster stands now; nothing is changed. */
+  /** Describes the remaining steps, without changing anything. */
   async plan(): Promise<string> {
     const view = await viewOf(this.#options.asker);
-    const wanted = this.#settle(view);
+    const wanted = this.#resolveWanted(view);
     const step = this.#step(view, wanted);
     if (step.is === "remove") await this.#untilQuorum();
     const { isVoter, exec, oldId } = this.#options;
@@ -94,10 +94,10 @@ export class Replacement {
       .join("");
   }
 
-  /** Throws CliError at the first failure; the same call goes on. */
+  /** Throws CliError at the first failure. Running it again resumes. */
   async run(): Promise<void> {
     const { asker, io, notes } = this.#options;
-    const wanted = this.#settle(await viewOf(asker));
+    const wanted = this.#resolveWanted(await viewOf(asker));
     for (;;) {
       const view = await viewOf(asker);
       const step = this.#step(view, wanted);
@@ -116,8 +116,8 @@ export class Replacement {
     return nextStep(view, { oldId, peerUrls, isLearner, isCaughtUp: this.#isCaughtUp });
   }
 
-  /** Name, URLs and role: as given, as the old member has them, or as an earlier run noted them. */
-  #settle({ members }: ClusterView): ReplaceNotes {
+  /** Resolves name, URLs and role from the flags, else the state file, else the old member. */
+  #resolveWanted({ members }: ClusterView): ReplaceNotes {
     if (this.#wanted !== undefined) return this.#wanted;
     const { oldId, name, peerUrls, isVoter, notes } = this.#options;
     const old = members.find(({ member }) => member.id === oldId)?.member;
@@ -169,7 +169,7 @@ export class Replacement {
     }
   }
 
-  /** The one that is lost may have led, and the others elect another within seconds. */
+  /** Waits briefly for quorum: if the lost member was the leader, an election is under way. */
   async #untilQuorum(): Promise<void> {
     const { io, asker, oldId, timeoutMs } = this.#options;
     const hint = "restart them; if they are permanently lost, see `holdfast disaster --help`";
@@ -182,13 +182,13 @@ export class Replacement {
     });
   }
 
-  /** Members count as healthy to a cluster when they were connected for 5 s. */
+  /** Retries a membership change. It is refused until members have been connected for 5 s. */
   async #change(is: "remove" | "add", change: () => Promise<void>): Promise<void> {
     const { io, asker, oldId, timeoutMs } = this.#options;
     const hint = "see `holdfast health`; run the same command to resume";
     const wanted = this.#wanted as ReplaceNotes;
     await waitFor(io, { what: `waiting to ${is}`, timeoutMs, hint }, async () => {
-      // A try without an answer may have come through.
+      // An earlier attempt may have been applied although it got no response.
       const view = await viewOf(asker);
       const now = nextStep(view, { oldId, ...wanted, isCaughtUp: false });
       if (now.is !== is) return { is: "done", value: undefined };
@@ -196,7 +196,7 @@ export class Replacement {
         await change();
         return { is: "done", value: undefined };
       } catch (error) {
-        if (!isWorthWaiting(error)) throw new CliError((error as Error).message, Exit.ERROR, error);
+        if (!isTransient(error)) throw new CliError((error as Error).message, Exit.ERROR, error);
         return { is: "waiting", why: `the cluster refuses to ${is}: ${(error as Error).message}` };
       }
     });
@@ -234,7 +234,7 @@ export class Replacement {
       try {
         if (await changes.promote(member.id)) return { is: "done", value: now };
       } catch (error) {
-        if (!isWorthWaiting(error)) throw new CliError((error as Error).message, Exit.ERROR, error);
+        if (!isTransient(error)) throw new CliError((error as Error).message, Exit.ERROR, error);
       }
       return { is: "waiting", why: `${name} is not in sync with the leader yet` };
     });
@@ -257,8 +257,8 @@ export class Replacement {
   }
 }
 
-/** What passes by itself: members that have just connected, an election, a lost answer. */
-function isWorthWaiting(error: unknown): boolean {
+/** Whether the error is transient: newly connected members, an election, a lost response. */
+function isTransient(error: unknown): boolean {
   const { code } = error as { code?: number };
   return code === Code.UNAVAILABLE || code === Code.DEADLINE_EXCEEDED;
 }

@@ -1,10 +1,9 @@
 /**
- * Whose turn it is in a rolling restart. Pure.
+ * Decides which member a rolling restart handles next. No I/O.
  *
- * Which members were restarted is told by the time at which each process began, noted before it was
- * touched: a process that began at another time is another process. Both times are of the member's
- * own clock, so clocks need not agree. When the notes are lost, members are restarted once more;
- * none is ever left out.
+ * A member counts as restarted when its process start time differs from the recorded one. Both
+ * times come from the member's own clock, so clocks need not agree. If the state file is lost,
+ * members are restarted again; none is ever skipped.
  */
 import { quorumSize } from "../../base/index.ts";
 import { CliError } from "../../cli/index.ts";
@@ -13,11 +12,11 @@ import { type ClusterView, isServing, lagOf, type MemberView, votersOf } from ".
 export interface RollingNotes {
   readonly cluster: string;
   readonly exec: string;
-  /** Of this host's clock. */
+  /** When the file was written, by this host's wall clock. */
   readonly writtenMs: number;
-  /** When each member's process began before anything was done to it, by id. */
+  /** Each member's process start time before its restart, by member ID. */
   readonly startSeconds: Readonly<Record<string, number>>;
-  /** The member whose turn it is, until it is back. */
+  /** The ID of the member being restarted, until it is back. */
   readonly current?: string;
 }
 
@@ -34,24 +33,24 @@ export function isRollingNotes(value: unknown): value is RollingNotes {
 }
 
 /**
- * Older notes are not gone by: somebody may have ended that restart by hand, and mean another one
- * now. To restart a member once more does no harm, to leave one out does.
+ * An older state file is ignored: the operator may have finished that restart by hand and now want
+ * a new one. Restarting a member twice is harmless; skipping one is not.
  */
 export const NOTES_MS_MAX = 60 * 60 * 1000;
-/** Some servers take the time from counters of the kernel, which are this exact. */
+/** Tolerance for start times, which some servers derive from coarse kernel counters. */
 const SAME_START_SECONDS = 1;
-/** Beyond what is on its way under load. */
+/** Lag above this is more than the entries normally in flight under load. */
 const LAG_ENTRIES_MAX = 1_000;
 
-/** False also for one that does not tell. */
+/** False if the member does not report its start time. */
 export function isRestarted(notes: RollingNotes, { id, startSeconds }: MemberView): boolean {
   const before = notes.startSeconds[id];
   if (startSeconds === undefined) return false;
-  // Who is not in the notes came later.
+  // A member that is not in the state file joined later.
   return before === undefined || Math.abs(startSeconds - before) > SAME_START_SECONDS;
 }
 
-/** As they are to be before the member is touched: its process of now is to be another then. */
+/** The state to save before restarting a member: its ID and its current start time. */
 export function notesOfTurn(notes: RollingNotes, { id, startSeconds }: MemberView): RollingNotes {
   if (startSeconds === undefined) return { ...notes, current: id };
   return { ...notes, current: id, startSeconds: { ...notes.startSeconds, [id]: startSeconds } };
@@ -63,7 +62,7 @@ export function inOrder({ leader }: ClusterView, members: readonly MemberView[])
   return [...members].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
 }
 
-/** Throws CliError, which says what to do, when a member other than `turn` is not well. */
+/** Throws CliError with advice if a member other than `turn` is unhealthy. */
 export function checkOthers(view: ClusterView, turn: MemberView | undefined): void {
   const trouble = troubleOfOthers(view, turn);
   if (trouble === undefined) return;
@@ -78,12 +77,12 @@ export function troubleOfOthers(
   turn: MemberView | undefined,
 ): string | undefined {
   const others = view.members.filter((one) => one !== turn);
-  const troubles = others.flatMap((one) => troubleOf(view, one));
+  const troubles = others.flatMap((one) => problemsOf(view, one));
   if (view.leader === undefined && troubles.length === 0) troubles.push("there is no leader");
   return troubles.length === 0 ? undefined : troubles.join("; ");
 }
 
-/** Throws CliError when the voters without `turn` are no majority. */
+/** Throws CliError if the voters other than `turn` are not a quorum. */
 export function checkMajority(view: ClusterView, turn: MemberView): void {
   const voters = votersOf(view).length;
   if (turn.member.isLearner || voters - 1 >= quorumSize(voters)) return;
@@ -93,14 +92,14 @@ export function checkMajority(view: ClusterView, turn: MemberView): void {
   );
 }
 
-function troubleOf(view: ClusterView, one: MemberView): string[] {
+function problemsOf(view: ClusterView, one: MemberView): string[] {
   const { name, status, member } = one;
   if (member.name === "") return [`${name} was added but never started`];
   if (status === undefined) return [`${name} does not respond`];
   if (view.leader !== undefined && !isServing(view, one)) {
     return [`${name} does not follow the leader`];
   }
-  // NOSPACE may be why they are restarted: with a larger quota.
+  // Allow NOSPACE, since the restart may be meant to raise the quota.
   const alarms = one.alarms.filter((alarm) => alarm !== "nospace");
   if (alarms.length > 0) return [`${name} has an active alarm: ${alarms.join(", ").toUpperCase()}`];
   const lag = lagOf(view, one);

@@ -18,12 +18,12 @@ import { type Found, waitFor } from "./wait.ts";
 
 export interface RollingOptions extends Operation {
   readonly exec: string;
-  /** Members that run it already are passed over; "" = any. */
+  /** Members that already run this version are skipped; "" = no version check. */
   readonly expectVersion: string;
   readonly notes: Notes<RollingNotes>;
 }
 
-/** How long members other than the one whose turn it is may take to follow a new leader. */
+/** How long to wait for the other members to become healthy, as after a leader change. */
 const SETTLE_MS = 15_000;
 
 export class RollingRestart {
@@ -49,7 +49,7 @@ export class RollingRestart {
     return `${[...passed, ...lines, ...(turns.length > 1 ? [rule] : [])].join("\n")}\n`;
   }
 
-  /** Throws CliError at the first failure; the same call goes on. */
+  /** Throws CliError at the first failure. Running it again resumes. */
   async run(): Promise<void> {
     const { asker, io } = this.#options;
     let notes = this.#notes(await viewOf(asker));
@@ -80,7 +80,7 @@ export class RollingRestart {
     tell(io, `${all} restarted; every member has caught up with the leader`);
   }
 
-  /** Looked at until the others are well; throws CliError when they are not for long. */
+  /** Picks the next member once the others are healthy. Throws CliError on timeout. */
   async #next(notes: RollingNotes) {
     const { io, asker, timeoutMs } = this.#options;
     const hint = "run the same command to resume";
@@ -95,7 +95,7 @@ export class RollingRestart {
     });
   }
 
-  /** Those of an earlier run that did not come to its end, or new ones. */
+  /** Loads the state of an unfinished run, or creates it for a new one. */
   #notes(view: ClusterView): RollingNotes {
     const { io, exec, notes: file } = this.#options;
     const cluster = clusterOf(view);
@@ -148,8 +148,8 @@ export class RollingRestart {
   }
 
   /**
-   * With an expected version only that counts: a member may have been restarted with the old one.
-   * Rejects when a member that answers does not tell its release.
+   * With an expected version, only the version counts, since a member may have restarted with the
+   * old one. Rejects if a member responds to Status but its /version page cannot be fetched.
    */
   async #isDone(notes: RollingNotes, one: MemberView): Promise<boolean> {
     const { expectVersion, hands } = this.#options;
@@ -202,7 +202,7 @@ export class RollingRestart {
   }
 }
 
-/** The member that an earlier run, or this one, left in the middle. */
+/** The member whose restart was begun but not completed, by this run or an earlier one. */
 function unfinished(view: ClusterView, { current }: RollingNotes): MemberView | undefined {
   return current === undefined ? undefined : view.members.find(({ id }) => id === current);
 }

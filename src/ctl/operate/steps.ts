@@ -7,34 +7,34 @@ import { type Asker, listByMajority } from "../../health/index.ts";
 import { type ClusterView, isServing, lagOf, type MemberView, viewOf, votersOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
-/** What such a command does to the cluster, and how it learns of it. */
+/** The dependencies of a command that replaces or restarts members. */
 export interface Operation {
   readonly io: CliIo;
   readonly asker: Asker;
   readonly hands: Hands;
-  /** Of each wait and of each command on a host. */
+  /** The timeout of each wait and of each `--exec` command. */
   readonly timeoutMs: number;
 }
 
-/** What the target missed while it was down may take the first try's time. */
+/** Leadership transfer attempts. The first may time out while the target catches up. */
 const MOVES_MAX = 3;
 
-/** The calls that change something, or are asked of one member alone. */
+/** Calls directed at one specific member. */
 export interface Hands {
-  /** Asked of the leader. */
+  /** `endpoint` must be the leader's. */
   moveLeader(endpoint: string, target: bigint): Promise<void>;
   /** Resolves when the member can answer a linearizable read. */
   readAt(endpoint: string): Promise<void>;
-  /** The release of the program, as `/version` tells it; undefined for other servers. */
+  /** The Holdfast version from `/version`; undefined for other servers. */
   releaseAt(endpoint: string): Promise<string | undefined>;
 }
 
-/** A member that is lost must not hold up looking at the others. */
-const LOOK_MS_MAX = 2_000;
+/** A short timeout, so that a dead member does not delay polling the others. */
+const POLL_TIMEOUT_MS = 2_000;
 
 export function operatorOf(context: Context, client: Client): Asker {
-  const list = () => listByMajority(client, LOOK_MS_MAX);
-  return { ...askerOf(context, client, LOOK_MS_MAX), list };
+  const list = () => listByMajority(client, POLL_TIMEOUT_MS);
+  return { ...askerOf(context, client, POLL_TIMEOUT_MS), list };
 }
 
 export function handsOf(client: Client, asker: Asker, timeoutMs: number): Hands {
@@ -46,7 +46,7 @@ export function handsOf(client: Client, asker: Asker, timeoutMs: number): Hands 
       try {
         await client.kv.get("health", { endpoint, timeoutMs, failFast: true });
       } catch (error) {
-        // Who may not read that key was told so after the members had agreed on the state.
+        // "Permission denied" still proves that the linearizable read reached a quorum.
         if (!isRefusal(error, "PermissionDenied")) throw error;
       }
     },
@@ -64,8 +64,8 @@ function releaseOf(page: string): string | undefined {
 }
 
 /**
- * Makes all voters the client's endpoints, since those that were named may be the ones that go, and
- * resolves with the id of the cluster. Rejects when no endpoint can list the members.
+ * Makes all voters the client's endpoints, since the given ones may be about to go down. Returns
+ * the cluster ID. Rejects if no endpoint can list the members.
  */
 export async function reachAll(client: Client, timeoutMs: number): Promise<bigint> {
   const { header, members } = await listByMajority(client, timeoutMs);
@@ -75,14 +75,14 @@ export async function reachAll(client: Client, timeoutMs: number): Promise<bigin
   return header.clusterId;
 }
 
-/** A line of what has been done. */
+/** Prints a progress line. */
 export function tell(io: CliIo, line: string): void {
   io.stdout(`${line}\n`);
 }
 
 /**
- * Hands the leadership to the voter that has applied most, one that is preferred first, and waits
- * until all voters that answer follow it. Throws CliError when nobody can take it.
+ * Transfers leadership to a healthy voter, chosen by `isPreferred` and then by least lag. Waits
+ * until all responding voters follow a new leader. Throws CliError if there is no candidate.
  */
 export async function moveLeadership(
   operation: Operation,
@@ -123,14 +123,14 @@ export async function moveLeadership(
 }
 
 /**
- * Follows a member from when it first answers until it has applied what the leader had committed
- * then. Looked at again and again; one for each time that a member comes back.
+ * Tracks a member's catch-up to the commit index at the time it first followed the leader. Create
+ * one each time a member starts, and poll `look`.
  */
 export class Arrival {
   #target: number | undefined;
   #from = 0;
 
-  /** A learner is not read from: it serves no linearizable reads. */
+  /** A voter must also serve a linearizable read. A learner cannot, so it is exempt. */
   async look(
     { hands }: Operation,
     view: ClusterView,

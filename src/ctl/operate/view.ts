@@ -1,6 +1,6 @@
 /**
- * The cluster as commands that change it member by member see it. All is had by public calls:
- * the list of members, Status, and `process_start_time_seconds` of /metrics.
+ * The cluster state that `member replace` and `rolling-restart` act on. It uses only public APIs:
+ * MemberList, Status, Alarm, and `process_start_time_seconds` from /metrics.
  */
 import type { ClusterMember, MemberAlarm, StatusResponse } from "../../client/index.ts";
 import { type Asker, lookAt, type MemberLook } from "../../health/index.ts";
@@ -10,19 +10,19 @@ export interface MemberView {
   readonly id: string;
   /** Its name, or its id while it has none. */
   readonly name: string;
-  /** Undefined: no answer. */
+  /** Undefined if the member did not respond. */
   readonly status: StatusResponse | undefined;
-  /** When its process began, in seconds of its own clock; undefined where /metrics is not had. */
+  /** The process start time by the member's clock; undefined if /metrics is unavailable. */
   readonly startSeconds: number | undefined;
-  /** Its own, and those that stand for all members. */
+  /** Its own alarms and the cluster-wide ones. */
   readonly alarms: readonly string[];
 }
 
 export interface ClusterView {
   readonly members: readonly MemberView[];
-  /** The one that says so in the newest term. */
+  /** The member that claims leadership in the highest term. */
   readonly leader: MemberView | undefined;
-  /** What that leader has committed; 0 without one. */
+  /** The leader's commit index; 0 without a leader. */
   readonly committed: number;
 }
 
@@ -57,7 +57,7 @@ function termOf({ status }: MemberView): number {
   return status?.raftTerm ?? 0;
 }
 
-/** In use, and following the leader of the view or being it. */
+/** Whether the member responds, and is the view's leader or follows it. */
 export function isServing({ leader }: ClusterView, { status }: MemberView): boolean {
   return leader !== undefined && status?.leader === leader.member.id;
 }

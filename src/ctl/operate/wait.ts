@@ -1,4 +1,4 @@
-/** Looking at the cluster until it is as wanted, for so long and no longer. */
+/** Polls the cluster until a condition holds or a timeout expires. */
 import { CliError, type CliIo } from "../../cli/index.ts";
 import { isPausedFor } from "../pause.ts";
 import { Progress } from "../progress.ts";
@@ -6,14 +6,14 @@ import { Progress } from "../progress.ts";
 const PAUSE_MS = 200;
 const NEVER = new AbortController().signal;
 
-/** What one look has found: done, or what is still missing. */
+/** The result of one poll. */
 export type Found<T> =
   | { readonly is: "done"; readonly value: T }
   | {
       readonly is: "waiting";
-      /** For the error when time is up: `m2 does not answer`. */
+      /** The reason, for the timeout error: `m2 does not respond`. */
       readonly why: string;
-      /** Of a transfer. */
+      /** With `total`, the position of the progress bar. */
       readonly done?: number;
       readonly total?: number;
     };
@@ -22,13 +22,13 @@ export interface WaitOptions {
   /** Shown on a terminal while it lasts: `waiting for m2`. */
   readonly what: string;
   readonly timeoutMs: number;
-  /** Ends the message when time is up: what to look at. */
+  /** Advice that ends the timeout error. */
   readonly hint: string;
 }
 
 /**
- * A look that fails is taken for one that found nothing. Throws CliError when time is up, and
- * whatever CliError a look throws.
+ * Polls `look` until it is done. A CliError from `look` is rethrown; any other error counts as
+ * still waiting. Throws CliError on timeout.
  */
 export async function waitFor<T>(
   io: CliIo,

@@ -1,9 +1,9 @@
-/** Bytes as text where they are text, else as a dump. */
+/** Shows bytes as text if they are printable, otherwise as a hex dump. */
 
 const DUMP_BYTES_MAX = 4096;
 const LINE_BYTES = 16;
 
-/** Undefined when `bytes` are no UTF-8, or hold what a terminal would obey. */
+/** Undefined if `bytes` is invalid UTF-8 or has control characters other than whitespace. */
 export function readableText(bytes: Uint8Array): string | undefined {
   let text: string;
   try {
@@ -18,7 +18,7 @@ export function readableText(bytes: Uint8Array): string | undefined {
     : text;
 }
 
-/** Offset, sixteen bytes and their letters a line. */
+/** Each line has an offset and sixteen bytes, in hex and in ASCII. */
 export function hexDump(bytes: Uint8Array): string {
   const lines: string[] = [];
   const hi = Math.min(bytes.length, DUMP_BYTES_MAX);

@@ -1,4 +1,4 @@
-/** JSON with its parts on lines of their own. Numbers stay as they are written, however long. */
+/** Indents JSON without changing its tokens, so that large numbers keep their precision. */
 import type { Paint } from "./paint.ts";
 
 const TOKEN = /"(?:[^"\\]|\\.)*"|[-+.\w]+|[{}[\],:]/g;

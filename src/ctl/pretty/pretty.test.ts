@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { colours, plain } from "./paint.ts";
 import { prettyRange, prettyValue } from "./pretty.ts";
 
-test("CT-01 get -w pretty: JSON → indented, long numbers whole", () => {
+test("get -w pretty: indents JSON and keeps large numbers exact (CT-01)", () => {
   assert.equal(
     prettyValue(Buffer.from('{"a":[1,{}],"n":12345678901234567890,"s":"x: {y}"}'), plain),
     '{\n  "a": [\n    1,\n    {}\n  ],\n  "n": 12345678901234567890,\n  "s": "x: {y}"\n}',
@@ -11,7 +11,7 @@ test("CT-01 get -w pretty: JSON → indented, long numbers whole", () => {
   assert.match(prettyValue(Buffer.from('{"a":1}'), colours), /\u001b\[36m"a"\u001b\[0m: /);
 });
 
-test("CT-01 get -w pretty: protobuf → fields, texts and messages in it", () => {
+test("get -w pretty: decodes protobuf fields, strings and nested messages (CT-01)", () => {
   const message = Buffer.from([8, 150, 1, 18, 4, 8, 1, 16, 2, 26, 2, 104, 105, 37, 1, 0, 0, 0]);
   assert.equal(
     prettyValue(message, plain),
@@ -19,7 +19,7 @@ test("CT-01 get -w pretty: protobuf → fields, texts and messages in it", () =>
   );
 });
 
-test("CT-01 get -w pretty: an object of Kubernetes → what it is, and its fields", () => {
+test("get -w pretty: shows a Kubernetes object's type and fields (CT-01)", () => {
   const type = Buffer.from("\n\u0002v1\u0012\u0003Pod", "latin1");
   const raw = Buffer.from("\n\u0003web", "latin1");
   const value = Buffer.concat([
@@ -32,7 +32,7 @@ test("CT-01 get -w pretty: an object of Kubernetes → what it is, and its field
   assert.equal(prettyValue(value, plain), 'Kubernetes v1 Pod\n1: "web"');
 });
 
-test("CT-01 get -w pretty: bytes that are nothing known → a dump, bounded", () => {
+test("get -w pretty: shows other bytes as a hex dump of limited size (CT-01)", () => {
   assert.equal(
     prettyValue(Buffer.from([0xff, 0, 0x41]), plain),
     `00000000  ff 00 41 ${" ".repeat(39)} ..A`,
@@ -40,7 +40,7 @@ test("CT-01 get -w pretty: bytes that are nothing known → a dump, bounded", ()
   assert.match(prettyValue(Buffer.alloc(5000, 0xff), plain), /\.\.\. and 904 bytes more$/);
 });
 
-test("CT-01 get -w pretty: what would steer the terminal → not sent to it", () => {
+test("get -w pretty: does not print terminal control sequences (CT-01)", () => {
   const evil = Buffer.from("\u001b]0;title\u0007");
   const kv = {
     key: evil,

@@ -1,4 +1,4 @@
-/** `get -w pretty`: pairs for people. */
+/** `get -w pretty`: human-readable key-value pairs. */
 import type { KeyValue, RangeResponse } from "../../client/index.ts";
 import { quote } from "../../base/index.ts";
 import { hexDump, readableText } from "./bytes.ts";
@@ -22,7 +22,7 @@ function prettyPair(kv: KeyValue, paint: Paint): string {
   return `${paint("key", name)}  ${paint("note", note)}\n${value}${value === "" ? "" : "\n"}`;
 }
 
-/** One value, no newline at its end: JSON, text, an object of Kubernetes, protobuf, bytes. */
+/** Formats a Kubernetes object, JSON, text, protobuf or raw bytes, with no final newline. */
 export function prettyValue(value: Buffer, paint: Paint): string {
   const object = kubernetesObject(value);
   if (object !== undefined) {

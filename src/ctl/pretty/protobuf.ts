@@ -1,6 +1,6 @@
 /**
- * Protobuf without its description: fields by number. What is a message, a text or bytes inside can
- * only be guessed: a text when it is readable, a message when it can be read as one to its end.
+ * Decodes protobuf without a schema, showing fields by number. A length-delimited field is guessed
+ * to be a string if it is printable, else a message if it parses completely, else bytes.
  */
 import { ByteReader, MalformedError } from "../../base/index.ts";
 import { readableText } from "./bytes.ts";
@@ -20,7 +20,7 @@ interface Field {
   readonly value: Value;
 }
 
-/** Lines of fields; undefined when `bytes` are no message. */
+/** One line per field; undefined if `bytes` is not a valid message. */
 export function prettyProtobuf(bytes: Buffer, paint: Paint, depth = 0): string | undefined {
   const fields = depth < DEPTH_MAX ? readFields(bytes) : undefined;
   if (fields === undefined || fields.length === 0) return undefined;
@@ -49,7 +49,7 @@ function shown(value: Value, paint: Paint, depth: number): string {
   }
 }
 
-/** Undefined when they do not end where the bytes end. */
+/** Undefined unless all of `bytes` parses as fields. */
 function readFields(bytes: Buffer): Field[] | undefined {
   const reader = new ByteReader(bytes);
   const fields: Field[] = [];
@@ -88,7 +88,7 @@ function readValue(reader: ByteReader, bytes: Buffer, wireType: number): Value |
   }
 }
 
-/** The message in which Kubernetes wraps an object: what it is, and its bytes. */
+/** The envelope in which Kubernetes stores an object: its type and its encoded bytes. */
 export interface KubernetesObject {
   readonly apiVersion: string;
   readonly kind: string;
@@ -97,7 +97,7 @@ export interface KubernetesObject {
 
 const KUBERNETES = Buffer.from("k8s\0", "latin1");
 
-/** Undefined when `bytes` are no such object. */
+/** Undefined if `bytes` lacks the Kubernetes magic prefix. */
 export function kubernetesObject(bytes: Buffer): KubernetesObject | undefined {
   if (!bytes.subarray(0, KUBERNETES.length).equals(KUBERNETES)) return undefined;
   const fields = readFields(bytes.subarray(KUBERNETES.length)) ?? [];

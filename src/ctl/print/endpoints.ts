@@ -1,4 +1,4 @@
-/** What was learned of each endpoint, in every format. */
+/** Formats the results of `endpoint status`, `hashkv` and `health`. */
 import type { HashKvResponse, StatusResponse } from "../../client/index.ts";
 import { humanBytes, quote } from "../../base/index.ts";
 import type { Printable } from "../context.ts";
@@ -57,7 +57,7 @@ export function printHashKv(found: readonly At<HashKvResponse>[], style: MemberS
   };
 }
 
-/** Its simple format goes to two streams, so the command writes that. */
+/** The command prints the simple format itself, since it uses both stdout and stderr. */
 export function printHealth(found: readonly EndpointHealth[], { minor }: MemberStyle): Printable {
   return {
     simple: () => found.map((one) => healthLine(one)).join(""),
@@ -96,7 +96,7 @@ export function healthLine({ endpoint, took, error }: EndpointHealth): string {
 
 interface Column {
   readonly name: string;
-  /** The first and the last etcdctl that show it. */
+  /** The first minor version of etcdctl that shows the column. */
   readonly since?: number;
   readonly cell: (one: At<StatusResponse>) => string;
 }
@@ -136,7 +136,7 @@ function lines(rows: readonly (readonly string[])[]): string {
   return rows.map((row) => `${row.join(", ")}\n`).join("");
 }
 
-/** Go writes a slice that was never made as null; before 3.6 etcdctl made one first. */
+/** An empty list is null since etcdctl 3.6, which leaves the slice nil. */
 function list(items: readonly GoJson[], minor: number): GoJson {
   return items.length === 0 && minor >= 6 ? null : items;
 }
@@ -167,7 +167,7 @@ function statusJson(answer: StatusResponse, minor: number): GoJson {
     storageVersion: minor >= 6 ? answer.storageVersion : "",
     dbSizeQuota: minor >= 6 ? answer.dbSizeQuotaBytes : 0,
   });
-  // Servers that know of storage versions say something of downgrades, if only "none".
+  // Servers that report a storage version always send downgradeInfo, even if it is empty.
   if (answer.storageVersion === "" || minor < 6) return fields;
   const { downgradeEnabled: enabled, downgradeTargetVersion: targetVersion } = answer;
   return { ...fields, downgradeInfo: omitEmpty({ enabled, targetVersion }) };

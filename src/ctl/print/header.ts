@@ -1,11 +1,11 @@
-/** The header of an answer, and the pairs in it, as JSON and as fields. */
+/** Formats response headers and key-value pairs. */
 import type { KeyValue, ResponseHeader } from "../../client/index.ts";
 import { NEWEST_MINOR } from "../compat.ts";
 import { hex16 } from "../../cli/index.ts";
 import { type GoJson, omitEmpty } from "./json.ts";
 import { quote } from "../../base/index.ts";
 
-/** The struct's own fields; etcd's lease answers have them beside their own. */
+/** The header's fields. In lease responses etcdctl inlines them at the top level. */
 export function headerJson(header: ResponseHeader): Record<string, GoJson> {
   return omitEmpty({
     cluster_id: header.clusterId,
@@ -15,7 +15,7 @@ export function headerJson(header: ResponseHeader): Record<string, GoJson> {
   });
 }
 
-/** With --hex, where etcd honours it: the ids as hexadecimal text. */
+/** The header with IDs in hexadecimal, for the commands in which etcdctl honors --hex. */
 export function hexHeaderJson(header: ResponseHeader): Record<string, GoJson> {
   return {
     cluster_id: header.clusterId.toString(16),
@@ -24,12 +24,12 @@ export function hexHeaderJson(header: ResponseHeader): Record<string, GoJson> {
   };
 }
 
-/** Whether ids are hexadecimal among the fields: --hex changes them from 3.6 on. */
+/** Whether the fields format prints IDs in hexadecimal, as --hex does since 3.6. */
 export function areFieldsHex({ isHex, minor }: { isHex: boolean; minor: number }): boolean {
   return isHex && minor >= 6;
 }
 
-/** Lines `"ClusterID" : 1` and so on; from 3.6 on the revision only where there is one. */
+/** Lines such as `"ClusterID" : 1`. Since 3.6, a zero revision is omitted. */
 export function headerFields(header: ResponseHeader, isHex: boolean, minor = NEWEST_MINOR): string {
   const areHex = areFieldsHex({ isHex, minor });
   const id = (value: bigint): string => (areHex ? value.toString(16) : String(value));

@@ -39,7 +39,7 @@ function isEmpty(value: GoJson): boolean {
   return value === 0 || value === 0n || value === "" || value === false;
 }
 
-/** What Go writes for a string; bytes that are no UTF-8 become U+FFFD. */
+/** Encodes a string as Go does. Lone surrogates become U+FFFD. */
 function jsonString(text: string): string {
   return JSON.stringify(text.toWellFormed()).replace(/[<>&\u2028\u2029\u007f]|\\[bf]/g, (match) => {
     if (match === "\u007f") return match;
@@ -48,7 +48,7 @@ function jsonString(text: string): string {
   });
 }
 
-/** Text of bytes, as Go prints a string of them into JSON: each bad byte becomes U+FFFD. */
+/** Decodes UTF-8 as Go's JSON encoder does: each invalid byte becomes U+FFFD. */
 export function goText(bytes: Uint8Array): string {
   let out = "";
   const all = Buffer.from(bytes);

@@ -1,4 +1,4 @@
-/** Answers of the KV service as the messages that they came in. */
+/** Re-encodes KV responses for the protobuf output format. */
 import type {
   DeleteResponse,
   KeyValue,

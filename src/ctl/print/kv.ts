@@ -1,4 +1,4 @@
-/** Answers of the KV service in every format. */
+/** Formats KV service responses. */
 import type {
   DeleteResponse,
   KeyValue,
@@ -12,10 +12,9 @@ import { headerFields, headerJson, keyValueFields, keyValueJson, keyValueLines }
 import { type GoJson, goJson, omitEmpty } from "./json.ts";
 import { deleteProto, putProto, rangeProto, txnProto } from "./kv-proto.ts";
 
-/** How all of them are shown. */
 export interface KvStyle {
   readonly isHex: boolean;
-  /** Y of the etcdctl 3.Y whose output is wanted. */
+  /** The minor version of etcdctl whose output to emulate: Y in 3.Y. */
   readonly minor: number;
   /** Only values, in the simple format. */
   readonly isValueOnly?: boolean;

@@ -1,4 +1,4 @@
-/** Answers of the Lease service in every format. */
+/** Formats Lease service responses. */
 import { ByteWriter, quote } from "../../base/index.ts";
 import type {
   HeaderResponse,
@@ -50,7 +50,7 @@ export function printKeepAlive(answer: LeaseKeepAliveResponse, style: Style): Pr
   };
 }
 
-/** `areKeysAsked`: with --keys, even when there are none. */
+/** `areKeysAsked` is true with --keys, which prints the key list even if it is empty. */
 export function printTimeToLive(
   answer: LeaseTimeToLiveResponse,
   areKeysAsked: boolean,
@@ -93,8 +93,8 @@ export function printLeases(answer: LeaseLeasesResponse, style: Style): Printabl
 }
 
 /**
- * etcd's own struct around the message: the header's fields stand beside its own in JSON, and in
- * protobuf nothing but the header comes out.
+ * Mimics etcd's client structs, which embed the header: JSON has the header's fields at the top
+ * level, and the protobuf output holds only the header.
  */
 function wrapped(
   header: ResponseHeader,

@@ -1,4 +1,4 @@
-/** Answers about alarms, leadership and downgrades in every format. */
+/** Formats alarm, move-leader and downgrade responses. */
 import type {
   AlarmKind,
   DowngradeResponse,
@@ -25,13 +25,13 @@ export function alarmName(kind: AlarmKind): string {
   return kind.toUpperCase();
 }
 
-/** The enum is an open one: numbers that etcd does not know go through it. */
+/** The enum is open, so numbers that etcd does not define pass through despite the cast. */
 function alarmNumber(kind: AlarmKind): 0 | 1 | 2 {
   const found = Object.entries(AlarmType).find(([name]) => name === alarmName(kind));
   return (found?.[1] ?? 0) as 0 | 1 | 2;
 }
 
-/** `header` is undefined where the answer was put together from several. */
+/** `header` is undefined if the result combines several responses. */
 export function printAlarms(
   header: ResponseHeader | undefined,
   alarms: readonly MemberAlarm[],
@@ -90,7 +90,7 @@ export function printDowngrade(
   };
 }
 
-/** A header that no server sent is left out; every server has an id for its cluster. */
+/** Omits a header that the server did not send. A real one has a nonzero cluster ID. */
 function headerPart(header: ResponseHeader | undefined): Record<string, GoJson> {
   return header === undefined || header.clusterId === 0n ? {} : { header: headerJson(header) };
 }

@@ -1,4 +1,4 @@
-/** Answers about the members of a cluster in every format. */
+/** Formats membership responses. */
 import type { ClusterMember, MemberListResponse, ResponseHeader } from "../../client/index.ts";
 import {
   encodeMessage,
@@ -12,7 +12,7 @@ import { quote } from "../../base/index.ts";
 import { table } from "../../cli/index.ts";
 
 export interface MemberStyle {
-  /** Y of the etcdctl 3.Y whose columns are wanted. */
+  /** The minor version of etcdctl whose output to emulate: Y in 3.Y. */
   readonly minor: number;
   readonly isHex: boolean;
 }
@@ -31,7 +31,7 @@ export function printMembers(answer: MemberListResponse, style: MemberStyle): Pr
   };
 }
 
-/** Of add, remove, update and promote: a line, or the answer with all members. */
+/** For add, remove, update and promote: `line` in the simple format, else the response. */
 export function printMemberChange(
   answer: MemberListResponse & { readonly member?: ClusterMember },
   line: string,
@@ -85,7 +85,7 @@ function membersJson(
   return `${goJson(isHex ? fields : omitEmpty(fields))}\n`;
 }
 
-/** --hex means ids too since 3.6. */
+/** Since 3.6, --hex also applies to IDs. */
 function isHexIn({ minor, isHex }: MemberStyle): boolean {
   return isHex && minor >= 6;
 }

@@ -3,14 +3,14 @@ import { test } from "node:test";
 import { goJson, goText, omitEmpty } from "./json.ts";
 import { table } from "../../cli/index.ts";
 
-test("json: 64 bits beyond what a double holds → all digits", () => {
+test("goJson: prints all digits of 64-bit integers", () => {
   assert.equal(
     goJson({ id: 18446744073709551615n, lease: -3n }),
     '{"id":18446744073709551615,"lease":-3}',
   );
 });
 
-test("json: bytes, nil, empty lists and zeros → as encoding/json has them", () => {
+test("goJson: encodes bytes, nil, empty lists and zero values as encoding/json does", () => {
   assert.equal(
     goJson({ key: Buffer.from("ab"), keys: null, list: [] }),
     '{"key":"YWI=","keys":null,"list":[]}',
@@ -20,18 +20,18 @@ test("json: bytes, nil, empty lists and zeros → as encoding/json has them", ()
   assert.equal(goJson(omitEmpty({ ...all, header: {} })), '{"header":{}}');
 });
 
-test("json: what HTML and JavaScript would trip over → escaped as Go does", () => {
+test("goJson: escapes HTML and control characters as Go does", () => {
   assert.equal(
     goJson('<a>&\u2028\u2029\b\f\n\u0001\u007f"\\é'),
     '"\\u003ca\\u003e\\u0026\\u2028\\u2029\\u0008\\u000c\\n\\u0001\u007f\\"\\\\é"',
   );
 });
 
-test("text: bytes that are no UTF-8 → a replacement each", () => {
+test("goText: replaces each invalid UTF-8 byte with U+FFFD", () => {
   assert.equal(goText(Buffer.from([0x61, 0xff, 0xc3, 0xa9, 0xe2, 0x28])), "a\ufffdé\ufffd(");
 });
 
-test("table: etcdctl's frame, names in the middle, cells on the right", () => {
+test("table: draws etcdctl's frame, with centered headings and right-aligned cells", () => {
   assert.equal(
     table(["ID", "raft_term"], [["8e9e05c52164694d", "2"]]),
     [

@@ -7,7 +7,7 @@ import { headerFields, headerJson, keyValueFields, keyValueJson, keyValueLines }
 import { type GoJson, goJson, omitEmpty } from "./json.ts";
 import { keyValueProto } from "./kv-proto.ts";
 
-/** What is shown at once: events, a sign of progress, or the end of the watch. */
+/** One unit of output: events, a progress notification, or the end of the watch. */
 export interface Shown {
   readonly header: ResponseHeader;
   readonly events: readonly WatchEvent[];

@@ -1,4 +1,4 @@
-/** `top`: what the cluster does now, again and again. */
+/** `top`: a live view of the cluster's activity. */
 import { CliError, Exit, type Flags, switchFlag } from "../../cli/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -7,8 +7,8 @@ import { type Asker, type Look, lookAt } from "../../health/index.ts";
 import { isPausedFor } from "../pause.ts";
 import { topPage } from "./page.ts";
 
-/** A member that does not answer must not hold up the page. */
-const LOOK_MS_MAX = 1_000;
+/** A short timeout, so that an unresponsive member does not delay the refresh. */
+const POLL_TIMEOUT_MS = 1_000;
 
 export const top: Command = {
   usage: "[options]",
@@ -32,7 +32,7 @@ export const top: Command = {
     if (context.format !== "simple") {
       throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
     }
-    const asker = askerOf(context, await context.client(), LOOK_MS_MAX);
+    const asker = askerOf(context, await context.client(), POLL_TIMEOUT_MS);
     await show(context, flags, asker);
   },
 };
@@ -42,12 +42,12 @@ async function show(context: Context, flags: Flags, asker: Asker): Promise<void>
   const isLive = io.isTerminal && !flags.on("once");
   const stop = new AbortController();
   const unhook = io.onInterrupt(() => stop.abort());
-  const untype = isLive ? io.onTyped((text) => isEnd(text) && stop.abort()) : undefined;
+  const stopReading = isLive ? io.onTyped((text) => isQuitKey(text) && stop.abort()) : undefined;
   try {
-    let before = await seen(asker);
+    let before = await takeSample(asker);
     do {
       if (!(await isPausedFor(flags.durationMs("interval"), stop.signal))) return;
-      const now = await seen(asker).catch((error: unknown) => {
+      const now = await takeSample(asker).catch((error: unknown) => {
         if (!isLive) throw error;
         context.out("\x1b[H\x1b[Jno endpoint responds\n");
       });
@@ -64,17 +64,17 @@ async function show(context: Context, flags: Flags, asker: Asker): Promise<void>
       before = now;
     } while (isLive);
   } finally {
-    untype?.();
+    stopReading?.();
     unhook();
   }
 }
 
-async function seen(asker: Asker): Promise<{ readonly look: Look; readonly atMs: number }> {
+async function takeSample(asker: Asker): Promise<{ readonly look: Look; readonly atMs: number }> {
   const look = await lookAt(asker);
   return { look, atMs: performance.now() };
 }
 
-/** q, or Ctrl-C, which is a letter while letters are read. */
-function isEnd(text: string): boolean {
+/** q or Ctrl-C, which arrives as a character in raw mode. */
+function isQuitKey(text: string): boolean {
   return /[q\u0003]/.test(text);
 }

@@ -1,4 +1,4 @@
-/** What `top` shows of two looks at a cluster, as lines. Pure. */
+/** Renders the `top` page from two samples of the cluster. No I/O. */
 import { columns } from "../../cli/index.ts";
 import {
   assess,
@@ -12,12 +12,12 @@ import {
 export interface TopPage {
   readonly now: Look;
   readonly before: Look;
-  /** Between the two. */
+  /** The time between the two samples. */
   readonly seconds: number;
   readonly minor: number;
-  /** What stands first: the time. */
+  /** The start of the first line: the current time. */
   readonly title: string;
-  /** Longer lines are cut there. */
+  /** The terminal width, at which lines are cut. */
   readonly columns: number;
 }
 
@@ -59,7 +59,7 @@ export function topPage({ now, before, seconds, minor, title, columns }: TopPage
   return [...lines, ...told].map((line) => `${line.slice(0, columns)}\n`).join("");
 }
 
-/** Requests that the member has answered, a second; undefined where it does not tell. */
+/** Requests handled per second; undefined if either sample has no metrics. */
 function rateOf(
   method: string,
   now: MetricsPage | undefined,
@@ -68,7 +68,7 @@ function rateOf(
 ): number | undefined {
   if (now === undefined || before === undefined) return undefined;
   const count = (page: MetricsPage): number => page.sumWhere(HANDLED, "grpc_method", method);
-  // Less than before: it was started in between.
+  // A counter that went down means that the member restarted in between.
   const done = count(now) - count(before);
   return Math.round((done < 0 ? count(now) : done) / seconds);
 }

@@ -35,7 +35,7 @@ function look(puts: readonly (number | undefined)[]): Promise<Look> {
   });
 }
 
-test("top: rates between two looks, lag, sizes; a restarted member counts from its start", async () => {
+test("topPage: shows rates, lag and sizes, and handles a counter reset", async () => {
   const [before, now] = [await look([100, 500, undefined]), await look([300, 30, 7])];
   const page = (columns: number): string[] =>
     topPage({ now, before, seconds: 2, minor: 7, title: "12:00", columns }).split("\n");

@@ -4,7 +4,7 @@ import { CliError, Exit, parseInt64 } from "../../cli/index.ts";
 import { quote } from "../../base/index.ts";
 import { shown, unquote } from "./words.ts";
 
-/** `line` is a byte string without space around it. Throws CliError in etcdctl's words. */
+/** `line` is a trimmed byte string. Throws CliError with etcdctl's messages. */
 export function parseCompare(line: string): Compare {
   const open = line.indexOf("(");
   if (open === -1) throw invalid(`malformed comparison: ${shown(line)}`);
@@ -36,7 +36,7 @@ export function parseCompare(line: string): Compare {
 const RELATIONS: ReadonlySet<string> = new Set(["=", "!=", ">", "<"]);
 
 interface Maker {
-  /** Of the number; undefined where the operand is bytes. */
+  /** The radix of a numeric operand; undefined if the operand is bytes. */
   readonly base: 10 | 16 | undefined;
   build(key: Buffer, relation: Relation, operand: bigint | string): Compare;
 }
@@ -81,7 +81,7 @@ interface Scanned {
   isWhole: boolean;
 }
 
-/** Reads `"key") relation "value"` as Go's Sscanf does: space is wanted between, not before. */
+/** Parses `"key") relation "value"` like Go's Sscanf: the relation needs spaces around it. */
 function scan(text: string): Scanned {
   const found: Scanned = { key: "", relation: "", value: "", isWhole: false };
   let rest = text;

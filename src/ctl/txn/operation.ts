@@ -7,8 +7,8 @@ import { CliError, Exit, FlagError, Flags, type FlagSpec, parseFlags } from "../
 import { argify, shown } from "./words.ts";
 
 /**
- * `line` is a byte string. Throws CliError in etcdctl's words; `explain` is told why flags could
- * not be read.
+ * `line` is a byte string. Throws CliError with etcdctl's messages, after passing any flag parsing
+ * error to `explain`.
  */
 export function parseOperation(line: string, explain: (why: string) => void): Op {
   const [name = "", ...words] = argify(line);

@@ -15,7 +15,7 @@ function refusal(act: () => unknown): { message: string; exitCode: number } {
   throw new Error("accepted");
 }
 
-test("CT-04 txn words: quotes of both kinds, escapes in double ones → split as etcdctl does", () => {
+test("argify: splits words and handles quotes and escapes as etcdctl does (CT-04)", () => {
   assert.deepEqual(argify(`put  k 'it is' "a\\x41\\u00e9 b"`), [
     "put",
     "k",
@@ -34,7 +34,7 @@ test("CT-04 txn words: quotes of both kinds, escapes in double ones → split as
   );
 });
 
-test("CT-04 txn compares: targets, relations and operands → as typed", () => {
+test("parseCompare: parses targets, relations and operands (CT-04)", () => {
   const { operand, relation, key } = parseCompare('lease("k\\xff") != "1f"');
   assert.deepEqual([operand, relation], [{ kind: "lease", value: 31n }, "!="]);
   assert.deepEqual(key, Buffer.from("k\xff", "latin1"));
@@ -43,7 +43,7 @@ test("CT-04 txn compares: targets, relations and operands → as typed", () => {
   assert.equal(parseCompare('c("k") < "3"').operand.kind, "createRevision");
 });
 
-test("CT-04 txn compares: what is wrong → etcdctl's words, exit code 3", () => {
+test("parseCompare: rejects bad input with etcdctl's messages and exit code 3 (CT-04)", () => {
   const says = (line: string): string => {
     const { message, exitCode } = refusal(() => parseCompare(line));
     assert.equal(exitCode, 3);
@@ -57,7 +57,7 @@ test("CT-04 txn compares: what is wrong → etcdctl's words, exit code 3", () =>
   assert.match(says('mod("a") >= "1"'), /unknown relation >=, want one of = != > </);
 });
 
-test("CT-04 txn operations: with the commands' flags, or refused", () => {
+test("parseOperation: accepts the flags of get, put and del, and rejects others (CT-04)", () => {
   const explained: string[] = [];
   const parse = (line: string) => parseOperation(line, (why) => explained.push(why));
   assert.equal(parse("get a --prefix").kind, "get");

@@ -1,11 +1,11 @@
 /**
- * Words of a line typed into `txn` or `watch -i`. Lines and words are byte strings (latin1), since
- * escapes such as `\xff` can make what is no text.
+ * Splits a line typed into `txn` or `watch -i` into words. Lines and words are byte strings
+ * (latin1), since escapes such as `\xff` can produce invalid UTF-8.
  */
 import { latin1FromBytes, latin1FromText } from "../../base/index.ts";
 import { CliError, Exit } from "../../cli/index.ts";
 
-/** Space as Go's expressions have it, which is that of ASCII. */
+/** Whitespace is ASCII only, as in Go's regular expressions. */
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*/g;
 
 /** A typed line as a byte string. */
@@ -18,7 +18,7 @@ export function shown(bytes: string): string {
   return Buffer.from(bytes, "latin1").toString("utf8");
 }
 
-/** Splits at space; quotes of both kinds hold words together, escapes count in double ones. */
+/** Splits at whitespace. Both kinds of quotes group words; only double quotes take escapes. */
 export function argify(line: string): string[] {
   return [...line.matchAll(WORD)].map(([word]) => {
     if (word.startsWith("'")) return word.slice(1, -1);
@@ -43,7 +43,7 @@ const LETTERS: Readonly<Record<string, string>> = {
   '"': '"',
 };
 
-/** What a Go string literal says; undefined when it is none. */
+/** The value of a Go string literal; undefined if it is invalid. */
 export function unquote(literal: string): string | undefined {
   if (literal.startsWith("`")) return literal.slice(1, -1);
   let out = "";

@@ -60,7 +60,7 @@ async function check(context: Context, session: V2Session, isForever: boolean): 
   else if (!(await report())) throw new CliExit(EXIT_NOT_HEALTHY);
 }
 
-/** Ctrl-C is heard from before the first report, so that it ends this in order at any moment. */
+/** The Ctrl-C handler is installed before the first report, so the exit is always clean. */
 async function reportForever(context: Context, report: () => Promise<unknown>): Promise<void> {
   const interrupt = untilInterrupted(context);
   try {

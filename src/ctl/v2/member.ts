@@ -1,4 +1,4 @@
-/** `member list`, `add`, `remove` and `update` of the second API. */
+/** `member list`, `add`, `remove` and `update` of the v2 API. */
 import { type ClusterMember, isRefusal } from "../../client/index.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -8,7 +8,7 @@ import { quote } from "../../base/index.ts";
 import { V2_FLAGS } from "./flags.ts";
 import { AllFailed, listMembers, openV2, tellAllFailed, type V2Session } from "./session.ts";
 
-/** `ask` works with the endpoints that the cluster names, as etcdctl does unless --no-sync. */
+/** Runs `ask` with the cluster's client URLs as endpoints, as etcdctl does unless --no-sync. */
 async function withMembers(
   context: Context,
   flags: Flags,
@@ -54,7 +54,7 @@ export const memberListV2: Command = {
     }),
 };
 
-/** From the first endpoint that knows one. */
+/** The leader's ID, from the first endpoint that knows a leader. */
 async function leaderOf(context: Context, session: V2Session): Promise<bigint> {
   const reasons: string[] = [];
   for (const endpoint of session.endpoints) {
@@ -166,7 +166,7 @@ export const memberUpdateV2: Command = {
   },
 };
 
-/** Told without `Error:`, as these commands do. */
+/** Prints the message without an `Error:` prefix, as etcdctl's v2 member commands do. */
 function refusal(context: Context, text: string): CliExit {
   context.err(`${text}\n`);
   return new CliExit(Exit.ERROR);
@@ -180,7 +180,7 @@ function checkUrls(context: Context, urls: string): void {
   }
 }
 
-/** The second API had words of its own for one refusal. */
+/** The v2 API has its own message for one error. */
 function v2Text(error: Error): string {
   return isRefusal(error, "PeerURLExist") ? "membership: peerURL exists" : error.message;
 }

@@ -1,4 +1,4 @@
-/** What commands of the second API work with: endpoints asked in turn, the lines of `--debug`. */
+/** Shared by the v2 commands: connection settings, endpoint failover and `--debug` output. */
 import {
   type CallOptions,
   type Client,
@@ -22,15 +22,15 @@ export interface V2Session {
   readonly endpoints: readonly string[];
   readonly tls: TlsOptions | undefined;
   readonly user: { readonly name: string; readonly password: string } | undefined;
-  /** For one member. */
+  /** The timeout for a request to one member. */
   readonly timeoutMs: number;
-  /** For the command. */
+  /** The value of --total-timeout, for key requests and membership changes. */
   readonly totalTimeoutMs: number;
-  /** A line of stderr with --debug. */
+  /** Writes a line to stderr if --debug is set. */
   readonly debug: (line: string) => void;
 }
 
-/** Its client must be closed. */
+/** The caller must close the session's client. */
 export async function openV2(context: Context, flags: Flags): Promise<V2Session> {
   const { io } = context;
   const given = (flag: string): string => {
@@ -89,7 +89,7 @@ async function userOf(
   return { name: text, password: await io.readPassword("Password: ") };
 }
 
-/** No endpoint answered; `reasons` are theirs, in order. */
+/** Every endpoint failed. `reasons` holds their errors, in order. */
 export class AllFailed extends Error {
   readonly reasons: readonly string[];
 
@@ -100,7 +100,7 @@ export class AllFailed extends Error {
   }
 }
 
-/** The members as the first endpoint that answers knows them, and which one that was. */
+/** Lists the members from the first endpoint that responds, and returns that endpoint too. */
 export async function listMembers(
   session: V2Session,
 ): Promise<{ readonly list: MemberListResponse; readonly endpoint: string }> {
