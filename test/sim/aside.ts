@@ -1,6 +1,6 @@
 /**
- * Runs in a thread of their own: the test runner watches every promise of its own thread, which
- * makes them three times as dear there.
+ * Runs simulations in a worker thread. The test runner tracks every promise on its own thread,
+ * which makes promises three times as expensive there.
  */
 import { Worker } from "node:worker_threads";
 import type { Outcome } from "./outcome.ts";
@@ -9,7 +9,7 @@ import type { SimulateOptions } from "./simulate.ts";
 export class Aside {
   readonly #worker = new Worker(new URL("./worker.ts", import.meta.url));
 
-  /** One at a time. */
+  /** Calls must not overlap. */
   run(options: SimulateOptions): Promise<Outcome> {
     return new Promise((resolve, reject) => {
       this.#worker.once("message", (outcome: Outcome) => {

@@ -1,4 +1,4 @@
-/** Failing runs that are kept: each a file with its plan, what it found and its story. */
+/** Saved failing runs. Each file holds a plan, the check that failed and a description. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,7 +9,7 @@ export const REGRESSIONS = join(dirname(fileURLToPath(import.meta.url)), "regres
 export interface SimulationCase {
   /** What went wrong, and why, in a sentence or two. */
   readonly story: string;
-  /** The sources on which it failed. */
+  /** The commit at which the run failed. */
   readonly commit: string;
   readonly check: string;
   readonly plan: Plan;
@@ -24,7 +24,7 @@ export function writeCase(path: string, found: SimulationCase): void {
   writeFileSync(path, `${JSON.stringify(found, undefined, 2)}\n`);
 }
 
-/** Name -> case, sorted. */
+/** [name, case] pairs, sorted by name. */
 export function regressions(): [string, SimulationCase][] {
   if (!existsSync(REGRESSIONS)) return [];
   return readdirSync(REGRESSIONS)

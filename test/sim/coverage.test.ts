@@ -1,6 +1,6 @@
 /**
- * Each kind of fault is shown to matter: with it alone, and everything else the same, a run goes
- * another way than without, in one of the ways that this kind is there for.
+ * Shows that each fault kind has an effect: a run with only that kind differs from the same run
+ * without faults, in one of the counters that FAULT_EFFECTS lists for the kind.
  */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -11,18 +11,18 @@ import { makePlan } from "./plan.ts";
 const SIMULATED_MS = 10_000;
 /** Some kinds need luck: a crash between a write and its sync, a message that overtakes another. */
 const SEEDS_MAX = 6;
-/** As of a virtual machine that is starved, and then runs to catch up. */
+/** Clock drift as on a virtual machine that is starved and then runs fast to catch up. */
 const DRIFT = 15;
 
 const aside = new Aside();
 after(() => aside.close());
 
-/** What one seed with this kind saw more of than without. */
+/** The kind's counters that were higher with the fault than without it, for one seed. */
 async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
   const planned = makePlan({ seed, members: 3, simulatedMs: SIMULATED_MS, faults: [kind] });
-  // A record that rots is met by whoever reads it.
+  // A corrupt record is only detected when it is read.
   const profile = kind === "storeRot" ? "mixed" : "put";
-  // Who hears of writes all the time hears the leader, however fast its clock runs.
+  // Steady writes reset a follower's election timer, however fast its clock runs.
   const restMaxMs = kind === "clockDrift" ? 1_000 : 60;
   const traffic = { ...planned.traffic, profile, restMaxMs, timeoutMs: 1_000 };
   const plan = { ...planned, drift: DRIFT, traffic };
@@ -36,7 +36,7 @@ async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
 }
 
 for (const kind of kindsFor(3)) {
-  test(`sim: ${kind} → changes how a run goes`, async () => {
+  test(`sim: the ${kind} fault → has an observable effect`, async () => {
     for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {
       if ((await effectsOf(kind, seed)).length > 0) return;
     }

@@ -1,4 +1,4 @@
-/** A slice of seeds for every change; `npm run sim -- --disk-loss --runs 1000` runs more. */
+/** A few seeds for every change; `npm run sim -- --disk-loss --runs 1000` runs more. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { simulateDiskLoss } from "./disk-loss.ts";
@@ -14,7 +14,7 @@ const FIRST = Number(process.env["SIM_FIRST"] ?? process.env["SEED"] ?? 1);
 const REGRESSIONS = [105, 236, 247, 482, 952];
 
 for (const seed of [...REGRESSIONS, ...Array.from({ length: SEEDS }, (_, at) => FIRST + at)]) {
-  test(`sim: disks are wiped, seed ${seed} → data is given up only on command`, async (t) => {
+  test(`sim: disks are wiped, seed ${seed} → data is discarded only on an operator's command`, async (t) => {
     const { story, failure } = await simulateDiskLoss(seed);
     t.diagnostic(story);
     assert.equal(failure?.message, undefined, `npm run sim -- --disk-loss --seed ${seed} --runs 1`);

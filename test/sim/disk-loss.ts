@@ -143,7 +143,7 @@ class DiskLossRun {
     }
   }
 
-  /** Does what the findings say until the cluster is whole. Returns the number of commands. */
+  /** Follows the findings' advice until the cluster is healthy. Returns the number of commands. */
   async #operate(): Promise<number> {
     const cluster = this.#cluster;
     let commands = 0;
@@ -210,7 +210,7 @@ class DiskLossRun {
     return saying("rollback-check-pending").map((node) => [node, { detects: true }]);
   }
 
-  /** As a supervisor does. A refused start leaves the host down. */
+  /** Starts the host as a supervisor would. A refused start leaves it down. */
   async #start(node: ClusterNode, options: StartOptions = {}): Promise<void> {
     if (node.isRunning) return;
     const refused = (error: unknown) => this.#cluster.note(`${node.host}: ${String(error)}`);
@@ -225,7 +225,7 @@ class DiskLossRun {
     }
   }
 
-  /** Each key is named after the incarnation that it is written to. */
+  /** Advances time, optionally with writes. Each key is named after the incarnation it goes to. */
   async #pass(ms: number, isWritten: boolean): Promise<void> {
     const cluster = this.#cluster;
     const stepMs = isWritten ? CHECK_MS : 5 * CHECK_MS;

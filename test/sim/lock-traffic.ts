@@ -25,7 +25,7 @@ import { CheckFailed } from "./outcome.ts";
 const CLIENTS_PER_NAME = 3;
 /** Longer than any run, however fast a clock is: leases end only when they are revoked. */
 const TTL_SECONDS = 1_000_000;
-/** Of a call on the healed cluster. */
+/** Timeout of a call on the healed cluster. */
 const FINAL_TIMEOUT_MS = 10_000;
 
 interface Request {
@@ -99,7 +99,7 @@ export class LockTraffic {
     }
   }
 
-  /** No new requests; waits for those under way. Moves time. */
+  /** Stops new requests and waits for those in flight. Advances simulated time. */
   async finish(): Promise<void> {
     this.#isOver = true;
     await this.#cluster.settled(Promise.all(this.#running));
@@ -172,7 +172,7 @@ export class LockTraffic {
     return outcome;
   }
 
-  /** Retries until the request succeeds or fails with `harmless`. Moves time. */
+  /** Retries until the request succeeds or fails with `harmless`. Advances simulated time. */
   async #insist(request: Request, harmless?: string): Promise<void> {
     const retry = async (): Promise<void> => {
       for (;;) if (isDone(await this.#ask("final", request, FINAL_TIMEOUT_MS), harmless)) return;

@@ -80,7 +80,7 @@ function commitNow(): string {
   return found.status === 0 ? found.stdout.trim() : "unknown";
 }
 
-/** Prints what is needed to see it again, and keeps the smallest plan that still fails so. */
+/** Prints how to reproduce the failure, and saves the smallest plan that fails the same check. */
 async function explain(outcome: Outcome, commit: string, flags: Flags): Promise<void> {
   const { seed, plan, failure } = outcome;
   console.log(`\nseed ${seed}, commit ${commit}: ${failure?.check}\n${failure?.message}`);

@@ -9,7 +9,7 @@ function has(plan: Plan, kind: string, lengthMinMs: number): boolean {
   return plan.faults.some((fault) => fault.kind === kind && fault.lengthMs >= lengthMinMs);
 }
 
-test("sim: a plan that fails by two faults of many → those two, shortened, are left", async () => {
+test("minimise: a plan that fails because of two of many faults → only those two remain, shortened", async () => {
   assert.ok(LONG.faults.length > 20);
   const fails = async (plan: Plan) => has(plan, "crash", 100) && has(plan, "isolate", 40);
   const { plan, runs } = await minimise(LONG, fails, { runsMax: 500 });
@@ -19,12 +19,12 @@ test("sim: a plan that fails by two faults of many → those two, shortened, are
   assert.ok(runs < 100, `${runs} runs`);
 });
 
-test("sim: a plan that fails without any fault → no fault is left", async () => {
+test("minimise: a plan that fails without any fault → no fault remains", async () => {
   const { plan } = await minimise(LONG, async () => true, { runsMax: 500 });
   assert.deepEqual(plan.faults, []);
 });
 
-test("sim: a plan that never fails again → is left as it is", async () => {
+test("minimise: a plan that never fails again → returned unchanged", async () => {
   const { plan, runs } = await minimise(LONG, async () => false, { runsMax: 30 });
   assert.equal(plan, LONG);
   assert.ok(runs <= 30);

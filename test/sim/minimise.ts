@@ -1,4 +1,4 @@
-/** Makes the plan of a failing run small: fewer faults, shorter ones, a shorter run. */
+/** Shrinks the plan of a failing run: fewer faults, shorter faults, a shorter run. */
 import type { Fault } from "./faults/kinds.ts";
 import type { Plan } from "./plan.ts";
 
@@ -14,7 +14,7 @@ const AFTER_LAST_MS = 1_000;
 /** Faults are not made shorter than this. */
 const LENGTH_MIN_MS = 10;
 
-/** The smallest plan that was found; at worst the one that was given. */
+/** Returns the smallest failing plan that was found, or else the given one. */
 export async function minimise(
   plan: Plan,
   stillFails: StillFails,

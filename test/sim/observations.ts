@@ -1,42 +1,42 @@
-/** What went on in a cluster that would not go on without faults, counted. */
+/** Counters of the events that faults cause in a cluster. */
 import type { Cluster } from "../cluster/harness.ts";
 
 export const OBSERVED = [
-  /** Terms in which somebody led. */
+  /** Terms that had a leader. */
   "leaderships",
-  /** Terms in which somebody asked for votes, or for votes to come. */
+  /** Terms in which a member asked for votes or pre-votes. */
   "campaigns",
   "restarts",
-  /** Members that ended themselves, and starts that were refused. */
+  /** Members that exited with an error, and starts that were refused. */
   "failures",
   "startsRefused",
-  /** What members found wrong with themselves or another, and did something about. */
+  /** Integrity and self-repair events that members recorded. */
   "careNotes",
-  /** Members that stopped serving until they had another one's store, and those that got it. */
+  /** Members that stopped serving to wait for a replacement store, and those that got one. */
   "quarantines",
   "storesReplaced",
-  /** Members that found that their disk was an old one, and those that were voters again. */
+  /** Members that detected a disk rollback, and those that then became voters again. */
   "disksFoundOld",
   "comebacks",
-  /** Sectors that crashes have lost. */
+  /** Sectors lost in crashes. */
   "sectorsLost",
-  /** Calls of the disk that failed, and those that found it full. */
+  /** Disk calls that failed, and those that found the disk full. */
   "diskErrors",
   "diskFull",
   "lostByCut",
   "lostByRate",
   "doubled",
   "overtaken",
-  /** Snapshots that broke on their way, and those that arrived. */
+  /** Snapshot transfers that broke, and those that completed. */
   "snapshotsBroken",
   "snapshots",
-  /** Logs that were not the leader's: it had to look for where they part. */
+  /** Appends that a follower rejected because its log did not match the leader's. */
   "appendsRefused",
-  /** What a process would have done had it not stood still. */
+  /** Callbacks that were delayed because their process was paused. */
   "heldRuns",
-  /** Looks at a clock that was wrong. */
+  /** Reads of a wall clock that was wrong. */
   "wrongClockReads",
-  /** Requests that clients were refused, or whose member was gone before it answered. */
+  /** Client requests that were refused, or whose member went down before it responded. */
   "refusals",
   /** Members added, promoted or removed; compactions and defragmentations done. */
   "membershipChanges",
@@ -47,14 +47,14 @@ export const OBSERVED = [
 export type Observation = (typeof OBSERVED)[number];
 export type Observations = Readonly<Record<Observation, number>>;
 
-/** Counted by those who do it. */
+/** Counters that the faults increment themselves. */
 export interface Done {
   membershipChanges: number;
   compactions: number;
   defragmentations: number;
 }
 
-/** How everything stands now; hosts that are gone from the cluster are in `gone`. */
+/** The current counters, including those of hosts that have left the cluster. */
 export function observe(cluster: Cluster, done: Done, refusals: number): Observations {
   const { counts } = cluster.network;
   const { nodes } = cluster;

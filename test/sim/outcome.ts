@@ -1,9 +1,9 @@
-/** What a simulated run ends with. */
+/** The result of a simulated run. */
 import type { FaultKind } from "./faults/kinds.ts";
 import type { Observations } from "./observations.ts";
 import type { Plan } from "./plan.ts";
 
-/** A check has found something; `check` is its name in reports. */
+/** Thrown when a check fails. `check` is its name in reports. */
 export class CheckFailed extends Error {
   readonly check: string;
 
@@ -25,14 +25,14 @@ export interface Failure {
 export interface FaultFigures {
   /** How often it was injected. */
   readonly injected: number;
-  /** How often something followed that would be its doing (faults/kinds.ts says what). */
+  /** How often one of its expected effects followed (see faults/kinds.ts). */
   readonly effective: number;
 }
 
 export interface Figures {
   readonly simulatedMs: number;
   readonly wallMs: number;
-  /** Of the processor, by the whole process. */
+  /** CPU time of the whole process. */
   readonly cpuMs: number;
   /** Requests that clients sent, and those that were answered. */
   readonly asked: number;
@@ -46,12 +46,12 @@ export interface Outcome {
   readonly plan: Plan;
   readonly ok: boolean;
   readonly failure?: Failure;
-  /** Of every line of the trace: equal for two runs that did the same at the same times. */
+  /** Digest of the whole trace. Equal for two runs that did the same at the same times. */
   readonly digest: string;
   readonly figures: Figures;
 }
 
-/** Words at the beginning of an error that say which check it is of, longest first. */
+/** Maps the prefix of an error message to its check. More specific prefixes come first. */
 const BEGINNINGS: readonly (readonly [string, string])[] = [
   ["breach: leader", "one leader a term"],
   ["breach: state machine", "same entry and effects at an index"],
@@ -68,7 +68,7 @@ export function failureOf(error: unknown, atMs: number): Failure {
   const message = error instanceof Error ? error.message : String(error);
   if (error instanceof CheckFailed) return { check: error.check, message, atMs };
   if (/^seed \d+: waited/.test(message)) return { check: "stuck", message, atMs };
-  // The cluster itself has found a member out.
+  // The cluster's own integrity check has marked a member as diverged.
   if (/^breach: \S+ is accused/.test(message)) {
     return { check: "no member is accused", message, atMs };
   }

@@ -1,16 +1,16 @@
-/** What one run will be like: all of it chosen from the seed before it begins. */
+/** The plan of one run. All of it is derived from the seed before the run begins. */
 import { Prng } from "../../src/base/index.ts";
 import type { MemberSettings } from "../../src/member/index.ts";
 import { type Fault, type FaultKind, kindsFor } from "./faults/kinds.ts";
 import { planTraffic, type TrafficPlan } from "./traffic.ts";
 
-/** Faults of a burst come this close to each other: many bugs need two at nearly the same time. */
+/** Largest gap between the faults of a burst. Many bugs need two faults at nearly the same time. */
 const BURST_MAX_MS = 100;
 
-/** Of the plans, run with `--rollback-protection strict`. */
+/** Share of plans that run with `--rollback-protection strict`. */
 const STRICT_SHARE = 0.25;
 
-/** Of the plans, run lock and election clients instead of the key-value traffic. */
+/** Share of plans that run lock and election clients instead of the key-value traffic. */
 const LOCKS_SHARE = 0.15;
 /** A member that applies an entry wrongly can grant a lock wrongly, until that is detected. */
 const NOT_WITH_LOCKS: readonly FaultKind[] = ["leftOut", "wrongValue", "twice"];
@@ -18,13 +18,13 @@ const NOT_WITH_LOCKS: readonly FaultKind[] = ["leftOut", "wrongValue", "twice"];
 export interface Plan {
   readonly seed: number;
   readonly members: number;
-  /** How long faults happen. */
+  /** How long faults are injected. */
   readonly simulatedMs: number;
   readonly settings: Partial<MemberSettings>;
   readonly diskDelayMaxMs: number;
-  /** By how much clocks that drift are wrong, as a share. */
+  /** Rate error of a drifting clock, as a fraction. */
   readonly drift: number;
-  /** Members keep a witness on a volume of its own. */
+  /** Members keep a witness file on a separate volume. */
   readonly hasWitness?: boolean;
   /** Lock and election clients run instead of the profile of `traffic`. */
   readonly hasLocks?: boolean;
@@ -37,9 +37,9 @@ export interface PlanOptions {
   readonly seed: number;
   readonly members?: number;
   readonly simulatedMs?: number;
-  /** Only these kinds; without, the seed chooses. */
+  /** Use only these kinds. By default the seed chooses. */
   readonly faults?: readonly FaultKind[];
-  /** Without it the seed chooses, unless `faults` are given. */
+  /** By default the seed chooses, unless `faults` is given. */
   readonly hasLocks?: boolean;
 }
 
@@ -48,7 +48,7 @@ export const SIMULATED_MS = 60_000;
 export function makePlan(options: PlanOptions): Plan {
   const { seed, simulatedMs = SIMULATED_MS } = options;
   const prng = new Prng(seed);
-  // Each part has a seed of its own: a choice more in one leaves the others as they were.
+  // Each part has its own seed, so that adding a random choice to one does not change the others.
   const part = (): Prng => new Prng(prng.uint32());
   const [sizes, shape, schedule] = [part(), part(), part()];
   const [traffic, care, store] = [part(), part(), part()];
@@ -79,7 +79,7 @@ export function makePlan(options: PlanOptions): Plan {
   };
 }
 
-/** The sizes of queues and limits, at both ends of what they can be. */
+/** Picks queue sizes and limits, including both extremes. */
 function planSettings(prng: Prng): Partial<MemberSettings> {
   return {
     snapshotCount: prng.pick([5, 20, 100, 1_000, 10_000]),
@@ -110,7 +110,7 @@ function needsSnapshots(kinds: readonly FaultKind[]): boolean {
   return kinds.includes("fallBehind") || kinds.includes("breakSnapshot");
 }
 
-/** So short that a follower is soon too far behind for it. */
+/** A log so short that a lagging follower soon needs a snapshot. */
 function shortLog(prng: Prng): Partial<MemberSettings> {
   return {
     snapshotCount: prng.pick([5, 20, 50]),
@@ -118,7 +118,7 @@ function shortLog(prng: Prng): Partial<MemberSettings> {
   };
 }
 
-/** Longer than others, since what a follower misses must be released first. */
+/** Longer than other faults, since the entries that a follower misses must be compacted first. */
 const FALL_BEHIND_MS = 15_000;
 
 function planKinds(prng: Prng, members: number): readonly FaultKind[] {
@@ -135,7 +135,7 @@ function lockKinds(prng: Prng, members: number): readonly FaultKind[] {
 }
 
 function planFaults(prng: Prng, untilMs: number, kinds: readonly FaultKind[]): Fault[] {
-  // Many short ones, or few long ones: else nothing goes on but faults.
+  // Either many short faults or few long ones, so that the cluster can work in between.
   const restMaxMs = prng.pick([1_000, 3_000, 10_000]);
   const lengthMaxMs = prng.pick([200, restMaxMs / 2, restMaxMs]);
   const faults: Fault[] = [];

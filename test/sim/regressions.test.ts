@@ -1,4 +1,4 @@
-/** Every failing run that was kept: fixed once, fixed for good. */
+/** Replays every saved failing run, so that fixed bugs stay fixed. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { regressions } from "./cases.ts";

@@ -1,4 +1,4 @@
-/** What runs add up to, for people. */
+/** Human-readable totals of simulated runs. */
 import { FAULT_KINDS, type FaultKind } from "./faults/kinds.ts";
 import { OBSERVED, type Observation } from "./observations.ts";
 import type { Figures, Outcome } from "./outcome.ts";

@@ -1,6 +1,6 @@
 /**
- * A slice of seeds for every change. SIM_SEEDS says how many, SIM_FIRST which is the first, SIM_MS
- * how long faults happen in each; `npm run sim` does the same with more to see.
+ * A few seeds for every change. SIM_SEEDS sets how many, SIM_FIRST the first, and SIM_MS how long
+ * faults are injected in each. `npm run sim` does the same with more output.
  */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
@@ -15,7 +15,7 @@ const aside = new Aside();
 after(() => aside.close());
 
 for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
-  test(`sim: faults and clients from seed ${seed} → nothing lost, all alike`, async (t) => {
+  test(`sim: faults and clients from seed ${seed} → nothing is lost, and all members agree`, async (t) => {
     const outcome = await aside.run({ seed, simulatedMs: RUN_MS });
     t.diagnostic(oneLine(outcome));
     const { plan } = outcome;
@@ -25,7 +25,7 @@ for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
   });
 }
 
-test("sim: the same seed twice → the same trace, every line of it", async () => {
+test("sim: the same seed twice → an identical trace", async () => {
   for (const members of [1, 3, 5]) {
     const options = { seed: FIRST, members, simulatedMs: 5_000 };
     const first = await aside.run(options);

@@ -11,16 +11,16 @@ import { makePlan, type Plan, type PlanOptions } from "./plan.ts";
 import { Traffic } from "./traffic.ts";
 
 export interface SimulateOptions extends PlanOptions {
-  /** This plan, whatever the other options say. */
+  /** Run this plan, and ignore the other planning options. */
   readonly plan?: Plan;
-  /** Where every line of the trace goes. */
+  /** File that receives the full trace. */
   readonly traceFile?: string;
 }
 
-/** What is put back leaves this directory of a host alone. */
+/** The witness directory of each host. A disk rollback does not affect it. */
 const WITNESS = "/witness";
 
-/** Never rejects for what a run finds: that is the outcome's failure. */
+/** Does not reject when a check fails; the failure is part of the outcome. */
 export async function simulate(options: SimulateOptions): Promise<Outcome> {
   const plan = options.plan ?? makePlan(options);
   const startedMs = performance.now();
@@ -86,7 +86,7 @@ async function run(
   await traffic.settle();
   traffic.check(schedule.compacted);
   await cluster.sameHash();
-  // A wrong member that an operator removed has exited, and serves nothing.
+  // A diverged member that an operator removed has exited, and serves nothing.
   const astray = cluster.nodes.find(
     (node) => node.isAstray && (node.isRunning || !node.wasRemoved),
   );

@@ -1,4 +1,4 @@
-/** The clients of a run, what they write down, and how it is judged at the end. */
+/** The key-value clients of a run, their recorded history, and the final checks on it. */
 import type { Prng } from "../../src/base/index.ts";
 import { ClusterTraffic } from "../cluster/cluster-traffic.ts";
 import type { Cluster } from "../cluster/harness.ts";
@@ -8,17 +8,17 @@ import { CheckFailed } from "./outcome.ts";
 export const PROFILES = ALL.map(({ name }) => name);
 
 export interface TrafficPlan {
-  /** Its name. */
+  /** Name of the traffic profile. */
   readonly profile: string;
   readonly seed: number;
   readonly keys: number;
-  /** Longest rest of a client between two requests. */
+  /** Longest pause of a client between two requests. */
   readonly restMaxMs: number;
-  /** A client waits so long for an answer; then the outcome is unknown. */
+  /** How long a client waits for a response. After that the outcome is unknown. */
   readonly timeoutMs: number;
-  /** Share of watch responses after which the client's connection is full for a while. */
+  /** Share of watch responses after which the client applies backpressure for a while. */
   readonly slowness: number;
-  /** What differs from the profile beyond that. */
+  /** Further overrides of the profile. */
   readonly changes?: Partial<Profile>;
 }
 
@@ -27,7 +27,7 @@ export function planTraffic(prng: Prng): TrafficPlan {
     profile: prng.pick(PROFILES),
     seed: prng.uint32(),
     keys: prng.pick([3, 10, 30]),
-    // From some ten to some hundred and fifty calls a second.
+    // From about 10 to about 150 calls a second.
     restMaxMs: prng.pick([60, 110, 500, 500, 1_000]),
     timeoutMs: prng.pick([200, 1_000, 10_000]),
     slowness: prng.pick([0, 0.1, 0.4]),
@@ -37,29 +37,29 @@ export function planTraffic(prng: Prng): TrafficPlan {
 export class Traffic {
   readonly #traffic: ClusterTraffic;
 
-  /** `drift`: how much too fast a member's clock may run, as a share. */
+  /** `drift` is how much too fast a member's clock may run, as a fraction. */
   constructor(cluster: Cluster, plan: TrafficPlan, prng: Prng, drift: number) {
     const { keys, restMaxMs, timeoutMs, slowness, changes } = plan;
     const profile = { ...profileNamed(plan.profile), keys, restMaxMs, timeoutMs, ...changes };
     this.#traffic = new ClusterTraffic(cluster, { profile, prng, slowness, drift });
   }
 
-  /** On a cluster that has a leader. */
+  /** The cluster must have a leader. */
   start(): void {
     this.#traffic.start();
   }
 
-  /** No new requests; waits for those under way. Moves time. */
+  /** Stops new requests and waits for those in flight. Advances simulated time. */
   async finish(): Promise<void> {
     await this.#traffic.stop();
   }
 
-  /** On the healed cluster: what was promised for some time runs out. Moves time. */
+  /** On the healed cluster, lets the remaining leases expire. Advances simulated time. */
   async settle(): Promise<void> {
     await this.#traffic.finish();
   }
 
-  /** Throws what is wrong. History up to `compacted` may be gone. */
+  /** Throws if a check fails. History up to `compacted` may be gone. */
   check(compacted: number): void {
     const [first, ...rest] = this.#traffic.problems(compacted);
     if (first === undefined) return;
@@ -75,7 +75,7 @@ export class Traffic {
     return this.#traffic.answered;
   }
 
-  /** Requests that were refused, or whose member was gone before it answered. */
+  /** Requests that were refused, or whose member went down before it responded. */
   get refusals(): number {
     return this.#traffic.refusals;
   }

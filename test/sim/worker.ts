@@ -1,4 +1,4 @@
-/** Runs what it is asked for, one run after the other (aside.ts). */
+/** The worker thread of aside.ts: runs one simulation per message. */
 import { parentPort } from "node:worker_threads";
 import { simulate, type SimulateOptions } from "./simulate.ts";
 

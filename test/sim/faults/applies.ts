@@ -1,18 +1,18 @@
 /**
- * Entries that are applied wrongly by one member: left out, with other values, twice.
+ * Faults in which one member applies an entry wrongly: skipped, with a wrong value, or twice.
  *
- * Somebody must be able to tell. Where a leader goes wrong, the only one that has applied as much
- * is cut off before it has said what it has, and the third needs a store, no member knows of a
- * contradiction: these are two faults at once, and the wrong state has a majority
- * (docs/testing.md). So no other fault begins before the next heartbeats were answered.
+ * The divergence must be detectable. Suppose the leader diverges, the only member that has applied
+ * as much is cut off before it reports its digest, and the third needs a snapshot. Then no member
+ * sees a mismatch, and the wrong state has a majority (docs/testing.md). That takes two faults at
+ * once, so no other fault begins until the next heartbeats have been answered.
  */
 import type { Mistake } from "../../cluster/mistakes.ts";
 import { anyNode, type FaultRun, leaderOrAny } from "./run.ts";
 
-/** Heartbeats that are sent meanwhile, of which one may be late. */
+/** Heartbeat intervals for which other faults are held back. One heartbeat may be late. */
 const COMPARED_HEARTBEATS = 3;
 
-/** With the next entry that changes keys, if one comes in time. */
+/** Misapplies the next entry that changes keys, if one arrives before the fault ends. */
 function goWrong(run: FaultRun, mistake: Mistake): void {
   const { hosts, prng, lengthMs, later } = run;
   const node = prng.chance(0.5) ? leaderOrAny(run) : anyNode(run);

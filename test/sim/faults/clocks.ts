@@ -4,7 +4,7 @@ import { anyNode, type FaultRun, leaderOrAny } from "./run.ts";
 const JUMP_MAX_MS = 300_000;
 
 export const clocks = {
-  /** Only the wall clock: what measures time is not set by anybody. Often it is wrong from boot. */
+  /** Offsets only the wall clock, not the monotonic one. Half the time the member restarts. */
   clockJump: (run: FaultRun) => {
     const node = anyNode(run);
     node.wallOffsetMs = run.prng.below(2 * JUMP_MAX_MS) - JUMP_MAX_MS;
@@ -14,7 +14,7 @@ export const clocks = {
     run.later(run.prng.below(run.lengthMs), () => run.hosts.restart([node]));
   },
 
-  /** The clock that measures time: crystals are a little off, paused virtual machines a lot. */
+  /** Changes the monotonic clock's rate. Crystals drift a little, paused virtual machines a lot. */
   clockDrift: (run: FaultRun) => {
     const { cluster, prng } = run;
     const node = prng.chance(0.5) ? leaderOrAny(run) : anyNode(run);

@@ -1,11 +1,11 @@
-/** Disks that fail, are full or slow, or do not keep what they were given. */
+/** Disk faults: I/O errors, full or slow disks, and corruption. */
 import { anyNode, type FaultRun } from "./run.ts";
 
-/** Calls of the disk among which the one is that fails. */
+/** The call that fails is chosen among this many upcoming calls of its kind. */
 const CALLS_MAX = 8;
-/** Somebody should come to read what rotted. */
+/** Minimum duration of store corruption, so that some read is likely to hit it. */
 const ROT_MIN_MS = 3_000;
-/** Durable writes are most of what a log does. */
+/** Weighted towards durable writes, which are most of the WAL's I/O. */
 const OPERATIONS = [
   "writeDurable",
   "writeDurable",
@@ -17,7 +17,7 @@ const OPERATIONS = [
   "truncate",
 ] as const;
 
-/** What the disk is like ends with the power, and the member begins anew. */
+/** Ends a disk fault with a power failure, then restarts the member. */
 function endWithCrash(run: FaultRun, node: ReturnType<typeof anyNode>, mend: () => void): void {
   run.hosts.beginDiskFault(node);
   run.later(run.lengthMs, () => {
@@ -30,19 +30,19 @@ function endWithCrash(run: FaultRun, node: ReturnType<typeof anyNode>, mend: () 
 }
 
 export const disks = {
-  /** One of the next writes fails: the member must end, for what it has it cannot know. */
+  /** One of the next writes fails. The member must exit, since its disk state is then unknown. */
   writeError: (run: FaultRun) => {
     const { prng } = run;
     const node = anyNode(run);
     const operation = prng.pick(OPERATIONS);
-    // Files are made, synced and renamed most of all by a member that starts.
+    // Files are mostly created, synced and renamed during startup.
     if (operation !== "writeDurable" && prng.chance(0.5) && node.isRunning) node.kill();
     node.disk.failNext(operation, prng.pick(["EIO", "ENOSPC"]), prng.below(CALLS_MAX));
     endWithCrash(run, node, () => undefined);
     run.later(run.lengthMs / 2, () => run.hosts.restart([node]));
   },
 
-  /** The log cannot be read: by a member that starts, or for a follower that lags. */
+  /** A WAL read fails, either during startup or when serving a lagging follower. */
   readError: (run: FaultRun) => {
     const { prng } = run;
     const node = anyNode(run);
@@ -73,9 +73,8 @@ export const disks = {
   },
 
   /**
-   * A bit changes in a file of a member that is down, or in one that it may read again later. What
-   * is allowed: it does not start, or it fails, or the others replace it, or it does not matter;
-   * never a wrong answer.
+   * Flips a bit in a file of a member that is down, or in one that it may read later. The member
+   * may refuse to start, fail, be replaced or be unaffected, but must never give a wrong answer.
    */
   bitFlip: (run: FaultRun) => {
     const { prng, hosts } = run;
@@ -94,9 +93,9 @@ export const disks = {
   },
 
   /**
-   * The newest records of a member's store can no longer be read. It takes the others' state then;
-   * it may fail, or not start; it never answers from them. One member at a time: what two have
-   * lost, nobody may have.
+   * Corrupts the newest records of a member's store. The member then takes a snapshot from the
+   * others. It may fail or refuse to start, but must never serve those records. Only one member is
+   * hit at a time, since data that two members lose may be gone for good.
    */
   storeRot: (run: FaultRun) => {
     const node = anyNode(run);
@@ -113,7 +112,7 @@ export const disks = {
   },
 } as const;
 
-/** The file that stands for the store is the simulation's own. */
+/** Excludes the file that stands in for the store, which is internal to the simulator. */
 function isFlippable(path: string): boolean {
   return !path.endsWith("/simulated-medium");
 }

@@ -1,31 +1,31 @@
-/** Brings hosts down and up again, and knows which of them have reason not to come up. */
+/** Restarts hosts, and tracks which of them are damaged or are allowed to fail. */
 import type { Flip } from "../../../src/testing/index.ts";
 import { AlarmAction, type AlarmMember, AlarmType } from "../../../src/wire/index.ts";
 import type { Cluster } from "../../cluster/harness.ts";
 import type { ClusterNode } from "../../cluster/node.ts";
 
-/** Without one of them the others go on, and can tell who is right. */
+/** The fewest voters at which the rest keep a quorum and can outvote a diverged member. */
 const VOTERS_MIN = 3;
-/** A member takes another's store so often in a day; once more, and it stays out. */
+/** Store replacements that a member performs per day. If it needs more, it stays quarantined. */
 const REPLACED_MAX = 2;
 /**
- * It stays under suspicion so long after it was right again: an alarm may be on its way, or be met
- * again by a member that starts and has not applied yet that it is gone.
+ * How long a member still counts as damaged after it has recovered. An alarm may be in flight, or a
+ * restarting member may see the alarm again before it has applied the deactivation.
  */
 const GRACE_MS = 5_000;
-/** Until an operator comes. */
+/** How long the simulated operator takes to react. */
 const OPERATOR_MS = 5_000;
-/** One is made ten times a second. */
+/** Progress samples kept per host. Ten are taken per second. */
 const LOOKS_KEPT = 25;
-/** What was proposed is done by then, or never. */
+/** After this long, a proposed removal has either been applied or never will be. */
 const REMOVAL_MS = 10_000;
 
-/** What must come before a member is whole again. */
+/** The conditions that a damaged member must meet to count as recovered. */
 interface Damage {
   readonly startsMin: number;
-  /** It was none that votes, and comes back as such. */
+  /** It was a learner, so it may come back as one. */
   readonly isLearner: boolean;
-  /** Undefined while it is not. */
+  /** Since when it has been healthy; undefined while it is not. */
   rightSinceMs: number | undefined;
 }
 
@@ -34,7 +34,7 @@ interface Look {
   readonly starts: number;
 }
 
-/** Started since if it had to be, of a right state, and led by somebody. */
+/** Whether the member has restarted if it had to, has a correct state, and has a leader. */
 function isRight(node: ClusterNode, damage: Damage): boolean {
   const { member, counts } = node;
   if (member === undefined || counts.starts < damage.startsMin) return false;
@@ -56,25 +56,25 @@ export function urlOf(host: string): string {
 
 export class Hosts {
   readonly #cluster: Cluster;
-  /** Faults of its disk that each host has now. */
+  /** Number of active disk faults per host. */
   readonly #diskFaults = new Map<ClusterNode, number>();
   readonly #flips = new Map<ClusterNode, Flip[]>();
-  /** Whose disk has lost something, or whose state may be wrong. */
+  /** Hosts whose disk has lost data, or whose state may have diverged. */
   readonly #damaged = new Map<ClusterNode, Damage>();
-  /** When the removal that began last is done for sure. */
+  /** When the most recent removal is certain to be over. */
   #removedUntilMs = 0;
-  /** How far each host was, the oldest first. */
+  /** Recent progress samples per host, oldest first. */
   readonly #looks = new Map<ClusterNode, Look[]>();
-  /** Since when all are up, and the alarm of all stands. */
+  /** Since when a cluster-wide CORRUPT alarm has been active with all members up. */
   #stoppedSinceMs: number | undefined;
-  /** Hosts that come as soon as the cluster has them as members. */
+  /** Hosts to start as soon as they appear in the member list. */
   readonly #expected = new Set<string>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
   }
 
-  /** That a member fails, or does not start, is right while its disk has faults. */
+  /** While its disk has faults, a member is allowed to fail or refuse to start. */
   beginDiskFault(node: ClusterNode): void {
     this.#diskFaults.set(node, (this.#diskFaults.get(node) ?? 0) + 1);
     node.mayFail = true;
@@ -87,19 +87,19 @@ export class Hosts {
   }
 
   /**
-   * A part of what it has is about to be lost. False: another one has not recovered from that yet,
-   * and what two members lose may be lost for good.
+   * Marks the node as about to lose data. Returns false if that is unsafe, as when another member
+   * has not recovered yet: data that two members lose may be gone for good.
    */
   mayDamage(node: ClusterNode): boolean {
     return this.#mayHurt(node, node.counts.starts + 1);
   }
 
-  /** The same for records that rot: it need not start anew to be rid of them. */
+  /** Like `mayDamage`, for corrupt records. Recovery needs no restart. */
   mayRot(node: ClusterNode): boolean {
     return this.#mayHurt(node, 0);
   }
 
-  /** The same for entries that are applied wrongly. */
+  /** Like `mayDamage`, for entries that are applied wrongly. */
   mayMislead(node: ClusterNode): boolean {
     const members = this.#cluster.leader()?.running.members() ?? [];
     if (!members.some(({ id }) => id === node.id)) return false;
@@ -110,7 +110,7 @@ export class Hosts {
     if (!this.areWhole || node.counts.storesReplaced >= REPLACED_MAX) return false;
     const members = this.#cluster.leader()?.running.members() ?? [];
     const voters = members.filter(({ isLearner }) => !isLearner);
-    // A member alone is told apart from one of two, of which each is half of the majority.
+    // A single-host cluster may be damaged, but not one of two voters: quorum needs both.
     if (voters.length < VOTERS_MIN && this.#cluster.nodes.length > 1) return false;
     const isLearner = members.some((row) => row.id === node.member?.id && row.isLearner);
     this.#damaged.set(node, { startsMin, isLearner, rightSinceMs: undefined });
@@ -118,14 +118,14 @@ export class Hosts {
   }
 
   /**
-   * A member is being removed for good. Whoever was damaged meanwhile would be the second of three;
-   * and where the answer is lost, the removal may still come.
+   * Blocks damage while a member is being removed, since two of three members would be lost. If the
+   * response is lost, the removal may still be applied later.
    */
   beginRemoval(): void {
     this.#removedUntilMs = this.#cluster.nowMs + REMOVAL_MS;
   }
 
-  /** Nobody lacks anything, as far as is known here. */
+  /** No member is known to be damaged, and no removal is in progress. */
   get areWhole(): boolean {
     this.#forgetWhole();
     return this.#damaged.size === 0 && this.#cluster.nowMs >= this.#removedUntilMs;
@@ -140,7 +140,7 @@ export class Hosts {
     return this.#cluster.nodes.every(isUp);
   }
 
-  /** It had applied more than `index` some time ago, and nobody has started since. */
+  /** Its oldest sample is past `index`, and either it has a witness or no host restarted since. */
   isAheadForLong(node: ClusterNode, index: number): boolean {
     const [oldest] = this.#looks.get(node) ?? [];
     if (oldest === undefined || oldest.applied <= index) return false;
@@ -152,8 +152,8 @@ export class Hosts {
   }
 
   /**
-   * Recovered: started since if it had to be, right, and a member that follows a leader, by
-   * whatever id it has now.
+   * Forgets hosts that have recovered: for GRACE_MS they have been healthy and in the member list,
+   * under whatever ID they have now.
    */
   #forgetWhole(): void {
     const leader = this.#cluster.leader();
@@ -181,7 +181,7 @@ export class Hosts {
     }
   }
 
-  /** What it lost stays lost until it is whole again, whatever else ends. */
+  /** Updates `mayFail`. It stays set until the node has recovered, even if other faults end. */
   #allow(node: ClusterNode): void {
     const hasFaults = (this.#diskFaults.get(node) ?? 0) > 0;
     const hasFlips = (this.#flips.get(node)?.length ?? 0) > 0;
@@ -194,12 +194,12 @@ export class Hosts {
     node.mayFail = true;
   }
 
-  /** The cluster is asked to take a member on this host; an answer may never say whether it did. */
+  /** Starts this host once it is in the member list. The MemberAdd response may never arrive. */
   expect(host: string): void {
     this.#expected.add(host);
   }
 
-  /** Now and then: starts hosts that the cluster has taken in. */
+  /** Called periodically. Tracks recovery, acts as the operator, and starts newly added hosts. */
   look(): void {
     this.#forgetWhole();
     this.#remember();
@@ -231,10 +231,10 @@ export class Hosts {
   }
 
   /**
-   * As an operator does where writes were stopped, since too few members answered to tell who is
-   * right: who is not is removed, writes are allowed, another one takes its place
-   * (docs/operating/recovery.md). Nobody waits for a host whose member was removed: the removal may
-   * be made after the operator was told that its time is up.
+   * Acts as the operator when a cluster-wide CORRUPT alarm blocks writes because too few members
+   * answered to identify the diverged one: removes that member, disarms the alarm and adds a
+   * replacement (docs/operating/recovery.md). Does not wait for a removed member's host, since a
+   * removal may be applied after the operator's request timed out.
    */
   #allowWrites(): void {
     const leader = this.#cluster.leader();
@@ -261,7 +261,7 @@ export class Hosts {
     if (wrong !== undefined) {
       const id = wrong.member?.id;
       const row = leader.running.members().find((member) => member.id === id);
-      // None: an earlier attempt has removed it after all.
+      // If there is no row, an earlier attempt removed the member after all.
       if (row !== undefined) {
         await cluster.ask<unknown>(leader, (member, waiter) =>
           member.cluster.remove(row.id, waiter),
@@ -280,10 +280,10 @@ export class Hosts {
     );
   }
 
-  /** Hosts whose process is gone get a new one. */
+  /** Starts a new process on each of these hosts that is down. */
   restart(nodes: readonly ClusterNode[]): void {
     for (const node of nodes) {
-      // One that crashes while it starts is left to the next that looks.
+      // A host that crashes during startup is left to the next call.
       if (node.isRunning || node.wasRemoved || !this.#cluster.nodes.includes(node)) continue;
       const { starts } = node.counts;
       node.start().catch((error: unknown) => this.#failed(node, starts + 1, error));
@@ -298,8 +298,8 @@ export class Hosts {
   }
 
   /**
-   * Puts back what was flipped on a host that does not start, as an operator would from a copy of
-   * the disk. False: nothing was flipped.
+   * Undoes the bit flips on a host that cannot start, as an operator would from a copy of the disk.
+   * Returns false if nothing was flipped.
    */
   mend(node: ClusterNode): boolean {
     const flips = this.#flips.get(node) ?? [];
@@ -314,7 +314,7 @@ export class Hosts {
     return true;
   }
 
-  /** Before everything is made whole: what keeps hosts from starting goes. */
+  /** Called before the final healing: undoes the bit flips on all hosts that are down. */
   mendStopped(): void {
     for (const node of this.#cluster.nodes) if (!node.isRunning) this.mend(node);
   }

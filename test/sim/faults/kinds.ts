@@ -1,10 +1,10 @@
-/** The kinds of faults, and what shows that one of them has changed how a run went. */
+/** The fault kinds, and the counters that show that a fault had an effect. */
 import type { Observation } from "../observations.ts";
 
 /**
- * For each kind what it may bring about: a fault counts as effective when one of these was seen
- * while it lasted or soon after. That nothing else was the cause shows `coverage.test.ts`, which
- * compares with the same run without the fault.
+ * The counters that each kind may raise. A fault counts as effective if one of them rose during the
+ * fault or soon after. `coverage.test.ts` shows that the fault is the cause, by comparing with the
+ * same run without it.
  */
 export const FAULT_EFFECTS = {
   /* machines.ts */
@@ -58,7 +58,7 @@ export type FaultKind = keyof typeof FAULT_EFFECTS;
 
 export const FAULT_KINDS = Object.keys(FAULT_EFFECTS) as readonly FaultKind[];
 
-/** Those that need more members than one. */
+/** Kinds that need more than one member. */
 const BETWEEN_MEMBERS: ReadonlySet<FaultKind> = new Set<FaultKind>([
   "isolate",
   "isolateLeader",
@@ -81,12 +81,12 @@ const BETWEEN_MEMBERS: ReadonlySet<FaultKind> = new Set<FaultKind>([
   "twice",
 ]);
 
-/** What a seed may choose from. */
+/** The kinds that a plan may use for a cluster of this size. */
 export function kindsFor(members: number): readonly FaultKind[] {
   return FAULT_KINDS.filter((kind) => members > 1 || !BETWEEN_MEMBERS.has(kind));
 }
 
-/** One planned fault. Whom it strikes and how hard follows from its own seed. */
+/** One planned fault. Its own seed determines its target and severity. */
 export interface Fault {
   readonly atMs: number;
   readonly kind: FaultKind;

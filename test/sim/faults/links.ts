@@ -1,12 +1,12 @@
-/** Links that are cut, slow, or lose, double and reorder what they carry. */
+/** Network faults: links that are cut or slow, or that lose, duplicate or reorder messages. */
 import type { LinkConditions } from "../../../src/testing/index.ts";
 import type { Cluster } from "../../cluster/harness.ts";
 import { anyNode, type FaultRun, leaderOrAny, othersOf } from "./run.ts";
 
-/** From a host to another. */
+/** [from, to] host names. */
 type Direction = readonly [string, string];
 
-/** Faults of links that overlap: each ends by itself and leaves the others as they are. */
+/** Tracks overlapping link faults, so that ending one leaves the others in force. */
 export class Links {
   readonly #cluster: Cluster;
   /** How many faults have cut a direction. */
@@ -40,7 +40,7 @@ export class Links {
     return end;
   }
 
-  /** Changes what links between pairs of hosts are like until the fault ends. */
+  /** Changes the conditions of the links between these pairs until the fault ends. */
   disturb(
     { later, lengthMs }: FaultRun,
     pairs: readonly Direction[],
@@ -93,7 +93,7 @@ export const links = {
     run.links.cut(run, bothWays([node.host], othersOf(run, node)));
   },
 
-  /** One does not reach another, or is reached by nobody, or reaches nobody. */
+  /** A host cannot reach one peer, cannot be reached by any, or cannot reach any. */
   oneWay: (run: FaultRun) => {
     const { prng } = run;
     const node = anyNode(run);
@@ -113,7 +113,7 @@ export const links = {
     run.links.cut(run, bothWays(others.slice(0, half), others.slice(half)));
   },
 
-  /** A majority and a minority, or two halves, as it comes. */
+  /** A random partition: a majority and a minority, or two halves. */
   split: (run: FaultRun) => {
     const node = anyNode(run);
     const others = othersOf(run, node);
@@ -122,7 +122,7 @@ export const links = {
     run.links.cut(run, bothWays([node.host, ...some], rest));
   },
 
-  /** Any directions at all. */
+  /** Cuts a random set of directions. */
   cuts: (run: FaultRun) => {
     const { cluster, prng } = run;
     const rate = prng.pick([0.2, 0.5, 0.8]);
@@ -148,14 +148,14 @@ export const links = {
 
   fallBehind,
 
-  /** What a follower needs that fell behind breaks on its way. */
+  /** A follower falls behind, and its snapshot transfer breaks partway. */
   breakSnapshot: (run: FaultRun) => {
     run.cluster.network.breakNextSnapshot(run.prng.below(30_000));
     fallBehind(run);
   },
 } as const;
 
-/** A follower is cut off until the log that it needs may be gone. */
+/** Cuts a follower off until the log entries that it needs may have been compacted. */
 function fallBehind(run: FaultRun): void {
   const { cluster, prng } = run;
   const followers = cluster.followers();

@@ -1,10 +1,10 @@
-/** Machines that lose their power, processes that are killed or stand still. */
+/** Machine faults: power failures, and processes that are killed or paused. */
 import type { ClusterNode } from "../../cluster/node.ts";
 import { anyNode, type FaultRun, leaderOrAny } from "./run.ts";
 
-/** Longest time that a host is down that only blinks. */
+/** Longest downtime of a `blink`, which is a very short power failure. */
 const BLINK_MAX_MS = 30;
-/** Calls of the disk among which the one is that a crash strikes. */
+/** The crash interrupts one of this many upcoming disk calls. */
 const CALLS_MAX = 24;
 
 function down(
@@ -43,7 +43,7 @@ export const machines = {
   pause: (run: FaultRun) => pause(run, anyNode(run)),
   pauseLeader: (run: FaultRun) => pause(run, leaderOrAny(run)),
 
-  /** No leader, candidates that do not hear of each other in time, voters that forget. */
+  /** Crashes the leader, delays messages between candidates, and crashes voters as they vote. */
   electionStorm: (run: FaultRun) => {
     const { cluster, prng, lengthMs } = run;
     const delayMaxMs = prng.below(cluster.settings.electionTimeoutMs);
@@ -53,7 +53,7 @@ export const machines = {
     cluster.onVote = (host) => {
       const voter = cluster.nodes.find((node) => node.host === host);
       if (voter === undefined || prng.chance(0.3)) return;
-      // In a turn of its own: the vote is on its way.
+      // Crash in a later event, when the vote has been sent.
       run.later(0, () => down(run, [voter], prng.below(BLINK_MAX_MS), crash));
     };
     const leader = cluster.leader();

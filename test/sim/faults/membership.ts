@@ -1,18 +1,18 @@
-/** Members that come, as learners or at once, are promoted, and go again. */
+/** Membership faults: members are added as learners or voters, promoted and removed. */
 import type { MembershipChange, Waiter } from "../../../src/member/index.ts";
 import type { ClusterMember, ClusterNode } from "../../cluster/node.ts";
 import { urlOf } from "./hosts.ts";
 import type { FaultRun } from "./run.ts";
 
-/** Hosts that came during the run have names of this kind. */
+/** Name prefix of hosts that are added during the run. */
 const GUEST = "guest";
 const GUESTS_MAX = 2;
 const ANSWER_MAX_MS = 10_000;
 
-/** A member more; or one of those that came so is promoted, or taken away again. */
+/** Adds a member, or promotes or removes one that was added earlier. */
 export function changeMembers(run: FaultRun): void {
   const { cluster, prng, hosts } = run;
-  // Nobody changes the members while one of them lacks something.
+  // Do not change the membership while a member is damaged.
   if (!hosts.areWhole) return;
   const guests = cluster.nodes.filter(({ host }) => host.startsWith(GUEST));
   if (guests.length === 0 || (guests.length < GUESTS_MAX && prng.chance(0.3))) {
@@ -22,7 +22,7 @@ export function changeMembers(run: FaultRun): void {
   void (prng.chance(0.5) ? promote(run, guest) : remove(run, guest));
 }
 
-/** A member's machine is gone for good: it is removed, and a new one comes in its place. */
+/** A member's machine is lost for good: the member is removed and a new one is added. */
 export function replaceMember(run: FaultRun): void {
   const { cluster, prng } = run;
   if (cluster.nodes.length < 3 || !run.hosts.areWhole) return;
@@ -31,7 +31,7 @@ export function replaceMember(run: FaultRun): void {
   if (node.isRunning) node.crash();
   void remove(run, node).then((isGone) => {
     if (isGone) void addGuest(run, prng.chance(0.5));
-    // Nobody took the change: it was not gone after all.
+    // The removal was not confirmed, so the host comes back.
     else run.later(run.lengthMs, () => run.hosts.restart([node]));
   });
 }
@@ -43,7 +43,7 @@ async function ask(
   const { live } = cluster;
   if (live.length === 0) return undefined;
   const node = prng.pick(live);
-  // The run waits for an answer, not for ever.
+  // Keep the run going for a limited time, so that the response can arrive.
   later(ANSWER_MAX_MS, () => undefined);
   try {
     const change = await cluster.ask<MembershipChange>(node, question);
@@ -56,7 +56,7 @@ async function ask(
 }
 
 async function addGuest(run: FaultRun, isLearner: boolean): Promise<void> {
-  // By the time at which it came, for whoever reads the trace.
+  // Named after the time at which it is added, to make the trace easier to read.
   const name = `${GUEST}${Math.floor(run.cluster.nowMs)}`;
   run.hosts.expect(name);
   await ask(run, (member, waiter) => member.cluster.add([urlOf(name)], isLearner, waiter));
@@ -67,14 +67,14 @@ async function promote(run: FaultRun, guest: ClusterNode): Promise<void> {
   if (id !== undefined) await ask(run, (member, waiter) => member.cluster.promote(id, waiter));
 }
 
-/** Whether the cluster goes on without it, for sure. */
+/** Returns whether the member was certainly removed. */
 async function remove(run: FaultRun, guest: ClusterNode): Promise<boolean> {
   const [url] = guest.peerUrls;
   const rows = run.cluster.live[0]?.running.members() ?? [];
   const id = rows.find(({ peerUrls }) => peerUrls[0] === url)?.id;
   if (id === undefined) return false;
   const change = await ask(run, (member, waiter) => member.cluster.remove(id, waiter));
-  // It may have been asked itself, and gone before it could answer.
+  // The member may have handled the request itself, and exited before it could respond.
   const isGone = change !== undefined || guest.wasRemoved;
   if (isGone && run.cluster.nodes.includes(guest)) run.cluster.forget(guest);
   return isGone;

@@ -1,19 +1,19 @@
 /**
- * A member's whole disk is replaced by an older copy of itself while the member is down, as when a
- * virtual machine is put back to a snapshot.
+ * Disk rollback: while a member is down, its whole disk is replaced by an older copy, as when a
+ * virtual machine is reverted to a snapshot.
  *
- * What it then must find out somebody has to know: the witness, which is on a volume of its own, or
- * the others. Both are written once a second, so that the copy must lack more than the last moment;
- * and where only the others know, none of them may be gone or cut off, nor have been just before.
+ * The rollback must be detectable, either from the witness file on a separate volume or by the
+ * peers. Both are saved once a second, so the copy must be older than that. Without a witness, no
+ * peer may be down or cut off, or have been just before.
  */
 import { readWatermarks } from "../../../src/datadir/index.ts";
 import type { ClusterNode, NodeImage } from "../../cluster/node.ts";
 import { anyNode, type FaultRun } from "./run.ts";
 
-/** At least so long after the copy was made. */
+/** Minimum age of the copy when it is restored. */
 const AGE_MIN_MS = 3_000;
 const DOWN_MAX_MS = 1_000;
-/** Nothing else is done to anybody until it was compared with the others. */
+/** How long other faults are held back, so that the member can be checked against its peers. */
 const COMPARED_MS = 1_000;
 
 export function putBack(run: FaultRun): void {
@@ -26,7 +26,7 @@ export function putBack(run: FaultRun): void {
   const downMs = prng.below(DOWN_MAX_MS);
   later(AGE_MIN_MS + lengthMs, () => {
     if (node.member?.id !== id || !hosts.isWhole(node)) return;
-    // One that is left alone has nobody to replace it, and waits for its operator.
+    // A single member has no peer to replace it, and would wait for an operator.
     if (run.cluster.nodes.length === 1) return;
     if (!hosts.isAheadForLong(node, raftIndex)) return;
     if (node.witnessDirectory === undefined && !run.isCalm()) return;
@@ -53,7 +53,7 @@ async function replaceDisk(
   later(downMs, () => hosts.restart([node]));
 }
 
-/** What the witness says that it had applied. */
+/** The stable index recorded in the witness file, or 0. */
 async function witnessed({ disk, host, witnessDirectory }: ClusterNode): Promise<number> {
   const path = `${witnessDirectory}/${host}.witness`;
   const floors = (await disk.exists(path)) ? await readWatermarks(disk, path) : undefined;

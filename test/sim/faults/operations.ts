@@ -1,7 +1,7 @@
-/** What operators do to a cluster while it works. */
+/** Maintenance operations that are run on a cluster under load. */
 import { anyNode, type FaultRun } from "./run.ts";
 
-/** Revisions that a compaction leaves, at most. */
+/** The most revisions that a compaction leaves. */
 const KEPT_MAX = 200;
 
 export const operations = {

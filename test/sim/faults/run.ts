@@ -1,4 +1,4 @@
-/** What a fault under way has in hand. */
+/** The context that is passed to a fault when it is injected. */
 import type { Prng } from "../../../src/base/index.ts";
 import type { Cluster } from "../../cluster/harness.ts";
 import type { ClusterNode } from "../../cluster/node.ts";
@@ -8,23 +8,23 @@ import type { Links } from "./links.ts";
 
 export interface FaultRun {
   readonly cluster: Cluster;
-  /** Of this fault alone, so that it does the same whatever others there are. */
+  /** Private to this fault, so that its choices do not depend on other faults. */
   readonly prng: Prng;
   readonly lengthMs: number;
   readonly hosts: Hosts;
   readonly links: Links;
   readonly done: Done;
-  /** The highest revision that may be compacted. */
+  /** Records that history up to this revision may be compacted. */
   mayCompact(revision: number): void;
-  /** No other fault goes on, and all hosts run. */
+  /** No other fault is active, and all hosts are up. */
   isCalm(): boolean;
-  /** No other fault begins before. */
+  /** Holds back other faults for `ms`. */
   hold(ms: number): void;
-  /** Planned by the fault; the run does not end before. */
+  /** Schedules a step of the fault. The run does not end before that step. */
   later(ms: number, run: () => void): void;
 }
 
-/** Begins a fault; what ends it is planned with `later`. */
+/** Begins a fault, and schedules its end with `later`. */
 export type Inject = (run: FaultRun) => void;
 
 export function anyNode({ cluster, prng }: FaultRun): ClusterNode {

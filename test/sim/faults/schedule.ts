@@ -1,4 +1,4 @@
-/** Makes the planned faults happen, each at its time, and counts what they brought about. */
+/** Injects each planned fault at its time, and counts the faults that had an effect. */
 import { Prng } from "../../../src/base/index.ts";
 import type { Cluster } from "../../cluster/harness.ts";
 import { type Done, observe, type Observations } from "../observations.ts";
@@ -27,11 +27,11 @@ const INJECT: Readonly<Record<FaultKind, Inject>> = {
   replaceMember,
 };
 
-/** What a fault brings about may come this many election timeouts after its end. */
+/** A fault's effects are counted until this many election timeouts after its end. */
 const AFTERMATH_TIMEOUTS = 3;
-/** A rest that is lost in rounding would never pass. */
+/** Shorter delays are ignored: one that is lost in rounding would never elapse. */
 const HELD_MS_MIN = 0.001;
-/** Between two looks at who is a member now. */
+/** Interval between calls of `Hosts.look`. */
 const LOOK_MS = 100;
 
 export class Schedule {
@@ -44,11 +44,11 @@ export class Schedule {
   readonly #refusals: () => number;
   readonly #hosts: Hosts;
   readonly #links: Links;
-  /** Ends of faults that are still to come. */
+  /** Number of scheduled fault steps that have not run yet. */
   #pending = 0;
   #heldUntilMs = 0;
 
-  /** `refusals`: how often clients were refused so far. */
+  /** `refusals` returns how many client requests have failed so far. */
   constructor(cluster: Cluster, faults: readonly Fault[], refusals: () => number) {
     this.#cluster = cluster;
     this.#refusals = refusals;
@@ -57,14 +57,14 @@ export class Schedule {
     this.#links = new Links(cluster);
   }
 
-  /** Lets all of them happen within the time, and waits for their ends. Moves time. */
+  /** Injects all faults during `ms`, and waits for them to end. Advances simulated time. */
   async during(ms: number): Promise<void> {
     const cluster = this.#cluster;
     const startMs = cluster.nowMs;
     for (const fault of this.#faults) {
       cluster.time.after(fault.atMs, () => this.#begin(fault));
     }
-    // To the end of the run: a change may be made long after it was asked for.
+    // Runs to the end: a membership change may be applied long after it was requested.
     cluster.time.every(LOOK_MS, () => this.#hosts.look());
     await cluster.run(ms);
     await cluster.until(() => this.#pending === 0, "the faults to end");
