@@ -1,4 +1,4 @@
-/** What all clients of a run share: whom they can ask, what they know, and who takes notes. */
+/** State shared by all clients of a run: endpoints, the latest known revision and the recorder. */
 import type { Prng } from "../../src/base/index.ts";
 import type { Endpoint, World } from "./endpoint.ts";
 import { type Outcome, Recorder, type Request } from "./history.ts";
@@ -11,7 +11,7 @@ export class ClientSide {
   readonly profile: Profile;
   readonly recorder: Recorder;
   readonly prng: Prng;
-  /** The greatest revision that any answer has named. */
+  /** The highest revision seen in any response. */
   known = 1;
   isOver = false;
   answered = 0;
@@ -27,7 +27,7 @@ export class ClientSide {
     this.recorder = new Recorder(() => world.nowMs());
   }
 
-  /** Each value is written once, so that it tells who wrote it; a client may try again. */
+  /** A unique value, which identifies its writer. Only a retry writes the same value again. */
   newValue(client: string): string {
     this.#values += 1;
     return `${client}-${this.#values}`;
@@ -48,7 +48,7 @@ export class ClientSide {
     return this.world.sleep(1 + this.prng.below(maxMs));
   }
 
-  /** One attempt at some member; undefined when there is none to ask. */
+  /** One attempt at a random member. Returns undefined if no member is available. */
   async ask(client: string, request: Request): Promise<Outcome | undefined> {
     const endpoint = this.pick();
     if (endpoint === undefined) return undefined;

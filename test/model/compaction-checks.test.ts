@@ -9,7 +9,7 @@ function story(): RunOfHand {
   return run;
 }
 
-test("compaction: an older revision is read before it, and refused after it → accepted", () => {
+test("compaction checks: an old revision is served before the compaction and refused after it → accepted", () => {
   const run = story();
   run.call(kv([range("a", "", 2)])).done(4);
   run.call({ kind: "compact", revision: 3 }).done(4);
@@ -18,7 +18,7 @@ test("compaction: an older revision is read before it, and refused after it → 
   assert.deepEqual(run.judge(), []);
 });
 
-test("compaction: what is gone is answered, or what is there is refused → found", () => {
+test("compaction checks: a compacted revision is served, or a retained one is refused → reported", () => {
   const answered = story();
   answered.call({ kind: "compact", revision: 3 }).done(4);
   answered.call(kv([range("a", "", 2)])).done(4);

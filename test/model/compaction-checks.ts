@@ -1,4 +1,4 @@
-/** Compaction: what is gone stays gone, and nothing goes before it was asked for. */
+/** Compaction checks: compacted revisions are never served, and no others are refused. */
 import type { Call, Problem } from "./history.ts";
 import { name } from "./linearizable.ts";
 
@@ -12,7 +12,7 @@ export function compactedRevision(calls: readonly Call[]): number {
   return highest;
 }
 
-/** Others than the clients may have compacted up to `byOthers`, at any time. */
+/** `byOthers` is the revision up to which unrecorded callers may have compacted, at any time. */
 export function compactionProblems(calls: readonly Call[], byOthers: number): Problem[] {
   const compactions = calls.filter(({ request }) => request.kind === "compact");
   const problems: Problem[] = [];
@@ -37,7 +37,7 @@ export function compactionProblems(calls: readonly Call[], byOthers: number): Pr
   return problems.slice(0, 10);
 }
 
-/** The oldest revision that a call asks to see; undefined = the newest is enough. */
+/** The oldest revision that a call reads; undefined if it reads only the current one. */
 function oldestRead({ request }: Call): number | undefined {
   if (request.kind !== "kv") return undefined;
   const revisions = request.success.flatMap((operation) =>

@@ -1,6 +1,6 @@
 /**
- * A client as Kubernetes has them: it lists its objects, keeps them up to date by a watch from
- * there on, and changes them under the condition that they are still as it knows them.
+ * A Kubernetes-style client: it lists its objects, keeps them up to date with a watch from that
+ * revision, and changes them with a compare on the mod revision that it knows.
  */
 import type { ClientSide } from "./client-side.ts";
 import type { WatchHandle } from "./endpoint.ts";
@@ -34,7 +34,7 @@ export class Controller {
     this.#handle?.close();
   }
 
-  /** Page by page, all at the revision of the first. */
+  /** Lists page by page, all at the revision of the first page. */
   async #list(): Promise<void> {
     const side = this.#side;
     this.#known.clear();

@@ -1,4 +1,4 @@
-/** Where traffic goes, whatever is behind it: a simulated member, or a process. */
+/** The interface between the traffic and a member, which may be simulated or a real process. */
 import type { Outcome, Request, WatchRequest, WatchResponse } from "./history.ts";
 
 export interface WatchHandlers {
@@ -16,14 +16,14 @@ export interface WatchHandle {
 
 export interface Endpoint {
   readonly name: string;
-  /** One attempt. Resolves whatever comes of it, at the latest after `timeoutMs`. */
+  /** One attempt. Always resolves, after `timeoutMs` at the latest. */
   call(request: Request, timeoutMs: number): Promise<Outcome>;
   watch(request: WatchRequest, handlers: WatchHandlers): WatchHandle;
 }
 
-/** What traffic knows of the world that it runs in. */
+/** The environment in which the traffic runs. */
 export interface World {
-  /** Those that can be asked at present. */
+  /** The members that can be called now. */
   endpoints(): readonly Endpoint[];
   sleep(ms: number): Promise<void>;
   nowMs(): number;

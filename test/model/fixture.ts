@@ -1,4 +1,4 @@
-/** A run written down by hand, for the tests of its judges. Time is the number of the step. */
+/** A scripted run for the tests of the checkers. Each recorded step advances time by 100 ms. */
 import type {
   HistoryEvent,
   Operation,
@@ -17,7 +17,7 @@ import type { StoreContent } from "./store-checks.ts";
 import { judge } from "./verdict.ts";
 
 export interface Open {
-  /** Answers with this revision what the state there is, or what is given. */
+  /** Responds at this revision, with the given results or else the correct ones. */
   done(revision: number, results?: readonly Result[], isSuccess?: boolean): void;
   refused(error: string): void;
 }
@@ -30,7 +30,7 @@ export class RunOfHand {
   leasesLeft: string[] = [];
   stores: StoreContent[] = [];
 
-  /** What the members applied at the next revision. */
+  /** Records what the members applied at the next revision. */
   happens(...events: HistoryEvent[]): number {
     const revision = this.replay.revision + 1;
     this.chronicle.set(revision, events);
@@ -71,7 +71,7 @@ export class RunOfHand {
     };
   }
 
-  /** Called, done and answered. */
+  /** A put that is called, applied and acknowledged at once. */
   putNow(key: string, value: string, lease = "0"): number {
     const open = this.call(putOf(key, value, lease));
     const revision = this.put(key, value, lease);
@@ -124,7 +124,7 @@ export class RunOfHand {
     return judge(this.record, ending);
   }
 
-  /** The names of the checks that found something. */
+  /** The names of the checks that failed. */
   get found(): string[] {
     return [...new Set(this.judge().map(({ check }) => check))];
   }

@@ -1,9 +1,9 @@
 /**
- * What a run leaves behind for its judges: every call of every client, every response of every
- * watch, and what the members themselves say happened. It does not say where it comes from: a
- * simulated cluster and real processes are judged alike.
+ * The recorded history that the checkers examine: every client call, every watch response, and the
+ * changes that the members applied. The format is the same for simulated clusters and real
+ * processes.
  *
- * A `position` orders calls, answers and responses of a whole run, as one observer saw them.
+ * A `position` orders all calls and responses of a run, as a single observer saw them.
  */
 
 /** A key's state as a client sees it. */
@@ -74,19 +74,19 @@ export type Result =
   | { readonly kind: "range"; readonly pairs: readonly Pair[]; readonly count: number };
 
 export interface Response {
-  /** Of the header. */
+  /** The header's revision. */
   readonly revision: number;
   readonly isSuccess: boolean;
   readonly results: readonly Result[];
-  /** Of a grant or a renewal; 0 = the lease is not there. */
+  /** For a grant or a renewal; 0 if the lease does not exist. */
   readonly ttlSeconds: number;
 }
 
 export type Outcome =
   | { readonly kind: "ok"; readonly response: Response }
-  /** Certain that nothing was done, by the error's own words. */
+  /** The error proves that the request had no effect. */
   | { readonly kind: "refused"; readonly error: string }
-  /** It may have been done, or may yet be. */
+  /** The request may have taken effect, or may still do so. */
   | { readonly kind: "unknown"; readonly error: string };
 
 export interface Call {
@@ -96,7 +96,7 @@ export interface Call {
   readonly request: Request;
   readonly calledAt: number;
   readonly calledMs: number;
-  /** Infinity while it is under way, which for its judges is an unknown outcome. */
+  /** Infinity while the call is in flight. The checkers treat that as an unknown outcome. */
   returnedAt: number;
   returnedMs: number;
   outcome: Outcome;
@@ -111,7 +111,7 @@ export interface HistoryEvent {
 }
 
 export interface WatchResponse {
-  /** Of the header. */
+  /** The header's revision. */
   readonly revision: number;
   readonly events: readonly HistoryEvent[];
   readonly isProgress: boolean;
@@ -119,7 +119,7 @@ export interface WatchResponse {
   readonly isFragment: boolean;
   /** The watch is over. */
   readonly isCanceled: boolean;
-  /** With a cancellation: what it needed is compacted up to here; else 0. */
+  /** The compaction revision, if a compaction canceled the watch; else 0. */
   readonly compactRevision: number;
   readonly at: number;
   readonly atMs: number;
@@ -140,10 +140,10 @@ export interface WatchRecord {
   readonly client: string;
   readonly member: string;
   readonly request: WatchRequest;
-  /** Of the header of its creation; undefined = it never came. */
+  /** The header revision of the `created` response; undefined if that never arrived. */
   createdRevision: number | undefined;
   readonly responses: WatchResponse[];
-  /** When the run ended it was still open, and had had time for everything. */
+  /** The watch was still open at the end of the run, and had had time to receive all events. */
   isOpenAtEnd: boolean;
 }
 
@@ -151,22 +151,22 @@ export interface RunRecord {
   readonly calls: readonly Call[];
   readonly watches: readonly WatchRecord[];
   /**
-   * What the members applied, or what watches were shown of it: by revision, in the order of the
-   * transaction. Revisions may be missing, where nobody saw them before they were compacted.
+   * The changes of each revision, in transaction order, as members applied them or watches reported
+   * them. A revision is missing if it was compacted before anyone saw it.
    */
   readonly chronicle: ReadonlyMap<number, readonly HistoryEvent[]>;
-  /** Of the whole cluster at the end. */
+  /** The cluster's revision at the end of the run. */
   readonly endRevision: number;
 }
 
-/** What a judge holds against a run. */
+/** A violation that a checker found. */
 export interface Problem {
   /** The guarantee that is broken: "linearizable", "watch reliable", ... */
   readonly check: string;
   readonly text: string;
 }
 
-/** Takes records of what clients do. */
+/** Records the calls and watches of all clients. */
 export class Recorder {
   readonly calls: Call[] = [];
   readonly watches: WatchRecord[] = [];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RunOfHand } from "./fixture.ts";
 
-/** A lease of 2 s with a key, watched; `lifeMs` later it ends. */
+/** A watched key on a lease with a TTL of 2 s. The lease expires after `lifeMs`. */
 function story(lifeMs: number): RunOfHand {
   const run = new RunOfHand();
   const watch = run.watch();
@@ -13,12 +13,12 @@ function story(lifeMs: number): RunOfHand {
   return run;
 }
 
-test("lease: ends after its time → accepted; before it → found", () => {
+test("lease checks: expiry after the TTL → accepted; before the TTL → reported", () => {
   assert.deepEqual(story(3_000).judge(), []);
   assert.deepEqual(story(100).found, ["lease"]);
 });
 
-test("lease: ends early, but somebody gave it up → accepted", () => {
+test("lease checks: a lease ends early because it was revoked → accepted", () => {
   const run = new RunOfHand();
   const watch = run.watch();
   run.call({ kind: "grant", lease: "7", ttlSeconds: 60 }).done(1);
@@ -28,20 +28,20 @@ test("lease: ends early, but somebody gave it up → accepted", () => {
   assert.deepEqual(run.judge(), []);
 });
 
-test("lease: renewed, and told gone within its time → found", () => {
+test("lease checks: a renewal within the TTL says that the lease is gone → reported", () => {
   const run = new RunOfHand();
   run.call({ kind: "grant", lease: "7", ttlSeconds: 2 }).done(1);
   run.call({ kind: "keepAlive", lease: "7" }).done(1);
   assert.deepEqual(run.found, ["lease"]);
 });
 
-test("lease: still there long after its time → found", () => {
+test("lease checks: a lease still exists long after its TTL → reported", () => {
   const run = new RunOfHand();
   run.leasesLeft = ["7 on m1"];
   assert.deepEqual(run.found, ["lease"]);
 });
 
-test("lease: a key put on it after the history has ended it → found", () => {
+test("lease checks: a key is put on a lease that has ended → reported", () => {
   const run = story(3_000);
   run.putNow("l/b", "1", "7");
   assert.deepEqual(run.found, ["lease"]);

@@ -1,6 +1,6 @@
 /**
- * Leases: never early, never forgotten. Times are those of one observer who saw the calls and the
- * history's events; what he saw of a lease's end came at or after it.
+ * Lease checks: a lease never expires early, and always expires eventually. All times are those of
+ * one observer, who sees an expiry at or after the moment that it happens.
  */
 import type { Call, HistoryEvent, Problem, RunRecord } from "./history.ts";
 import { type Cause, name } from "./linearizable.ts";
@@ -8,16 +8,16 @@ import { type Cause, name } from "./linearizable.ts";
 export interface LeaseTruth {
   readonly causes: ReadonlyMap<number, Cause>;
   readonly events: ReadonlyMap<number, readonly HistoryEvent[]>;
-  /** When a revision was seen first, in ms of the run; undefined = by nobody. */
+  /** When a revision was first seen, in ms since the run began; undefined if it never was. */
   readonly seenMs: (revision: number) => number | undefined;
-  /** Leases and leased keys that are still there after all had time to end. */
+  /** Leases and leased keys that still exist after all should have expired. */
   readonly left: readonly string[];
-  /** How far the clocks of members and observer may differ over a lease's life. */
+  /** How far the members' and the observer's clocks may drift apart during a lease. */
   readonly toleranceMs: number;
 }
 
 interface Promised {
-  /** Who was told so, by whom. */
+  /** The grant or renewal that made the promise. */
   readonly by: Call;
   readonly fromMs: number;
   readonly untilMs: number;
@@ -46,7 +46,7 @@ export function leaseProblems(record: RunRecord, truth: LeaseTruth): Problem[] {
   return problems.slice(0, 10);
 }
 
-/** From its answer on a lease lives for its TTL, counted from the call. */
+/** A lease must exist from the response until the TTL has passed, counted from the call. */
 function promisesOf(calls: readonly Call[]): Map<string, Promised[]> {
   const promises = new Map<string, Promised[]>();
   for (const call of calls) {
@@ -72,7 +72,7 @@ function wasRevoked(calls: readonly Call[], lease: string, beforeMs: number): bo
   );
 }
 
-/** A renewal that says "gone" while the lease was promised. */
+/** Finds renewals that reported a lease as gone while it had to exist. */
 function renewalProblems(
   calls: readonly Call[],
   promises: ReadonlyMap<string, readonly Promised[]>,
@@ -96,7 +96,7 @@ function renewalProblems(
   return problems;
 }
 
-/** Nothing is put on a lease after the history has ended it. */
+/** Finds puts that attached a key to a lease after the lease had ended. */
 function useProblems(calls: readonly Call[], causes: ReadonlyMap<number, Cause>): Problem[] {
   const endedAt = new Map<string, number>();
   for (const [revision, cause] of causes) {
@@ -104,7 +104,7 @@ function useProblems(calls: readonly Call[], causes: ReadonlyMap<number, Cause>)
   }
   const grants = new Map<string, number>();
   for (const { request, outcome } of calls) {
-    // A lease that is granted again by the same id is another one.
+    // A second grant of the same ID creates a different lease.
     if (request.kind !== "grant" || outcome.kind === "refused") continue;
     grants.set(request.lease, (grants.get(request.lease) ?? 0) + 1);
   }

@@ -1,4 +1,4 @@
-/** A client that holds one lease after the other, with keys on it, and ends each in its own way. */
+/** A client that repeatedly grants a lease, attaches keys, and revokes it or lets it expire. */
 import type { ClientSide } from "./client-side.ts";
 import { kv } from "./history.ts";
 
@@ -34,7 +34,7 @@ export class LeaseHolder {
       const renewed = await side.ask(this.#name, { kind: "keepAlive", lease });
       if (renewed?.kind === "ok" && renewed.response.ttlSeconds === 0) return;
     }
-    // Otherwise it is left to its end.
+    // Otherwise the lease is left to expire.
     if (prng.chance(0.3)) await side.ask(this.#name, { kind: "revoke", lease });
   }
 

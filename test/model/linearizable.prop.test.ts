@@ -1,6 +1,6 @@
 /**
- * Random runs of a store that is right, with calls that overlap and outcomes that stay unknown: the
- * judges accept them. The same runs with one answer falsified: they do not. PROP_RUNS: how many.
+ * The checkers must accept random runs of a correct store, with overlapping calls and unknown
+ * outcomes, and reject the same runs with one response falsified. PROP_RUNS sets the run count.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -36,7 +36,7 @@ function request(prng: Prng, value: string): KvRequest {
   };
 }
 
-/** A store that takes each call at one moment between its beginning and its answer. */
+/** A run of a correct store, which executes each call at one moment before its response. */
 function runOf(seed: number): RunOfHand {
   const prng = new Prng(seed);
   const run = new RunOfHand();
@@ -51,7 +51,7 @@ function runOf(seed: number): RunOfHand {
       chosen.response = perform(run, chosen.request);
     } else if (chosen !== undefined) {
       open = open.filter((other) => other !== chosen);
-      // Given up, done or not; one that is not done may still be done at any time.
+      // The client may give up on the call, which may or may not take effect.
       const { response } = chosen;
       if (response === undefined || prng.chance(0.2)) {
         if (response === undefined && prng.chance(0.5)) perform(run, chosen.request);
@@ -67,7 +67,7 @@ function perform(run: RunOfHand, made: KvRequest): Response {
   return { revision: run.replay.revision, isSuccess, results, ttlSeconds: 0 };
 }
 
-test(`linearizable: ${RUNS} random runs of a right store → accepted`, () => {
+test(`linearizability check: ${RUNS} random runs of a correct store → accepted`, () => {
   let revisions = 0;
   for (let seed = 1; seed <= RUNS; seed += 1) {
     const run = runOf(seed);
@@ -77,7 +77,7 @@ test(`linearizable: ${RUNS} random runs of a right store → accepted`, () => {
   assert.ok(revisions > RUNS * 10);
 });
 
-test(`linearizable: ${RUNS} random runs whose history has gaps → explained or given up, never refused wrongly`, () => {
+test(`linearizability check: ${RUNS} random runs with gaps in the history → accepted`, () => {
   for (let seed = 1; seed <= RUNS; seed += 1) {
     const run = runOf(seed);
     const prng = new Prng(seed);
@@ -89,7 +89,7 @@ test(`linearizable: ${RUNS} random runs whose history has gaps → explained or 
   }
 });
 
-/** Each makes an answer of the call wrong; undefined = it cannot be done with this one. */
+/** Ways to falsify a response. Each returns undefined if it does not apply to the call. */
 const LIES: ReadonlyMap<string, (call: Call, response: Response) => Response | undefined> = new Map(
   [
     [
@@ -118,7 +118,7 @@ const LIES: ReadonlyMap<string, (call: Call, response: Response) => Response | u
 );
 
 for (const [name, lie] of LIES) {
-  test(`linearizable: random runs with ${name} → refused`, () => {
+  test(`linearizability check: random runs with ${name} → rejected`, () => {
     let told = 0;
     for (let seed = 1; seed <= RUNS; seed += 1) {
       const run = runOf(seed);

@@ -4,7 +4,7 @@ import { deleteOf, putOf, RunOfHand } from "./fixture.ts";
 import { kv, range, type Request } from "./history.ts";
 import { explain } from "./linearizable.ts";
 
-test("linearizable: writes and reads in the order of revisions → accepted", () => {
+test("linearizability check: writes and reads in revision order → accepted", () => {
   const run = new RunOfHand();
   run.readNow("a");
   run.putNow("a", "1");
@@ -14,7 +14,7 @@ test("linearizable: writes and reads in the order of revisions → accepted", ()
   assert.deepEqual(run.judge(), []);
 });
 
-test("linearizable: a read of what was overwritten before it was asked → stale", () => {
+test("linearizability check: a read returns a value that was overwritten before the call → reported", () => {
   const run = new RunOfHand();
   run.putNow("a", "1");
   run.putNow("a", "2");
@@ -22,7 +22,7 @@ test("linearizable: a read of what was overwritten before it was asked → stale
   assert.match(run.judge()[0]?.text ?? "", /was told revision 2, 3 was known before/);
 });
 
-test("linearizable: the same read, serializable, or asked before the write was answered → accepted", () => {
+test("linearizability check: an old read that is serializable or concurrent with the write → accepted", () => {
   const run = new RunOfHand();
   run.putNow("a", "1");
   const early = run.call(kv([range("a")]));
@@ -32,7 +32,7 @@ test("linearizable: the same read, serializable, or asked before the write was a
   assert.deepEqual(run.judge(), []);
 });
 
-test("serializable: a read that shows what its revision never had → found", () => {
+test("serializability check: a read does not match the state at its revision → reported", () => {
   const run = new RunOfHand();
   run.putNow("a", "1");
   const wrong = [{ kind: "range", pairs: [], count: 0 }] as const;
@@ -40,7 +40,7 @@ test("serializable: a read that shows what its revision never had → found", ()
   assert.deepEqual(run.found, ["serializable"]);
 });
 
-test("linearizable: an answered write that is not in the history → found", () => {
+test("linearizability check: an acknowledged write is missing from the history → reported", () => {
   const run = new RunOfHand();
   const lost = run.call(putOf("a", "1"));
   run.putNow("a", "2");
@@ -54,7 +54,7 @@ test("linearizable: an answered write that is not in the history → found", () 
   assert.match(other.judge()[0]?.text ?? "", /was told revision 2, which is put a=2/);
 });
 
-test("linearizable: a write that was answered wrongly, or twice applied → found", () => {
+test("linearizability check: a write is applied twice, or gets a wrong response → reported", () => {
   const run = new RunOfHand();
   run.putNow("a", "1");
   run.put("a", "1");
@@ -72,7 +72,7 @@ test("linearizable: a write that was answered wrongly, or twice applied → foun
   assert.match(other.judge()[0]?.text ?? "", /its compares failed, but ought not to have/);
 });
 
-test("linearizable: a write of unknown outcome → done late, or never, but not twice", () => {
+test("linearizability check: a write of unknown outcome may apply late or never, but not twice", () => {
   const run = new RunOfHand();
   run.call(putOf("a", "1"));
   run.call(putOf("a", "2"));
@@ -85,7 +85,7 @@ test("linearizable: a write of unknown outcome → done late, or never, but not 
   assert.deepEqual(run.found, ["linearizable"]);
 });
 
-test("linearizable: an unknown write that is shown before it was called → found", () => {
+test("linearizability check: a write of unknown outcome is visible before it was called → reported", () => {
   const run = new RunOfHand();
   run.put("a", "1");
   run.readNow("a");
@@ -93,7 +93,7 @@ test("linearizable: an unknown write that is shown before it was called → foun
   assert.deepEqual(run.found, ["linearizable"]);
 });
 
-test("linearizable: unknown deletions and conditions → the choice that explains all is found", () => {
+test("linearizability check: ambiguous transactions of unknown outcome → the consistent choice is found", () => {
   const run = new RunOfHand();
   const onlyIf = (value: string, then: string): Request => ({
     kind: "kv",
@@ -113,7 +113,7 @@ test("linearizable: unknown deletions and conditions → the choice that explain
   assert.deepEqual(run.judge(), []);
 });
 
-test("linearizable: a revision that nobody saw → filled by the one call that fits what follows", () => {
+test("linearizability check: an unobserved revision → attributed to the call that fits later reads", () => {
   const run = new RunOfHand();
   run.putNow("a", "1");
   run.call(putOf("a", "no"));
@@ -126,7 +126,7 @@ test("linearizable: a revision that nobody saw → filled by the one call that f
   assert.equal(events.get(3)?.[0]?.pair.value, "yes");
 });
 
-test("linearizable: a deletion that nobody asked for → found, unless it was a lease's end", () => {
+test("linearizability check: an unrequested deletion → reported, unless it is a lease expiry", () => {
   const run = new RunOfHand();
   run.putNow("a", "1", "7");
   run.putNow("b", "1", "7");
@@ -137,7 +137,7 @@ test("linearizable: a deletion that nobody asked for → found, unless it was a 
   assert.match(run.judge()[0]?.text ?? "", /revision 6 is delete a=, which nobody asked for/);
 });
 
-test("linearizable: thousands of calls, many of unknown outcome → judged in time", () => {
+test("linearizability check: thousands of calls, many of unknown outcome → done within 5 s", () => {
   const run = new RunOfHand();
   for (let number = 0; number < 2_000; number += 1) {
     if (number % 5 === 0) {

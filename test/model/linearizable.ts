@@ -1,42 +1,41 @@
 /**
- * Strict serializability of a store with revisions.
+ * Checks strict serializability of a store with revisions.
  *
- * Every write has a revision of its own, so that answers name most of the order. What is left to be
- * found out is which of the calls with an unknown outcome made the revisions that nobody was
- * answered: the chronicle says what each revision changed, and only calls that would have changed
- * exactly that are tried, the first that fits first; where the chronicle has a gap, what any of
- * them would have done is tried. A choice that leads into a contradiction is taken back.
+ * Every write has its own revision, so the responses fix most of the order. What remains is to find
+ * which calls of unknown outcome made the revisions that no response claims. The chronicle says
+ * what each revision changed, and only calls that would change exactly that are tried. Where the
+ * chronicle has a gap, every such call is tried. The search backtracks on a contradiction.
  *
- * Once each revision has its call, the state at each is known. Then everything that was answered
- * must be what that state answers, and no answer may come from before what was known when it was
- * asked, or from after its return: with an order that is given, that is linearizability.
+ * Once each revision has its call, the state at each revision is known. Every response must match
+ * that state, and its revision must be neither older than one known when the call began nor caused
+ * by a later call. Given the order, that is linearizability.
  */
 import type { Call, HistoryEvent, Problem, RunRecord } from "./history.ts";
 import { answersDiffer, deletedPair, Replay, sameEvents } from "./replay.ts";
 
 const PROBLEMS_MAX = 10;
-/** Choices that are tried before a history is given up as undecided. */
+/** Choices to try before a history is reported as undecided. */
 const TRIES_MAX = 200_000;
 
 /** A store begins at revision 1, which holds nothing. */
 const FIRST_WRITTEN = 2;
 
-/** How a revision came to be. */
+/** What caused a revision. */
 export type Cause =
   | { readonly kind: "call"; readonly call: Call }
-  /** A lease ended, with the keys that hung on it. */
+  /** A lease expired or was revoked, and its keys were deleted. */
   | { readonly kind: "lease"; readonly lease: string; readonly call: Call | undefined };
 
 export interface Explained {
   readonly problems: readonly Problem[];
-  /** Every state, when there was no problem before. */
+  /** The state at every revision. Complete only if there are no problems. */
   readonly replay: Replay;
   readonly causes: ReadonlyMap<number, Cause>;
   /** What each revision changed, gaps filled. */
   readonly events: ReadonlyMap<number, readonly HistoryEvent[]>;
 }
 
-/** The choice that went furthest, and why it went no further. */
+/** The furthest revision that the search reached, and why it failed there. */
 interface Deepest {
   readonly revision: number;
   readonly problem: Problem;
@@ -47,7 +46,7 @@ interface Step {
   readonly events: readonly HistoryEvent[];
 }
 
-/** What happened at each revision, and whether every answer fits. */
+/** Finds the cause of each revision, and checks every response against the resulting states. */
 export function explain(record: RunRecord): Explained {
   return new Explainer(record).run();
 }
@@ -67,15 +66,15 @@ class Explainer {
   readonly #problems: Problem[] = [];
   readonly #replay = new Replay();
   readonly #claims = new Map<number, Call>();
-  /** By revision: what was answered there and changed nothing. */
+  /** By revision: the calls that were answered at it and changed nothing. */
   readonly #answers = new Map<number, Call[]>();
   readonly #causes = new Map<number, Cause>();
   readonly #events = new Map<number, readonly HistoryEvent[]>();
-  /** Calls of which nobody knows whether they were done, by the keys that they name. */
+  /** Calls of unknown outcome, by the keys that they may write. Range deletes are under "". */
   readonly #open = new Map<string, Call[]>();
   readonly #openRevokes: Call[] = [];
   readonly #used = new Set<Call>();
-  /** By revision: when an answer first showed it, or one after it. */
+  /** By revision: the position at which a response first showed it or a later revision. */
   readonly #shownAt: number[] = [];
   #tries = 0;
 
@@ -104,7 +103,7 @@ class Explainer {
     if (this.#problems.length < PROBLEMS_MAX) this.#problems.push(broken(text));
   }
 
-  /** Answers that name the revision which they made. */
+  /** Assigns each acknowledged write to the revision in its response. */
   #claim(): void {
     for (const call of this.#record.calls) {
       if (call.request.kind !== "kv" || call.outcome.kind !== "ok") continue;
@@ -128,7 +127,7 @@ class Explainer {
   #collectOpen(): void {
     for (const call of this.#record.calls) {
       const { request } = call;
-      // A revocation that was answered is looked for as well: it does not say what it deleted.
+      // Include acknowledged revocations too, since the response does not list the deleted keys.
       if (request.kind === "revoke" && call.outcome.kind !== "refused")
         this.#openRevokes.push(call);
       if (request.kind !== "kv" || call.outcome.kind !== "unknown") continue;
@@ -168,7 +167,7 @@ class Explainer {
     }
   }
 
-  /** Depth first over the choices, without recursion: histories are long. */
+  /** Depth-first search over the choices. Iterative, because histories are long. */
   #explainAll(last: number): void {
     const choices: { revision: number; rest: Step[] }[] = [];
     let revision = FIRST_WRITTEN;
@@ -204,7 +203,7 @@ class Explainer {
     this.#replay.append(revision, events);
   }
 
-  /** From the newest down to `revision`. */
+  /** Undoes the revisions from `newest` down to `revision`, inclusive. */
   #takeBack(newest: number, revision: number): void {
     for (let at = newest; at >= revision; at -= 1) {
       const call = this.#causes.get(at)?.call;
@@ -215,7 +214,7 @@ class Explainer {
     }
   }
 
-  /** What can have made the revision on the state before it; or why nothing can. */
+  /** The possible causes of a revision, given the state before it, or the reason there is none. */
   #stepsAt(revision: number): Step[] | Problem {
     const known = this.#record.chronicle.get(revision);
     const claim = this.#claims.get(revision);
@@ -241,7 +240,7 @@ class Explainer {
   #fitting(revision: number, known: readonly HistoryEvent[]): Step[] {
     const lists = [this.#open.get("") ?? [], ...known.map(({ pair }) => this.#open.get(pair.key))];
     const steps = this.#tryCalls(revision, new Set(lists.flatMap((some) => some ?? [])), known);
-    // Of equal calls any will do: what the first can do now, it could do later as well.
+    // Identical requests are interchangeable, so only one of each is tried.
     const kinds = new Map(steps.map((step) => [textOf(step), step]));
     return [...kinds.values(), ...this.#endedLeases(revision, known)];
   }
@@ -289,7 +288,7 @@ class Explainer {
     return steps;
   }
 
-  /** Answers that changed nothing, at a revision that is the newest now. */
+  /** Checks the read-only responses at `revision`, which must be the replay's newest. */
   #answersAt(revision: number): Problem | undefined {
     for (const call of this.#answers.get(revision) ?? []) {
       const { request, outcome } = call;
@@ -302,7 +301,7 @@ class Explainer {
     return undefined;
   }
 
-  /** No answer from before what was known at its call; no revision before its own call. */
+  /** Checks real-time order: no response is stale, and no revision is seen before its call. */
   #checkTime(): void {
     const { calls } = this.#record;
     const asked = calls.filter(({ request, outcome }) => {

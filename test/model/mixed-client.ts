@@ -1,11 +1,11 @@
-/** A client that asks for anything, of any member, by the weights of its profile. */
+/** A client that sends all kinds of requests to random members, weighted by its profile. */
 import type { ClientSide } from "./client-side.ts";
 import { kv, type Operation, type Outcome, range, type Request } from "./history.ts";
 import type { Weights } from "./profiles.ts";
 
 const KEY_PREFIX = "k/";
 const KEY_END = "k0";
-/** A client whose call was not answered tries the same again, sometimes. */
+/** Probability that a client retries a call of unknown outcome. */
 const RETRY_CHANCE = 0.3;
 
 export class MixedClient {
@@ -30,7 +30,7 @@ export class MixedClient {
     }
   }
 
-  /** The same again, until it is answered. */
+  /** Repeats the request until its outcome is known. */
   async #insist(request: Request, first: Outcome | undefined): Promise<void> {
     const side = this.#side;
     let outcome = first;
@@ -98,11 +98,11 @@ export class MixedClient {
     const key = this.#key();
     const other = this.#key();
     if (prng.chance(0.2)) {
-      // Reads alone: they need not go through the log.
+      // A read-only transaction, which need not go through the Raft log.
       return { ...kv([range(key), range(other), range(KEY_PREFIX, KEY_END)]), failure: [] };
     }
     if (prng.chance(0.2)) {
-      // It is refused as a whole, on all members, if that is compacted.
+      // If that revision is compacted, all members must reject the whole transaction.
       const old = Math.max(1, this.#side.known - prng.below(100));
       return kv([this.#put(), range(KEY_PREFIX, KEY_END, old), this.#put()].filter(isFirstOfKey));
     }

@@ -1,9 +1,9 @@
-/** Somebody who raises the alarm that refuses writes, and takes it back soon after. */
+/** A client that raises the NOSPACE alarm and disarms it soon after. */
 import type { ClientSide } from "./client-side.ts";
 
 const REST_MAX_MS = 6_000;
 const RAISED_MAX_MS = 300;
-/** At the end it looks so often whether an alarm of unknown outcome came after all. */
+/** Disarms at the end of the run, in case an activation of unknown outcome is applied late. */
 const LAST_LOOKS = 4;
 
 export class Operator {
@@ -13,7 +13,7 @@ export class Operator {
     this.#side = side;
   }
 
-  /** Goes on until all is well again, beyond the end of the other traffic. */
+  /** Keeps running after the other traffic has stopped, until the alarm is disarmed. */
   async run(): Promise<void> {
     const side = this.#side;
     while (!side.isOver) {

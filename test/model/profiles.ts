@@ -1,4 +1,4 @@
-/** What kinds of traffic there are: which requests, on how many keys, by how many clients. */
+/** Traffic profiles: which requests are sent, on how many keys, by how many clients. */
 
 /** How often each kind of request is chosen, by weight. */
 export interface Weights {
@@ -9,39 +9,39 @@ export interface Weights {
   readonly txn: number;
   readonly get: number;
   readonly list: number;
-  /** At an older revision. */
+  /** A read at an older revision. */
   readonly oldRead: number;
   readonly serializableRead: number;
 }
 
 export interface Profile {
   readonly name: string;
-  /** Clients that ask any member, each time another. */
+  /** Clients that send each request to a random member. */
   readonly clients: number;
   /** Longest pause between an answer and the next request. */
   readonly restMaxMs: number;
   readonly keys: number;
   readonly weights: Weights;
-  /** Clients that hold a lease, put keys on it, renew it, give it up or leave it to its end. */
+  /** Clients that grant a lease, attach keys, renew it, and revoke it or let it expire. */
   readonly leaseClients: number;
   /** Clients that keep a list of objects by watching, and change them by compare-and-put. */
   readonly controllers: number;
   /** Controllers only create and delete. */
   readonly isCreateDelete: boolean;
-  /** Somebody raises the alarm that refuses writes, and takes it back soon after. */
+  /** A client raises the NOSPACE alarm and disarms it soon after. */
   readonly hasAlarms: boolean;
-  /** Clients that watch, for a while each time. */
+  /** Clients that open one watch after another. */
   readonly watchers: number;
-  /** A watch starts this many revisions before or after what is known. */
+  /** Range of a watch's start revision, relative to the latest known revision. */
   readonly watchOffsetMin: number;
   readonly watchOffsetMax: number;
   /** Time between two compactions; 0 = none. */
   readonly compactEveryMs: number;
-  /** A compaction leaves up to twice as many revisions, and may leave none. */
+  /** A compaction leaves between zero and twice this many revisions. */
   readonly compactKeep: number;
-  /** Clients ask the same again until they are answered; else only sometimes. */
+  /** Clients retry until the outcome is known. Otherwise they retry only sometimes. */
   readonly isPatient: boolean;
-  /** A client waits so long for an answer; the outcome is unknown then. */
+  /** How long a client waits for a response. After that the outcome is unknown. */
   readonly timeoutMs: number;
 }
 

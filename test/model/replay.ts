@@ -1,6 +1,6 @@
 /**
- * The multi-version store as it ought to be: every key's versions, in order of revisions. It
- * answers any request as of any revision, and so is the measure for what clients were told.
+ * A reference model of the MVCC store: every key's versions, in revision order. It can answer any
+ * request as of any revision, and the clients' responses are checked against it.
  */
 import type {
   Compare,
@@ -24,19 +24,19 @@ export interface Effect {
   readonly results: readonly Result[];
 }
 
-/** Whether `key` is in [lo, end), as etcd writes ranges. */
+/** Whether `key` is in [lo, rangeEnd), with etcd's conventions for the range end. */
 export function isInRange(key: string, lo: string, rangeEnd: string): boolean {
   if (rangeEnd === "") return key === lo;
   return key >= lo && (rangeEnd === "\0" || key < rangeEnd);
 }
 
 export class Replay {
-  /** In order of keys. */
+  /** Sorted. */
   readonly #keys: string[] = [];
   readonly #versions = new Map<string, Version[]>();
   #revision = 1;
 
-  /** The last that was appended. */
+  /** The last revision that was appended. */
   get revision(): number {
     return this.#revision;
   }
@@ -53,7 +53,7 @@ export class Replay {
     }
   }
 
-  /** Takes the newest revision back; it must be known which keys it was about. */
+  /** Undoes the newest revision. `events` must be the events that were appended for it. */
   retract(revision: number, events: readonly HistoryEvent[]): void {
     for (const { pair } of events) {
       const versions = this.#versions.get(pair.key);
@@ -90,7 +90,7 @@ export class Replay {
     return pairs;
   }
 
-  /** Keys that hang on each lease now. */
+  /** The keys that are currently attached to each lease. */
   leased(): Map<string, Set<string>> {
     const leases = new Map<string, Set<string>>();
     for (const { key, lease } of this.range("", "\0")) {
@@ -112,7 +112,7 @@ export class Replay {
     return lo;
   }
 
-  /** What the request does and answers on the state at `revision`; nothing is changed here. */
+  /** The events and results of the request on the state at `revision`. Changes nothing. */
   execute(request: KvRequest, revision = this.#revision): Effect {
     const isSuccess = request.compares.every((compare) => this.#holds(compare, revision));
     const operations = isSuccess ? request.success : request.failure;
@@ -134,7 +134,7 @@ export class Replay {
       case "version":
         return (pair?.version ?? 0) === compare.value;
       default:
-        // The value of a key that is not there equals nothing.
+        // A value comparison on a missing key always fails.
         return pair?.value === compare.value;
     }
   }
@@ -196,7 +196,7 @@ export function deletedPair(key: string, modRevision: number): Pair {
   return { key, value: "", createRevision: 0, modRevision, version: 0, lease: "0" };
 }
 
-/** Why the two are not the same answer; undefined = they are. */
+/** Describes how the two responses differ; undefined if they are equal. */
 export function answersDiffer(told: Response, due: Effect): string | undefined {
   if (told.isSuccess !== due.isSuccess) {
     return `its compares ${told.isSuccess ? "held" : "failed"}, but ought not to have`;

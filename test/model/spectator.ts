@@ -1,10 +1,10 @@
-/** A client that watches, starting somewhere near the newest revision, for a while each time. */
+/** A client that opens one watch after another, starting near the newest revision. */
 import type { ClientSide } from "./client-side.ts";
 import type { WatchHandle } from "./endpoint.ts";
 import type { WatchRecord, WatchRequest } from "./history.ts";
 
 const LIFE_MAX_MS = 6_000;
-/** Everything that the clients of a run write. */
+/** A range that covers all keys that the clients write. */
 const EVERYTHING = { key: "a", rangeEnd: "z" };
 
 export class Spectator {
@@ -30,11 +30,11 @@ export class Spectator {
       }
       if (!side.isOver) this.#close();
     }
-    // The last one stays to the end, and must be shown all.
+    // The last watch stays open to the end, and must receive every event.
     if (this.#watch === undefined) this.#open();
   }
 
-  /** To be called when everything has come. */
+  /** Call this once all events have had time to arrive. */
   end(): void {
     if (this.#watch !== undefined)
       this.#watch.isOpenAtEnd = this.#watch.createdRevision !== undefined;
@@ -71,7 +71,7 @@ export class Spectator {
     const { watchOffsetMin, watchOffsetMax } = profile;
     const dice = prng.below(10);
     let startRevision = 0;
-    // As a client that goes on where it was, or anywhere around, or from now on.
+    // Resume after the last event, start near the latest revision, or start from now.
     if (dice < 4) startRevision = this.#next;
     else if (dice < 8) {
       const offset = watchOffsetMin + prng.below(watchOffsetMax - watchOffsetMin + 1);

@@ -8,14 +8,14 @@ function story(): RunOfHand {
   return run;
 }
 
-test("durable: each member holds what was acknowledged, at each revision → accepted", () => {
+test("store checks: a member holds the acknowledged state at each revision → accepted", () => {
   const run = story();
   const states = new Map([2, 3].map((at) => [at, run.replay.range("a", "z", at)]));
   run.stores.push({ member: "m1", states });
   assert.deepEqual(run.judge(), []);
 });
 
-test("durable: something is lost, old, too much or unreadable → found", () => {
+test("store checks: keys are missing, outdated, extra or unreadable → reported", () => {
   const wrong = story().replay;
   const old = wrong.range("a", "z", 2);
   const more = [...wrong.range("a", "z", 3), ...old];

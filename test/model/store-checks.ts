@@ -1,4 +1,4 @@
-/** What a member holds: everything that was acknowledged, at every revision that it still has. */
+/** Durability check: each member holds the acknowledged state at every revision that it retains. */
 import type { Pair, Problem } from "./history.ts";
 import { type Replay, samePair } from "./replay.ts";
 

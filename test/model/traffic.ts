@@ -1,6 +1,6 @@
 /**
- * Clients of a store that work on their own, by a profile, and record everything that they do and
- * are told: the same for simulated clusters and for processes.
+ * Runs the clients of a profile, and records all their requests and responses. Used for both
+ * simulated clusters and real processes.
  */
 import type { Prng } from "../../src/base/index.ts";
 import { ClientSide, LEASE_TTL_MAX_SECONDS } from "./client-side.ts";
@@ -43,24 +43,24 @@ export class Traffic {
     if (side.profile.hasAlarms) this.#operating = new Operator(side).run();
   }
 
-  /** Settles when nothing is left that would refuse writes. */
+  /** Resolves when the alarm client has finished, so that no alarm blocks writes. */
   get quieted(): Promise<void> {
     return this.#operating;
   }
 
-  /** No new calls; settles when those under way are answered. Watches go on. */
+  /** Stops new calls, and resolves when those in flight have returned. Watches stay open. */
   async stop(): Promise<void> {
     this.side.isOver = true;
     await Promise.all(this.#running);
     this.#running = [];
   }
 
-  /** Everything has come that will: watches that are open now must have been shown all. */
+  /** Closes the watches. Those that are still open must have received every event by now. */
   end(): void {
     for (const spectator of this.#spectators) spectator.end();
   }
 
-  /** After so long all leases must have ended by themselves. */
+  /** The longest TTL, after which all leases must have expired. */
   get leaseMaxMs(): number {
     return LEASE_TTL_MAX_SECONDS * 1_000;
   }

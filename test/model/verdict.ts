@@ -1,4 +1,4 @@
-/** Everything that a recorded run is judged by. */
+/** Runs all checks on a recorded run. */
 import { compactionProblems, compactedRevision } from "./compaction-checks.ts";
 import type { Problem, RunRecord } from "./history.ts";
 import { leaseProblems } from "./lease-checks.ts";
@@ -7,19 +7,19 @@ import { type StoreContent, storeProblems } from "./store-checks.ts";
 import { watchProblems } from "./watch-checks.ts";
 
 export interface Ending {
-  /** Leases and leased keys that are still there after all had time to end. */
+  /** Leases and leased keys that still exist after all should have expired. */
   readonly leasesLeft: readonly string[];
   readonly leaseToleranceMs: number;
-  /** The highest revision that others than the recorded clients may have compacted. */
+  /** The highest revision that unrecorded callers may have compacted. */
   readonly compactedRevision: number;
   /** What each member holds. */
   readonly stores: readonly StoreContent[];
 }
 
-/** What is wrong with the run; the first problem is the one nearest to its cause. */
+/** Returns the run's problems. The first is the one closest to the root cause. */
 export function judge(record: RunRecord, ending: Ending): Problem[] {
   const { problems, replay, causes, events } = explain(record);
-  // Without a history that everyone agrees on there is nothing to hold the rest against.
+  // The other checks need a consistent history to compare against.
   if (problems.length > 0) return [...problems];
   const compacted = Math.max(ending.compactedRevision, compactedRevision(record.calls));
   return [

@@ -38,7 +38,7 @@ function at(run: RunOfHand, revision: number, sub = 0): HistoryEvent {
   return run.chronicle.get(revision)?.[sub] as HistoryEvent;
 }
 
-test("watch: everything in order, with progress, to the end → accepted", () => {
+test("watch checks: all events in order, with progress notifications → accepted", () => {
   const run = story();
   const watch = run.watch({ wantsProgress: true });
   run.show(watch, 2, 3);
@@ -49,7 +49,7 @@ test("watch: everything in order, with progress, to the end → accepted", () =>
   assert.deepEqual(run.judge(), []);
 });
 
-test("watch filter: an event outside of what was asked → found", () => {
+test("watch filter check: an event outside the range or filter → reported", () => {
   const run = story();
   run.show(run.watch({ key: "b", rangeEnd: "" }), 2);
   assert.deepEqual(run.found, ["watch filter"]);
@@ -58,7 +58,7 @@ test("watch filter: an event outside of what was asked → found", () => {
   assert.deepEqual(other.found, ["watch filter"]);
 });
 
-test("watch ordered: an older revision after a newer → found", () => {
+test("watch ordered check: an older revision after a newer one → reported", () => {
   const run = story();
   const watch = run.watch({ startRevision: 2 });
   run.show(watch, 2, 3);
@@ -66,7 +66,7 @@ test("watch ordered: an older revision after a newer → found", () => {
   assert.deepEqual(run.found, ["watch ordered"]);
 });
 
-test("watch unique: the same revision twice → found", () => {
+test("watch unique check: the same revision twice → reported", () => {
   const run = story();
   const watch = run.watch();
   run.show(watch, 2);
@@ -74,7 +74,7 @@ test("watch unique: the same revision twice → found", () => {
   assert.deepEqual(run.found, ["watch unique"]);
 });
 
-test("watch atomic: a transaction in two responses that are no fragments → found", () => {
+test("watch atomic check: a transaction split over responses that are not fragments → reported", () => {
   const run = story();
   const watch = run.watch();
   run.showEvents(watch, [at(run, 2), at(run, 3, 0)]);
@@ -87,7 +87,7 @@ test("watch atomic: a transaction in two responses that are no fragments → fou
   assert.deepEqual(fragments.judge(), []);
 });
 
-test("watch reliable: a gap, an event that never was, an end that never comes → found", () => {
+test("watch reliable check: a gap, an invented event, or missing final events → reported", () => {
   const gap = story();
   const watch = gap.watch();
   gap.show(watch, 2);
@@ -105,7 +105,7 @@ test("watch reliable: a gap, an event that never was, an end that never comes �
   assert.deepEqual(short.found, ["watch reliable"]);
 });
 
-test("watch resumable: the first events after its start are left out, or some before it → found", () => {
+test("watch resumable check: events skipped at the start revision, or sent from before it → reported", () => {
   const late = story();
   late.show(late.watch({ startRevision: 2 }), 3);
   assert.deepEqual(late.found, ["watch resumable"]);
@@ -114,7 +114,7 @@ test("watch resumable: the first events after its start are left out, or some be
   assert.deepEqual(early.found, ["watch resumable"]);
 });
 
-test("watch bookmarkable: progress ahead of events, or events behind it → found", () => {
+test("watch bookmarkable check: a progress notification ahead of the events → reported", () => {
   const ahead = story();
   const watch = ahead.watch();
   ahead.show(watch, 2);
@@ -122,7 +122,7 @@ test("watch bookmarkable: progress ahead of events, or events behind it → foun
   assert.deepEqual(ahead.found, ["watch bookmarkable"]);
 });
 
-test("watch prev_kv: missing, wrong, or unasked → found", () => {
+test("watch prev_kv check: a missing or unrequested previous value → reported", () => {
   const right = story();
   const watch = right.watch({ wantsPrevious: true });
   right.showEvents(watch, [at(right, 2)]);
@@ -140,7 +140,7 @@ test("watch prev_kv: missing, wrong, or unasked → found", () => {
   assert.deepEqual(unasked.found, ["watch prev_kv"]);
 });
 
-test("watch: canceled for a compaction that nobody asked for → found", () => {
+test("watch reliable check: canceled by a compaction that was never requested → reported", () => {
   const run = story();
   run.cancel(run.watch(), 3);
   assert.deepEqual(run.found, ["watch reliable"]);

@@ -1,6 +1,6 @@
 /**
- * What etcd promises of watches, held against what really happened: filter, ordered, unique,
- * atomic, reliable, resumable, bookmarkable, prev_kv and is-create.
+ * Checks etcd's watch guarantees against the actual history: filter, ordered, unique, atomic,
+ * reliable, resumable, bookmarkable, prev_kv and is-create.
  */
 import type { HistoryEvent, Pair, Problem, WatchRecord, WatchRequest } from "./history.ts";
 import { isInRange, type Replay, sameEvent, samePair } from "./replay.ts";
@@ -28,12 +28,12 @@ class WatchCheck {
   readonly problems: Problem[] = [];
   readonly #watch: WatchRecord;
   readonly #truth: WatchTruth;
-  /** The first revision that it owes. */
+  /** The first revision that the watch must deliver. */
   #first = 0;
-  /** The last event that was shown, and how many of its revision were. */
+  /** The revision of the last delivered event, and how many of its events were delivered. */
   #last = 0;
   #shownOfLast = 0;
-  /** All up to here was promised to have been shown. */
+  /** Progress notifications have promised that all events up to this revision were delivered. */
   #bookmark = 0;
 
   constructor(watch: WatchRecord, truth: WatchTruth) {
@@ -119,7 +119,7 @@ class WatchCheck {
     this.#checkPrevious(event);
   }
 
-  /** Of its last revision all was shown: a transaction is seen whole or not at all. */
+  /** Checks that all events of the last revision were delivered, since transactions are atomic. */
   #checkWhole(): void {
     if (this.problems.length > 0 || this.#shownOfLast === 0) return;
     const due = this.#dueAt(this.#last);
@@ -151,7 +151,7 @@ class WatchCheck {
 
   #checkEnd(compactRevision: number): void {
     if (compactRevision === 0) return;
-    // It may have read up to there and not yet sent: nothing more can be said.
+    // The server may have read events and not yet sent them, so only these two checks are possible.
     if (compactRevision > this.#truth.compactedRevision) {
       this.#complain("reliable", `canceled for a compaction at ${compactRevision} that never was`);
     } else if (compactRevision <= this.#bookmark) {
