@@ -1,6 +1,6 @@
 /**
- * A member that was away for longer than the log remembers is sent the store. Also two faults at
- * once, drawn by SEED, with a log that remembers little, so that stores are sent now and then.
+ * A member that falls behind the retained log receives a snapshot. Also tests two simultaneous
+ * faults, chosen by SEED, with a short log so that snapshots are sometimes needed.
  */
 import { test } from "node:test";
 import type { ClusterMember } from "../harness/cluster.ts";
@@ -9,7 +9,7 @@ import { RUNS, SEED, type Story, tellStory } from "./story.ts";
 
 const times = `${RUNS} times under load (seed ${SEED})`;
 const isEtcd = UNDER_TEST === "etcd";
-/** etcd 3.4 always keeps 5 000 entries behind a snapshot; ours are told to keep few, and soon. */
+/** etcd 3.4 always keeps 5,000 entries behind a snapshot. Holdfast is set to keep only a few. */
 const flags = isEtcd
   ? ["--snapshot-count=500"]
   : ["--snapshot-count=200", "--snapshot-catchup-entries=50", "--backend-batch-interval=100ms"];
@@ -25,8 +25,8 @@ async function sendStore({ cluster, load, random }: Story): Promise<void> {
   await member.server.says(RECEIVED);
 }
 
-test(`behind: a member away for ${WRITES_AWAY} writes, ${times} → it is sent the store, its watch goes on`, async (t) => {
-  // A new cluster each time: for 30 s after a store was sent the log is kept.
+test(`lagging member: down for ${WRITES_AWAY} writes, ${times} → it gets a snapshot, and its watch continues`, async (t) => {
+  // Use a new cluster each time, since the log is retained for 30 s after a snapshot is sent.
   for (let run = 0; run < RUNS; run += 1) await tellStory(t, { flags }, sendStore, 1);
 });
 
@@ -60,7 +60,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
 };
 
-test(`two at once: random faults of two members, ${times} → nothing is lost`, async (t) => {
+test(`double fault: random faults on two members at once, ${times} → nothing is lost`, async (t) => {
   await tellStory(t, { flags }, async (story, run) => {
     const { cluster, random, load } = story;
     const names = Object.keys(FAULTS);

@@ -1,9 +1,9 @@
 /**
- * Bytes of a store's file, flipped in turn: the walk over its pages finds it before LMDB is let at
- * the file, or the row's own checksum does, or nobody looks at the byte. Never another row, and
- * never a process that ends.
+ * Flips bits in a store file, one at a time. Each flip must be detected by the page check before
+ * LMDB opens the file, be detected by a row's checksum, or hit an unused byte. It must never yield
+ * a wrong row or crash the process.
  *
- * LONG_SUITE=1 takes every byte, with one of its bits each; BYTES_STRIDE takes one in so many.
+ * LONG_SUITE=1 flips one bit of every byte. BYTES_STRIDE=N restricts that to every Nth byte.
  */
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -22,16 +22,16 @@ import { storeFileIn } from "../harness/store-file.ts";
 const SEED = numberFromEnv("SEED", 1);
 const IS_LONG = process.env["LONG_SUITE"] === "1";
 const STRIDE = numberFromEnv("BYTES_STRIDE", 1);
-/** Short form: bytes that are flipped, and those of them that LMDB is let at. */
+/** In the short suite: how many bytes are flipped, and how many of those files LMDB opens. */
 const WALKED = 4_000;
 const OPENED = 60;
-/** After as many stores a process makes room for another. */
+/** A child process is replaced after it has opened this many stores. */
 const STORES_PER_PROCESS = 1_000;
 const CHILD = join(import.meta.dirname, "../harness/flip-process.ts");
 
 /**
- * Small, and all kinds of pages: trees of depth 1 and 2, a value of several pages, rows of each
- * table that has any, pages that are free.
+ * Creates a small store with every kind of page: trees of depth 1 and 2, a value that spans several
+ * pages, rows in several tables, and free pages.
  */
 async function makeStore(directory: string): Promise<string> {
   const backend = await openLmdbBackend({ directory });
@@ -52,7 +52,7 @@ async function makeStore(directory: string): Promise<string> {
   };
   await write(50, 100, ["auth", "members", "alarm", "lease"]);
   await write(1, 4_500, ["alarm"]);
-  // Nothing is free then, and after two batches little is.
+  // Defragmenting leaves no free pages, and the next two batches free only a few.
   await backend.defragment();
   await write(2, 30, ["lease"]);
   await write(2, 30, ["lease"]);
@@ -70,7 +70,7 @@ function walkFinds(bytes: Buffer): boolean {
   }
 }
 
-describe(`bytes of a store, seed ${SEED}`, () => {
+describe(`store file bit flips, seed ${SEED}`, () => {
   // Thousands of stores are written, and none has to outlive a power cut.
   const memory = existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
   const directory = mkdtempSync(join(memory, "holdfast-bytes-"));
@@ -82,7 +82,7 @@ describe(`bytes of a store, seed ${SEED}`, () => {
   });
   after(() => rmSync(directory, { recursive: true, force: true }));
 
-  /** Bit numbers: one bit of each byte that has a turn. */
+  /** The bit offsets to flip, one for each selected byte. */
   function chosen(): number[] {
     const prng = new Prng(SEED);
     const count = IS_LONG ? Math.ceil(whole.length / STRIDE) : WALKED;
@@ -92,7 +92,7 @@ describe(`bytes of a store, seed ${SEED}`, () => {
     });
   }
 
-  /** Of the bits, those that the walk does not find. */
+  /** The bits whose flip the page check does not detect. */
   function silentOf(bits: readonly number[]): number[] {
     return bits.filter((bit) => {
       const at = Math.floor(bit / 8);
@@ -104,7 +104,7 @@ describe(`bytes of a store, seed ${SEED}`, () => {
     });
   }
 
-  test("store: any byte is flipped → found by the walk, or by a row's checksum, or unused; no process ends, no other row", async (t) => {
+  test("store: any flipped bit → detected or harmless; never a crash or a wrong row", async (t) => {
     const bits = chosen();
     const silent = silentOf(bits);
     const opened = IS_LONG ? silent : silent.slice(0, OPENED);
@@ -129,14 +129,14 @@ describe(`bytes of a store, seed ${SEED}`, () => {
     assert.ok(walked > 0 && counts.found > 0 && counts.same > 0);
   });
 
-  /** The header's magic, version and page size are looked at before the pages are. */
+  /** Whether the bit is in the header's magic, version or page size, which are checked earlier. */
   function isHeadless(bit: number): boolean {
     const at = Math.floor(bit / 8) % PAGE_BYTES;
     const isMeta = bit < 2 * PAGE_BYTES * 8;
     return isMeta && ((at >= 24 && at < 32) || (at >= 48 && at < 52));
   }
 
-  test("store: as it was written → nothing is found", () => {
+  test("store: an undamaged file → passes the page check", () => {
     assert.equal(walkFinds(whole), false);
   });
 });

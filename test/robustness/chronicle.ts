@@ -1,20 +1,20 @@
-/** What all chroniclers together were shown, and what is wrong with those that differ. */
+/** Merges the chroniclers' watches into one history, and diagnoses members that differ. */
 import type { Call, HistoryEvent, Problem, Recorder, WatchRecord } from "../model/history.ts";
 import { sameEvents } from "../model/replay.ts";
 
 type ByRevision = ReadonlyMap<number, readonly HistoryEvent[]>;
 
-/** So far may a revision have gone back, at most. */
+/** The largest revision offset between two histories that is searched for. */
 const SHIFT_MAX = 2_000;
-/** So many revisions in a row are no coincidence. */
+/** This many matching revisions in a row are taken as proof of an offset. */
 const ALIKE_MIN = 10;
 
-/** A member counts its revisions on from an older one than the others. */
+/** A member continues counting from an older revision than the others. */
 export const REVISION_WENT_BACK = "revision went back";
-/** A member lacks the writes of a transaction in which an old revision was read. */
+/** A member lacks the writes of a transaction that also read an old revision. */
 export const TRANSACTION_LACKING = "transaction lacking";
 
-/** The history, and one problem for each member that showed another one. */
+/** Returns the history, and one problem for each member that reported a different one. */
 export function chronicleOf({ watches, calls }: Pick<Recorder, "watches" | "calls">): {
   chronicle: Map<number, readonly HistoryEvent[]>;
   problems: Problem[];
@@ -66,7 +66,7 @@ function readsOldAndWrites({ request }: Call, events: readonly HistoryEvent[]): 
   });
 }
 
-/** By how much the revisions of one history are off, when it is the same otherwise. */
+/** The revision offset between two histories that are otherwise the same, if there is one. */
 function shiftOf(other: ByRevision, chronicle: ByRevision): number | undefined {
   const some = [...other].slice(0, ALIKE_MIN);
   if (some.length < ALIKE_MIN) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Somebody on each member who is shown everything from the beginning: together they tell what
- * happened, and none may tell anything else than the others.
+ * Watches all keys on one member from the first revision. The chroniclers of all members together
+ * give the history, and must agree with each other.
  */
 import type { Endpoint } from "../model/endpoint.ts";
 import type { Recorder, WatchRecord } from "../model/history.ts";
@@ -48,7 +48,7 @@ export class Chronicler {
         const last = response.events.at(-1);
         if (last !== undefined) this.#next = last.pair.modRevision + 1;
         if (!response.isCanceled) return;
-        // What was compacted meanwhile is told by the others.
+        // The other members' chroniclers cover the revisions that were compacted meanwhile.
         this.#next = Math.max(this.#next, response.compactRevision);
         again();
       },
@@ -57,12 +57,12 @@ export class Chronicler {
     this.#close = () => handle.close();
   }
 
-  /** All up to here was shown. */
+  /** All events up to this revision have been received. */
   get revision(): number {
     return this.#next - 1;
   }
 
-  /** Everything has come, so that what did not come was lost. */
+  /** Call this once all events have had time to arrive. Any that are missing count as lost. */
   end(): void {
     if (this.#current !== undefined) {
       this.#current.isOpenAtEnd = this.#current.createdRevision !== undefined;
@@ -70,7 +70,7 @@ export class Chronicler {
     this.drop();
   }
 
-  /** Its member is gone. */
+  /** Stops watching without a completeness check, as when the member is removed. */
   drop(): void {
     this.#isOver = true;
     this.#current = undefined;

@@ -1,8 +1,9 @@
 /**
- * A real process that is killed at random moments under load, and data directories that come back
- * damaged: nothing acknowledged is lost, nothing refused comes back, and nothing wrong is served.
+ * Kills a real process at random moments under load, and restarts it on damaged data directories.
+ * No acknowledged write may be lost, no refused write may appear, and no wrong data may be served.
  *
- * CRASH_RUNS says how often it is killed, SEED when. LONG_SUITE=1 tears the log at every byte.
+ * CRASH_RUNS sets the number of kills, and SEED their timing. LONG_SUITE=1 tears the log at every
+ * byte.
  */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -59,12 +60,12 @@ test(
   },
 );
 
-test("crash: state changed behind the workload's back → each change is found", async () => {
+test("Workload.check: changes that the workload did not make → each is reported", async () => {
   const workload = new Workload(new Prng(SEED), WRITERS);
   const server = await start(UNDER_TEST);
   const client = new TestClient(server.address);
   try {
-    // The load ends with the first server; the second stands for what came back after a crash.
+    // The load ends when the first server is killed. The second is the restart after the crash.
     const load = workload.run(server.address, () => {
       setTimeout(() => server.signal("SIGKILL"), 300);
     });
@@ -75,7 +76,7 @@ test("crash: state changed behind the workload's back → each change is found",
       ports: server.ports,
     });
     try {
-      // From here on nothing is explained by what was under way.
+      // After this check, no in-flight request can explain a change.
       assert.deepEqual(await workload.check(again.address), []);
       const all = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
       const { kvs } = await client.must(METHODS.range, all);
@@ -110,7 +111,9 @@ function entry(i: number): Written {
   return { key: Buffer.from(`k${i}`), value: Buffer.from(`value-${i}-${"v".repeat(i)}`) };
 }
 
-/** What a server on a copy of the data answers for each key; undefined when it did not start. */
+/**
+ * Starts a server on the directory and reads every key. Returns only the log if it cannot start.
+ */
 async function serve(
   dataDirectory: string,
 ): Promise<{ found: Map<string, string>; refusals: string[]; log: string } | { log: string }> {
@@ -136,14 +139,14 @@ async function serve(
   return { found, refusals, log: server.log };
 }
 
-describe("damage", () => {
+describe("damaged data directory", () => {
   let original: string;
   before(async () => {
     const server = await start(UNDER_TEST);
     original = server.dataDirectory;
     const client = new TestClient(server.address);
     for (let i = 0; i < COUNT; i++) await client.must(METHODS.put, entry(i));
-    // At once, before the store has taken the last write from the log.
+    // Kill at once, before the last write is committed from the WAL to the store.
     await server.kill();
     client.close();
   });
@@ -159,7 +162,7 @@ describe("damage", () => {
     }
   }
 
-  test("log: torn at bytes of its last entry → all before it is served (WL-06)", async () => {
+  test("WAL: the last entry is torn → all earlier entries are served (WL-06)", async () => {
     const { frames } = lastWalFile(original);
     const lo = frames.findLast((frame) => frame.type === 2)?.offset;
     const hi = frames.at(-1)?.end;
@@ -189,7 +192,7 @@ describe("damage", () => {
     }
   });
 
-  test("log: a flipped byte before its end → refused with the file's name, nothing served (WL-04)", async () => {
+  test("WAL: a flipped byte before the tail → startup fails and names the file (WL-04)", async () => {
     const { frames } = lastWalFile(original);
     const random = new Prng(SEED);
     const inside = frames.slice(0, -2);
@@ -209,9 +212,9 @@ describe("damage", () => {
     }
   });
 
-  test("store: a flipped byte of a value → refused, or the member does not start; never served", async () => {
+  test("store: a flipped byte in a value → the read or the startup fails; the wrong value is never served", async () => {
     await onCopy(async (directory) => {
-      // A start and an orderly stop bring everything from the log into the store.
+      // A start and a graceful stop commit everything from the WAL to the store.
       const server = await start(UNDER_TEST, { dataDirectory: directory });
       await server.stop();
       const { key, value } = entry(COUNT - 1);
@@ -238,7 +241,7 @@ describe("damage", () => {
   });
 });
 
-/** The store's file that holds these bytes; the log does not count. */
+/** The store file that contains these bytes. WAL files are ignored. */
 function fileWith(directory: string, bytes: Buffer): string | undefined {
   for (const name of readdirSync(directory, { recursive: true, encoding: "utf8" })) {
     const path = join(directory, name);

@@ -1,12 +1,10 @@
-/**
- * Loaded with a member's program, in each of its threads: what `failpoints.ts` put into it calls.
- */
+/** Defines the function that `failpoints.ts` injects calls to. Preloaded in each member thread. */
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
 
 const directory = process.env.HOLDFAST_FAILPOINTS ?? "";
 
-/** Ends the process, as a power cut would, when a file says so; the first who finds it takes it. */
+/** Kills the process if the failpoint's file exists. The first member to rename the file dies. */
 function failpoint(name: string): void {
   const path = join(directory, name);
   if (!existsSync(path)) return;
@@ -17,7 +15,7 @@ function failpoint(name: string): void {
     return;
   }
   process.kill(process.pid, "SIGKILL");
-  // The signal may take a moment, and nothing may happen in it.
+  // The signal may take a moment to arrive, and nothing may run until then.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
 }
 

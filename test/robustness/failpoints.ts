@@ -1,7 +1,7 @@
 /**
- * Places inside a member at which it can be made to end, where no signal from outside would meet
- * it: between a write and its record, before a rename. They have the names of etcd's, and are put
- * into a copy of the sources; the members of a cluster run from that.
+ * Points inside a member at which it can be made to crash, and which an external signal would
+ * rarely hit, such as just before a rename. They are named after etcd's failpoints, and are patched
+ * into a copy of the sources from which the members run.
  */
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,9 +12,9 @@ import { atExit, temporaryDirectory } from "../harness/process.ts";
 export interface Failpoint {
   readonly name: string;
   readonly file: string;
-  /** The statement before which it is. */
+  /** The statement before which the failpoint is inserted. */
   readonly before: string;
-  /** What makes a member come there, where traffic alone does not. */
+  /** The action that makes a member reach the failpoint, if traffic alone does not. */
   readonly way?: "defragment" | "updateMember" | "stayAway";
 }
 
@@ -137,7 +137,7 @@ function patchOf({ name, file, before }: Failpoint): Patch {
 }
 
 export class Failpoints {
-  /** For the cluster whose members have them. */
+  /** Cluster options that make the members run with failpoints. */
   readonly options: { readonly root: string; readonly env: Readonly<Record<string, string>> };
   readonly #copy = new Copy();
   readonly #directory = temporaryDirectory("failpoints");
@@ -150,7 +150,7 @@ export class Failpoints {
     this.options = { root: this.#copy.root, env };
   }
 
-  /** The next member that comes there ends. */
+  /** The next member that reaches the failpoint crashes. */
   arm({ name }: Failpoint): void {
     writeFileSync(join(this.#directory, name), "");
   }
@@ -159,7 +159,7 @@ export class Failpoints {
     return existsSync(join(this.#directory, `${name}.met`));
   }
 
-  /** Whoever comes there later goes on. False: nobody came. */
+  /** Disables the failpoint. Returns whether a member reached it. */
   disarm(point: Failpoint): boolean {
     const path = join(this.#directory, point.name);
     rmSync(path, { force: true });

@@ -1,6 +1,6 @@
 /**
- * Real members with traffic on them, somebody on each who is shown everything, and the verdict on
- * what all of them were told.
+ * A cluster of real processes with traffic, a chronicler on each member, and checks on the recorded
+ * history.
  */
 import type { Prng } from "../../src/base/index.ts";
 import { METHODS } from "../harness/client.ts";
@@ -47,7 +47,7 @@ export class JudgedCluster {
     this.#hidden.delete(member);
   }
 
-  /** From the beginning, so that what it is shown can be compared whole. */
+  /** Watches the member from the first revision, so that its whole history can be compared. */
   watch(member: ClusterMember): void {
     const { recorder } = this.traffic.side;
     this.#chroniclers.set(member, new Chronicler(new ProcessEndpoint(member), recorder));
@@ -58,18 +58,18 @@ export class JudgedCluster {
     this.#chroniclers.delete(member);
   }
 
-  /** Everything that is wrong so far, with no request under way and all members running. */
+  /** Returns all problems so far. No request may be in flight, and all members must be running. */
   async verdict(options: { readonly haveLeasesEnded: boolean }): Promise<Problem[]> {
     const { members } = this.cluster;
     const revisions = await Promise.all(members.map((member) => revisionOf(member)));
     const stores = await Promise.all(members.map((member) => storeOf(member)));
-    // A lease may have ended since.
+    // A lease may have expired since the revisions were read.
     const read = stores.flatMap(({ states }) => [...states.keys()]);
     const endRevision = Math.max(...revisions, ...read);
     const leasesLeft = options.haveLeasesEnded ? await leasesOf(members) : [];
     const differences = await this.#differences(endRevision);
     const late = await this.#untilShown(endRevision);
-    // All at once from here: another may end, and the watches go on being shown it.
+    // No awaits from here on: another lease may expire, and the watches would record its events.
     const { chronicle, problems } = chronicleOf(this.traffic.side.recorder);
     const ending = { leasesLeft, leaseToleranceMs: 0, compactedRevision: 0, stores };
     const found = judge(this.traffic.record(chronicle, endRevision), ending);
@@ -88,10 +88,10 @@ export class JudgedCluster {
     }));
   }
 
-  /** HashKV and the list of members are the same wherever one asks. */
+  /** Checks that HashKV and the member list are the same on all members. */
   async #differences(revision: number): Promise<Problem[]> {
     const { members } = this.cluster;
-    // Another member may have shown this revision a moment before one comes to it.
+    // A member may not have applied this revision yet, though another has reported it.
     await Promise.all(members.map((member) => revisionOf(member)));
     const views = await Promise.all(members.map((member) => viewOf(member, revision)));
     const problems: Problem[] = [];
@@ -115,7 +115,7 @@ export class JudgedCluster {
   }
 }
 
-/** Of a linearizable read on this member: it has caught up with the cluster then. */
+/** The revision of a linearizable read, which also waits for the member to catch up. */
 async function revisionOf(member: ClusterMember): Promise<number> {
   let revision = 0;
   await poll(
@@ -153,7 +153,7 @@ async function viewOf(
   revision: number,
 ): Promise<{ text: string; memberCount: number }> {
   const answer = await client.call(METHODS.hashKv, { revision: BigInt(revision) });
-  // One that has lost writes knows no such revision.
+  // A member that has lost writes does not have this revision.
   const hash = answer.ok
     ? `hash ${answer.value.hash}, compacted ${answer.value.compactRevision}`
     : answer.refusal.message;

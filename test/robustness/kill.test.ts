@@ -1,8 +1,8 @@
 /**
- * Three real processes under load, and what happens to processes: killed, all killed, frozen. After
- * each, nothing acknowledged is lost and all members hold the same.
+ * Kills, stops and freezes members of a three-process cluster under load. After each fault, no
+ * acknowledged write may be lost and all members must hold the same data.
  *
- * ROBUSTNESS_RUNS says how often each happens, SEED to whom.
+ * ROBUSTNESS_RUNS sets how often each fault is injected, and SEED selects the members.
  */
 import { test } from "node:test";
 import { RUNS, SEED, tellStory } from "./story.ts";
@@ -28,7 +28,7 @@ test(`kill: a follower, ${times} → writes go on, it catches up`, async (t) => 
   });
 });
 
-test(`kill: all members at once, ${times} → what was acknowledged is there again`, async (t) => {
+test(`kill: all members at once, ${times} → every acknowledged write survives`, async (t) => {
   await tellStory(t, {}, async ({ cluster }) => {
     const members = cluster.members;
     for (const member of members) member.server.signal("SIGKILL");
@@ -37,7 +37,7 @@ test(`kill: all members at once, ${times} → what was acknowledged is there aga
   });
 });
 
-test(`stop: SIGTERM of the leader, ${times} → every write comes through`, async (t) => {
+test(`stop: SIGTERM of the leader, ${times} → every write succeeds`, async (t) => {
   await tellStory(t, {}, async ({ cluster, load }) => {
     const leader = await cluster.leader();
     await leader.stop();
@@ -49,7 +49,7 @@ test(`stop: SIGTERM of the leader, ${times} → every write comes through`, asyn
 test(`freeze: SIGSTOP of a member for 5 s, ${times} → writes go on, no stale read after it`, async (t) => {
   await tellStory(t, {}, async ({ cluster, load, random }, run) => {
     const leader = await cluster.leader();
-    // The leader first: it wakes in the belief that it still leads.
+    // The leader first, since it resumes believing that it is still the leader.
     const member = run % 2 === 0 ? leader : random.pick(await cluster.followers());
     member.pause();
     const isOver = new Promise((resolve) => setTimeout(resolve, FREEZE_MS));

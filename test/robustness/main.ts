@@ -1,6 +1,6 @@
 /**
- * `npm run robustness`: real members under traffic and faults, each profile for so long; exits with
- * 1 when a judge has something to say, or when fewer than 100 requests a second were answered.
+ * `npm run robustness`: runs each profile on real members with faults, for a given time. Exits with
+ * 1 if a check fails, or if fewer than 100 requests a second were answered.
  */
 import { flagsOf, misused, positive } from "../harness/arguments.ts";
 import { PROFILES } from "../model/profiles.ts";
@@ -9,24 +9,24 @@ import { PROCESS_FAULTS } from "./process-faults.ts";
 import { runProfile } from "./run-profile.ts";
 
 const ANSWERS_PER_SECOND_MIN = 100;
-/** What etcd 3.4.23 is known to do wrong, by the check that finds it. */
+/** Known bugs of etcd 3.4.23, by the check that finds them. */
 const KNOWN_OF_ETCD: ReadonlyMap<string, string> = new Map([
-  // A notification of progress tells a revision whose events were not sent yet.
+  // A progress notification reports a revision whose events have not been sent yet.
   ["watch bookmarkable", "etcd 15220"],
-  // A deletion at the revision of a compaction is not shown to a watch that begins there.
+  // A watch that starts at the compaction revision misses a deletion at that revision.
   ["watch resumable", "etcd 18089"],
-  // Watches that were up to date fall back when the member is sent a snapshot.
+  // Synced watches go back to older revisions when the member receives a snapshot.
   ["watch reliable", "etcd 15271"],
-  // A leader of old ends leases that were renewed under the new one.
+  // A deposed leader revokes leases that were renewed under the new leader.
   ["lease", "etcd 15247"],
-  // After a crash in a compaction a member counts on from an older revision than the others.
+  // After a crash during compaction, a member continues from an older revision than the others.
   [REVISION_WENT_BACK, "etcd 17780"],
-  // Who was asked refuses a transaction that reads what is compacted; the others apply it.
+  // The member that was called rejects a txn that reads a compacted revision; the others apply it.
   [TRANSACTION_LACKING, "etcd 18667"],
 ]);
 /**
- * With one of these a member's revisions are off, and everything that is judged by them follows.
- * The second may follow from the first: stores that lack something are given on to others.
+ * These problems shift a member's revisions, so all other checks fail as a consequence. The first
+ * can cause the second, when an incomplete store is sent to other members.
  */
 const CAUSES: readonly string[] = [TRANSACTION_LACKING, REVISION_WENT_BACK];
 

@@ -1,4 +1,4 @@
-/** Real processes that come and go as members, under load, without a write that fails. */
+/** Adds and removes real member processes under load. No retried write may fail. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterMember } from "../harness/cluster.ts";
@@ -10,7 +10,7 @@ async function grow(story: Story, isLearner: boolean): Promise<void> {
   const { cluster, load } = story;
   let member: ClusterMember;
   if (isLearner) {
-    // A learner refuses clients, so they are told of it when it votes.
+    // A learner rejects client requests, so clients use it only after its promotion.
     member = await cluster.register(true);
     story.hide(member);
     await member.startLearner();
@@ -58,6 +58,6 @@ async function growAndShrink(story: Story): Promise<void> {
 }
 
 test(`membership: 1 -> 3 -> 5 -> 3 -> 1 members, ${times} → no retried write fails (CL-01 CL-05 CL-08)`, async (t) => {
-  // A cluster for each run: every new member's watch is shown all of history, and that is kept.
+  // Use a new cluster for each run, since each new member's watch records the whole history.
   for (let run = 0; run < RUNS; run += 1) await tellStory(t, { members: 1 }, growAndShrink, 1);
 });

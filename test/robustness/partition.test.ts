@@ -1,6 +1,6 @@
 /**
- * Three real processes in network namespaces: one is cut off from its peers, by silence, while
- * clients still reach it. It must neither accept a write nor answer a linearizable read.
+ * Three real processes in network namespaces. One member's peer packets are dropped while clients
+ * can still reach it. It must neither accept a write nor answer a linearizable read.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,10 +15,10 @@ const times = `${RUNS} times under load (seed ${SEED})`;
 /** Longer than an election, so that the other side has a leader by then. */
 const ASK_MS = 2_500;
 
-/** What the member answers while it is alone. */
+/** Checks the member's responses while it is isolated. */
 async function askAlone({ traffic }: Story, member: ClusterMember, run: number): Promise<void> {
   const key = Buffer.from(`alone/${run}`);
-  // It may come through after all, once the member is not alone any more.
+  // Record the put, since it may still be applied after the partition heals.
   const put = { kind: "put", key: key.toString(), value: "x", lease: "0" } as const;
   traffic.side.recorder.call("alone", member.name, kv([put]));
   const options = { deadlineMs: ASK_MS };

@@ -1,4 +1,4 @@
-/** Traffic's way to a real member: requests over gRPC, through a client and codecs of the tests. */
+/** An Endpoint for a real member, which uses the tests' own gRPC client and codecs. */
 import { type Answer, METHODS, type Refusal } from "../harness/client.ts";
 import type { ClusterMember } from "../harness/cluster.ts";
 import type * as m from "../harness/messages.ts";
@@ -18,9 +18,9 @@ import type {
 } from "../model/history.ts";
 
 const HOUR_MS = 3_600_000;
-/** The member was removed for good while somebody still meant to ask it. */
+/** The result of a call to a member whose client has been closed. */
 const IS_GONE: Refusal = { code: 14, message: "the member is gone" };
-/** Refusals that say for sure that nothing was done, and nothing will be. */
+/** Errors that prove that the request had no effect and never will. */
 const NEVER_DONE =
   /has been compacted|future revision|requested lease not found|lease already exists|space exceeded/;
 

@@ -1,4 +1,4 @@
-/** What happens to processes, their network and their disks, one after the other, from a seed. */
+/** Faults on real processes, their network and their disks. A seed picks one after another. */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import { type Failpoint, FAILPOINTS, type Failpoints } from "./failpoints.ts";
 
 export interface ProcessFault {
   readonly name: string;
-  /** Why it cannot be done here, or false. */
+  /** Why the fault cannot be injected here, or false. */
   readonly missing: (site: FaultSite) => string | false;
   readonly strike: (site: FaultSite) => Promise<void>;
 }
@@ -27,7 +27,7 @@ export interface FaultSite {
   readonly prng: Prng;
   readonly lengthMaxMs: number;
   readonly say: (line: string) => void;
-  /** Clients ask this member no more, or again. */
+  /** `hide` stops clients from using a member, and `reveal` lets them use it again. */
   readonly hide: (member: ClusterMember) => void;
   readonly reveal: (member: ClusterMember) => void;
 }
@@ -51,13 +51,13 @@ function network({ network: there }: FaultSite): string | false {
   return there === undefined ? "no network namespaces" : false;
 }
 
-/** More than a member keeps for others, and than lie between two of its snapshots. */
+/** More entries than a member retains for lagging followers, or writes between two snapshots. */
 const ENTRIES_AWAY = 800;
 
-/** What brings a member to a failpoint, where traffic alone does not. */
+/** Actions that make a member reach a failpoint, if traffic alone does not. */
 const WAYS: Readonly<Record<NonNullable<Failpoint["way"]>, (site: FaultSite) => Promise<void>>> = {
   defragment: async (site) => {
-    // It may end meanwhile: no answer is right.
+    // The member may crash meanwhile, so the call is allowed to fail.
     await (await victim(site)).client.call(METHODS.defragment, {});
   },
   updateMember: async (site) => {
@@ -67,7 +67,7 @@ const WAYS: Readonly<Record<NonNullable<Failpoint["way"]>, (site: FaultSite) => 
     const id = status.value.header.memberId;
     await client.call(METHODS.memberUpdate, { id, peerUrls: [peerUrl] });
   },
-  /** Until the log of the others does not go back so far: then a member is sent the store. */
+  /** Keeps a follower down until the log is compacted past it, so that it needs a snapshot. */
   stayAway: async ({ cluster, prng }) => {
     const leader = await cluster.leader();
     const member = prng.pick(cluster.members.filter((other) => other !== leader));
@@ -75,7 +75,7 @@ const WAYS: Readonly<Record<NonNullable<Failpoint["way"]>, (site: FaultSite) => 
     const index = async () => Number((await leader.status())?.raftIndex ?? 0);
     const before = await index();
     await poll("entries", async () => (await index()) > before + ENTRIES_AWAY);
-    // It serves once it has the store, or ends on the way there.
+    // The member either becomes ready after the snapshot or crashes at the failpoint.
     await member
       .launch()
       .ready()
@@ -83,7 +83,9 @@ const WAYS: Readonly<Record<NonNullable<Failpoint["way"]>, (site: FaultSite) => 
   },
 };
 
-/** Whether a member came to `point` in time, and ended there. All run again when it settles. */
+/**
+ * Returns whether a member crashed at `point` in time. All members are running again afterwards.
+ */
 export async function strikeAt(site: FaultSite, point: Failpoint): Promise<boolean> {
   const { cluster, failpoints, lengthMaxMs } = site;
   if (failpoints === undefined) throw new Error("the members run without failpoints");
@@ -158,7 +160,7 @@ export const PROCESS_FAULTS: readonly ProcessFault[] = [
     },
   },
   {
-    /** A cable with a loose contact: whatever is under way is lost, again and again. */
+    /** A flapping link, which repeatedly drops the packets in flight. */
     name: "flap",
     missing: network,
     strike: async (site) => {
@@ -172,7 +174,7 @@ export const PROCESS_FAULTS: readonly ProcessFault[] = [
     },
   },
   {
-    /** So little passes that a queue builds up: delays of half a second, and losses beyond. */
+    /** Limits bandwidth so that a queue builds up: delays of up to 500 ms, and then packet loss. */
     name: "narrow",
     missing: network,
     strike: async (site) => {
@@ -205,7 +207,7 @@ export const PROCESS_FAULTS: readonly ProcessFault[] = [
       smallDisk.fill();
       await length(site);
       smallDisk.free();
-      // It may have ended for want of room, or go on.
+      // The member may or may not have exited because the disk was full.
       if (!member.isRunning) await member.start();
     },
   },
@@ -238,7 +240,7 @@ function shape(prefix: readonly string[], args: readonly string[]): void {
 
 const SMALL_DISK_MEGABYTES = 400;
 
-/** A file system in memory with little room. Needs root. */
+/** A small tmpfs. Needs root. */
 export class SmallDisk {
   readonly path: string;
   #isMounted = true;
@@ -247,7 +249,7 @@ export class SmallDisk {
     this.path = path;
   }
 
-  /** Undefined when that cannot be done here. */
+  /** Returns undefined if it cannot be mounted. */
   static make(): SmallDisk | undefined {
     const path = join(temporaryDirectory("small-disk"), "disk");
     mkdirSync(path);
@@ -259,13 +261,13 @@ export class SmallDisk {
     return disk;
   }
 
-  /** Leaves no room at all. */
+  /** Uses up all free space. */
   fill(): void {
     const { bavail, bsize } = statfsSync(this.path);
     try {
       writeFileSync(join(this.path, "filler"), Buffer.alloc(Number(bavail) * Number(bsize)));
     } catch (error) {
-      // Somebody else was quicker: full is full.
+      // Another writer took some of the space first. The disk is full either way.
       if ((error as NodeJS.ErrnoException).code !== "ENOSPC") throw error;
     }
   }

@@ -1,4 +1,4 @@
-/** A short run of what `npm run robustness` does at length, and the history of its watches. */
+/** A short version of `npm run robustness`, and tests of `chronicleOf`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { UNDER_TEST } from "../harness/process.ts";
@@ -18,7 +18,7 @@ const RUNS = [
 for (const { profile, faults, what } of RUNS) {
   const isMissing = UNDER_TEST === "etcd" && faults.includes("failpoint");
   const skip = isMissing && "etcd is not built with failpoints";
-  test(`profile: ${profile} on three members, ${what} one after the other (seed ${SEED}) → the judges find nothing`, {
+  test(`profile: ${profile} on three members, ${what} one after the other (seed ${SEED}) → all checks pass`, {
     skip,
   }, async (t) => {
     const report = await runProfile({
@@ -36,7 +36,7 @@ for (const { profile, faults, what } of RUNS) {
   });
 }
 
-/** Each member shows its list of values, from revision 2 on. */
+/** Records one watch per member, which delivers its list of values from revision 2 on. */
 function recorded(...members: string[][]): Recorder {
   const recorder = new Recorder(() => 0);
   for (const [at, values] of members.entries()) {
@@ -60,7 +60,7 @@ function recorded(...members: string[][]): Recorder {
   return recorder;
 }
 
-test("chronicle: what members show is one history, and another on one of them is found", () => {
+test("chronicleOf: equal histories are merged, and a member that differs is reported", () => {
   const same = chronicleOf(recorded(["1"], ["1"]));
   assert.deepEqual(same.problems, []);
   assert.equal(same.chronicle.get(2)?.[0]?.pair.value, "1");
@@ -69,8 +69,8 @@ test("chronicle: what members show is one history, and another on one of them is
   assert.deepEqual(other.problems, [{ check: "members differ", text }]);
 });
 
-// etcd 17780: after a crash a member counts on from an older revision; all that follows differs.
-test("chronicle: a member whose revision went back is told from one with other content", () => {
+// etcd 17780: after a crash a member continues from an older revision, so all later ones differ.
+test("chronicleOf: a member whose revision went back → reported as that, not as different content", () => {
   const values = Array.from({ length: 30 }, (_, index) => String(index));
   const back = [...values.slice(0, 10), ...values.slice(12)];
   const { problems } = chronicleOf(recorded(values, back));
@@ -79,8 +79,8 @@ test("chronicle: a member whose revision went back is told from one with other c
   assert.match(problem.text, /^18 revisions from 12 on m2 .*: others showed the same 2 later$/);
 });
 
-// etcd 18667: who was asked refuses it, for what it reads is compacted; the others apply it.
-test("chronicle: what a member lacks was in a transaction that reads an old revision → named", () => {
+// etcd 18667: one member rejects a txn that reads a compacted revision, and the others apply it.
+test("chronicleOf: a member lacks a transaction that read an old revision → reported as that", () => {
   const values = Array.from({ length: 30 }, (_, index) => String(index));
   const recorder = recorded(values, values.toSpliced(10, 1));
   const put = { kind: "put", key: "a", value: "10", lease: "0" } as const;

@@ -1,4 +1,4 @@
-/** Real members under a profile's traffic, with faults, judged as simulated runs are. */
+/** Runs a traffic profile with faults on real members, with the same checks as the simulator. */
 import { Prng } from "../../src/base/index.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
@@ -15,7 +15,7 @@ export interface RunOptions {
   readonly seconds: number;
   readonly seed: number;
   readonly members: number;
-  /** Only these, by name; without, all that can be had here. */
+  /** Names of the faults to use. By default, all that are available here. */
   readonly faults?: readonly string[];
   readonly say: (line: string) => void;
 }
@@ -29,19 +29,21 @@ export interface Report {
   readonly watches: number;
   readonly events: number;
   readonly faults: ReadonlyMap<string, number>;
-  /** Faults that cannot be had here, and why. */
+  /** Faults that are unavailable here, and why. */
   readonly missing: ReadonlyMap<string, string>;
 }
 
 const LENGTH_MAX_MS = 4_000;
 const REST_MAX_MS = 2_000;
-/** Traffic goes on so long after the last fault. */
+/** How long traffic continues after the last fault. */
 const CALM_MS = 1_000;
-/** A leader that was elected meanwhile gives leases their whole time again, and some more. */
+/** Extra wait for lease expiry, since a new leader restarts each TTL and extends it a little. */
 const LEASE_SLACK_MS = 8_000;
-/** Of all clients together while everybody answers: faults, and a busy machine, cost most of it. */
+/** Total request rate on a healthy cluster. Faults and a busy machine reduce it greatly. */
 const ASKED_PER_SECOND = 600;
-/** Who was away for some seconds is sent the store; etcd 3.4 always keeps 5 000 entries. */
+/**
+ * Makes a member that was down for seconds need a snapshot. etcd 3.4 always keeps 5,000 entries.
+ */
 const SNAPSHOT_FLAGS: Readonly<Record<Kind, readonly string[]>> = {
   etcd: ["--snapshot-count", "1000"],
   holdfast: [
@@ -50,7 +52,7 @@ const SNAPSHOT_FLAGS: Readonly<Record<Kind, readonly string[]>> = {
   ],
 };
 
-/** At least a hundred requests a second, and not all clients hung on a member that is frozen. */
+/** Scales a profile to at least 100 requests a second, even while one member is frozen. */
 function forProcesses(profile: Profile): Profile {
   const clients = profile.clients * 4;
   const controllers = profile.controllers * 3;
@@ -129,7 +131,7 @@ class ProfileRun {
     await this.#judged.traffic.stop();
     const hasLeases = this.#judged.traffic.side.profile.leaseClients > 0;
     if (hasLeases) await pause(this.#judged.traffic.leaseMaxMs + LEASE_SLACK_MS);
-    // Their last watches are judged as well.
+    // Include the clients' last watches in the checks.
     this.#judged.traffic.end();
     return this.#report(answered / seconds, await this.#judged.verdict({ haveLeasesEnded: true }));
   }

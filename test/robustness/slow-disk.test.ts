@@ -1,7 +1,6 @@
 /**
- * A member whose disk stalls under load. What is slowed is its file system, which is frozen in
- * bursts: writes and fsyncs hang, the process and its network do not. This is a disk that hangs for
- * moments, not one with few operations a second.
+ * A member's disk stalls under load. Its file system is frozen in bursts, so writes and fsyncs hang
+ * while the process and its network keep running. This models short hangs, not low IOPS.
  */
 import { test } from "node:test";
 import { FrozenDisk } from "../harness/frozen-disk.ts";
@@ -16,7 +15,7 @@ const PAUSE_MS = 100;
 
 test(`slow disk: a member's disk hangs ${STALLS} times for ${STALL_MS} ms, ${times} → ` +
   "writes go on, nothing acknowledged is lost", { skip }, async (t) => {
-  // That of the first member, which leads in even runs and follows in odd ones.
+  // The first member's disk. That member leads in even runs and follows in odd ones.
   const disk = FrozenDisk.make();
   const directoryOf = (name: string): string => `${disk.path}/${name}`;
   const options = { directoryOf: (name: string) => (name === "m1" ? directoryOf(name) : "") };

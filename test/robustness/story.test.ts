@@ -1,4 +1,4 @@
-/** The verdict on a cluster must be able to be no: here each part of it is given a reason. */
+/** Shows that the checks on a real cluster can fail, by provoking each of them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { METHODS } from "../harness/client.ts";
@@ -9,7 +9,7 @@ import { Story } from "./story.ts";
 
 const ALL = { key: Buffer.from("a"), rangeEnd: Buffer.from("z") };
 
-test("story: changes behind the load's back, and answers of what never was → each is found", async () => {
+test("Story: unrecorded writes, impossible responses and unexpected errors → each is reported", async () => {
   const story = new Story(await Cluster.start(UNDER_TEST, { members: 3 }));
   try {
     await story.warm();
@@ -24,13 +24,13 @@ test("story: changes behind the load's back, and answers of what never was → e
     const key = first.key.toString();
     const { recorder } = story.traffic.side;
 
-    // A write that the records know of; nobody knows yet whether it was done.
+    // A recorded write of unknown outcome is accepted.
     recorder.call("late", "m2", kv([{ kind: "put", key, value: "another", lease: "0" }]));
     await client.must(METHODS.put, { key: first.key, value: Buffer.from("another") });
     assert.deepEqual(await story.verdict({ haveLeasesEnded: false }), []);
 
-    // Leases that end while the verdict is made: runs were condemned for a key that went between
-    // the reading of the chronicle and that of the watches.
+    // Leases that end during the verdict. Runs used to fail wrongly when a key was deleted between
+    // reading the chronicle and reading the watches.
     for (let round = 0; round < 10; round += 1) {
       const { id } = await client.must(METHODS.leaseGrant, { ttl: 60n });
       const put = { kind: "put", key: `leased/${round}`, value: "x", lease: String(id) } as const;
@@ -45,12 +45,12 @@ test("story: changes behind the load's back, and answers of what never was → e
       assert.deepEqual(await verdict, [], `round ${round}`);
     }
 
-    // One that they do not know of.
+    // An unrecorded write is reported.
     await client.must(METHODS.put, { key: first.key, value: Buffer.from("a third") });
     const found = await story.verdict({ haveLeasesEnded: false });
     assert.match(found[0]?.text ?? "", /=a third, which nobody asked for/);
 
-    // A client that was told of a revision that nobody has, and one that was refused strangely.
+    // A response with a revision that no member has, and then an unexpected error.
     const lost = kv([{ kind: "put", key: "lost", value: "x", lease: "0" }]);
     const call = recorder.call("told", "m2", lost);
     const results = [{ kind: "put", previous: undefined }] as const;

@@ -1,6 +1,4 @@
-/**
- * What the suites of single faults share: a cluster under load, and the verdict after each fault.
- */
+/** Shared by the single-fault suites: a cluster under load that is checked after each fault. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { Prng } from "../../src/base/index.ts";
@@ -12,15 +10,15 @@ import { JudgedCluster } from "./judged-cluster.ts";
 
 export const RUNS = numberFromEnv("ROBUSTNESS_RUNS", 1);
 export const SEED = numberFromEnv("SEED", 1);
-/** Writes before a fault, so that it meets a cluster at work, and after it, so that it got over. */
+/** Writes before a fault, to ensure load, and after it, to show that the cluster recovered. */
 const WRITES_AROUND = 100;
-/** Writes that do not come through in this time have failed. */
+/** Writes that are not acknowledged within this time count as failed. */
 const WRITES_MS_MAX = 60_000;
-/** What a client may meet while members come and go; anything else is a fault. */
+/** Errors that are expected while members go down and come back. Any other fails the test. */
 const TRANSIENT =
   /^(1|4|8|14) |proposal dropped|context (canceled|deadline)|for learner|primary lessor/;
 
-/** Clients that ask again until they are answered; a compaction would stand in HashKV's way. */
+/** Clients retry until they get a response. Compaction is off, since it would disturb HashKV. */
 const PROFILE = {
   ...profileNamed("mixed"),
   clients: 12,
@@ -57,14 +55,14 @@ export class Story extends JudgedCluster {
     return { acknowledged: (more) => this.#acknowledged(more) };
   }
 
-  /** Resolves when so many more writes were acknowledged. */
+  /** Resolves when `more` further writes have been acknowledged. */
   async #acknowledged(more: number): Promise<void> {
     const wanted = this.#writes.length + more;
     const isDone = async (): Promise<boolean> => this.#writes.length >= wanted;
     await poll(`${more} more writes acknowledged`, isDone, WRITES_MS_MAX);
   }
 
-  /** Before a fault: everyone is at work. */
+  /** Before a fault: starts the traffic and waits until writes succeed. */
   async warm(): Promise<void> {
     this.traffic.start();
     this.#isStarted = true;
@@ -72,7 +70,7 @@ export class Story extends JudgedCluster {
     this.#resetMs = performance.now();
   }
 
-  /** After a fault, all members running: writes come through again, and nothing was lost. */
+  /** After a fault, with all members running: checks that writes succeed and nothing was lost. */
   async settle(what: string): Promise<void> {
     await this.#acknowledged(WRITES_AROUND);
     await this.rest();
@@ -94,7 +92,7 @@ export class Story extends JudgedCluster {
     );
   }
 
-  /** The longest time between two acknowledged writes since the last warming up. */
+  /** The longest gap between two acknowledged writes since the last `warm`. */
   get gapMs(): number {
     let lastMs = this.#resetMs;
     let gapMs = 0;
@@ -107,10 +105,10 @@ export class Story extends JudgedCluster {
   }
 }
 
-/** As the recorder says it of a call that is under way. */
+/** The recorder's error text for a call that is still in flight. */
 const NOT_ANSWERED = "no answer yet";
 
-/** A member's own pace is not to be waited for by the clock: these happen in turn. */
+/** Starts a cluster, then `runs` times applies load, injects the fault and checks the result. */
 export async function tellStory(
   t: TestContext,
   options: Partial<ClusterOptions>,

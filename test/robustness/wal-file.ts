@@ -1,10 +1,10 @@
-/** Just enough of the log's format (WL-02) to find where its records lie. */
+/** A minimal parser of the WAL format (WL-02), for locating records. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { decode, field, schema } from "../harness/proto.ts";
 
 export interface Frame {
-  /** Of the length word. */
+  /** Offset of the length word. */
   readonly offset: number;
   /** Offset after the padding. */
   readonly end: number;

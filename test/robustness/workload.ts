@@ -1,6 +1,6 @@
 /**
- * Clients that write, each to keys of its own, and remember what they were told: after a crash,
- * every key must be explained by what was acknowledged and by the one request that was under way.
+ * Clients that write to their own keys and remember the responses. After a crash, every key must
+ * match either its last acknowledged write or the one request that was in flight.
  */
 import type { Prng } from "../../src/base/index.ts";
 import { type Duplex, METHODS, TestClient } from "../harness/client.ts";
@@ -9,7 +9,7 @@ import type * as m from "../harness/messages.ts";
 /** undefined = the key is not there. */
 interface State {
   readonly value: string | undefined;
-  /** Revision it was acknowledged with; undefined while it is not. */
+  /** The revision of the acknowledged write; undefined if there is none. */
   readonly revision: bigint | undefined;
 }
 
@@ -70,7 +70,7 @@ class Writer {
     return await client.call(METHODS.txn, { success });
   }
 
-  /** Writes until the server is gone; another refusal is a failure. */
+  /** Writes until the server is gone. Throws on any other error. */
   async run(client: TestClient, onAcknowledged: () => void): Promise<void> {
     for (;;) {
       const request = this.#choose();
@@ -95,7 +95,7 @@ class Writer {
     }
   }
 
-  /** Problems of the keys of this writer, as the server has them now; adopts what it finds. */
+  /** Checks this writer's keys against `found`, and then takes `found` as the expected state. */
   check(found: ReadonlyMap<string, { value: string; revision: bigint }>): string[] {
     const problems: string[] = [];
     const { pending } = this;
@@ -116,7 +116,7 @@ class Writer {
       if (isLast && !isPending && now !== undefined && now.revision !== last.revision) {
         problems.push(`${key} has revision ${now.revision}, acknowledged was ${last.revision}`);
       }
-      // A delete of what was not there is seen as applied and as not applied at once.
+      // Deleting a missing key looks the same whether it was applied or not, so it is not counted.
       if (isPending && !isLast) applied++;
       this.acknowledged.set(key, { value: now?.value, revision: now?.revision });
     }
@@ -134,11 +134,11 @@ export interface Load {
   readonly revisionMax: bigint;
 }
 
-/** Writers, a lease client, a compactor and a watch of everything, over many crashes. */
+/** Writers, a lease client, a compactor and a watch on all keys, across many crashes. */
 export class Workload {
   readonly #writers: Writer[];
   readonly #random: Prng;
-  /** Events that a client was shown, by revision, newest run included. */
+  /** The events that the watch received in the latest run, in revision order. */
   #shown: string[] = [];
   #shownRevisionMax = 0n;
   #compactedMax = 0n;
@@ -151,7 +151,9 @@ export class Workload {
     this.#writers = Array.from({ length: writers }, (_, i) => new Writer(`w${i}`, random));
   }
 
-  /** Runs until the server at `address` is gone; tells of the first write that was acknowledged. */
+  /**
+   * Runs until the server at `address` is gone. Calls `onFirst` at the first acknowledged write.
+   */
   async run(address: string, onFirst: () => void): Promise<Load> {
     const client = new TestClient(address);
     const watch = client.watch();
@@ -221,7 +223,7 @@ export class Workload {
     this.#shownRevisionMax = last?.kv?.modRevision ?? 0n;
   }
 
-  /** Everything that is wrong after a restart. */
+  /** Returns the problems found after a restart. */
   async check(address: string): Promise<string[]> {
     const client = new TestClient(address);
     const all = Buffer.from([0]);
@@ -260,7 +262,9 @@ export class Workload {
     ];
   }
 
-  /** What a watch was shown before the crash must be history after it, word for word. */
+  /**
+   * The events that a watch received before the crash must be unchanged in the history after it.
+   */
   async #checkHistory(client: TestClient, revision: bigint): Promise<string[]> {
     const from = this.#compactedMax + 1n;
     const watch: Duplex<m.WatchRequest, m.WatchResponse> = client.watch();
