@@ -1,4 +1,4 @@
-/** Mistakes that implementations of Raft make. */
+/** Mutants with typical bugs of Raft implementations. */
 import type { Mutant } from "./mutant.ts";
 
 const RAFT = "src/raft/raft.ts";

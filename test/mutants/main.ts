@@ -1,6 +1,6 @@
 /**
- * `npm run mutants`: looks for every mutant and prints which were caught, by which check, after how
- * many seeds. Exits with 1 when one lives.
+ * `npm run mutants`: runs every mutant and prints which were caught, by which check, and after how
+ * many seeds. Exits with 1 if one survives.
  */
 import { flagsOf, misused } from "../harness/arguments.ts";
 import { Copy } from "../harness/patched-copy.ts";

@@ -1,4 +1,4 @@
-/** What a member does around the consensus: the disk, reads, proposals, snapshots, leases. */
+/** Mutants in the member code around Raft: the disk, reads, proposals, snapshots and leases. */
 import type { Mutant } from "./mutant.ts";
 
 const ACKNOWLEDGED_EARLY = {

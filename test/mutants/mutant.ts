@@ -1,6 +1,6 @@
 /**
- * Bugs on purpose. A mutant is a patch of the sources, applied to a copy of them. If what watches
- * over Holdfast is worth anything, it finds each of them.
+ * A mutant is a deliberate bug, patched into a copy of the sources. The simulator, the explorer or
+ * a test must catch each of them.
  */
 import type { MemberSettings } from "../../src/member/index.ts";
 import type { Patch } from "../harness/patched-copy.ts";
@@ -8,10 +8,10 @@ import type { Profile } from "../model/profiles.ts";
 import type { FaultKind } from "../sim/faults/kinds.ts";
 import type { TrafficPlan } from "../sim/traffic.ts";
 
-/** How a mutant is looked for. */
+/** The test that is expected to catch a mutant. */
 export type Trial =
   | {
-      /** Simulated clusters, seed after seed; what is not said here the seed chooses. */
+      /** Simulated runs, one seed after another. The seed chooses whatever is not set here. */
       readonly kind: "simulate";
       readonly members?: number;
       readonly simulatedMs?: number;
@@ -22,14 +22,14 @@ export type Trial =
       readonly traffic?: Partial<Omit<TrafficPlan, "changes">>;
       readonly profile?: Partial<Profile>;
     }
-  /** All states of three members' consensus. */
+  /** Exhaustive exploration of the states of three Raft nodes. */
   | { readonly kind: "explore"; readonly scope: string }
-  /** A test of the sources. */
+  /** A test file. */
   | { readonly kind: "test"; readonly file: string };
 
 export interface Mutant {
   readonly name: string;
-  /** What goes wrong, and where it did so before. */
+  /** What goes wrong, and where this bug has occurred before. */
   readonly story: string;
   readonly patches: readonly Patch[];
   readonly trial: Trial;

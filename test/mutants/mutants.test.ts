@@ -1,6 +1,4 @@
-/**
- * All patches still fit the sources, and a few mutants are hunted; `npm run mutants` hunts all.
- */
+/** Checks that all patches still apply, and runs a few mutants. `npm run mutants` runs them all. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +16,7 @@ const HUNTED = [
 ];
 const SEEDS = 40;
 
-test(`mutants: the patches of all ${MUTANTS.length} → fit the sources, each in one place`, () => {
+test(`mutants: the patches of all ${MUTANTS.length} → each matches the sources exactly once`, () => {
   const names = new Set(MUTANTS.map(({ name }) => name));
   assert.equal(names.size, MUTANTS.length, "names are unique");
   for (const { name, patches } of MUTANTS) {
@@ -29,7 +27,7 @@ test(`mutants: the patches of all ${MUTANTS.length} → fit the sources, each in
   }
 });
 
-test("mutants: a patch that does not fit, or fits twice → refused, with the place", () => {
+test("patched: a patch that matches never or twice → throws, naming the file", () => {
   const patch = { file: "a.ts", search: "one", replace: "two" };
   assert.throws(() => patched("nothing", patch), /a\.ts has 0 places with "one", not 1/);
   assert.throws(() => patched("one one", patch), /a\.ts has 2 places/);

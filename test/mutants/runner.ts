@@ -1,4 +1,4 @@
-/** One mutant after the other: patched into a copy, and looked for in a process of its own. */
+/** Patches one mutant into a copy of the sources, and runs its trial in a child process. */
 import { spawn } from "node:child_process";
 import type { Copy } from "../harness/patched-copy.ts";
 import type { Mutant } from "./mutant.ts";
@@ -13,7 +13,7 @@ export interface Hunt {
 export interface HuntOptions {
   readonly firstSeed: number;
   readonly seeds: number;
-  /** What takes longer is given up, and not caught. */
+  /** A trial that takes longer is killed, and the mutant counts as not caught. */
   readonly minutesMax: number;
 }
 
@@ -30,7 +30,7 @@ export async function hunt(copy: Copy, mutant: Mutant, options: HuntOptions): Pr
 
 function runTrial(copy: Copy, { name }: Mutant, options: HuntOptions): Promise<Found> {
   const { firstSeed, seeds, minutesMax } = options;
-  // As `npm run sim` does it: what simulations allocate dies young.
+  // A large young generation, as in `npm run sim`: most simulator objects are short-lived.
   const flags = ["--max-semi-space-size=64"];
   const args = [...flags, "test/mutants/trial.ts", name, String(firstSeed), String(seeds)];
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;

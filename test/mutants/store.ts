@@ -1,4 +1,4 @@
-/** The state and its file: what is written when, applied how often, compacted to where. */
+/** Mutants in the store: commit order, applying entries, and compaction. */
 import type { Mutant } from "./mutant.ts";
 
 const MEDIUM = "src/backend/memory-backend.ts";

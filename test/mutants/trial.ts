@@ -15,7 +15,7 @@ export interface Found {
   /** Name of the check, or of the test. */
   readonly check: string;
   readonly text: string;
-  /** Seeds that it took, or states, or tests. */
+  /** How many seeds, states or test files were tried. */
   readonly tried: string;
 }
 
@@ -66,7 +66,7 @@ function explored(scope: string): Found {
 }
 
 function tested(file: string): Found {
-  // The test runner tells its children that they are its children.
+  // Without this variable, the child test runner does not act as a child of ours.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const result = spawnSync(process.execPath, ["--test", file], { encoding: "utf8", env });
   const text = /^✖ .*$/m.exec(result.stdout)?.[0] ?? "";

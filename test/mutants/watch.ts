@@ -1,4 +1,4 @@
-/** Watches: what is shown, when, and after what. */
+/** Mutants in watches: which events are delivered, and in which order. */
 import type { Mutant } from "./mutant.ts";
 
 const HUB = "src/watch/hub.ts";
