@@ -1,10 +1,10 @@
 /**
- * Every state that three members can reach in so many steps, whatever order messages come in,
- * whichever are lost or come twice, and whoever crashes: breadth first, each state once. In each,
- * what Raft promises is checked (thesis, figure 3.2).
+ * A breadth-first search of every state that three Raft nodes can reach in a bounded number of
+ * steps, with any message order, loss, duplication and crashes. Each state is visited once and
+ * checked against Raft's safety properties (thesis, figure 3.2).
  *
- * A message on the wire may be delivered at any later time or never. Those that change nothing any
- * more, since their receiver has left their term or their question behind, are taken off.
+ * A message in flight may be delivered at any later time, or never. Messages that can no longer
+ * have an effect, because the receiver's term or role has moved on, are dropped.
  */
 import { type Message, MessageType } from "../../src/wire/index.ts";
 import {
@@ -19,14 +19,14 @@ import {
 
 export interface ExploreOptions extends LocalOptions {
   readonly depthMax: number;
-  /** States after which it gives up. */
+  /** The search stops after this many states. */
   readonly statesMax: number;
-  /** Wall time after which it gives up. */
+  /** The search stops after this much wall time. */
   readonly secondsMax: number;
   readonly termMax: number;
   readonly proposalsMax: number;
   readonly crashesMax: number;
-  /** Messages that come once more. */
+  /** How many messages may be delivered twice. */
   readonly duplicatesMax: number;
   readonly beatsMax: number;
 }
@@ -48,9 +48,9 @@ interface State {
   /** Ids of messages, ascending. */
   readonly wire: readonly number[];
   readonly left: Budget;
-  /** By term: the position of who led it. */
+  /** By term: the leader's index in `locals`. */
   readonly leaders: readonly (number | undefined)[];
-  /** The longest log that any member took for committed. */
+  /** The longest log prefix that any member has considered committed. */
   readonly committed: readonly string[];
   readonly parent: State | undefined;
   readonly action: string;
@@ -141,7 +141,7 @@ class Explorer {
     const { left, locals } = state;
     for (const [at, { view }] of locals.entries()) {
       if (this.#breach !== undefined) return;
-      // All are alike at first, so that it does not matter who begins.
+      // With empty disks the members are symmetric, so only the first needs to campaign first.
       const isAlike = this.#options.disks.length === 0;
       const mayStand = state.parent !== undefined || at === 0 || !isAlike;
       if (view.role !== "leader" && view.term < this.#options.termMax && mayStand) {
@@ -235,7 +235,7 @@ class Explorer {
     return [...ids].filter(isAlive).sort((a, b) => a - b);
   }
 
-  /** What is known of the past after a step of the member at `at`, and whether it may be so. */
+  /** Updates `leaders` and `committed` after a step of member `at`, and checks the invariants. */
   #checked(
     state: State,
     locals: readonly LocalState[],
@@ -285,10 +285,10 @@ class Explorer {
   }
 }
 
-/** Whether the message changes nothing any more, whatever comes. */
+/** Whether the message can never again have an effect on its receiver. */
 function isDead({ type, term }: Message, { role, term: own }: View): boolean {
   if (term !== own) return term < own;
-  // Who is no candidate of its term will not be one again, nor will a follower lead it.
+  // Within one term, a non-candidate never becomes a candidate, and a follower never leads.
   if (type === MessageType.VOTE_RESP) return role !== "candidate";
   const isToLeader = type === MessageType.APP_RESP || type === MessageType.HEARTBEAT_RESP;
   return isToLeader && role === "follower";

@@ -1,7 +1,7 @@
 /**
- * One member's consensus as a machine of few states: what it has been told, in order, decides what
- * it is. States that look alike in everything that matters are one, so that a cluster's state is
- * three small numbers and what is on the wire, and each step of each member is computed only once.
+ * One Raft node as a finite state machine, whose state is determined by its sequence of inputs.
+ * Equivalent states are merged, so that a cluster state is three small numbers plus the messages in
+ * flight, and each transition of each node is computed only once.
  */
 import { Prng } from "../../src/base/index.ts";
 import {
@@ -37,7 +37,7 @@ export interface View {
   readonly term: number;
   /** Term and content of each entry, from FIRST_INDEX + 1 on. */
   readonly log: readonly string[];
-  /** Entries of `log` that it takes for committed. */
+  /** How many entries of `log` the member considers committed. */
   readonly committed: number;
   /** Writes that have not reached the disk. */
   readonly pendingWrites: number;
@@ -53,7 +53,7 @@ export interface LocalState {
 export interface LocalStep {
   readonly next: LocalState;
   readonly sent: readonly Message[];
-  /** What a correct member never shows. */
+  /** A failed assertion or other violation; undefined for a correct member. */
   readonly breach: string | undefined;
 }
 
@@ -63,7 +63,7 @@ export interface LocalOptions {
   readonly preVote: boolean;
   /** Entry bytes in one append; at least one entry always goes. */
   readonly appendBytesMax: number;
-  /** What members find on their disks at first, by position; missing = nothing. */
+  /** The initial disk contents, by member index. A missing one is empty. */
   readonly disks: readonly StartDisk[];
 }
 
@@ -73,7 +73,7 @@ export interface StartDisk {
   readonly log: readonly (number | { readonly term: number; readonly change: ConfChangeV2 })[];
   /** How many of them are known to be committed, and are applied. */
   readonly applied?: number;
-  /** What holds then; missing = all three are voters. */
+  /** The configuration after those entries. By default all three are voters. */
   readonly config?: {
     readonly voters: readonly bigint[];
     readonly votersOutgoing: readonly bigint[];
@@ -132,7 +132,7 @@ function breachOf(run: () => void): string | undefined {
   }
 }
 
-/** A member being run through its inputs. */
+/** Replays a sequence of inputs on a fresh RawNode. */
 class Run {
   sent: Message[] = [];
   evidence: string[] = [];
@@ -141,7 +141,7 @@ class Run {
   readonly #storage: Log;
   #node: RawNode;
   #writes: StorageMessage[] = [];
-  /** Answers to its candidacy, which the node keeps to itself. */
+  /** Vote responses of the current campaign, which the node does not expose. */
   #votes = new Set<string>();
 
   constructor(id: bigint, options: LocalOptions) {
@@ -217,7 +217,7 @@ class Run {
     }
   }
 
-  /** A change that holds is not forgotten: it is durable with the state that it is part of. */
+  /** Applies configuration changes. They are durable at once, together with the applied index. */
   #apply(work: StorageMessage): void {
     for (const entry of work.entries) {
       const change = decodeChange(entry);
@@ -265,7 +265,7 @@ class Run {
     };
   }
 
-  /** Equal for two members that will do the same from now on, whatever happens. */
+  /** Equal for two states that behave the same on all future inputs. */
   get key(): string {
     const { raft } = this.#node;
     const { log, tracker } = raft;
@@ -290,7 +290,7 @@ class Run {
 /** What survives a crash. */
 class Log extends MemoryStorage {
   confState: ConfState;
-  /** Of the last change of the configuration that holds. */
+  /** Index of the last configuration change that was applied. */
   applied: number;
   #saved = "";
 

@@ -1,6 +1,6 @@
 /**
- * `npm run explore`: every state of three members up to a
- * depth. Says how many there are; exits with 1 when one of them breaks a promise of Raft.
+ * `npm run explore`: explores every state of three members up to a depth, and prints the number of
+ * states. Exits with 1 if a state violates one of Raft's safety properties.
  */
 import { flagsOf, misused } from "../harness/arguments.ts";
 import { explore, type ExploreOptions } from "./explorer.ts";

@@ -1,4 +1,4 @@
-/** What may happen in an exploration: small enough to see everything, large enough to go wrong. */
+/** Bounds of an exploration: small enough to be exhaustive, and large enough to expose bugs. */
 import { ConfChangeTransition } from "../../src/raft/index.ts";
 import type { ExploreOptions } from "./explorer.ts";
 
@@ -19,7 +19,7 @@ const NOTHING = {
   disks: [],
 };
 
-/** Two of three members are to go at once: for a while both majorities are needed. */
+/** Removes two of three members at once, which requires joint consensus. */
 const LEAVING = {
   term: 2,
   change: {
@@ -30,9 +30,9 @@ const LEAVING = {
 };
 
 export const SCOPES: readonly Scope[] = [
-  /** Votes: members that crash and forget, candidates at the same time, answers that come twice. */
+  /** Votes: crashes, concurrent candidates and duplicated messages. */
   { name: "votes", options: { ...NOTHING, termMax: 3, crashesMax: 2, duplicatesMax: 1 } },
-  /** Logs: two leaders of old have left entries that nobody else has (thesis 3.6.2). */
+  /** Logs: two former leaders each hold an entry that no other member has (thesis 3.6.2). */
   {
     name: "logs",
     options: {
@@ -46,7 +46,7 @@ export const SCOPES: readonly Scope[] = [
       ],
     },
   },
-  /** Joint configurations: one member knows that it holds, one has the change, one has not. */
+  /** Joint consensus: one member has applied the change, one has it in its log, one lacks it. */
   {
     name: "joint",
     options: {
@@ -65,12 +65,12 @@ export const SCOPES: readonly Scope[] = [
       ],
     },
   },
-  /** Writes that are lost with the member before they reach its disk. */
+  /** Writes that a crash loses before they reach the disk. */
   {
     name: "writes",
     options: { ...NOTHING, termMax: 2, proposalsMax: 1, crashesMax: 1, separateWrites: true },
   },
-  /** Everything at once, not as deep. */
+  /** All kinds of events together, to a smaller depth. */
   {
     name: "mixed",
     options: {
