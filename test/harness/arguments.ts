@@ -1,15 +1,15 @@
-/** The command lines of the programs that test: their flags, `--help`, and what is wrong. */
+/** Flag parsing, `--help` and usage errors for the test programs. */
 import { parseArgs, type ParseArgsConfig } from "node:util";
 
 type Options = NonNullable<ParseArgsConfig["options"]>;
 
-/** Prints what is wrong and how it is called, and ends with 2. */
+/** Prints the error and the usage, and exits with 2. */
 export function misused(message: string, usage: string): never {
   console.error(`${message}\n\n${usage}`);
   process.exit(2);
 }
 
-/** `--help` prints `usage` and ends with 0; an unknown flag ends with 2. */
+/** `--help` prints `usage` and exits with 0. An unknown flag exits with 2. */
 export function flagsOf<T extends Options>(options: T, usage: string) {
   if (process.argv.slice(2).some((arg) => arg === "--help" || arg === "-h")) {
     console.log(usage);

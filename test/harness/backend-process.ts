@@ -1,4 +1,4 @@
-/** The processes that lmdb-backend.test.ts starts, to be killed, starved or fed damaged files. */
+/** The child process of lmdb-backend.test.ts, which is killed or given a full or damaged disk. */
 import { createHash } from "node:crypto";
 import { openLmdbBackend, TABLES } from "../../src/backend/index.ts";
 
@@ -38,7 +38,7 @@ async function full(): Promise<void> {
   console.log("closed");
 }
 
-/** Batches of 100 rows for ever; prints the number of each one that is durable. */
+/** Writes batches of 100 rows forever, and prints the number of each once it is durable. */
 async function write(): Promise<void> {
   const backend = await openLmdbBackend({ directory });
   for (let batch = backend.applied.index; ; batch += 1) {
@@ -52,7 +52,7 @@ async function write(): Promise<void> {
   }
 }
 
-/** A defragmentation, then one more row; prints what became of each, and ends without a close. */
+/** Defragments, then writes one more row. Prints both outcomes, and exits without closing. */
 async function defragment(): Promise<void> {
   const backend = await openLmdbBackend({ directory });
   const outcomeOf = (work: Promise<void>): Promise<string> =>

@@ -1,7 +1,6 @@
 /**
- * The thread behind caught-up-watch.ts: asks every voter what it has applied, and tells at each
- * sample how far the majority that is least behind is behind. It does nothing else, so that what it
- * sees is as old as it says.
+ * The worker thread of caught-up-watch.ts. It polls every voter's applied index, and samples the
+ * lag of the most up-to-date majority. It does nothing else, so that its timestamps are accurate.
  */
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { METHODS, TestClient } from "./client.ts";
@@ -9,28 +8,28 @@ import type { CaughtUpReport, WatchedVoter } from "./caught-up-watch.ts";
 
 const SAMPLE_MS = 10;
 /**
- * A voter that does not answer for so long is down. It is an election timeout: the members
- * themselves do not think otherwise of it before.
+ * A voter that does not respond for this long counts as down. This is the election timeout, before
+ * which the members do not consider it down either.
  */
 const ANSWER_MS_MAX = 1_000;
-/** After a longer pause of this thread nothing is known until all were asked again. */
+/** After a longer pause of this thread, samples are void until every voter was polled again. */
 const LATE_MS = 100;
 
 interface Voter extends WatchedVoter {
   readonly client: TestClient;
-  /** When the question was put that is not answered yet. */
+  /** When the pending request was sent. */
   askedMs: number | undefined;
   applied: bigint;
-  /** How long something had been committed that it had not applied, when it was asked last. */
+  /** At the last poll: how long the oldest entry that it had not applied had been committed. */
   behindMs: number;
-  /** When the question was put that was answered last. */
+  /** When the last answered request was sent. */
   answeredAskedMs: number;
   isUp: boolean;
 }
 
 const port = parentPort as MessagePort;
 const report: CaughtUpReport = { behindMs: [], voids: 0 };
-/** What any voter was first seen to know as committed, and when; ascending. */
+/** Commit indexes and when each was first seen on any voter, in ascending order. */
 const commits: { readonly atMs: number; readonly index: bigint }[] = [];
 let tickMs = performance.now();
 let lateMs = tickMs;
@@ -72,7 +71,7 @@ function behindOf({ isUp, askedMs, behindMs }: Voter, nowMs: number): number {
 }
 
 function sample(nowMs: number): void {
-  // What was asked before a pause of this thread may have been answered long before now.
+  // A response to a request from before this thread's pause may be long out of date.
   if (voters.some(({ isUp, answeredAskedMs }) => isUp && answeredAskedMs < lateMs)) {
     report.voids += 1;
     return;
@@ -88,7 +87,7 @@ const timer = setInterval(() => {
   tickMs = nowMs;
   for (const voter of voters) if (voter.askedMs === undefined) void ask(voter);
   if (isKnown) return sample(nowMs);
-  // It begins when all three are known to have caught up.
+  // Sampling begins once all voters are known to have caught up.
   isKnown = voters.every((voter) => behindOf(voter, nowMs) === 0);
   if (isKnown) port.postMessage("begun");
 }, SAMPLE_MS);

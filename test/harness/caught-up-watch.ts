@@ -1,9 +1,9 @@
 /**
- * How many voters are up and caught up, sampled each 10 ms by a thread of its own.
+ * Samples every 10 ms, on a worker thread, whether a majority of voters is up and caught up.
  *
- * A voter is up while it answers within an election timeout; a refused question makes it down at
- * once. It is behind by as long as something had been committed, when it was asked, that its answer
- * does not show as applied; committed as any voter was seen to know it.
+ * A voter is up while it responds within an election timeout. A failed request marks it down at
+ * once. Its lag is how long the oldest entry that it has not applied had been committed when it was
+ * polled. An entry counts as committed from when any voter first reported it.
  */
 import { Worker } from "node:worker_threads";
 
@@ -14,9 +14,9 @@ export interface WatchedVoter {
 }
 
 export interface CaughtUpReport {
-  /** At each sample: how far behind was the last voter of the majority that was least behind. */
+  /** Per sample: the largest lag within the most up-to-date majority. */
   readonly behindMs: number[];
-  /** Samples that say nothing, since the thread itself had been kept waiting. */
+  /** Samples that were discarded because the sampling thread itself was delayed. */
   voids: number;
 }
 
@@ -27,7 +27,7 @@ export class CaughtUpWatch {
     this.#worker = worker;
   }
 
-  /** Settles when all have been seen caught up, and the samples begin. */
+  /** Resolves when all voters have caught up and sampling begins. */
   static async begin(voters: readonly WatchedVoter[]): Promise<CaughtUpWatch> {
     const worker = new Worker(new URL("./caught-up-thread.ts", import.meta.url), {
       workerData: voters.map(({ name, address }) => ({ name, address })),

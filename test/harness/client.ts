@@ -1,6 +1,6 @@
 /**
- * A small gRPC client for tests, on @grpc/grpc-js: a peer that is not ours. Answers and refusals
- * are both values, so that a test can compare them.
+ * A small gRPC client for tests, built on @grpc/grpc-js so that it is independent of our code.
+ * Responses and errors are both returned as values, so that a test can compare them.
  */
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
@@ -74,7 +74,7 @@ function refusalOf(error: ServiceError): Refusal {
   return { code: error.code, message: error.details };
 }
 
-/** One bidirectional stream: what came, in order, and who waits for it. */
+/** A bidirectional stream that collects its responses in order, and lets a test wait for them. */
 export class Duplex<Q extends object, R extends object> {
   readonly received: R[] = [];
   /** Set when the stream is over; code 0 for an orderly end. */
@@ -91,7 +91,7 @@ export class Duplex<Q extends object, R extends object> {
       this.#notify();
     });
     stream.on("error", () => {
-      // The status says it too.
+      // The "status" event reports the same error.
     });
     stream.on("status", (status: { code: number; details: string }) => {
       this.status = { code: status.code, message: status.details };
@@ -162,7 +162,7 @@ export class TestClient {
       "grpc.max_send_message_length": RECEIVE_BYTES_MAX,
       "grpc.use_local_subchannel_pool": 1,
       "grpc.enable_retries": 0,
-      // A server that was started again is found soon.
+      // Reconnect quickly after a server restart.
       "grpc.initial_reconnect_backoff_ms": 50,
       "grpc.max_reconnect_backoff_ms": 250,
     });
@@ -192,7 +192,7 @@ export class TestClient {
     });
   }
 
-  /** The answer, or an exception that names the refusal. */
+  /** Returns the response, or throws with the error's code and message. */
   async must<Q extends object, R extends object>(
     method: Method<Q, R>,
     request: Part<Q>,
@@ -223,7 +223,7 @@ export class TestClient {
     return this.#duplex(keepAlive, metadata);
   }
 
-  /** Server streaming: everything that came, and how it ended. */
+  /** Server streaming: returns all messages and the final status. */
   #collect<Q extends object, R extends object>(
     method: Method<Q, R>,
     request: Part<Q>,
@@ -234,7 +234,7 @@ export class TestClient {
     return new Promise((resolve) => {
       stream.on("data", (chunk: Buffer) => messages.push(decode(method.response, chunk)));
       stream.on("error", () => {
-        // The status says it too.
+        // The "status" event reports the same error.
       });
       stream.on("status", (status: { code: number; details: string }) => {
         resolve({ messages, status: { code: status.code, message: status.details } });
@@ -250,7 +250,7 @@ export class TestClient {
     return this.#collect(method("Maintenance/Snapshot", m.Empty, m.SnapshotResponse), {});
   }
 
-  /** Nothing may be asked any more. */
+  /** A closed client must not be called. */
   get isClosed(): boolean {
     return this.#isClosed;
   }

@@ -1,7 +1,6 @@
 /**
- * Clusters of processes: real etcd and Holdfast, started alike from the same flags. A member can be
- * killed, stopped, frozen, wiped and started again; members can be added and removed. Everything
- * waits for what happens, and nothing outlives the test.
+ * Clusters of real etcd or Holdfast processes, started with the same flags. Members can be killed,
+ * stopped, frozen, wiped, restarted, added and removed. No process outlives the test.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -31,15 +30,15 @@ export interface ClusterOptions {
   readonly series?: EtcdSeries;
   readonly network?: Network;
   readonly token?: string;
-  /** Equal on both kinds; defaults as etcd's, 100 and 1000. */
+  /** The same for etcd and Holdfast. The defaults are etcd's, 100 and 1000. */
   readonly heartbeatMs?: number;
   readonly electionMs?: number;
-  /** More flags, after ours. */
+  /** Extra flags, appended to the harness's own. */
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   /** Parent of a member's data directory, by its name. */
   readonly directoryOf?: (name: string) => string;
-  /** Of a copy of the sources from which Holdfast is run. */
+  /** The root of a copy of the sources from which Holdfast is run. */
   readonly root?: string;
 }
 
@@ -116,7 +115,7 @@ export class ClusterMember {
     return this.#server;
   }
 
-  /** A client of this member alone, kept over its restarts. */
+  /** A client connected only to this member. It is reused across restarts. */
   get client(): TestClient {
     this.#client ??= new TestClient(this.address);
     return this.#client;
@@ -144,7 +143,7 @@ export class ClusterMember {
     await this.launch().ready(deadlineMs);
   }
 
-  /** Starts a learner and waits until it answers; it refuses what /health asks for. */
+  /** Starts a learner and waits until it answers Status. A learner fails the /health check. */
   async startLearner(): Promise<void> {
     const server = this.launch();
     await poll(
@@ -161,7 +160,7 @@ export class ClusterMember {
     return await this.server.kill();
   }
 
-  /** SIGTERM, and the end awaited. */
+  /** Sends SIGTERM and waits for the exit. */
   async stop(): Promise<Exit> {
     return await this.server.stop();
   }
@@ -174,7 +173,7 @@ export class ClusterMember {
     this.server.signal("SIGCONT");
   }
 
-  /** The data directory is gone, as with a lost disk. The process must have ended. */
+  /** Deletes the data directory, as if the disk were lost. The process must have exited. */
   wipe(): void {
     if (this.isRunning) throw new Error(`${this.name} is running`);
     rmSync(this.dataDirectory, { recursive: true, force: true });
@@ -186,7 +185,7 @@ export class ClusterMember {
     return answer.ok ? answer.value : undefined;
   }
 
-  /** Waits for an answer: one that was just started, or met a fault, may need a moment. */
+  /** Retries, since a member that has just started or had a fault may not respond at once. */
   async id(): Promise<bigint> {
     let id: bigint | undefined;
     await poll(`${this.name} answers`, async () => {
@@ -221,7 +220,7 @@ export class Cluster {
     this.#network = options.network ?? new LoopbackNetwork();
   }
 
-  /** A new cluster whose members all serve. */
+  /** Starts a new cluster and waits until all members are ready. */
   static async start(kind: Kind, options: ClusterOptions): Promise<Cluster> {
     const cluster = new Cluster(kind, options);
     try {
@@ -272,7 +271,7 @@ export class Cluster {
     });
   }
 
-  /** Those that belong to the cluster now, whether they run or not. */
+  /** The current members, whether they are running or not. */
   get members(): readonly ClusterMember[] {
     return this.#members;
   }
@@ -291,7 +290,7 @@ export class Cluster {
     return member;
   }
 
-  /** The member that says that it leads, in the newest term of those who answer. */
+  /** Waits for a member that reports itself as leader in the highest term that any reports. */
   async leader(deadlineMs = LEADER_MS_MAX): Promise<ClusterMember> {
     let found: ClusterMember | undefined;
     await poll(
@@ -324,7 +323,7 @@ export class Cluster {
     return this.running.filter((member) => member !== leader);
   }
 
-  /** Asks the running members in turn until one agrees; a leader may be on its way. */
+  /** Tries the running members in turn until one succeeds, since there may be no leader yet. */
   async #reconfigure<T>(what: string, ask: (client: TestClient) => Promise<T | string>) {
     const giveUpAt = performance.now() + MEMBERSHIP_MS_MAX;
     for (let attempt = 0; ; attempt += 1) {
@@ -344,7 +343,7 @@ export class Cluster {
     return answer.ok ? answer.value.members : undefined;
   }
 
-  /** Tells the cluster of a new member and makes it, without starting it. */
+  /** Calls MemberAdd and returns the new member, without starting it. */
   async register(isLearner: boolean, kind = this.kind): Promise<ClusterMember> {
     const name = this.#nextName();
     const place = await this.#network.place();
@@ -352,7 +351,7 @@ export class Cluster {
     const list = await this.#reconfigure(`add ${name}`, async (client) => {
       const answer = await client.call(METHODS.memberAdd, { peerUrls, isLearner });
       if (answer.ok) return answer.value.members;
-      // An earlier attempt may have come through without its answer.
+      // An earlier attempt may have succeeded although its response was lost.
       const members = await this.#list(client);
       if (members?.some((member) => member.peerUrls.includes(peerUrls[0] ?? "")) === true) {
         return members;
@@ -367,7 +366,7 @@ export class Cluster {
     return member;
   }
 
-  /** HashKV is the same on all, once each has what the others have. */
+  /** Asserts that HashKV is the same on all members, once each has caught up. */
   async assertAlike(): Promise<void> {
     const hashes = new Set<string>();
     for (const { client } of this.members) {
@@ -378,7 +377,7 @@ export class Cluster {
     assert.equal(hashes.size, 1, [...hashes].join(", "));
   }
 
-  /** A new voter that serves. */
+  /** Adds a voter, starts it and waits until it is ready. */
   async add(): Promise<ClusterMember> {
     const member = await this.register(false);
     await member.start(MEMBERSHIP_MS_MAX);
@@ -391,7 +390,7 @@ export class Cluster {
     return member;
   }
 
-  /** Asks again while the learner is behind. */
+  /** Retries while the learner is behind. */
   async promote(member: ClusterMember): Promise<void> {
     const id = await member.id();
     await this.#reconfigure(`promote ${member.name}`, async (client) => {
@@ -404,7 +403,7 @@ export class Cluster {
     await member.server.ready(MEMBERSHIP_MS_MAX);
   }
 
-  /** Removes by id, so that a lost member can be removed; a running one ends by itself. */
+  /** Removes by ID, so that a lost member can be removed. A running member exits by itself. */
   async remove(member: ClusterMember, id: bigint): Promise<void> {
     await this.#reconfigure(`remove ${member.name}`, async (client) => {
       const answer = await client.call(METHODS.memberRemove, { id });

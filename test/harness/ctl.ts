@@ -1,4 +1,4 @@
-/** `holdfast ctl` inside this process: no start to wait for, and its output in hand. */
+/** Runs `holdfast ctl` in this process, which avoids the startup time, and captures its output. */
 import { userLines } from "../../src/base/index.ts";
 import { type CliIo, startChild } from "../../src/cli/index.ts";
 import { runCtl } from "../../src/ctl/index.ts";
@@ -9,9 +9,9 @@ export interface CtlOptions {
   readonly env?: Readonly<Record<string, string>>;
   readonly isTerminal?: boolean;
   readonly password?: string;
-  /** Types at the terminal, from when the command listens. */
+  /** Simulates typing at the terminal. Called when the command starts listening for keys. */
   readonly typed?: (type: (text: string) => void) => void;
-  /** When stdin, read as lines, comes to its end; else at once. */
+  /** When stdin is read as lines, it ends once this resolves. By default it ends at once. */
   readonly endsAfter?: Promise<void>;
 }
 
@@ -21,7 +21,7 @@ export interface CtlResult {
   readonly stderr: string;
 }
 
-/** A command that runs. */
+/** A running command. */
 export class CtlRun {
   readonly ended: Promise<CtlResult>;
   readonly #out: Buffer[] = [];

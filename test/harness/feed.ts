@@ -1,16 +1,16 @@
-/** One process that works off lines of its standard input, and says what each came to. */
+/** A child process that handles lines from its standard input, and reports an outcome for each. */
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 
 export interface Feed {
-  /** A TypeScript file, and what it is called with. */
+  /** A TypeScript file and its arguments. */
   readonly program: string;
   readonly args: readonly string[];
 }
 
 /**
- * The process answers `<line> <outcome>`, or several of these, of which the last counts. A line
- * that is missing from what comes back was never begun: the process ended before.
+ * The process prints `<line> <outcome>` one or more times per line, and the last one counts. A line
+ * is missing from the result if the process exited before it began that line.
  */
 export async function feed(
   { program, args }: Feed,
@@ -27,7 +27,7 @@ export async function feed(
   return outcomes;
 }
 
-/** The other side: answers each line of standard input in turn; `failed` for what is thrown. */
+/** The child's side: answers each line of standard input in turn, with `failed` if it throws. */
 export async function answerEach(answer: (line: string) => Promise<string>): Promise<void> {
   for await (const line of createInterface({ input: process.stdin })) {
     const outcome = await answer(line).catch((error: unknown) => {

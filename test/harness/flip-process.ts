@@ -1,12 +1,12 @@
 /**
- * Opens stores of which one byte is flipped, one after the other, as a member does, and says what
- * each came to. A process of its own: that a page ends it is what the test looks for.
+ * Opens copies of a store, each with one bit flipped, as a member would, and reports the outcomes.
+ * It is a separate process because the test looks for pages that crash it.
  *
  *   node flip-process.ts <store file> <directory to work in>    bit numbers on standard input
  *
- * One line each: `<bit> begun`, then `<bit> same`, `<bit> found <why>` or `<bit> DIFFERENT`. Or
- * `before`: the state of the commit before the last, which the other meta page still leads to: a
- * member goes on from there by its log, or finds that the log begins later.
+ * It prints `<bit> begun`, then `<bit> same`, `<bit> found <why>`, `<bit> DIFFERENT` or
+ * `<bit> before`. The last means that the other meta page led to the previous commit. A member
+ * would replay its WAL from there, or detect that the WAL begins later.
  */
 import { readFileSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -53,10 +53,10 @@ async function contentOf(path: string): Promise<string> {
   }
 }
 
-/** More than the pages that are free have room for. */
+/** Enough rows to need more than the free pages. */
 const ROWS = 8;
 
-/** Rows come and go, so that pages are taken and given back. */
+/** Writes and deletes rows, so that pages are allocated and freed. */
 function write(environment: Environment): void {
   const database = environment.tables.get("lease");
   if (database === undefined) throw new Error("no table of leases");
@@ -94,7 +94,7 @@ async function outcomeOf(number: number, path: string, wanted: Contents): Promis
 
 const TRANSACTION = 152;
 
-/** The last commit is not there. */
+/** The file as it was before the last commit. */
 function withoutLast(): Buffer {
   const bytes = Buffer.from(whole);
   const [first, second] = [TRANSACTION, PAGE_BYTES + TRANSACTION];
@@ -115,7 +115,7 @@ const wanted = {
 };
 let count = 0;
 for await (const line of createInterface({ input: process.stdin })) {
-  // lmdb-js keeps what it knows of a path.
+  // lmdb-js caches state by path, so each file gets a new name.
   const path = join(directory, `flipped-${(count += 1)}.mdb`);
   writeSync(1, `${line} begun\n`);
   writeSync(1, `${line} ${await outcomeOf(Number(line), path, wanted)}\n`);

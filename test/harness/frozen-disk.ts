@@ -50,8 +50,8 @@ export class FrozenDisk {
   }
 
   /**
-   * Stalls all writes `count` times, with room for a few between. A process of its own does it, so
-   * that the disk thaws whatever becomes of this one.
+   * Stalls all writes `count` times, with short pauses between. A separate process does this, so
+   * that the disk is thawed even if this one dies.
    */
   async stall(count: number, stallMs: number, pauseMs: number): Promise<void> {
     const script = `

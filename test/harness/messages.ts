@@ -156,7 +156,7 @@ export const Compare = schema<Compare>([
   field("rangeEnd", 64, "bytes"),
 ]);
 
-/** A oneof: at most one; none at all is what TX-03 speaks of. */
+/** A oneof: at most one is set. TX-03 covers the case that none is. */
 export interface RequestOp {
   range: RangeRequest | undefined;
   put: PutRequest | undefined;
@@ -407,7 +407,7 @@ export const MemberAddResponse = schema<MemberAddResponse>([
   field("members", 3, () => Member, repeated),
 ]);
 
-/** Of a removal and of a promotion. */
+/** MemberRemoveRequest and MemberPromoteRequest. */
 export interface MemberIdRequest {
   id: bigint;
 }

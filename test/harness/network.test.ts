@@ -4,8 +4,8 @@ import { NamespaceNetwork, namespacesMissing } from "./network.ts";
 
 const skip = namespacesMissing();
 
-// The clients of one test wrote to the cluster of another: "a put which nobody asked for".
-test("network: two at a time draw the same number → their addresses differ", {
+// Regression: the clients of one test wrote to the cluster of another.
+test("NamespaceNetwork: two networks start from the same number → their addresses differ", {
   skip,
 }, async (t) => {
   const hosts = new Set<string>();

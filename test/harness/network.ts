@@ -1,7 +1,7 @@
 /**
- * Where the members of a test cluster live: all on loopback, or each in a network namespace of its
- * own with two cables, one for its clients and one into a switch for its peers. Pulling the second
- * one leaves a member that clients reach and its peers do not: frames vanish, nothing is refused.
+ * Networks for test clusters: all members on loopback, or each in its own network namespace with
+ * one link for clients and one to a bridge for peers. Cutting the peer link silently drops its
+ * packets, while clients can still reach the member.
  */
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
@@ -15,12 +15,12 @@ export interface Place {
   /** Where peers reach it. */
   readonly peerHost: string;
   readonly peerPort: number;
-  /** What stands before a command so that it runs there. */
+  /** The command prefix that runs a program in this place. */
   readonly prefix: readonly string[];
 }
 
 export interface Network {
-  /** Room for one more member. */
+  /** Allocates the addresses of one more member. */
   place(): Promise<Place>;
   dispose(): void;
 }
@@ -36,7 +36,7 @@ export class LoopbackNetwork implements Network {
   dispose(): void {}
 }
 
-/** The places of an earlier cluster, which has ended, in their order, then new ones. */
+/** Reuses the places of a cluster that has stopped, in order, and then allocates new ones. */
 export class SamePlaces implements Network {
   readonly #places: Place[];
   readonly #rest = new LoopbackNetwork();
@@ -76,7 +76,7 @@ export function namespacesMissing(): string | false {
 /** The N of 10.N.0.0/16. */
 const NETS = { first: 64, count: 186 };
 
-/** Makes the switch of the first free net from `start` on: only one can make it, by its name. */
+/** Claims the first free net from `start` on, by creating its switch's uniquely named namespace. */
 function claimNet(start: number): number {
   let refusal = "";
   for (let step = 0; step < NETS.count; step += 1) {
@@ -92,7 +92,7 @@ function switchOf(net: number): string {
   return `hfnet${net}`;
 }
 
-/** Needs root. Its names and addresses are no other network's: runs may overlap. */
+/** Needs root. Names and addresses are unique to each instance, so runs may overlap. */
 export class NamespaceNetwork implements Network {
   static #made = 0;
   readonly #tag = `hf${process.pid.toString(36)}${letter(NamespaceNetwork.#made++)}`;
@@ -101,7 +101,7 @@ export class NamespaceNetwork implements Network {
   #count = 0;
   #isDisposed = false;
 
-  /** By chance, so that late clients of a network that has ended seldom meet the next one. */
+  /** `start` is random, so that late clients of an earlier network rarely reach the next one. */
   constructor(start = randomInt(NETS.count)) {
     this.#net = claimNet(start);
     this.#switch = switchOf(this.#net);
@@ -135,7 +135,7 @@ export class NamespaceNetwork implements Network {
     return { clientHost, clientPort: CLIENT_PORT, peerHost, peerPort: PEER_PORT, prefix };
   }
 
-  /** Pulls the member's cable out of the switch. Both directions go silent. */
+  /** Detaches the member's peer link from the bridge. Packets are dropped in both directions. */
   cut(peerHost: string): void {
     ip("-n", this.#switch, "link", "set", this.#plug(numberOf(peerHost)), "nomaster");
   }
@@ -147,7 +147,7 @@ export class NamespaceNetwork implements Network {
   dispose(): void {
     if (this.#isDisposed) return;
     this.#isDisposed = true;
-    // A namespace takes its cables with it, but only when its last process is really gone.
+    // A namespace's links disappear only after its last process has exited, so delete them now.
     for (let number = 1; number <= this.#count; number += 1) {
       spawnSync("ip", ["link", "del", `${this.#tag}c${number}`]);
     }
@@ -164,7 +164,7 @@ export class NamespaceNetwork implements Network {
   }
 }
 
-/** Names of interfaces are short. */
+/** One letter, because interface names are limited in length. */
 function letter(index: number): string {
   return String.fromCharCode(97 + (index % 26));
 }

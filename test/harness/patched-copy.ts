@@ -1,7 +1,6 @@
 /**
- * Copies of the sources with other text in places: for bugs on purpose, and for places where a
- * process is to end. The sources themselves know nothing of it, so that no switch can ever be
- * thrown in production.
+ * Patched copies of the sources, for mutants and failpoints. The real sources contain no hooks, so
+ * none can be enabled in production.
  */
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,7 +15,7 @@ export interface Patch {
   readonly replace: string;
 }
 
-/** A copy of the sources and tests to be patched; ends with `dispose`. */
+/** A temporary copy of the sources and tests. `dispose` deletes it. */
 export class Copy {
   readonly root = mkdtempSync(join(tmpdir(), "holdfast-patched-"));
 
@@ -28,7 +27,7 @@ export class Copy {
     symlinkSync(join(from, "node_modules"), join(this.root, "node_modules"));
   }
 
-  /** Puts the patches in; what was there before comes back with `restore`. Throws as `patched`. */
+  /** Applies the patches; `restore` undoes them. Throws if `patched` does. */
   apply(patches: readonly Patch[]): { restore(): void } {
     const before = new Map<string, string>();
     for (const patch of patches) {
@@ -49,7 +48,7 @@ export class Copy {
   }
 }
 
-/** Throws unless what is looked for is there exactly once. */
+/** Throws unless `search` occurs exactly once. */
 export function patched(text: string, { file, search, replace }: Patch): string {
   const parts = text.split(search);
   if (parts.length !== 2) {

@@ -1,4 +1,4 @@
-/** A certificate authority of a test, by the openssl tool. */
+/** A certificate authority for a test, built with the openssl command. */
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +23,7 @@ export class Pki {
     return join(this.#directory, "ca.pem");
   }
 
-  /** Good for 127.0.0.1 and other addresses, as server and as client. */
+  /** Issues a server and client certificate, valid for 127.0.0.1, localhost and `addresses`. */
   issue(commonName: string, addresses: readonly string[] = []): Pair {
     const files = ["-keyout", `${commonName}.key`, "-out", `${commonName}.csr`];
     this.#openssl(

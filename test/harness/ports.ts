@@ -1,18 +1,18 @@
 /**
- * Ports for servers that tests and benches start. Each process takes them from blocks that are its
- * own: what is free when one process looks may be given to a server of another before it listens.
+ * Ports for the servers of tests and benchmarks. Each process reserves its own blocks of ports,
+ * since another process could otherwise take a free port before the server listens on it.
  */
 import { randomInt } from "node:crypto";
 import { createServer, type Server } from "node:net";
 
-/** Below those that the system gives to outgoing connections, none of which may take one. */
+/** Below the ephemeral range, so that no outgoing connection takes one of these ports. */
 const PORT_LO = 20_000;
 const BLOCK_PORTS = 100;
 const BLOCKS = 120;
 
 const free: number[] = [];
 
-/** A port that was free a moment ago and is given once only. */
+/** Returns a port that was free a moment ago, and never returns the same port twice. */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = free.pop() ?? (await takeBlock());
@@ -28,7 +28,7 @@ async function takeBlock(): Promise<number> {
   const first = randomInt(BLOCKS);
   for (let count = 0; count < BLOCKS; count += 1) {
     const blockPort = PORT_LO + ((first + count) % BLOCKS) * BLOCK_PORTS;
-    // Listening on the block's first port says that it is taken, until this process ends.
+    // Listening on a block's first port reserves the block until this process exits.
     const claim = await listen(blockPort);
     if (claim === undefined) continue;
     claim.unref();
@@ -38,7 +38,7 @@ async function takeBlock(): Promise<number> {
   throw new Error(`no ports left between ${PORT_LO} and ${PORT_LO + BLOCKS * BLOCK_PORTS}`);
 }
 
-/** Undefined = somebody else does. */
+/** Returns undefined if the port is in use. */
 function listen(port: number): Promise<Server | undefined> {
   const server = createServer();
   return new Promise((resolve) => {

@@ -1,6 +1,6 @@
 /**
- * Servers as processes: real etcd and Holdfast, started alike, so that a test can put the same
- * questions to both. Each gets ports of its own and a data directory that goes with it.
+ * Starts real etcd and Holdfast processes in the same way, so that a test can send the same
+ * requests to both. Each server gets its own ports and data directory.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -12,7 +12,7 @@ import { COMPARED_SERIES, etcdBinaries, type EtcdSeries } from "./etcd-binaries.
 import { freePort } from "./ports.ts";
 
 export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
-/** Generous: a machine that does much else may need so long; one that ends says so at once. */
+/** Generous, for busy machines. A process that exits is noticed at once. */
 const READY_MS_MAX = 60_000;
 const STOP_MS_MAX = 30_000;
 const LOG_BYTES_MAX = 8 * 1024 * 1024;
@@ -20,22 +20,22 @@ const LOG_BYTES_MAX = 8 * 1024 * 1024;
 export type Kind = "etcd" | "holdfast";
 
 /**
- * What the suites test: Holdfast, or real etcd when UNDER_TEST says so, which shows that a suite
- * asks for nothing that etcd does not do.
+ * The server under test: Holdfast, or real etcd with UNDER_TEST=etcd. Running a suite on etcd shows
+ * that it demands nothing that etcd does not do.
  */
 export const UNDER_TEST: Kind = process.env.UNDER_TEST === "etcd" ? "etcd" : "holdfast";
 
 export interface StartOptions {
   /** Which release of etcd to start. Ignored for Holdfast. */
   readonly series?: EtcdSeries | undefined;
-  /** Kept when the server stops if given; else a new one that is removed with `dispose`. */
+  /** If given, it is kept afterwards. Otherwise a new one is created, and `dispose` removes it. */
   readonly dataDirectory?: string;
-  /** More flags, after ours. */
+  /** Extra flags, appended to the harness's own. */
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   /** Ports of an earlier start, so that clients find it again. */
   readonly ports?: Ports;
-  /** Do not wait for /health; the caller expects it to fail or looks for itself. */
+  /** If false, do not wait for /health: the caller expects a failure or waits by itself. */
   readonly isReadyAwaited?: boolean;
 }
 
@@ -51,7 +51,7 @@ export interface Exit {
 
 const running = new Set<ChildProcess>();
 const directories: string[] = [];
-/** What else must be undone when this process ends: mounts, network namespaces. Last first. */
+/** Cleanups to run at exit, such as for mounts and network namespaces. Run in reverse order. */
 const undoings: (() => void)[] = [];
 process.on("exit", () => {
   for (const child of running) child.kill("SIGKILL");
@@ -60,7 +60,7 @@ process.on("exit", () => {
   const patience = { maxRetries: 20, retryDelay: 10 };
   for (const path of directories) rmSync(path, { recursive: true, force: true, ...patience });
 });
-// A signal's default ends a process without "exit", and would leave servers behind.
+// By default a signal ends the process without an "exit" event, which would leave servers behind.
 for (const [signal, code] of [
   ["SIGTERM", 143],
   ["SIGINT", 130],
@@ -74,7 +74,7 @@ export function atExit(undo: () => void): void {
   undoings.push(undo);
 }
 
-/** A temporary directory under the system's, named for who made it; gone with this process. */
+/** Creates a temporary directory, which is removed when this process exits. */
 export function temporaryDirectory(name: string): string {
   const path = mkdtempSync(join(tmpdir(), `holdfast-${name}-`));
   directories.push(path);
@@ -85,7 +85,7 @@ export function temporaryDirectory(name: string): string {
 export function cleanEnv(extra: Readonly<Record<string, string>> = {}): NodeJS.ProcessEnv {
   const env: NodeJS.ProcessEnv = {};
   for (const [name, value] of Object.entries(process.env)) {
-    // What Node's test runner tells its children is not for servers.
+    // Servers must not inherit the variables of Node's test runner either.
     if (!/^(ETCD|ETCDCTL)_|^NODE_TEST_CONTEXT$|^NODE_OPTIONS$/.test(name)) env[name] = value;
   }
   return { ...env, ...extra };
@@ -119,7 +119,7 @@ function delay(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** Asks again and again until `probe` is true; for what happens in another process. */
+/** Polls until `probe` is true. For waiting on something in another process. */
 export async function poll(
   what: string,
   probe: () => Promise<boolean> | boolean,
@@ -195,7 +195,7 @@ export class Server {
     return this.#log;
   }
 
-  /** Resolves when the log has such a line, which may come after an answer that was given later. */
+  /** Waits for a matching log line, which may arrive after a response that was sent later. */
   async says(line: RegExp): Promise<void> {
     await poll(`${this.kind} says ${line}`, () => line.test(this.#log)).catch((error: unknown) => {
       throw new Error(`${String(error)}\n${this.tail()}`);
@@ -206,7 +206,7 @@ export class Server {
     return this.#exit !== undefined;
   }
 
-  /** Resolves when /health says so; rejects with the log when the process ends first. */
+  /** Resolves when /health reports healthy. Rejects with the log if the process exits first. */
   async ready(deadlineMs = READY_MS_MAX): Promise<void> {
     await poll(
       `${this.kind} ready`,
@@ -258,8 +258,8 @@ export class Server {
 }
 
 /**
- * How Holdfast is run: from the sources, or from the build when HOLDFAST_UNDER_TEST names one; from
- * a copy of the sources when `root` does.
+ * The command that runs Holdfast: from the copy of the sources in `root` if given, else from the
+ * build that HOLDFAST_UNDER_TEST names, else from the sources.
  */
 export function holdfastCommand(root?: string): { program: string; args: string[] } {
   const named = root === undefined ? process.env.HOLDFAST_UNDER_TEST : undefined;
@@ -382,7 +382,7 @@ export function etcdctl(
   return run(program, all, { ...options, env: { ETCDCTL_API: "3" } });
 }
 
-/** A command that goes on until it is told to stop: a watch, a lock. */
+/** A long-running command, such as a watch or a lock. */
 export class Background {
   stdout = "";
   stderr = "";

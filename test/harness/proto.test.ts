@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Compare, KeyValue, RangeRequest, TxnRequest, WatchRequest } from "./messages.ts";
 import { decode, encode } from "./proto.ts";
 
-test("harness: a message → the bytes of the wire format, written down by hand", () => {
+test("test protobuf codec: a message → the expected wire bytes", () => {
   const range = { key: Buffer.from("a"), limit: -1n, keysOnly: true };
   assert.equal(encode(RangeRequest, range).toString("hex"), "0a016118ffffffffffffffffff014001");
   const compare = {
@@ -16,7 +16,7 @@ test("harness: a message → the bytes of the wire format, written down by hand"
   assert.equal(encode(WatchRequest, { progress: {} }).toString("hex"), "1a00");
 });
 
-test("harness: what was encoded → decoded, zeros filled in, members of a oneof only if sent", () => {
+test("test protobuf codec: a round trip fills in zero values, and sets oneof members only if sent", () => {
   const kv = { key: Buffer.from([0, 255]), modRevision: 2n ** 62n, lease: -2n };
   const back = decode(KeyValue, encode(KeyValue, kv));
   assert.deepEqual(back, { ...kv, createRevision: 0n, version: 0n, value: Buffer.alloc(0) });
@@ -27,7 +27,7 @@ test("harness: what was encoded → decoded, zeros filled in, members of a oneof
   assert.equal(decoded.success[0]?.txn?.failure.length, 1);
 });
 
-test("harness: unknown fields → skipped; cut and mistyped ones → refused", () => {
+test("test protobuf codec: unknown fields are skipped; truncated and mistyped ones are rejected", () => {
   const bytes = encode(KeyValue, { key: Buffer.from("a"), version: 3n });
   const unknown = Buffer.concat([bytes, Buffer.from("f80701fa0702aabbfd07ffffffff", "hex")]);
   assert.equal(decode(KeyValue, unknown).version, 3n);

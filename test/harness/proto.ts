@@ -1,7 +1,7 @@
 /**
- * Protocol buffers for tests, from a table of fields. It shares nothing with src/wire, so that a
- * fault there cannot hide behind its own mirror image, and it can write what a careful codec would
- * not: unknown enum values, a oneof without a member, a field of the wrong kind.
+ * A table-driven protobuf codec for tests. It shares no code with src/wire, so that a bug there
+ * cannot cancel itself out. It can also write invalid messages: unknown enum values, a oneof
+ * without a member, or a field of the wrong kind.
  */
 
 export type Kind = "bytes" | "string" | "int64" | "uint64" | "int32" | "bool" | "message";

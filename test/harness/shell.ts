@@ -26,13 +26,13 @@ export class Shell {
     atExit(() => void this.killAll());
   }
 
-  /** To its end. */
+  /** Runs a command and waits for it to exit. */
   run(command: string, deadlineMs = RUN_MS_MAX): Promise<CommandResult> {
     const options = { env: this.#env, cwd: this.directory, deadlineMs };
     return run("/bin/sh", ["-c", command], options);
   }
 
-  /** In a process of its own, which `exec` makes the program's: it can be killed. */
+  /** Starts a command with `exec`, so that signals reach the program rather than the shell. */
   start(command: string): ChildProcess {
     const child = spawn("/bin/sh", ["-c", `exec ${command}`], {
       cwd: this.directory,
@@ -44,7 +44,7 @@ export class Shell {
     return child;
   }
 
-  /** `kill -9` after so many milliseconds, unless it has ended before. */
+  /** Runs a command, and sends SIGKILL after `ms` unless it has exited. */
   async killAfter(command: string, ms: number): Promise<"killed" | "ended"> {
     const child = this.start(command);
     const timer = setTimeout(() => child.kill("SIGKILL"), ms);
@@ -55,7 +55,7 @@ export class Shell {
     return signal === "SIGKILL" ? "killed" : "ended";
   }
 
-  /** Settles when they have ended. */
+  /** Resolves when all started commands have exited. */
   async killAll(): Promise<void> {
     const ended = [...this.#children].map((child) => once(child, "exit"));
     for (const child of this.#children) child.kill("SIGKILL");

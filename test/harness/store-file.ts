@@ -1,4 +1,4 @@
-/** The files of a member as they lie on the disk, and how a byte of one rots. */
+/** Helpers to locate a member's store file and to corrupt it. */
 import assert from "node:assert/strict";
 import { closeSync, openSync, readdirSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
@@ -10,12 +10,12 @@ export function storeFileIn(directory: string): string {
   return join(directory, name);
 }
 
-/** The same of the member that keeps its data in `dataDirectory`. */
+/** The store file of the member that keeps its data in `dataDirectory`. */
 export function storeFileOf({ dataDirectory }: { readonly dataDirectory: string }): string {
   return storeFileIn(join(dataDirectory, "member", "store"));
 }
 
-/** In place: a process that has the file open sees it at once. */
+/** Flips a bit in place, so that a process that has the file open sees it at once. */
 export function flipBit(path: string, at: number, bit: number): void {
   const file = openSync(path, "r+");
   const byte = Buffer.alloc(1);
