@@ -68,7 +68,7 @@ const REQUESTS = [
   authRequest({ type: "userList" }),
 ];
 
-test("auth: JWTs around restores and permission changes → etcd's verdict, and a logged cause (AR-02)", {
+test("auth: JWTs around restores and permission changes → the same status as etcd, and a logged cause (AR-02)", {
   skip,
 }, async (t) => {
   const file = join(temporaryDirectory("jwt"), "secret");
@@ -101,7 +101,7 @@ test("auth: JWTs around restores and permission changes → etcd's verdict, and 
     ["of another key", "signature does not match"],
     ["from before a restore", "issued before a restore"],
   ] as const) {
-    // The lines above may have used up this second's share of the log.
+    // The requests above may have exhausted the log's rate limit for this second.
     await poll(`the log says "${cause}"`, async () => {
       await ours.client.status(request(METHODS.range, { key }), tokens()[name]);
       return ours.server.log.includes(cause);

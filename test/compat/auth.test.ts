@@ -74,7 +74,7 @@ class Side {
   }
 }
 
-/** The header, the first field, has each server's own ids. */
+/** The reply as comparable text. Skips the header, the first field, whose IDs differ by server. */
 function shown({ path }: Request, { status, bytes }: Reply): string {
   const isCompared = path.includes(".Auth/") || path.endsWith("/Range") || path.endsWith("/Put");
   return isCompared ? `${status} ${bytes.toString("hex", 2 + (bytes[1] ?? 0))}` : status;

@@ -1,6 +1,6 @@
 /**
- * Range answers in a form that two correct servers agree on. Sorting by anything but the key leaves
- * the order of equals open, and with a limit also which of the last equals are in the answer
+ * Normalizes range responses so that two correct servers agree. Sorting by anything but the key
+ * leaves the order of ties unspecified, and with a limit also which of the last ties are returned
  * (KV-04).
  */
 import type * as m from "../harness/messages.ts";

@@ -13,7 +13,7 @@ export interface Difference {
   readonly compacted: bigint;
 }
 
-/** Explains a difference that is known and wanted; undefined when it is neither. */
+/** Returns the ID of a known, deliberate difference, or undefined for any other. */
 export type Explain = (difference: Difference) => string | undefined;
 
 export interface Outcome {
@@ -103,7 +103,7 @@ export async function compare(
   try {
     for (; step < options.steps && differences.length < DIFFERENCES_MAX; step++) {
       const operation = generator.next(known);
-      // Compaction takes history away from watches with prev_kv, so they get what is due before.
+      // Compaction removes history that watches with prev_kv need, so let them catch up first.
       if (operation.kind === "compact") await ask(step, { kind: "settle" });
       await ask(step, operation);
     }

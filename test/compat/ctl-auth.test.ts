@@ -1,6 +1,6 @@
 /**
- * The commands of the Auth service, of `holdfast ctl` beside etcd's own etcdctl, each on an etcd
- * of its own: what they print and how they exit must be the same.
+ * Runs the auth commands of `holdfast ctl` and etcdctl, each against its own etcd. Their output and
+ * exit codes must be the same.
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
@@ -10,7 +10,7 @@ import { etcdctl, type Server, start } from "../harness/process.ts";
 
 const { skip } = etcdBinaries();
 
-describe("CT auth, user and role: etcdctl and ours on etcd", { skip }, () => {
+describe("ctl auth, user and role: the same output as etcdctl", { skip }, () => {
   let theirs: Server;
   let ours: Server;
   before(async () => {
@@ -42,7 +42,7 @@ describe("CT auth, user and role: etcdctl and ours on etcd", { skip }, () => {
     );
   }
 
-  test("CT-24 role: permissions of every kind, in every format", async () => {
+  test("ctl role: permissions of every kind, in every format (CT-24)", async () => {
     for (const args of [
       ["role", "add", "r"],
       ["role", "add", "r"],
@@ -78,7 +78,7 @@ describe("CT auth, user and role: etcdctl and ours on etcd", { skip }, () => {
     }
   });
 
-  test("CT-23 user: passwords from everywhere, roles, in every format", async () => {
+  test("ctl user: every way to give a password, and roles, in every format (CT-23)", async () => {
     for (const [args, input] of [
       [["user", "add", "alice:pw"]],
       [["user", "add", "alice:pw"]],
@@ -110,7 +110,7 @@ describe("CT auth, user and role: etcdctl and ours on etcd", { skip }, () => {
     }
   });
 
-  test("CT-22 auth: on, what users may, and off", async () => {
+  test("ctl auth: enable, requests with permissions, and disable (CT-22)", async () => {
     await both(["auth", "enable", "x"]);
     await both(["auth", "enable"]);
     await both(["user", "add", "root:root"]);

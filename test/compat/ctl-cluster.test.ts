@@ -1,7 +1,6 @@
 /**
- * `holdfast ctl` beside etcd's own etcdctl on the same cluster, in what concerns the cluster:
- * what they print in every format, and how they exit, is the same. Commands of the v2 API are
- * asked of etcd's own members, which have it.
+ * Runs the cluster commands of `holdfast ctl` and etcdctl against the same cluster. Their output in
+ * every format and their exit codes must be the same. The v2 commands run against etcd members.
  */
 import assert from "node:assert/strict";
 import { readFileSync, statSync } from "node:fs";
@@ -27,7 +26,7 @@ interface Printed {
 
 const SAME_ATTEMPTS_MAX = 3;
 
-/** The client's log aside, and what differs from one run to the next. */
+/** Removes client log lines, and masks what varies between runs. */
 function mask({ code, stdout, stderr }: Printed): Printed {
   const plain = (text: string): string =>
     text
@@ -42,7 +41,7 @@ function mask({ code, stdout, stderr }: Printed): Printed {
       // It also omits the last rule of an empty table, and the second "RaftTerm" of a status.
       .replace(/^(\+[-+]+\n)\1/gm, "$1")
       .replace(/^("RaftIndex" : \d+\n)"RaftTerm" : \d+\n/gm, "$1")
-      // The store's file may be growing between the two.
+      // The store file may grow between the two commands.
       .replace(/\b\d\d kB\b/g, "SIZE")
       .replace(/("dbSize(?:InUse)?":|"DBSize(?:InUse)?" : )\d+/g, "$1SIZE")
       .replace(/^(Error: .*)\n\1\n$/, "$1\n");
@@ -64,7 +63,7 @@ async function ours(endpoints: string, args: readonly string[], api = "3"): Prom
   return mask(await ctl(words, { env: { ETCDCTL_API: api } }));
 }
 
-/** Of lines whose order is chance. */
+/** Sorts lines whose order is nondeterministic. */
 function sorted({ code, stdout, stderr }: Printed): Printed {
   const sort = (text: string): string => text.split("\n").sort().join("\n");
   return { code, stdout: sort(stdout), stderr: sort(stderr) };
@@ -92,7 +91,7 @@ async function sameInAllFormats(endpoints: string, args: readonly string[]): Pro
   await Promise.all(FORMATS.map((format) => same(endpoints, [...args, "-w", format])));
 }
 
-/** As `same`, one after the other: of two changes at once the cluster may refuse one (CL-10). */
+/** Like `same`, but sequential: the cluster may reject one of two concurrent changes (CL-10). */
 async function sameRefusal(endpoints: string, args: readonly string[], api = "3"): Promise<void> {
   const their = await theirs(endpoints, args, api);
   const our = await ours(endpoints, args, api);
@@ -100,7 +99,7 @@ async function sameRefusal(endpoints: string, args: readonly string[], api = "3"
   assert.deepEqual(our, their, args.join(" "));
 }
 
-/** Two URLs of one member within a second would give it the same id. */
+/** Placeholder for a new peer URL. Adding the same URL twice in one second gives the same ID. */
 const FRESH = "<URL>";
 
 async function withFreshUrl(args: readonly string[]): Promise<{ words: string[]; url: string }> {
@@ -133,10 +132,10 @@ async function sameChange(
   assert.deepEqual(results[1], results[0], args.join(" "));
 }
 
-/** Ids of members that were added are made of the time, and so is their place among the others. */
+/** Masks the IDs of added members and their order in lists, since both depend on the time. */
 function withoutIds({ code, stdout, stderr }: Printed): Printed {
   const plain = stdout
-    // Filled up with blanks to 16 digits: one id in sixteen begins with a zero.
+    // IDs are padded with spaces to 16 digits, and one in sixteen has a leading zero.
     .replace(/Member ( *[0-9a-f]+)(?= (added|updated|removed|to|in|from))/, (_, id: string) =>
       id.length === 16 ? "Member ID" : `Member of ${id.length}`,
     )
@@ -157,7 +156,7 @@ function idIn(text: string): string {
   return /(?:Member +|with ID )([0-9a-f]+)/.exec(text)?.[1] ?? "";
 }
 
-describe("etcdctl's commands about a cluster", { skip, timeout: 120_000 }, () => {
+describe("ctl cluster commands: the same output as etcdctl", { skip, timeout: 120_000 }, () => {
   let cluster: Cluster;
   let leader: ClusterMember;
   let all: string;
@@ -174,7 +173,7 @@ describe("etcdctl's commands about a cluster", { skip, timeout: 120_000 }, () =>
     await cluster?.dispose();
   });
 
-  test("CT-17 member list, CT-15 endpoint status, CT-16 endpoint hashkv: every format", async () => {
+  test("ctl member list, endpoint status, endpoint hashkv: every format (CT-17 CT-15 CT-16)", async () => {
     await sameInAllFormats(one, ["member", "list"]);
     await sameInAllFormats(one, ["member", "list", "--hex"]);
     await sameInAllFormats(all, ["endpoint", "status"]);
@@ -185,7 +184,7 @@ describe("etcdctl's commands about a cluster", { skip, timeout: 120_000 }, () =>
     await same(one, future);
   });
 
-  test("CT-14 endpoint health: every format, in any order", async () => {
+  test("ctl endpoint health: every format, in any order (CT-14)", async () => {
     for (const format of ["simple", "json", "fields"]) {
       await same(one, ["endpoint", "health", "-w", format]);
     }
@@ -198,7 +197,7 @@ describe("etcdctl's commands about a cluster", { skip, timeout: 120_000 }, () =>
     await same(one, ["endpoint", "health", "-w", "table"], { view: shape });
   });
 
-  test("CT-13 alarm list, disarm: with and without an alarm", async () => {
+  test("ctl alarm list, disarm: with and without an alarm (CT-13)", async () => {
     await cluster.member(0).client.must(METHODS.alarm, {
       action: 1,
       memberId: await leader.id(),
@@ -221,7 +220,7 @@ describe("etcdctl's commands about a cluster", { skip, timeout: 120_000 }, () =>
     await same(one, ["alarm", "list"]);
   });
 
-  test("CT-18 CT-19 member add, update, promote, remove: every format", async () => {
+  test("ctl member add, update, promote, remove: every format (CT-18 CT-19)", async () => {
     const add = ["member", "add", "x", "--peer-urls", FRESH, "--learner"];
     const members = async (): Promise<string> => (await ours(one, ["member", "list"])).stdout;
     const added = async (): Promise<string> =>
@@ -263,7 +262,7 @@ describe("etcdctl's commands about a cluster", { skip, timeout: 120_000 }, () =>
     await sameRefusal(one, ["member", "add", "z", "--peer-urls", "bad"]);
   });
 
-  test("CT-21 move-leader: to another member and back, and all that is refused", async () => {
+  test("ctl move-leader: transfers and errors match etcdctl (CT-21)", async () => {
     const follower = (await cluster.followers())[0] as ClusterMember;
     const id = (await follower.id()).toString(16);
     const leaderId = (await leader.id()).toString(16);
@@ -276,7 +275,7 @@ describe("etcdctl's commands about a cluster", { skip, timeout: 120_000 }, () =>
     assert.equal((await cluster.leader()).name, leader.name);
   });
 
-  test("CT-12 defrag, CT-20 snapshot save: the same lines, and a file that etcdctl takes", async () => {
+  test("ctl defrag, snapshot save: the same output, and a file that etcdutl accepts (CT-12 CT-20)", async () => {
     await same(all, ["defrag"]);
     await same(one, ["defrag", "--cluster"]);
     const directory = temporaryDirectory("ctl-snapshot");
@@ -298,7 +297,7 @@ describe("etcdctl's commands about a cluster", { skip, timeout: 120_000 }, () =>
     await same(all, ["snapshot", "save", path]);
   });
 
-  test("CT-12 CT-14 CT-15 CT-16 CT-17: an endpoint where nobody listens", async () => {
+  test("ctl cluster commands: an unreachable endpoint → the same errors (CT-12 CT-14 CT-15 CT-16 CT-17)", async () => {
     const dead = `127.0.0.1:${await freePort()}`;
     const short = ["--command-timeout", "300ms"];
     for (const command of [
@@ -321,7 +320,7 @@ describe("etcdctl's commands about a cluster", { skip, timeout: 120_000 }, () =>
     await same(`${one},${dead}`, [...short, "endpoint", "status"]);
   });
 
-  test("CT-12 to CT-21 CT-29: what cannot be read is refused in the same words", async () => {
+  test("ctl cluster commands: invalid arguments → the same errors (CT-12 to CT-21 CT-29)", async () => {
     const wrong = [
       "member remove",
       "member remove xyz",
@@ -343,14 +342,14 @@ describe("etcdctl's commands about a cluster", { skip, timeout: 120_000 }, () =>
     await Promise.all(wrong.map((line) => same(one, line.split(" "))));
   });
 
-  test("CT-28 make-mirror, CT-25 CT-26 check: refused arguments", async () => {
+  test("ctl make-mirror, check: invalid arguments → the same errors (CT-28 CT-25 CT-26)", async () => {
     await same(one, ["make-mirror"]);
     await same(one, ["check", "perf", "--load", "huge"]);
     await same(one, ["check", "datascale", "--load", "huge"]);
   });
 });
 
-describe("etcdctl's commands of the v2 API", {
+describe("ctl v2 commands: the same output as etcdctl", {
   skip: etcdBinaries("3.4").skip,
   timeout: 120_000,
 }, () => {
@@ -374,7 +373,7 @@ describe("etcdctl's commands of the v2 API", {
     await same(one, ["--no-sync", "--debug", "member", "list"], v2);
   });
 
-  test("member add, update, remove: the same lines, refusals among them", async () => {
+  test("member add, update, remove: the same output, including errors", async () => {
     let added = "";
     const remove = async (text: string): Promise<void> => {
       added = idIn(text);

@@ -1,6 +1,6 @@
 /**
- * `holdfast ctl` beside etcd's own etcdctl on the same data: what they print, in every format,
- * and how they exit must be the same, apart from the rows of DIFFERENCES.
+ * Runs `holdfast ctl` and etcdctl on the same data. Their output in every format and their exit
+ * codes must be the same, apart from what is masked below.
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
@@ -20,13 +20,13 @@ const { etcdctl: ETCDCTL, skip } = etcdBinaries();
 const FORMATS = ["simple", "json", "fields", "protobuf", "table"];
 const COMPAT = `--compat=${COMPARED_SERIES}`;
 
-/** Read by both. */
+/** The server that both programs read from. */
 let shared: Server;
-/** Written to by one each, with the same history. */
+/** One server for each program to write to. Both have the same history. */
 let theirs: Server;
 let ours: Server;
 
-/** Lines of the client's log, which say the same in other words, and what differs by nature. */
+/** Removes client log lines, whose wording differs, and masks values that vary. */
 function mask(text: string): string {
   return (
     text
@@ -35,19 +35,19 @@ function mask(text: string): string {
       .replace(/"(cluster_id|member_id|raft_term)":\d+/g, '"$1":N')
       .replace(/"(ClusterID|MemberID|RaftTerm)" : [0-9a-f]+/g, '"$1" : N')
       .replace(/^(etcdctl version: \d\.\d)\.\d+/m, "$1")
-      // Ours warns of a range, and waits, only on a terminal.
+      // Our ctl warns about a range delete, and waits, only on a terminal.
       .replace(/^Warning: Keys between .*\n/m, "")
       .replace(/remaining\(\d+s\)/g, "remaining(N)")
       .replace(/"ttl":\d+/g, '"ttl":N')
-      // etcd's own members send none when they end a watch.
+      // etcd sends no revision when it cancels a watch.
       .replace(/"revision":\d+,("raft_term":N},"Events":(?:\[\]|null))/g, "$1")
       .replace(/"TTL" : \d+\n"GrantedTTL"/g, '"TTL" : N\n"GrantedTTL"')
   );
 }
 
 /**
- * etcdctl 3.4 says errors of its command line twice, the second time after the whole help, which it
- * prints on stdout. Later versions follow the error with the usage.
+ * Removes usage text. etcdctl 3.4 prints a command-line error twice, the second time after the full
+ * help on stdout. Later versions follow the error with the usage.
  */
 function lessUsage(result: CommandResult): CommandResult {
   const match = /^(Error: [^\n]*\n)(?:Run 'etcdctl --help' for usage.)?\n(?:\n)?\1$/.exec(
@@ -111,7 +111,7 @@ async function inAllFormats(cases: readonly Case[], formats = FORMATS): Promise<
   }
 }
 
-/** Keys and values that printers may stumble over. */
+/** Keys and values that are hard to print correctly. */
 const DATA: readonly (readonly string[])[] = [
   ["a", "1"],
   ["a", "2"],
@@ -133,7 +133,7 @@ async function fill(server: Server): Promise<void> {
   assert.equal(done.code, 0, done.stderr);
 }
 
-describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () => {
+describe("ctl: the same output as etcdctl", { skip, concurrency: false }, () => {
   before(async () => {
     [shared, theirs, ours] = await Promise.all([
       startUnderTest(),
@@ -146,7 +146,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     await Promise.all([shared, theirs, ours].map((server) => server?.dispose()));
   });
 
-  test("CT-01 get: every flag, in every format", async () => {
+  test("ctl get: every flag, in every format (CT-01)", async () => {
     await inAllFormats([
       c("get", "a"),
       c("get", "nothing"),
@@ -172,7 +172,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     }
   });
 
-  test("CT-01 get: what is wrong → the same words and exit codes", async () => {
+  test("ctl get: invalid input → the same errors and exit codes (CT-01)", async () => {
     for (const one of [
       c("get"),
       c("get", "a", "--rev=999999"),
@@ -199,7 +199,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     }
   });
 
-  test("CT-02 CT-03 put and del: flags and formats", async () => {
+  test("ctl put, del: flags and formats (CT-02 CT-03)", async () => {
     for (const format of ["simple", "json", "fields"]) {
       for (const one of [
         c("put", "p", "1"),
@@ -238,7 +238,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     }
   });
 
-  test("CT-04 txn: compares and operations, typed and read", async () => {
+  test("ctl txn: compares and operations, interactive and piped (CT-04)", async () => {
     const txns: readonly string[] = [
       'mod("a") > "0"\nver("a") = "2"\ncreate("a") < "99"\nvalue("a") = "2"\n\nget a\nget c/ --prefix\n\n\n',
       'm("a") != "0"\nversion("a") < "1"\n\nput x 1\n\nput k \'it is\'\nput k2 "a\\x41\\n\\u00e9\\377"\nget k2\n\n',
@@ -278,7 +278,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     await bothWrite(c("txn", "x"));
   });
 
-  test("CT-06 CT-07 CT-08 CT-09 CT-10 lease: its life, in every format", async () => {
+  test("ctl lease: every subcommand, in every format (CT-06 CT-07 CT-08 CT-09 CT-10)", async () => {
     const granted = await etcdctl(shared, ["lease", "grant", "7000"]);
     const id = /[0-9a-f]{16}/.exec(granted.stdout)?.[0] as string;
     await etcdctl(shared, ["put", "leased", "x", `--lease=${id}`]);
@@ -350,7 +350,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     }
   });
 
-  test("CT-11 compaction: and a watch of what is gone", async () => {
+  test("ctl compaction: the same output, also for a watch or get of a compacted revision (CT-11)", async () => {
     for (const one of [
       c("compaction", "x"),
       c("compaction"),
@@ -366,7 +366,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     }
   });
 
-  test("CT-05 watch: what is wrong → the same words and exit codes", async () => {
+  test("ctl watch: invalid input → the same errors and exit codes (CT-05)", async () => {
     for (const one of [
       c("watch"),
       c("watch", "--"),
@@ -389,7 +389,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     }
   });
 
-  /** Runs a command that goes on at both, until each has shown `wanted`; then ends it. */
+  /** Runs a long-running command with both programs until their output satisfies `wanted`. */
   async function onGoing(
     args: readonly string[],
     wanted: (stdout: string) => boolean,
@@ -410,7 +410,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     return Number(/"revision":(\d+)/.exec(stdout)?.[1]);
   }
 
-  test("CT-05 watch: events, earlier pairs and programs, in every format", async () => {
+  test("ctl watch: events, --prev-kv and exec commands, in every format (CT-05)", async () => {
     const first = (await revision()) + 1;
     const txn = '\nput w/1 "two words"\nput w/2 2\ndel w/0\n\n\n';
     await etcdctl(shared, ["put", "w/0", "\u0001<"]);
@@ -438,7 +438,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     assert.equal(last, first + 2);
   });
 
-  test("CT-05 watch: a program that fails → its error, exit code 1", async () => {
+  test("ctl watch: the exec command fails → its error, exit code 1 (CT-05)", async () => {
     const at = (await revision()) + 1;
     await etcdctl(shared, ["put", "fails", "x"]);
     for (const program of [["false"], ["sh", "-c", "exit 3"], ["no-such-program"], ["./none"]]) {
@@ -446,7 +446,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     }
   });
 
-  test("CT-05 watch -i: lines that are read, and their errors", async () => {
+  test("ctl watch -i: invalid input lines → the same errors (CT-05)", async () => {
     for (const input of ["", "foo\n", "\n", "watch\n", "watch --\n", "watch --foo a\n"]) {
       const [their, our] = await Promise.all([
         etcdctl(shared, ["watch", "-i"], { input }),
@@ -458,7 +458,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     }
   });
 
-  test("CT-27 lock: the key while it is held, or a program that runs with it", async () => {
+  test("ctl lock: prints the key while it holds the lock, or runs a command under it (CT-27)", async () => {
     for (const program of [
       ["true"],
       ["sh", "-c", "exit 7"],
@@ -481,7 +481,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     assert.equal(left.stdout, "");
   });
 
-  test("CT-27 elect: the winner's key and proposal, and what listeners see", async () => {
+  test("ctl elect: a listener sees the winner's key and proposal (CT-27)", async () => {
     for (const one of [
       c("elect"),
       c("elect", "e"),
@@ -508,11 +508,11 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     for (const { winner } of runs) assert.equal((await winner.ended).code, 0);
   });
 
-  test("CT-30 version: the version wanted", async () => {
+  test("ctl version: prints the version that --compat selects (CT-30)", async () => {
     await inAllFormats([c("version")], ["simple", "json"]);
   });
 
-  test("CT globals: the environment → the same settings, refusals and warnings", async () => {
+  test("ctl global flags: environment variables → the same settings, errors and warnings", async () => {
     const endpoint = { ETCDCTL_ENDPOINTS: shared.address };
     for (const [env, args] of [
       [endpoint, ["get", "a"]],
@@ -538,7 +538,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     }
   });
 
-  test("CT nobody there: the deadline's words and exit codes", async () => {
+  test("ctl: an unreachable endpoint → the same timeout errors and exit codes", async () => {
     const nowhere = ["--endpoints=127.0.0.1:1", "--command-timeout=300ms"];
     for (const args of [
       ["get", "a"],
@@ -555,7 +555,7 @@ describe("CT etcdctl and ours print the same", { skip, concurrency: false }, () 
     }
   });
 
-  test("CT-01 get --stream: a server without RangeStream → said so", {
+  test("ctl get --stream: a server without RangeStream → an error that says so (CT-01)", {
     skip: etcdBinaries("3.4").skip,
   }, async () => {
     const etcd = await start("etcd", { series: "3.4" });

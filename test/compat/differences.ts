@@ -8,7 +8,7 @@ export interface KnownDifference {
   /** Surface id. */
   readonly id: string;
   readonly what: string;
-  /** Whether a difference that was met is this one; absent when the generator stays clear of it. */
+  /** Whether an observed difference is this one. Absent if the generator avoids the case. */
   readonly explains?: (difference: Difference) => boolean;
 }
 
@@ -81,7 +81,7 @@ export function explainFor34(difference: Difference): string | undefined {
   return KNOWN_DIFFERENCES.find((known) => known.explains?.(difference) === true)?.id;
 }
 
-/** The same for the newest etcd. */
+/** Like `explainFor34`, for the newest etcd. */
 export function explainForNewest(difference: Difference): string | undefined {
   const { operation, left, right, compacted } = difference;
   // etcd hashes nothing for a negative revision. Holdfast 0.1 took it for the current one.

@@ -1,8 +1,8 @@
 /**
- * The same seeded requests to two servers. Real etcd against real etcd shows that the comparison
- * itself finds no difference where there is none; real etcd against Holdfast is the test.
+ * Sends the same seeded requests to two servers. Comparing etcd with etcd shows that the comparison
+ * has no false positives. Comparing etcd with Holdfast is the actual test.
  *
- * DIFF_RUNS sets how many requests are made, SEED which; docs/testing.md says how to repeat one.
+ * DIFF_RUNS sets the number of requests, and SEED selects them. See docs/testing.md to repeat one.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -51,7 +51,7 @@ test("differential: etcd against etcd → no difference", { skip }, async () => 
   });
 });
 
-test("differential: a write to one side alone → found", { skip }, async () => {
+test("differential: a write to only one side → reported as a difference", { skip }, async () => {
   await pair(startEtcd, async (left, right) => {
     const client = new TestClient(right.address);
     await client.must(METHODS.put, { key: Buffer.from("extra") });

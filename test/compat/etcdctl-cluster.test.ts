@@ -1,7 +1,7 @@
 /**
- * etcd's own etcdctl on three members of etcd, then on three of Holdfast at the
- * same addresses: the same flags give the same ids, the same history gives the same hashes, and
- * every command prints the same, times and sizes and who leads aside.
+ * Runs etcdctl against three etcd members, and then against three Holdfast members at the same
+ * addresses. The same flags must give the same IDs, the same history the same hashes, and every
+ * command the same output, apart from times, sizes and which member leads.
  */
 import assert from "node:assert/strict";
 import { rmSync, statSync } from "node:fs";
@@ -23,14 +23,14 @@ import {
 
 const { etcdctl: ETCDCTL, etcdutl: ETCDUTL, skip } = etcdBinaries();
 
-/** What one cluster showed, by the name of the step. */
+/** The results from one cluster. `printed` is keyed by step. */
 interface Account {
   readonly ids: unknown;
   readonly hashes: string[];
   readonly printed: Map<string, string>;
 }
 
-/** Runs etcdctl on a cluster, and keeps what it printed under the command's own words. */
+/** Runs etcdctl against a cluster, and records the masked output of each command. */
 class Teller {
   readonly printed = new Map<string, string>();
   readonly #cluster: Cluster;
@@ -40,7 +40,7 @@ class Teller {
     this.#cluster = cluster;
   }
 
-  /** From now on this is shown as `name`: what chance decided differs between two clusters. */
+  /** Masks `text` as `name` from now on, for values that differ randomly between clusters. */
   call(text: string, name: string): void {
     this.#names.push([text, name]);
   }
@@ -49,7 +49,7 @@ class Teller {
     this.#names.length = 0;
   }
 
-  /** The words of a command, as they were typed: nothing is filled up there. */
+  /** The key for a command's output: its masked arguments, which have no padded IDs. */
   #commandOf(args: readonly string[]): string {
     const hidden = (word: string): string =>
       this.#names.reduce((out, [found, name]) => out.replaceAll(found, name), word);
@@ -59,14 +59,13 @@ class Teller {
   mask(text: string): string {
     let out = text.replace(/^\{"level":.*\n/gm, "");
     for (const [found, name] of this.#names) {
-      // A random id of fewer than 16 digits is filled up with blanks in some lines (`%16x`), behind
-      // the one that is always there.
+      // Some lines pad an ID of fewer than 16 digits with spaces (`%16x`), after the usual space.
       const blanks = " ".repeat(/^[0-9a-f]{1,15}$/.test(found) ? 16 - found.length : 0);
       out = out.replaceAll(` ${blanks}${found}`, ` ${name}`).replaceAll(found, name);
     }
     return out
       .replace(/(ETCD_INITIAL_CLUSTER=")([^"]*)/, (_, name: string, list: string) => {
-        // In the order of ids, of which one is new each time.
+        // The list is in ID order, and one ID is new each time.
         return name + list.split(",").sort().join(",");
       })
       .replace(/\b\d+(\.\d+)?(ns|µs|ms|s)\b/g, "TIME")
@@ -85,8 +84,8 @@ class Teller {
   }
 
   /**
-   * Again while the cluster is called unhealthy: some changes want the member that is asked to have
-   * been connected with all others for five seconds, and each was started at its own time.
+   * Retries while the cluster is reported as unhealthy. Some changes require the member to have
+   * been connected to all others for five seconds, and the members started at different times.
    */
   async #runWhenHealthy(args: readonly string[], at?: ClusterMember): Promise<string> {
     let text = "";
@@ -106,7 +105,7 @@ class Teller {
     this.printed.set(this.#commandOf(args), this.mask(text));
   }
 
-  /** The id of the new member, which is called ADDED from now on. */
+  /** Returns the new member's ID, which is masked as ADDED from now on. */
   async tellAdded(args: readonly string[]): Promise<string> {
     const text = await this.#runWhenHealthy(args);
     const [, id = ""] = /^Member +([0-9a-f]+) /m.exec(text) ?? [];
@@ -117,7 +116,7 @@ class Teller {
   }
 }
 
-/** The same changes on any cluster; lines of hashes at each revision, which must agree inside. */
+/** Makes a fixed series of writes. Returns HashKV at three revisions, on which members agree. */
 async function makeHistory(cluster: Cluster): Promise<string[]> {
   const at = (index: number) => cluster.member(index % 3).client;
   for (let i = 0; i < 40; i += 1) {
@@ -164,7 +163,7 @@ function sortLines(text: string): string {
 async function tellStatus(teller: Teller, leader: ClusterMember): Promise<void> {
   await teller.tell(["member", "list"]);
   await teller.tell(["member", "list", "-w", "table"]);
-  // Ids and addresses are the same on both sides, which header answers is not.
+  // IDs and addresses are the same on both sides, but the header's member and term are not.
   for (const format of ["json", "fields"]) {
     const text = await teller.run(["member", "list", "-w", format], leader);
     const shown = text.replace(
@@ -192,7 +191,7 @@ async function tellStatus(teller: Teller, leader: ClusterMember): Promise<void> 
   teller.printed.set("endpoint hashkv", hashes);
 }
 
-/** Who leads is chance: before each step the leader is called LEADER and another one OTHER. */
+/** Leadership is random, so the leader is masked as LEADER and one follower as OTHER. */
 async function tellMoves(teller: Teller, cluster: Cluster): Promise<void> {
   const leader = await cluster.leader();
   const [other] = cluster.members.filter((member) => member !== leader);
@@ -217,7 +216,7 @@ async function tellMembership(
   const id = await teller.tellAdded(["member", "add", "x", "--peer-urls", first, "--learner"]);
   await teller.tell(["member", "add", "y", "--peer-urls", second, "--learner"]);
   await teller.tell(["member", "add", "z", "--peer-urls", taken]);
-  // The place of a random id among the others is chance.
+  // The new ID is random, and so is its position in the list.
   teller.printed.set(
     "list with a learner",
     sortLines(teller.mask(await teller.run(["member", "list"]))),
@@ -226,7 +225,7 @@ async function tellMembership(
   await teller.tell(["member", "promote", "1234"]);
   await teller.tell(["member", "update", id, "--peer-urls", second]);
   await teller.tell(["member", "update", "1234", "--peer-urls", second]);
-  // etcd's list forgets with this change that the member is a learner, its consensus does not.
+  // After this update, etcd's member list no longer shows a learner, though Raft still has one.
   const updated = sortLines(teller.mask(await teller.run(["member", "list"])));
   teller.printed.set("list updated", updated.replace(/^(ADDED.*), (true|false)$/m, "$1"));
   await teller.tell(["member", "remove", id]);
@@ -297,7 +296,7 @@ describe("etcdctl on a cluster", { skip }, () => {
     assert.deepEqual(ours.hashes, theirs.hashes);
   });
 
-  test("etcdctl: member, endpoint, move-leader and snapshot → what etcd makes it print (CL-01 CL-06 CL-07 MA-08)", () => {
+  test("etcdctl: member, endpoint, move-leader and snapshot → the same output as with etcd (CL-01 CL-06 CL-07 MA-08)", () => {
     assert.deepEqual([...ours.printed.keys()], [...theirs.printed.keys()]);
     for (const [step, text] of theirs.printed) assert.equal(ours.printed.get(step), text, step);
   });

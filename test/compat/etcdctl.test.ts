@@ -1,6 +1,6 @@
 /**
- * etcd's own etcdctl, against real etcd and Holdfast side by side: what it prints
- * and how it exits must be the same, ids, sizes and times aside.
+ * Runs etcdctl against real etcd and Holdfast side by side. Its output and exit codes must be the
+ * same, apart from IDs, sizes and times.
  */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
@@ -27,7 +27,7 @@ const LEASE = /[0-9a-f]{16}/;
 interface Place {
   readonly server: Server;
   readonly memberId: bigint;
-  /** Lease ids in the order in which they were met. */
+  /** Lease IDs in the order in which they were granted. */
   readonly leases: string[];
 }
 
@@ -39,7 +39,7 @@ async function place(server: Server): Promise<Place> {
   return { server, memberId: BigInt(id), leases: [] };
 }
 
-/** Puts the lease ids of this place where a command says {0}, {1} ... */
+/** Replaces {0}, {1} ... in the arguments with this server's lease IDs. */
 function fill(where: Place, args: readonly string[]): string[] {
   return args.map((arg) =>
     arg.replace(/\{(\d)\}/g, (_, i: string) => where.leases[Number(i)] ?? ""),
@@ -77,7 +77,7 @@ function masked(where: Place, result: CommandResult): Masked {
   };
 }
 
-/** Runs a command at both places; their masked results, which must be equal. */
+/** Runs a command against both servers, and asserts that the masked results are equal. */
 async function both(args: readonly string[], options: { input?: string } = {}): Promise<Masked> {
   const results = await Promise.all(
     places.map(async (where) => {
@@ -95,7 +95,7 @@ async function both(args: readonly string[], options: { input?: string } = {}): 
   return ours;
 }
 
-/** Runs a story at each place on its own; what it returns must be equal. */
+/** Runs a scenario against each server, and asserts that the results are equal. */
 async function told<T>(story: (where: Place) => Promise<T>): Promise<T> {
   const [etcd, ours] = await Promise.all(places.map(story));
   assert.ok(etcd !== undefined && ours !== undefined);
@@ -126,12 +126,12 @@ async function must(where: Place, args: readonly string[]): Promise<string> {
 
 describe("etcdctl", { skip }, () => {
   before(async () => {
-    // One after the other, so that what was started is known when the next one fails.
+    // Start them one at a time, so that the first can be cleaned up if the second fails.
     for (const begin of [() => start("etcd"), startUnderTest])
       places.push(await place(await begin()));
   });
   afterEach(async () => {
-    // A story that failed leaves its commands running.
+    // A failed scenario leaves its commands running.
     for (const command of started.splice(0)) await command.end("SIGKILL");
   });
   after(async () => {
@@ -250,7 +250,7 @@ describe("etcdctl", { skip }, () => {
     await both(["lease", "grant", "9000000001"]);
   });
 
-  test("etcdctl: a lease that is not renewed → its keys are gone after its time (LE-08 LE-11)", async () => {
+  test("etcdctl: a lease that is not renewed → its keys are deleted after the TTL (LE-08 LE-11)", async () => {
     await told(async (where) => {
       const granted = await must(where, ["lease", "grant", "2"]);
       const id = LEASE.exec(granted)?.[0] ?? "";
@@ -314,7 +314,7 @@ describe("etcdctl", { skip }, () => {
     const status = await told(async (where) => {
       const text = mask(where, await must(where, ["endpoint", "status"]));
       const columns = text.trim().split(", ");
-      // Version to its minor; sizes, terms and indexes are each server's own.
+      // Compare only major.minor of the version. Sizes, terms and indexes differ by server.
       columns[2] = (columns[2] ?? "").split(".").slice(0, 2).join(".");
       const own = COMPARED_SERIES === "3.4" ? [3, 6, 7, 8] : [4, 5, 6, 10, 11, 12];
       return columns.map((column, i) => (own.includes(i) ? "N" : column));
@@ -322,7 +322,7 @@ describe("etcdctl", { skip }, () => {
     assert.deepEqual(status.slice(0, 3), ["ENDPOINT", "MEMBER", COMPARED_SERIES]);
     await told(async (where) => {
       await must(where, ["endpoint", "status", "-w", "table"]);
-      // Before the first lease, whose id is each server's own and part of the records.
+      // A revision before the first lease, whose ID differs by server and is part of the hash.
       const hash = await must(where, ["endpoint", "hashkv", "--rev", "12"]);
       return mask(where, hash);
     });

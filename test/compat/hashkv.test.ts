@@ -22,7 +22,7 @@ async function call(etcd: Server, path: string, body: object): Promise<Record<st
   return (await response.json()) as Record<string, unknown>;
 }
 
-/** What members ask each other: a GET with a body. */
+/** Calls the peer HashKV endpoint, which is a GET with a body. */
 async function hashOf(etcd: Server, revision: number): Promise<Record<string, unknown>> {
   const body = JSON.stringify({ revision });
   const headers = { "content-length": String(body.length) };

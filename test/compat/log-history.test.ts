@@ -1,6 +1,6 @@
 /**
- * The same requests to real etcd and to Holdfast, then both logs side by side: our codecs give back
- * etcd's bytes, and both logs hold the same requests, byte for byte, ids and stamps aside.
+ * Sends the same requests to real etcd and Holdfast, and compares their WALs. Our codecs must
+ * reproduce etcd's bytes, and both logs must hold the same requests, apart from IDs and digests.
  *
  * Bytes are compared with 3.4, whose protobuf encoder we follow. The newest etcd orders fields
  * differently and omits some zeros, so its requests are compared after decoding.
@@ -38,7 +38,7 @@ function key(text: string): Buffer {
   return Buffer.from(text, "latin1");
 }
 
-/** Every kind of write, with each field at zero and not, and the ends of what fits. */
+/** Sends every kind of write, with zero, nonzero and extreme field values. */
 async function write(client: TestClient): Promise<void> {
   await client.must(METHODS.put, { key: key("a"), value: key("1") });
   await client.must(METHODS.put, { key: key("empty") });
@@ -87,7 +87,7 @@ async function write(client: TestClient): Promise<void> {
 
 interface Log {
   readonly entries: Entry[];
-  /** What stands in each entry of a client's request: all fields but those of its header. */
+  /** The body of each client request, in hex: all fields except the header. */
   readonly bodies: string[];
 }
 
@@ -116,7 +116,7 @@ interface Field {
   readonly bytes: Buffer;
 }
 
-/** The outermost fields of an entry's data; undefined when it is no message of such fields. */
+/** The top-level fields of an entry's data; undefined unless all are length-delimited. */
 function fieldsOf(data: Buffer): Field[] | undefined {
   const fields: Field[] = [];
   const reader = new ByteReader(data);
@@ -130,7 +130,7 @@ function fieldsOf(data: Buffer): Field[] | undefined {
   return fields;
 }
 
-/** 3.4 also keeps its members' names and its version in requests of the v2 store (RA-14). */
+/** Excludes v2 requests, in which 3.4 stores member names and the cluster version (RA-14). */
 function isRequest(entry: Entry): boolean {
   if (entry.type !== EntryType.NORMAL || entry.data.length === 0) return false;
   return fieldsOf(entry.data)?.some(({ field }) => field === HEADER_FIELD) ?? false;
@@ -138,7 +138,7 @@ function isRequest(entry: Entry): boolean {
 
 function bodyOf(entry: Entry): string | undefined {
   if (!isRequest(entry)) return undefined;
-  // A stamp is what a leader of ours adds, where etcd passes it over (docs/design/integrity.md).
+  // A Holdfast leader appends a state digest, which etcd ignores (docs/design/integrity.md).
   const stamped = readStamp(entry.data) === undefined ? 0 : STAMP_BYTES;
   const fields = fieldsOf(entry.data.subarray(0, entry.data.length - stamped)) as Field[];
   const body = fields.filter(({ field }) => field !== HEADER_FIELD);
@@ -157,7 +157,7 @@ after(() => {
   holdfast = etcd;
 });
 
-test("etcd's log: each entry and what it holds, decoded and encoded again → equal bytes (WL-03, RA-10)", {
+test("etcd's WAL: each entry and its request, decoded and encoded again → equal bytes (WL-03, RA-10)", {
   skip,
 }, () => {
   let requests = 0;
@@ -179,7 +179,7 @@ test("etcd's log: each entry and what it holds, decoded and encoded again → eq
   assert.ok(requests >= 18, `${requests} requests`);
 });
 
-test("etcd 3.4's log: requests of its v2 store → what a member says of itself, and the cluster's version; others are passed over (RA-14)", {
+test("etcd 3.4's WAL: v2 requests → decoded as member attributes or the cluster version, else ignored (RA-14)", {
   skip,
 }, () => {
   const others = etcd.entries.filter(
@@ -187,7 +187,7 @@ test("etcd 3.4's log: requests of its v2 store → what a member says of itself,
   );
   const found = new Set<string>();
   for (const { data } of others) {
-    // What /health asks.
+    // The request that /health makes.
     if (data.includes("QGET")) {
       assert.equal(decodeRaftRequest(data).operation.kind, "v2FromEtcd");
       found.add("QGET");
@@ -202,7 +202,7 @@ test("etcd 3.4's log: requests of its v2 store → what a member says of itself,
   assert.deepEqual([...found].sort(), ["QGET", "clusterVersionSet", "memberAttributesSet"]);
 });
 
-test("our log: the same requests as in etcd's, in the same bytes, ids and stamps aside (WL-03, RA-10)", {
+test("Holdfast's WAL: the same request bytes as in etcd's, apart from IDs and digests (WL-03, RA-10)", {
   skip,
 }, () => {
   assert.ok(etcd.bodies.length >= 18);
@@ -221,7 +221,7 @@ test("the newest etcd's log: decoded → the same requests as in ours (WL-03, RA
   assert.deepEqual(operationsOf(holdfast), theirs);
 });
 
-test("both logs: begin with the founding member and the empty entry of the term (RA-06, RA-07)", {
+test("both WALs: begin with the bootstrap ConfChange and the leader's empty entry (RA-06, RA-07)", {
   skip,
 }, () => {
   for (const { entries } of [etcd, holdfast]) {

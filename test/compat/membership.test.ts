@@ -1,6 +1,6 @@
 /**
- * The same changes of the membership asked of three members of etcd and of three of Holdfast: the
- * same answers, codes and texts. Where 3.7 differs from 3.4 on purpose, the last tests say how.
+ * Sends the same membership changes to three etcd members and three Holdfast members. Responses,
+ * codes and messages must match. The last test covers where 3.7 deliberately differs from 3.4.
  */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -14,8 +14,8 @@ import { compatFlags, type Kind, poll } from "../harness/process.ts";
 
 const { skip } = etcdBinaries();
 /**
- * Nothing listens there, and no server of a test is given the port. Another one each time: a URL
- * that was removed in this second would give the id that was removed.
+ * A URL on which nothing listens and whose port no test server gets. It is new each time, since a
+ * URL that was removed in the same second would produce the removed ID.
  */
 const freshUrl = async () => `http://127.0.0.1:${await freePort()}`;
 const NEW_URL = await freshUrl();
@@ -23,11 +23,11 @@ const OTHER_URL = await freshUrl();
 const UNHEALTHY = "14 etcdserver: unhealthy cluster";
 const UNKNOWN_ID = 0x1234n;
 
-/** A cluster whose answers are told with names in place of ids and addresses. */
+/** A cluster whose responses are recorded with names in place of IDs and addresses. */
 class Side {
   readonly cluster: Cluster;
   readonly lines: string[] = [];
-  /** Who leads differs from run to run, so members are told by role. */
+  /** The leader differs between runs, so members are named by role. */
   readonly #roles = new Map<string, string>();
   readonly #urlNames = new Map<string, string>();
 
@@ -64,7 +64,7 @@ class Side {
     this.lines.push(`${what}: ${this.#show(answer)}`);
   }
 
-  /** Asks again while members have not been connected for as long as changes want it. */
+  /** Retries until the members have been connected long enough to allow membership changes. */
   async onceHealthy<T extends object>(
     what: string,
     ask: () => Promise<Answer<T>>,
@@ -89,7 +89,7 @@ class Side {
   }
 }
 
-/** A member added at run time has its id from its URLs and the second it was added in (ID-01). */
+/** The ID of a member added at run time is a hash of its URLs and the time in seconds (ID-01). */
 function isRuntimeId(id: bigint, url: string, fromSeconds: number, toSeconds: number): boolean {
   for (let at = fromSeconds; at <= toSeconds; at += 1) {
     const digest = createHash("sha1").update(`${url}${at}`).digest();
@@ -107,7 +107,7 @@ async function refusedUrls(side: Side, client: TestClient): Promise<void> {
   }
 }
 
-/** A learner that never starts, and all that cannot be done with it there. */
+/** Adds a learner that never starts, and tries the changes that must then be rejected. */
 async function learnerConflicts(side: Side, asked: ClusterMember[]): Promise<bigint> {
   const [leader] = asked as [ClusterMember];
   const before = nowSeconds();
@@ -175,8 +175,8 @@ async function strictChecks(side: Side, asked: ClusterMember[]): Promise<void> {
   const id = added.member?.id ?? 0n;
   side.note("remove voter that never started", await client.call(METHODS.memberRemove, { id }));
   await down.kill();
-  // Asked with a learner: a voter that is let in before the leader notices makes four voters, of
-  // which two live, and nothing could be removed any more.
+  // Probe with a learner. A voter that is admitted before the leader notices would leave two live
+  // voters of four, and then no member could be removed.
   await poll("the leader notices", async () => {
     const asLearner = { peerUrls: [await freshUrl()], isLearner: true };
     const answer = await client.call(METHODS.memberAdd, asLearner);
@@ -207,8 +207,8 @@ async function story(side: Side): Promise<void> {
 }
 
 /**
- * What etcd says when it was busy is no rule: it may lose its leader for a moment. And a change
- * just after another is sometimes dropped and never answered (one of 4000 on an idle machine).
+ * etcd is retried after a timeout. A busy etcd may lose its leader for a moment, and it sometimes
+ * drops a change that directly follows another (1 in 4,000 on an idle machine).
  */
 const ETCD_TRIES_MAX = 3;
 const CUT = /14 etcdserver: request timed out$|\b4 Deadline exceeded/;
@@ -235,7 +235,7 @@ async function toldByEtcd(ask: (side: Side) => Promise<void>): Promise<string[]>
   }
 }
 
-/** The same asked of both; their answers, etcd's first. */
+/** Runs the scenario on both clusters. Returns their responses, etcd's first. */
 async function bothTold(ask: (side: Side) => Promise<void>): Promise<[string[], string[]]> {
   return await Promise.all([toldByEtcd(ask), told("holdfast", ask)]);
 }
@@ -243,7 +243,7 @@ async function bothTold(ask: (side: Side) => Promise<void>): Promise<[string[], 
 const options = { skip, timeout: 90_000 };
 
 test(
-  "membership: the same conflicts (CL-01 CL-02 CL-03 CL-04 CL-05 CL-08 MA-08 ID-01)",
+  "membership: conflicting changes → the same errors as etcd (CL-01 CL-02 CL-03 CL-04 CL-05 CL-08 MA-08 ID-01)",
   options,
   async () => {
     const [etcd, holdfast] = await bothTold(story);

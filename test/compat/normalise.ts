@@ -1,6 +1,6 @@
 /**
- * Answers as text that two servers should agree on: ids of cluster and member, raft terms and the
- * seconds that a lease has left are theirs alone and are masked; everything else stays.
+ * Formats responses as text on which two servers should agree. Cluster and member IDs, Raft terms
+ * and remaining lease TTLs differ by server, and are masked.
  */
 import type { Answer } from "../harness/client.ts";
 
@@ -31,7 +31,7 @@ export function lineOf<T>(
   return JSON.stringify(plain(view(answer.value)));
 }
 
-/** Seconds left of a lease: "some" when they can be right, the number when they cannot. */
+/** Masks a remaining TTL as "some" if it is plausible, and otherwise returns it unchanged. */
 export function remaining(ttl: bigint, grantedTtl: bigint): bigint | "some" {
   return ttl > 0n && ttl <= grantedTtl ? "some" : ttl;
 }

@@ -1,4 +1,4 @@
-/** Requests of the differential test: what may be asked, and how a seed chooses it. */
+/** The operations of the differential test, and a seeded generator of them. */
 import type { Prng } from "../../src/base/index.ts";
 import type * as m from "../harness/messages.ts";
 import type { Part } from "../harness/proto.ts";
@@ -11,7 +11,7 @@ export type Operation =
   | { readonly kind: "compact"; readonly request: Part<m.CompactionRequest> }
   | { readonly kind: "hashKv"; readonly request: Part<m.HashKvRequest> }
   | { readonly kind: "leaseGrant"; readonly request: Part<m.LeaseGrantRequest> }
-  /** Grants and revokes at once: with an id of the server's choice, or a life too short to test. */
+  /** Grants and revokes at once, for a server-chosen ID or a TTL too short to compare. */
   | { readonly kind: "leaseBrief"; readonly request: Part<m.LeaseGrantRequest> }
   | { readonly kind: "leaseRevoke"; readonly request: Part<m.LeaseIdRequest> }
   | { readonly kind: "leaseTimeToLive"; readonly request: Part<m.LeaseTimeToLiveRequest> }
@@ -19,7 +19,7 @@ export type Operation =
   | { readonly kind: "keepAlive"; readonly request: Part<m.LeaseIdRequest> }
   | { readonly kind: "watchCreate"; readonly request: Part<m.WatchCreateRequest> }
   | { readonly kind: "watchCancel"; readonly watchId: bigint }
-  /** A new watch stream; the old one and its watches go. */
+  /** Replaces the watch stream, which ends its watches. */
   | { readonly kind: "watchReset" }
   /** Waits for every event that is due, and compares them. */
   | { readonly kind: "settle" };
@@ -37,7 +37,7 @@ const INT64_MAX = 2n ** 63n - 1n;
 const INT64_MIN = -(2n ** 63n);
 const FEW_LEASES = [1n, 2n, 3n, 4n, 5n, 6n, 7n, 8n, INT64_MAX];
 
-/** Few keys, close to each other at the edges of byte order, so that requests meet. */
+/** A few keys that are adjacent or extreme in byte order, so that requests often collide. */
 const KEYS = [
   "a",
   "a\0",
@@ -123,7 +123,7 @@ export class Generator {
     return random.bytes(random.pick([4096, 65_536]));
   }
 
-  /** A revision near what matters: now, compacted, next, nonsense. */
+  /** A revision near a boundary: current, next, compacted, or invalid. */
   #revision(known: Known): bigint {
     const random = this.#random;
     switch (random.below(14)) {
@@ -184,7 +184,7 @@ export class Generator {
       rangeEnd: this.#rangeEnd(key),
       limit: random.pick([0n, 0n, 0n, 0n, 1n, 2n, 3n, 5n, 1000n, -1n, INT64_MAX, INT64_MIN]),
       revision: random.chance(0.4) ? this.#revision(known) : 0n,
-      // Unknown numbers are left out: they end the process of etcd 3.4.
+      // Unknown enum values are left out, since they crash etcd 3.4.
       sortOrder: random.chance(0.3) ? random.below(3) : 0,
       sortTarget: random.chance(0.3) ? random.below(5) : 0,
       serializable: random.chance(0.3),
@@ -200,7 +200,7 @@ export class Generator {
   #delete(): Part<m.DeleteRangeRequest> {
     const random = this.#random;
     const key = this.#key();
-    // Mostly few keys at once, so that there is something left.
+    // Mostly a single key, so that the store does not become empty.
     const rangeEnd = random.chance(0.3) ? this.#rangeEnd(key) : Buffer.alloc(0);
     return { key, rangeEnd, prevKv: random.chance(0.4) };
   }
@@ -252,7 +252,7 @@ export class Generator {
     const random = this.#random;
     const physical = random.chance(0.5);
     if (random.chance(0.3)) {
-      // Refused most of the time; what is accepted here must not be a tombstone either.
+      // Usually rejected. If it is accepted, it must not be a tombstone's revision either.
       const revision = this.#revision(known);
       const isPlain = !known.isTombstone(revision);
       return { kind: "compact", request: { revision: isPlain ? revision : -1n, physical } };
@@ -303,7 +303,7 @@ export class Generator {
     const request = {
       key,
       rangeEnd: random.chance(0.6) ? this.#rangeEnd(key) : Buffer.alloc(0),
-      // Below zero, etcd 3.4 starts at the oldest there is, and later versions refuse.
+      // For a negative start, etcd 3.4 begins at the oldest revision and later versions refuse.
       startRevision: from < 0n ? 0n : from,
       filters,
       prevKv: random.chance(0.4),

@@ -19,7 +19,7 @@ const { etcdutl: ETCDUTL, skip } = etcdBinaries();
 const root = temporaryDirectory("restore");
 const theirs = join(root, "theirs.db");
 let reference: State;
-/** Of etcd, at revisions after its compaction. */
+/** etcd's hashes at revisions after its compaction. */
 const earlier: { readonly revision: number; readonly hash: number }[] = [];
 
 interface State {
@@ -132,7 +132,7 @@ test("restore: real etcd's snapshot → Holdfast has its keys, leases, revision 
   const members = await ctl(own, "member", "list");
   assert.equal(members.trim().split("\n").length, 1);
   await ctl(own, "put", "new", "1");
-  // Once more: what the log and the store say of each other holds at the next start.
+  // Restart, to check that the WAL and the store are still consistent with each other.
   await own.stop();
   own = await start("holdfast", {
     dataDirectory: directory,
@@ -143,7 +143,7 @@ test("restore: real etcd's snapshot → Holdfast has its keys, leases, revision 
   assert.equal((await ctl(own, "get", "new", "--print-value-only")).trim(), "1");
 });
 
-test("utl: hashkv of real etcd's snapshot → what etcd says of itself, at the newest and earlier revisions (UT-05)", {
+test("utl hashkv: etcd's snapshot → the hashes that etcd reports, at the newest and earlier revisions (UT-05)", {
   skip,
 }, async () => {
   const hashAt = async (...revision: string[]): Promise<{ hash: number; hashRevision: number }> =>
@@ -254,10 +254,10 @@ test("restore: three members from one file → one cluster with the keys of the 
 });
 
 /**
- * The log of a restored member began with the founding entries. One that joined was sent these,
- * and nothing of the store: it came up empty and believed itself up to date.
+ * Regression: a restored member's log began with the bootstrap entries. A joining member received
+ * only those and no snapshot, so it came up empty and considered itself up to date.
  */
-test("restore: a member that joins the restored cluster → is sent the store (UT-04, RA-05)", {
+test("restore: a member joins the restored cluster → it receives a snapshot (UT-04, RA-05)", {
   skip,
 }, async () => {
   const directory = join(root, "joined");
@@ -284,7 +284,7 @@ test("restore: a member that joins the restored cluster → is sent the store (U
   }
 });
 
-test("restore: a damaged or cut file → refused, and nothing is left (UT-03, UT-04)", {
+test("restore: a damaged or truncated file → refused, and no files are left behind (UT-03, UT-04)", {
   skip,
 }, async () => {
   const bytes = readFileSync(theirs);

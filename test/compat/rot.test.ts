@@ -1,6 +1,6 @@
 /**
- * A value rots in the file of a member that is down: what each program makes of it. bbolt's
- * data pages have no checksum, so that etcd serves the wrong value; Holdfast never does, and mends.
+ * Corrupts a value in the store file of a stopped member. bbolt's data pages have no checksum, so
+ * etcd serves the wrong value. Holdfast never does, and repairs itself.
  */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
@@ -24,7 +24,7 @@ function storeFiles(member: ClusterMember): string[] {
     .filter((path) => statSync(path).isFile());
 }
 
-/** The value that a member answers by itself after it rotted in its store. */
+/** Corrupts the value on a follower, and returns what serializable reads there then give. */
 async function readAfterRot(
   kind: Kind,
 ): Promise<{ answers: string[]; refusals: string[]; isWritable: boolean }> {
@@ -38,7 +38,7 @@ async function readAfterRot(
     const [victim] = await cluster.followers();
     assert.ok(victim !== undefined);
     await victim.client.must(METHODS.range, { key: KEY });
-    // Everything is in the file then, and in one place.
+    // After this, everything is in the store file, and only once.
     await victim.client.must(METHODS.defragment, {});
     await victim.stop();
     let flipped = 0;
@@ -70,12 +70,12 @@ async function readAfterRot(
   }
 }
 
-test("rot: a value in etcd's store → served as it is", { skip }, async () => {
+test("store corruption: etcd serves the corrupt value", { skip }, async () => {
   const { answers } = await readAfterRot("etcd");
   assert.deepEqual(answers, [WRONG.toString()]);
 });
 
-test("rot: a value in Holdfast's store → refused, then right; writes go on", {
+test("store corruption: Holdfast refuses reads until it has repaired the value; writes go on", {
   skip,
 }, async () => {
   const { answers, refusals, isWritable } = await readAfterRot("holdfast");

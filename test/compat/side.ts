@@ -34,10 +34,10 @@ function covers(request: Part<m.WatchCreateRequest>, key: string): boolean {
 export class Side {
   readonly server: Server;
   readonly client: TestClient;
-  /** Every change of the store, in order, from a watch of everything. */
+  /** Every change of the store, in order, from a watch on all keys. */
   readonly history: SeenEvent[] = [];
   revision = 1n;
-  /** As the driver knows it; -1 = never. */
+  /** The compaction revision, set by `compare`; -1 if there was none. */
   compacted = -1n;
   readonly #master: Duplex<m.WatchRequest, m.WatchResponse>;
   readonly #keepAlive: Duplex<m.LeaseIdRequest, m.LeaseKeepAliveResponse>;
@@ -48,7 +48,7 @@ export class Side {
   #quietUntilMs = 0;
   #seenOfMaster = 0;
   #seenOfStream = 0;
-  /** By watch id; -1 collects the refused. */
+  /** By watch ID. Rejected watches are collected under -1. */
   #logs = new Map<bigint, string[]>();
   #eventCounts = new Map<bigint, number>();
 
@@ -126,8 +126,8 @@ export class Side {
   }
 
   /**
-   * A watch of the past to which nothing is due gives no sign when it has caught up, and compaction
-   * would end it before. etcd looks for such watches every 100 ms.
+   * An unsynced watch with no pending events gives no sign of having caught up, and a compaction
+   * before then would cancel it. etcd syncs such watches every 100 ms.
    */
   async #letQuietWatchesCatchUp(): Promise<void> {
     const left = this.#quietUntilMs - performance.now();
@@ -159,7 +159,7 @@ export class Side {
     const answer = await this.client.call(METHODS.leaseLeases, {});
     return lineOf(answer, (value) => ({
       ...value,
-      // In order of expiry, which is a matter of milliseconds here.
+      // The server lists them in order of expiry, which differs by milliseconds here.
       leases: value.leases.map((lease) => lease.id.toString()).sort(),
     }));
   }
@@ -210,7 +210,7 @@ export class Side {
     if ((response.header?.revision ?? 0n) < last) log.push(`header below event ${last} (WA-10)`);
   }
 
-  /** Events that a watch owes by now, from the watch of everything. */
+  /** How many events the watch must have delivered by now, according to `history`. */
   #due(watch: Watch): number {
     const hidesPuts = watch.request.filters?.includes(0) === true;
     const hidesDeletes = watch.request.filters?.includes(1) === true;
@@ -224,7 +224,7 @@ export class Side {
     return count;
   }
 
-  /** Waits until every watch has what is due to it; its log as one line. */
+  /** Waits until every watch has caught up. Returns the watches' new responses as text. */
   async settle(): Promise<string> {
     const isCaughtUp = (): boolean => {
       this.#readMaster();
@@ -259,7 +259,7 @@ export class Side {
     return lines.join("\n");
   }
 
-  /** Answers of the control kind come one by one, since requests do. */
+  /** Sends a create or cancel request, and waits for its response. They never overlap. */
   async #control(send: () => void, isIt: (response: m.WatchResponse) => boolean): Promise<void> {
     const before = this.#stream.received.length;
     send();
@@ -267,7 +267,7 @@ export class Side {
   }
 
   async #watchCreate(wanted: Part<m.WatchCreateRequest>): Promise<string> {
-    // etcd keeps the id of a watch that compaction ended; one of its own choice is never met again.
+    // etcd keeps the ID of a watch that compaction canceled, so let the server choose a new ID.
     const from = wanted.startRevision ?? 0n;
     const isDoomed = from > 0n && from < this.compacted;
     const isTaken = isDoomed || this.#ended.has(wanted.watchId ?? 0n);

@@ -146,7 +146,7 @@ interface Row extends Verdicts {
 }
 
 const NAMED = ["exactName", "wildcard", "partialWildcard", "broadWildcard"];
-/** What the root vouches for, in the order of CLIENTS. */
+/** The certificates that are valid under the root CA, in the order of CLIENTS. */
 const UNDER_ROOT = [
   ...["plain", "revoked", "rsa1024", "withChain", "underRevokedCa", "otherAddress", "localhost"],
   ...["commonNameOnly", ...NAMED, "allowedFirst", "allowedLast"],
@@ -233,7 +233,9 @@ async function verdictsOf(kind: Kind, row: Row): Promise<Verdicts> {
 for (const row of ROWS) {
   for (const kind of ["etcd", "holdfast"] as const) {
     const skip = kind === "etcd" && etcdBinaries(NEWEST_SERIES).skip;
-    test(`tls: ${row.title} → who ${kind} admits (TL-02 TL-03 TL-04)`, { skip }, async () => {
+    test(`tls: ${row.title} → ${kind} admits exactly the expected certificates (TL-02 TL-03 TL-04)`, {
+      skip,
+    }, async () => {
       assert.deepEqual(await verdictsOf(kind, row), { client: row.client, peer: row.peer });
     });
   }

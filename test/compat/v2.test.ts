@@ -23,7 +23,7 @@ before(async () => {
 });
 after(() => Promise.all(servers.map((server) => server.dispose())));
 
-/** Times are compared in minutes, and listings in key order. */
+/** Masks expiration times, reduces TTLs to long or short, and sorts listings by key. */
 function comparable(json: Json): Json {
   return JSON.parse(JSON.stringify(json ?? null), (name, value) => {
     if (name === "expiration") return Number.isFinite(Date.parse(value));
