@@ -18,7 +18,7 @@ import {
 
 interface Subject {
   backend: Backend;
-  /** Closes and opens anew on the same medium. */
+  /** Closes the backend and opens it again on the same storage. */
   reopen(): Promise<void>;
   dispose(): Promise<void>;
 }
@@ -94,7 +94,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("sizeOf: the bytes of the value, waiting or stored, and nothing for what is not there", async () => {
+    test("sizeOf: returns the size of a pending or committed value, and undefined for a missing key", async () => {
       const subject = await open();
       subject.backend.put("lease", bytes("a"), bytes("12345"));
       subject.backend.put("lease", bytes("gone"), bytes("1"));
@@ -107,7 +107,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("get, borrowed: the same bytes at every size, waiting or stored", async () => {
+    test("get with a borrowed buffer: returns pending and committed values of every size unchanged", async () => {
       const subject = await open();
       const sizes = [0, 1, 384, 385, 5_000, 70_000, 1_200_000, 3];
       const valueOf = (size: number) => Buffer.alloc(size, `value of ${size} bytes`);
@@ -155,7 +155,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("commit: effects and applied point become durable together (AP-01)", async () => {
+    test("commit: the writes and the applied index become durable together (AP-01)", async () => {
       const subject = await open();
       const { backend } = subject;
       backend.put("key", bytes("k"), bytes("v"));
@@ -174,7 +174,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("commit: batches settle in order and count what waits", async () => {
+    test("commit: batches resolve in order, and pendingOperations is reset", async () => {
       const subject = await open();
       const { backend } = subject;
       const order: number[] = [];
@@ -191,7 +191,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("shouldCommit: by count, by bytes that wait, by time, and not for nothing", async () => {
+    test("shouldCommit: true by operation count, pending bytes or time, and false with nothing pending", async () => {
       const subject = await open();
       const { backend } = subject;
       const { intervalMs, operations } = COMMIT_INTERVAL;
@@ -234,7 +234,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("put: the longest key and a large value come back, an empty or longer key is a bug", async () => {
+    test("put: the longest key and a large value round-trip; an empty or longer key throws", async () => {
       const subject = await open();
       const key = Buffer.alloc(KEY_BYTES_MAX, 0xff);
       const value = new Prng(1).bytes(3_000_000);
@@ -262,7 +262,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("commit: with nothing to write it settles with the batch before it", async () => {
+    test("commit: an empty commit resolves only after the previous batch", async () => {
       const subject = await open();
       const { backend } = subject;
       await backend.commit();
@@ -279,7 +279,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("put: what is given may be reused, what is read may be written to", async () => {
+    test("put and get: the caller may modify the buffers that it passed or received", async () => {
       const subject = await open();
       const { backend } = subject;
       const key = bytes("a");
@@ -322,7 +322,7 @@ for (const { name, open } of implementations) {
       await subject.dispose();
     });
 
-    test("rows that ascend, overwritten and deleted meanwhile: equal to a plain map", async () => {
+    test("ascending keys with overwrites and deletes: equal to a plain map", async () => {
       const subject = await open();
       const model = new Map<string, string>();
       const prng = new Prng(8);
@@ -330,7 +330,7 @@ for (const { name, open } of implementations) {
       let next = 0;
       for (let round = 0; round < 60; round += 1) {
         for (let step = 0; step < 30; step += 1) {
-          // Mostly the next key; else one that was, or one that is yet to come.
+          // Mostly the next key. Otherwise an earlier key, or one slightly ahead.
           const key = keyOf(prng.chance(0.6) ? next++ : prng.below(next + 5));
           if (prng.chance(0.2)) {
             subject.backend.delete("key", bytes(key));

@@ -1,9 +1,8 @@
 /**
- * One contract for two implementations: whatever the hand-written codecs do, the generated ones do
- * too, and a third, slow reading of the rules (reference-decoder.ts) judges input that is not as it
- * should be, where the generated ones are lax.
+ * Checks the hand-written codecs against the generated ones. The generated codecs are lax about
+ * malformed input, so that is checked against a slow, strict decoder (reference-decoder.ts).
  *
- * PROP_RUNS and FUZZ_RUNS say how often, SEED with which values; a failure names row and bytes.
+ * PROP_RUNS and FUZZ_RUNS set the run counts, and SEED the values. A failure shows row and bytes.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -65,7 +64,7 @@ function unknownField(prng: Prng): Buffer {
   return writer.take();
 }
 
-/** Fields in another order; those of one number keep theirs. */
+/** Shuffles the fields. Fields with the same number keep their relative order. */
 function shuffled(bytes: Buffer, prng: Prng): Buffer {
   const groups = new Map<number, Buffer[]>();
   for (const field of fieldsOf(bytes)) {
@@ -110,7 +109,7 @@ function byHand(row: Row, bytes: Buffer): Verdict {
 
 const RAFT_REQUEST = "etcdserverpb.InternalRaftRequest";
 
-/** An operation as anything but a message: etcd refuses these bytes, and so do we (RA-14). */
+/** Whether an operation field is not a message. etcd rejects such bytes, and so do we (RA-14). */
 function hasFlatOperation(bytes: Buffer): boolean {
   const reader = new ByteReader(bytes);
   try {
@@ -137,7 +136,7 @@ function byReference(row: Row, bytes: Buffer): Verdict {
   }
 }
 
-/** True when both agree; a message with several operations (value null) is not compared. */
+/** Asserts that both decoders agree. A message with several operations (null) is skipped. */
 function assertAgree(row: Row, bytes: Buffer): void {
   const hand = byHand(row, bytes);
   const reference = byReference(row, bytes);

@@ -1,6 +1,6 @@
 /**
- * Every table of wire/ beside the generated schema of its message, as rows of the same contract
- * that holds for the codecs written by hand.
+ * Contract rows for the table-driven schemas of wire/, each paired with its generated schema. They
+ * are held to the same contract as the hand-written codecs.
  */
 import type { DescMessage, Registry } from "@bufbuild/protobuf";
 import { createRegistry } from "@bufbuild/protobuf";
@@ -36,7 +36,7 @@ const GENERATED: Registry = createRegistry(
   file_v3lockpb_v3lock,
 );
 
-/** Each table, and those within. */
+/** All tables by type name, including nested ones. */
 export const TABLES: ReadonlyMap<string, Schema> = collect();
 
 function collect(): Map<string, Schema> {
@@ -92,7 +92,7 @@ export function valuesOf(table: Schema<Fields>, prng: Prng): Values {
   return values;
 }
 
-/** What both codecs' messages come to: absent fields as zero, nothing that is only one's own. */
+/** A common form for both codecs' messages: only the table's fields, with absent ones as zero. */
 export function plain(table: Schema<Fields>, message: unknown): Values {
   const given = message as Values;
   const values: Values = {};
@@ -119,7 +119,7 @@ function zeroOf(kind: string | Schema): unknown {
   return kind === "string" ? "" : Buffer.alloc(0);
 }
 
-/** The judge of damaged bytes knows no maps: what has one is compared by itself. */
+/** The reference decoder does not support maps, so tables with a map are tested separately. */
 export const COLD_ROWS: readonly Row[] = [...TABLES.values()]
   .filter((table) => Object.values(table.fields).every(([, , many]) => many !== "map"))
   .map((table) => ({

@@ -1,10 +1,10 @@
 /**
- * Protobuf's wire format by the book: slow, strict, driven by a schema, and written without
- * anything of the product's. It is the judge of what bytes mean and of which must be refused.
+ * A slow, strict, schema-driven protobuf decoder that shares no code with the product. It is the
+ * reference for what bytes mean and for which bytes must be rejected.
  *
- * Shape:  what protobuf-es makes of a message: bigint for 64 bits, oneofs as {case, value}, absent
- *         scalars as zero, absent messages as undefined. A field of another wire type than its own
- *         is an unknown field, and unknown fields are left out.
+ * The result has the shape that protobuf-es produces: bigint for 64 bits, oneofs as {case, value},
+ * absent scalars as zero and absent messages as undefined. A field with the wrong wire type counts
+ * as unknown, and unknown fields are dropped.
  */
 import type { DescField, DescMessage } from "@bufbuild/protobuf";
 import { ScalarType } from "@bufbuild/protobuf";
@@ -68,7 +68,7 @@ function skip(cursor: Cursor, field: number, wire: number): void {
   }
 }
 
-/** A varint as the value of its type; undefined when the type is not a varint. */
+/** Converts a raw varint to a value of the given scalar type. */
 function scalar(type: ScalarType, raw: bigint): unknown {
   if (type === ScalarType.INT64) return BigInt.asIntN(64, raw);
   if (type === ScalarType.UINT64) return raw;
@@ -102,7 +102,7 @@ function empty(schema: DescMessage): Decoded {
   return message;
 }
 
-/** Puts a value in its place; `make` gets what is there, so that messages merge. */
+/** Stores a field's value. `make` receives the previous value, so that messages can merge. */
 function place(message: Decoded, field: DescField, make: (before: unknown) => unknown): void {
   if (field.fieldKind === "list") {
     (message[field.localName] as unknown[]).push(make(undefined));

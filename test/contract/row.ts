@@ -1,4 +1,4 @@
-/** A hand-written codec beside the schema of its message, as the contract takes it. */
+/** One row of the codec contract: a hand-written codec paired with its message's schema. */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { ByteWriter, type Prng } from "../../src/base/index.ts";
 import type { Omits } from "./reference-decoder.ts";
@@ -7,15 +7,15 @@ export interface Row {
   readonly name: string;
   readonly schema: DescMessage;
   readonly make: (prng: Prng) => unknown;
-  /** Bytes by hand. */
+  /** Encodes with the hand-written codec. */
   readonly encode: (value: unknown) => Buffer;
-  /** Value by hand, with the pairs in it decoded, so that it compares by meaning. */
+  /** Decodes with the hand-written codec, nested key-value pairs too, for comparison by value. */
   readonly decode: (bytes: Buffer) => unknown;
-  /** A made value in the form that `decode` gives. */
+  /** Converts a value from `make` to the form that `decode` returns. */
   readonly view: (value: unknown) => unknown;
-  /** The generated (or the reference's) message in that form. */
+  /** Converts a message from the generated or the reference decoder to that form. */
   readonly from: (message: unknown) => unknown;
-  /** Fields that the hand-written codec passes over, content and all. */
+  /** Fields that the hand-written codec skips without parsing their content. */
   readonly omits: Omits;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Every hand-written codec beside the schema of its message: how to make a value, to encode and to
- * decode it by hand, and what the generated message says in the hand-written one's terms.
+ * Pairs every hand-written codec with its message's schema. Each row generates values, encodes and
+ * decodes them, and converts the generated message to the hand-written codec's form.
  */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import {
@@ -672,7 +672,7 @@ function makeOperation(prng: Prng): wire.RaftOperation {
 }
 
 /**
- * Null when several operations are set: the last one on the wire counts, which is not seen here.
+ * Returns null if several operations are set: the last on the wire wins, and that order is lost.
  */
 function operationFrom(m: InternalRaftRequest): wire.RaftOperation | null {
   const found: wire.RaftOperation[] = [];
@@ -736,7 +736,7 @@ const requestRow = row(InternalRaftRequestSchema, {
   omits: (fieldNumber) => fieldNumber > 1302,
   encode: wire.encodeRaftRequest,
   decode: wire.decodeRaftRequest,
-  // Which operation is unknown is for the decoder alone to say.
+  // The generated codec cannot tell the tag of an unknown operation, so it is not compared.
   view: ({ header, operation }) => ({
     header,
     operation: operation.kind === "unknown" ? { kind: "unknown", tag: 0 } : operation,

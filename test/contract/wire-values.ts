@@ -1,4 +1,4 @@
-/** Random values of the hot messages, with the edges of each type among them. */
+/** Random values of the hot-path messages, including the edge values of each type. */
 import { type Key, latin1FromBytes, type Prng } from "../../src/base/index.ts";
 import {
   type Compare,
