@@ -9,5 +9,5 @@ async function* report(events) {
   }
 }
 
-// The test runner takes a reporter only as the default export.
+// oxlint-disable-next-line import/no-default-export -- the test runner requires it
 export { report as default };
