@@ -133,7 +133,11 @@ test("Txn: a range at a negative revision fails with Compacted, as in etcd (TX-1
 
 // Regression: a quarantined member refused new reads, but finished those in progress.
 test("Range: a read in progress fails when the member is quarantined", async () => {
-  for (const sortTarget of [SortTarget.KEY, SortTarget.MOD]) {
+  for (const [method, sortTarget] of [
+    ["Range", SortTarget.KEY],
+    ["Range", SortTarget.MOD],
+    ["RangeStream", SortTarget.KEY],
+  ] as const) {
     const { desk, store } = await openDesk(3000);
     const { openRange } = store;
     Object.assign(desk.member, {
@@ -147,7 +151,7 @@ test("Range: a read in progress fails when the member is quarantined", async () 
     const ends: string[] = [];
     const all = { key: "k", rangeEnd: "l", serializable: true };
     const bytes = marshal(encodeRangeRequest, { ...emptyRangeRequest(), ...all, sortTarget });
-    desk.client.unary("/etcdserverpb.KV/Range", bytes, (_, message) => void ends.push(message));
+    desk.client.unary(`/etcdserverpb.KV/${method}`, bytes, (_, message) => void ends.push(message));
     for (let turns = 0; ends.length === 0 && turns < 10; turns += 1) await desk.settle();
     assert.deepEqual(ends, [errors.MemberQuarantined.message]);
   }

@@ -16,7 +16,14 @@ import {
   SortTarget,
   sizeFramedPair,
 } from "../wire/index.ts";
-import { answering, attempt, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
+import {
+  answering,
+  attemptNext,
+  failCall,
+  headerOf,
+  refuseCall,
+  type RpcContext,
+} from "./context.ts";
 import { asUnaryRange } from "./sorted-range-stream.ts";
 import { checkRange } from "./validate.ts";
 
@@ -74,7 +81,7 @@ class RangeStream {
     this.#limit = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
   }
 
-  readonly #guardedStep = (): void => attempt(this.#context, this.#call, () => this.#step());
+  readonly #guardedStep = (): void => attemptNext(this.#context, this.#call, () => this.#step());
 
   start(): void {
     const counted = this.#context.member.kv.range({
