@@ -6,6 +6,7 @@ import { textFor } from "./texts.ts";
 test("textFor: --help and --version return their text, and --compat selects the version", () => {
   assert.equal(textFor(["--help"]), helpText());
   assert.equal(textFor(["--version"]), versionText(7));
+  assert.equal(textFor(["--version=1"]), versionText(7));
   assert.equal(textFor(["--version", "--compat", "3.4"]), versionText(4));
 });
 

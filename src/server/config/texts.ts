@@ -1,6 +1,7 @@
 /** Handles --help and --version without loading the server. */
 import { readCommandLine } from "./command-line.ts";
 import { ConfigError, UsageError } from "./config-error.ts";
+import { readBool } from "./flag-value.ts";
 import { agentHelpText, helpText, versionText } from "./help.ts";
 import { MINOR_VERSION_DEFAULT } from "./versions.ts";
 
@@ -9,7 +10,7 @@ export function textFor(parts: readonly string[], isAgent = false): string | und
   try {
     const { settings, isHelpWanted } = readCommandLine(parts);
     if (isHelpWanted) return isAgent ? agentHelpText() : helpText();
-    if (settings.get("version") !== "true") return undefined;
+    if (readBool(settings.get("version") ?? "") !== true) return undefined;
     const compat = settings.get("compat");
     return versionText(compat === undefined ? MINOR_VERSION_DEFAULT : Number(compat.slice(2)));
   } catch (error) {
