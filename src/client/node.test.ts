@@ -1,5 +1,7 @@
 /** Tests `connect` on real sockets. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { GrpcServer, type Method } from "../grpc/index.ts";
 import { ConnectionGate, listen, systemClock, systemTimers } from "../host/index.ts";
@@ -45,8 +47,13 @@ test("connect: close releases all handles of calls, watches, leases and pending 
     logger: SILENT,
   });
   assert.ok(listener !== undefined);
-  // The second endpoint refuses connections, and the third never responds (RFC 5737).
-  const endpoints = [listener.url, "http://127.0.0.1:1", "http://192.0.2.1:2379"];
+  // The second endpoint refuses connections, and the third never responds.
+  await using silent = createServer((socket) =>
+    socket.on("error", () => socket.destroy()).resume(),
+  );
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const { port } = silent.address() as AddressInfo;
+  const endpoints = [listener.url, "http://127.0.0.1:1", `http://127.0.0.1:${port}`];
   const before = handles();
   for (let round = 0; round < 5; round += 1) {
     const client = connect({ endpoints });

@@ -239,7 +239,10 @@ test("health: reports cluster-wide alarms and those of removed members, with adv
     /^alarm CORRUPT for all members: .* member remove.* alarm disarm/,
   );
   assert.match(troubles[1] ?? "", /^alarm NOSPACE of removed member 4d.*alarm disarm/);
-  assert.match(troubles[2] ?? "", /^alarm TIME_TRAVEL of removed member 4e.*clears by itself/);
+  assert.match(
+    troubles[2] ?? "",
+    /^alarm TIME_TRAVEL of removed member 4e.*Risk: none.*alarm disarm/,
+  );
 });
 
 test("health: says where to start a member that was added but never started", async () => {
