@@ -5,8 +5,8 @@ import { errors } from "../../src/errors/index.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** It noted the follower's new life in a new file before it answered, and had no room for one. */
-test("full disk: a follower is started again while the leader's disk has no room → it follows", async () => {
+/** Regression: the leader needed disk space to save the follower's boot epoch before replying. */
+test("full disk: a follower restarts while the leader's disk is full → it follows the leader", async () => {
   const cluster = await Cluster.start({ seed: 960, size: 3 });
   const leader = await cluster.untilLeader();
   const follower = cluster.followers()[0] as ClusterNode;
@@ -20,16 +20,16 @@ test("full disk: a follower is started again while the leader's disk has no room
   cluster.abandon();
 });
 
-/** Less than a fourth of a small disk is free, and enough for some writes. */
+/** Leaves less than a quarter of a small disk free, which is still enough for some writes. */
 function fill({ disk }: ClusterNode): void {
   disk.capacityBytes = Math.round(disk.usedBytes() * 1.25);
 }
 
 /**
- * Something fills the disk of one member. All members refused writes for as long as that lasted,
- * where a cluster of etcd loses that member and goes on.
+ * Regression: one member's full disk made all members refuse writes, whereas an etcd cluster loses
+ * that member and continues.
  */
-test("full disk: of one of three members, the leader → another one leads, and writes go on; of a second one → they are refused until there is room", async () => {
+test("full disk: on the leader of three → leadership moves and writes continue; on a second member → writes are refused until space is freed", async () => {
   const cluster = await Cluster.start({ seed: 960, size: 3 });
   const full = await cluster.untilLeader();
   for (let at = 0; at < 20; at += 1) await cluster.put(`k${at}`, "v".repeat(1_000));
@@ -50,9 +50,9 @@ test("full disk: of one of three members, the leader → another one leads, and 
   await cluster.close();
 });
 
-/** Each start ended with EIO until a person had removed the file. */
+/** Regression: every start failed with EIO until an operator removed the file. */
 for (const name of ["epoch", "floors", "care.jsonl"]) {
-  test(`bad sector: under a member's ${name} → it starts, and the file is written anew`, async () => {
+  test(`bad sector: a member's ${name} is unreadable → the member starts and rewrites the file`, async () => {
     const cluster = await Cluster.start({ seed: 961, size: 3 });
     await cluster.untilLeader();
     await cluster.put("k", "v");

@@ -1,6 +1,6 @@
 /**
- * A cluster of three that has lived for a while, and what becomes of it when one byte of one
- * member's files is flipped.
+ * Builds a three-member cluster with some history, flips one bit in one member's files, and checks
+ * how that member recovers.
  */
 import assert from "node:assert/strict";
 import { errors } from "../../src/errors/index.ts";
@@ -9,7 +9,7 @@ import { emptyDeleteRangeRequest } from "../../src/wire/index.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode, NodeImage } from "./node.ts";
 
-/** From a start on, more than it takes until store and log were read again. */
+/** Longer than a member needs after its start to verify its store and log. */
 const VERIFIED_MS = 2_000;
 const RESTARTS_MAX = 4;
 const WELL_MS = 30_000;
@@ -22,13 +22,13 @@ const SETTINGS = {
   snapshotCatchUpEntries: 3,
   walsMax: 3,
 };
-/** When a member begins to read all of it again: of one that runs, a byte is flipped before. */
+/** Delay before background verification. For a running member it leaves time for the flip. */
 const VERIFY_AFTER_MS: Readonly<Record<When, number>> = { down: 50, running: 500 };
 
-/** Key -> the values that it has had; the last is the one that it has. */
+/** Key -> all values that it has had, the current one last. */
 type Written = Map<string, string[]>;
 
-/** What there is to flip, and what must be read in the end. */
+/** Initial state: disk images, the member to corrupt, and the values that must be readable. */
 export interface Place {
   readonly images: readonly NodeImage[];
   readonly victim: string;
@@ -41,7 +41,7 @@ export interface ByteOf {
   readonly bit: number;
 }
 
-/** What the member does when the byte is flipped. */
+/** The member's state when the bit is flipped. */
 export type When = "down" | "running";
 
 export type Outcome = "unused" | "healed" | "replaced";
@@ -53,7 +53,7 @@ async function put(cluster: Cluster, written: Written, key: string, value: strin
   await cluster.put(key, value);
 }
 
-/** A cluster that has seen some of everything: damage, deletions of its log, other leaders. */
+/** A cluster that has been through a repair, log purging and several kinds of entry. */
 async function lived(): Promise<{ cluster: Cluster; written: Written }> {
   const cluster = await Cluster.start({ seed: 77, size: 3, settings: SETTINGS });
   const written: Written = new Map();
@@ -78,7 +78,7 @@ async function lived(): Promise<{ cluster: Cluster; written: Written }> {
   return { cluster, written };
 }
 
-/** What a log has beside puts: a change of the membership and its end, a lease, a deletion. */
+/** Logs entries other than puts: a member add and remove, a lease grant and a delete. */
 async function oneOfEach(cluster: Cluster): Promise<void> {
   const peerUrls = ["http://m9:2380"];
   await cluster.changed((node) =>
@@ -94,8 +94,8 @@ async function oneOfEach(cluster: Cluster): Promise<void> {
 }
 
 /**
- * One killed: what it prepared is there, and its store lacks what only its log has. The others
- * stopped in order.
+ * The victim is killed, so it leaves a preallocated segment and a store that lags its log. The
+ * other members shut down gracefully.
  */
 async function atRest(): Promise<Place> {
   const { cluster, written } = await lived();
@@ -104,13 +104,13 @@ async function atRest(): Promise<Place> {
   victim.kill();
   const durable = victim.image().media.at(-1)?.applied.index ?? 0;
   assert.ok(durable > 0 && durable < raftAppliedIndex - 5, `${durable} of ${raftAppliedIndex}`);
-  // In time, the kernel does.
+  // The kernel would eventually sync the directory.
   await whileDown(victim, ({ disk }) => disk.syncDirectory(`${ROOT}/member/wal`));
   await cluster.close();
   return { images: cluster.nodes.map((node) => node.image()), victim: victim.host, written };
 }
 
-/** The victim lost its log and is on its way back under another id; the others are there. */
+/** The victim lost its log and is partway through rejoining under a new ID; the rest are intact. */
 async function onItsWay(): Promise<Place> {
   const { cluster, written } = await lived();
   const victim = cluster.followers()[0] as ClusterNode;
@@ -128,14 +128,14 @@ async function onItsWay(): Promise<Place> {
     isJoining = await whileDown(victim, ({ disk }) => disk.exists(`${ROOT}/rejoin.json`));
   }
   assert.ok(isJoining, "it comes back");
-  // A crash before that would leave the note under the name that it is written with.
+  // Without this sync, a crash would leave rejoin.json under its temporary name.
   await whileDown(victim, ({ disk }) => disk.syncDirectory(ROOT));
   victim.crash();
   for (const node of cluster.live) await cluster.settled(node.stop());
   return { images: cluster.nodes.map((node) => node.image()), victim: victim.host, written };
 }
 
-/** A disk takes its time from the process that uses it; here it takes none. */
+/** Disables disk latency during `work`: delays need the timers of a running process. */
 async function whileDown<T>(node: ClusterNode, work: (node: ClusterNode) => Promise<T>) {
   const { diskDelayMaxMs } = node;
   node.diskDelayMaxMs = 0;
@@ -146,7 +146,7 @@ async function whileDown<T>(node: ClusterNode, work: (node: ClusterNode) => Prom
   }
 }
 
-/** What the harness keeps instead of a store's file is none of the member's. */
+/** Lists files recursively, except the harness's stand-in for the store file. */
 async function pathsIn(disk: Disk, directory: string): Promise<string[]> {
   const paths: string[] = [];
   for (const name of await disk.list(directory)) {
@@ -166,7 +166,7 @@ function restored({ images, victim }: Place, when: When): { cluster: Cluster; no
   const cluster = new Cluster({ seed: 77, size: 3, settings });
   for (const [at, node] of cluster.nodes.entries()) {
     node.putBack(images[at] as NodeImage);
-    // All three stopped together: nobody lost anything.
+    // All three images are from the same moment, so this is no rollback.
     node.wentBack = false;
   }
   const node = cluster.node(victim);
@@ -175,7 +175,7 @@ function restored({ images, victim }: Place, when: When): { cluster: Cluster; no
   return { cluster, node };
 }
 
-/** Whatever it answers was true once; it may refuse. */
+/** A read must return a value that the key once had, or fail with Corrupt. */
 function checkRead({ member }: ClusterNode, cluster: Cluster, written: Written, turn: number) {
   if (member === undefined) return;
   const keys = [...written.keys()];
@@ -187,7 +187,7 @@ function checkRead({ member }: ClusterNode, cluster: Cluster, written: Written, 
     assert.equal(error, errors.Corrupt);
     return;
   }
-  // A member that begins anew has nothing yet.
+  // A member that is being rebuilt has no keys yet.
   if (found !== undefined) assert.ok(written.get(key)?.includes(found), `${key} is ${found}`);
 }
 
@@ -200,12 +200,12 @@ function isWell(cluster: Cluster, { member }: ClusterNode): boolean {
   return isVoter && isEven && rows.length === 3 && leader.alarms().length === 0;
 }
 
-/** Store and log were read again since the member started, and nothing was found. */
+/** Whether background verification of store and log has completed a pass since the start. */
 function isVerified({ member }: ClusterNode): boolean {
   return (member?.measures.care?.verifyPasses ?? 0) > 0;
 }
 
-/** Long enough that all of it was read again, and then a kill. */
+/** Corrupts a running member, waits long enough for a verification pass, then kills it. */
 async function underIt(cluster: Cluster, node: ClusterNode, rot: () => void): Promise<void> {
   await cluster.settled(node.start());
   await cluster.untilEven();
@@ -234,7 +234,7 @@ export async function flipped(place: Place, flip: ByteOf, when: When): Promise<O
     }
     await put(cluster, written, "k1", "while it was down");
     let starts = 0;
-    // Also once all of it was read; after something was found that is not soon again.
+    // Also wait for a verification pass, unless damage was found, which delays the next pass.
     const isOver = (ms: number): boolean =>
       isWell(cluster, node) &&
       (isVerified(node) || (ms >= VERIFIED_MS && node.counts.careNotes > 0));
@@ -271,7 +271,7 @@ export function placeOf(name: PlaceName): Promise<Place> {
   return PLACES[name]();
 }
 
-/** The victim's files, and how long each is. */
+/** The paths and sizes of the victim's files. */
 export async function filesOf(place: Place): Promise<{ path: string; length: number }[]> {
   const { node } = restored(place, "down");
   return whileDown(node, async ({ disk }) => {
@@ -283,7 +283,7 @@ export async function filesOf(place: Place): Promise<{ path: string; length: num
   });
 }
 
-/** What of a path says which kind of file it is. */
+/** The kind of a file: its relative path without the parts that vary. */
 export function kindOf(path: string): string {
   return path
     .slice(ROOT.length + 1)

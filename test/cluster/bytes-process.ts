@@ -1,10 +1,10 @@
 /**
- * Flips bytes of a member's files, one after the other, each in a cluster of its own. A process by
- * itself: the test runner follows every promise there is, which costs a fifth of the time.
+ * Flips bits in a member's files, each in a fresh cluster. Runs as a separate process because the
+ * test runner's promise tracking costs a fifth of the time.
  *
  *   node bytes-process.ts <place> <when>    lines `<path>:<offset>:<bit>` on standard input
  *
- * One line each: the same, and what became of the member, or `failed` and why.
+ * Prints one line per input: the input and the member's outcome, or `failed` and the reason.
  */
 import { answerEach } from "../harness/feed.ts";
 import { flipped, placeOf, type PlaceName, type When } from "./bytes-flips.ts";

@@ -1,9 +1,9 @@
 /**
- * Every byte of a member's log and of its small files, flipped in turn while the member is down:
- * the others go on, it answers nothing wrong, and it is well again without a person. The store's
- * file has its turn in test/robustness/bytes-store.test.ts.
+ * Corrupts the bytes of a member's log and small files, one at a time. The other members must keep
+ * working, and the victim must return no wrong data and recover without an operator. The store file
+ * is covered by test/robustness/bytes-store.test.ts.
  *
- * LONG_SUITE=1 takes every byte; BYTES_STRIDE takes one in so many, SEED says which bit of each.
+ * LONG_SUITE=1 tests every byte, or every BYTES_STRIDE-th; SEED selects the bit in each.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -32,12 +32,12 @@ interface RunOptions {
   readonly when?: When;
 }
 
-/** Bytes of a file: those of the log differ more. */
+/** How many bytes of a file to sample: more for the log, whose content is more varied. */
 function sampledOf(path: string): number {
   return (path.endsWith(".wal") ? 4 : 2) * (IS_LONG ? 10 : 1);
 }
 
-/** Those that have a turn. Of a running member's files some are enough: it reads them the same. */
+/** The bytes to flip. A sample is enough for a running member, which reads files the same way. */
 function chosen(path: string, length: number, when: When, prng: Prng): ByteOf[] {
   const isAll = IS_LONG && when === "down";
   const count = isAll ? Math.ceil(length / STRIDE) : length === 0 ? 0 : sampledOf(path);
@@ -78,15 +78,15 @@ async function run(
   t.diagnostic(`${bytes.length} bytes, ${seconds} s`);
 }
 
-test(`bytes: any of a member's log and small files is flipped while it is down, seed ${SEED} → nothing wrong is answered, the others go on, it is well again by itself`, async (t) => {
+test(`bit flip: in the log or a small file of a stopped member, seed ${SEED} → no wrong reads, the cluster stays available, and the member recovers by itself`, async (t) => {
   await run(t, { place: "atRest" });
 });
 
-test(`bytes: some of a member's log and small files are flipped while it runs, which is killed then, seed ${SEED} → the same`, async (t) => {
-  // A segment that was prepared is removed when the log is opened.
+test(`bit flip: in the log or a small file of a running member that is then killed, seed ${SEED} → no wrong reads, and the member recovers`, async (t) => {
+  // Skip preallocated segments: they are removed when the log is opened.
   await run(t, { place: "atRest", when: "running", isWanted: /(?<!\.tmp)$/ });
 });
 
-test(`bytes: any of the note by which a member comes back, and of what it has by then, seed ${SEED} → it comes back`, async (t) => {
+test(`bit flip: in the rejoin, epoch or format file of a rejoining member, seed ${SEED} → it still rejoins`, async (t) => {
   await run(t, { place: "onItsWay", isWanted: /^(rejoin|member\/(epoch|format))/ });
 });

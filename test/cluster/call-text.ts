@@ -1,4 +1,4 @@
-/** Calls of clients and what came of them, in a few words for the trace. */
+/** Short descriptions of client calls and their outcomes, for the trace. */
 import type {
   Compare,
   Operation,
@@ -76,7 +76,7 @@ function resultText(result: Result): string {
   return `{${pairs.join(" ")}}`;
 }
 
-/** The end of everything is a zero byte. */
+/** Escapes control characters, such as the zero byte that means "to the end of the keyspace". */
 function visible(key: string): string {
   return JSON.stringify(key).slice(1, -1);
 }

@@ -1,4 +1,4 @@
-/** A member whose state is not that of the others: found, kept from serving, and healed. */
+/** A member whose state diverges from the others' is detected, quarantined and repaired. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CorruptRecord } from "../../src/backend/index.ts";
@@ -15,7 +15,7 @@ const NAMES: Readonly<Record<string, Mistake>> = {
   "an entry is applied twice": "twice",
 };
 
-/** Through members that may be believed: what a wrong one answers before it is found is wrong. */
+/** Writes through healthy members only: a diverged one may reply wrongly until it is detected. */
 async function writes(
   cluster: Cluster,
   workload: Workload,
@@ -31,7 +31,7 @@ async function writes(
   }
 }
 
-/** Writes go through again, nothing is lost, all are alike; the cluster is closed. */
+/** Checks that writes succeed, nothing is lost and all members agree, then closes the cluster. */
 async function goesOn(cluster: Cluster, workload: Workload): Promise<void> {
   await writes(cluster, workload, { count: 20, prefix: "after" });
   await cluster.untilEven();
@@ -40,7 +40,7 @@ async function goesOn(cluster: Cluster, workload: Workload): Promise<void> {
   await cluster.close();
 }
 
-/** Who differs, and who led when that was found, have written down what they did. */
+/** The diverged member must have written a divergence report, and every report must be complete. */
 async function divergenceOn(node: ClusterNode, wrong: ClusterNode): Promise<void> {
   const directory = "/data/member.etcd/member";
   const names = (await node.disk.list(directory)).filter((name) => name.startsWith("diverge-"));
@@ -55,7 +55,7 @@ async function divergenceOn(node: ClusterNode, wrong: ClusterNode): Promise<void
 
 for (const part of ["follower", "leader"] as const) {
   for (const [name, mistake] of Object.entries(NAMES)) {
-    test(`care: on the ${part} ${name} → within a second it serves nobody, then it has the others' state; writes go on`, async () => {
+    test(`state repair: on the ${part} ${name} → it is quarantined within a second and gets a peer's store; writes continue`, async () => {
       const cluster = await Cluster.start({ seed: 900, size: 3 });
       const workload = new Workload(cluster);
       const leader = await cluster.untilLeader();
@@ -91,7 +91,7 @@ for (const part of ["follower", "leader"] as const) {
       const kinds = () => wrong.running.repairEvents.map(({ kind }) => kind);
       await cluster.until(() => kinds().at(-1) === "healed", "the journal to say so");
       assert.deepEqual(kinds().slice(-3), ["quarantined", "replaced", "healed"]);
-      // Whoever looks into it, or trusts it more than the others', still has it.
+      // The damaged store is kept, for analysis or in case the operator trusts it more.
       const kept = await wrong.disk.list("/data/member.etcd/member/store.damaged-1");
       assert.ok(kept.length > 0);
       await cluster.sameHash();
@@ -101,7 +101,7 @@ for (const part of ["follower", "leader"] as const) {
   }
 }
 
-test("care: a state that goes wrong again and again → the member stays out, and says that it is the machine", async () => {
+test("state repair: a member diverges repeatedly → it stays quarantined and reports a hardware fault", async () => {
   const cluster = await Cluster.start({ seed: 901, size: 3 });
   const workload = new Workload(cluster);
   await cluster.untilLeader();
@@ -125,8 +125,8 @@ test("care: a state that goes wrong again and again → the member stays out, an
   await cluster.close();
 });
 
-// It took the store that it was sent long before for the cure, and its alarm back, again and again.
-test("care: a member that was far behind and was sent a store goes wrong later → it has the others' state within seconds", async () => {
+// Regression: it mistook its earlier catch-up snapshot for the repair, and kept clearing its alarm.
+test("state repair: a member that caught up from a snapshot diverges later → it is repaired", async () => {
   const settings = { snapshotCount: 20, snapshotCatchUpEntries: 10 };
   const cluster = await Cluster.start({ seed: 903, size: 3, settings });
   const workload = new Workload(cluster);
@@ -150,9 +150,9 @@ test("care: a member that was far behind and was sent a store goes wrong later �
   await cluster.close();
 });
 
-// Each restart before its alarm was gone cost another store, and the third one had it stay out;
-// later the same where a restart came before the next batch was committed (seed 809).
-test("care: a member starts again when it has the others' store and still its alarm → it needs no other store", async () => {
+// Regression: each restart before the alarm was cleared cost another store replacement, and the
+// third left the member quarantined. So did a restart before the next batch commit (seed 809).
+test("state repair: a member restarts after its store was replaced, with its alarm still set → no second replacement", async () => {
   const settings = { commitInterval: { intervalMs: 60_000, operations: 10_000 } };
   const cluster = await Cluster.start({ seed: 904, size: 3, settings });
   const workload = new Workload(cluster);
@@ -164,7 +164,7 @@ test("care: a member starts again when it has the others' store and still its al
   await writes(cluster, workload, { count: 3, prefix: "mark", but: wrong });
   await cluster.until(() => wrong.counts.storesReplaced === 1, "another store");
   for (const node of others) node.kill();
-  // Without the others its alarm stays; that its store is the cure is on the disk at once.
+  // The alarm stays without a quorum, but the replacement is recorded on disk immediately.
   await cluster.run(500);
   assert.equal(wrong.running.isQuarantined, true);
   wrong.crash();
@@ -179,8 +179,8 @@ test("care: a member starts again when it has the others' store and still its al
 });
 
 /**
- * A leader that has gone wrong, contradicted by as many as it takes to commit; the others are down,
- * and need a store. The leader's state and its doubt are on its disk.
+ * A diverged leader whose digest is contradicted by just enough followers for a quorum. The rest
+ * are down and need a snapshot. The leader's state and its unresolved mismatches are on disk.
  */
 async function contradicted(seed: number, size: 3 | 5 = 3) {
   const settings = {
@@ -207,7 +207,7 @@ async function contradicted(seed: number, size: 3 | 5 = 3) {
   return { cluster, workload, wrong, right: followers[0] as ClusterNode, behind };
 }
 
-/** They need not be of use yet. */
+/** Starts the nodes without waiting until they are ready. */
 async function started(cluster: Cluster, nodes: readonly ClusterNode[]): Promise<void> {
   await cluster.settled(Promise.all(nodes.map((node) => node.start())));
 }
@@ -216,7 +216,7 @@ const isStopped = ({ running }: ClusterNode): boolean =>
   running.alarms().some(({ memberId, isScoped }) => memberId === 0n && isScoped !== true);
 
 /**
- * As docs/operating/recovery.md says it: who is not trusted goes, writes are allowed, one is added.
+ * Follows docs/operating/recovery.md: remove the untrusted members, disarm the alarm, add a member.
  */
 async function operatorRemoves(cluster: Cluster, nodes: readonly ClusterNode[]): Promise<void> {
   for (const node of nodes) {
@@ -231,11 +231,11 @@ async function operatorRemoves(cluster: Cluster, nodes: readonly ClusterNode[]):
   await cluster.promote(guest.id);
 }
 
-// The one that was right had all of the leader's log, and was to be sent a whole store after its
-// restart, as the one that lagged; the leader, doubted, gave none to either, nothing was committed
-// any more, and the operator's removal timed out.
+// Regression: after its restart, the correct member was to be sent a snapshot like the lagging one,
+// although it had the leader's whole log. The leader had unresolved mismatches and sent neither, so
+// nothing could commit and the operator's removal timed out.
 for (const removed of ["wrong", "right"] as const) {
-  test(`care: two of three differ, the third needs a store, all are restarted → the operator removes the ${removed} one, the cluster goes on`, async () => {
+  test(`state repair: two of three disagree, the third needs a snapshot, all restart → the cluster recovers once the operator removes the ${removed} one`, async () => {
     const made = await contradicted(905);
     const { cluster, wrong, right, behind } = made;
     await started(cluster, behind);
@@ -252,9 +252,9 @@ for (const removed of ["wrong", "right"] as const) {
   });
 }
 
-// Those that were left had no majority without the members that needed a store, and knew from the
-// log alone that some leader had had another state: they gave none, to nobody.
-test("care: most of those that are left need a store when the operator has removed the wrong one → the others give it", async () => {
+// Regression: the remaining members had no quorum without those that needed a snapshot, and refused
+// to send one because their logs showed that an earlier leader had had a different state.
+test("state repair: after the diverged member is removed, the quorum depends on members that need a snapshot → they get one", async () => {
   const { cluster, workload, wrong, behind } = await contradicted(907, 5);
   await started(cluster, behind);
   await cluster.until(() => isStopped(wrong), "writes to stop");
@@ -264,7 +264,7 @@ test("care: most of those that are left need a store when the operator has remov
   await goesOn(cluster, workload);
 });
 
-test("care: a person trusts one of five, two others need a store → those first, then the others are removed: it goes on alone, and grows", async () => {
+test("state repair: the operator trusts one of five, and removes first the two that need a snapshot, then the rest → the survivor works and can add a member", async () => {
   const { cluster, wrong, behind } = await contradicted(908, 5);
   await started(cluster, behind);
   await cluster.until(() => isStopped(wrong), "writes to stop");
@@ -273,7 +273,7 @@ test("care: a person trusts one of five, two others need a store → those first
   await goesOn(cluster, new Workload(cluster));
 });
 
-test("member remove: no majority agrees, and those left could not commit again → refused on every member, naming who goes first", async () => {
+test("member remove: no majority agrees, and the remaining members could not commit → refused, naming the members to remove first", async () => {
   const { cluster, wrong, right, behind } = await contradicted(908, 5);
   await started(cluster, behind);
   await cluster.until(() => isStopped(wrong) && isStopped(right), "writes to stop");
@@ -287,9 +287,9 @@ test("member remove: no majority agrees, and those left could not commit again �
   await cluster.close();
 });
 
-// Its doubt was in memory alone: it gave its store to the one that lagged, and with it the wrong
-// state had a majority, against the only member that was right.
-test("care: a leader that went wrong is started again while who contradicted it is cut off → it gives no store away, until a person has chosen", async () => {
+// Regression: the mismatch was kept only in memory. The restarted leader sent its store to the
+// lagging member, which gave the wrong state a majority over the only correct member.
+test("state repair: a diverged leader restarts while the member that contradicted it is partitioned → it sends no snapshot until the operator decides", async () => {
   const { cluster, workload, wrong, right, behind } = await contradicted(906);
   for (const { host } of [wrong, ...behind]) cluster.network.cut(right.host, host);
   wrong.crash();
@@ -303,9 +303,9 @@ test("care: a leader that went wrong is started again while who contradicted it 
   await goesOn(cluster, workload);
 });
 
-// A read that met a rotten record within a turn of the driver stopped the driver, and not the
-// member: it led on in a term that was over, and nobody ever told it.
-test("care: a linearizable read on the leader meets a rotten record → an answer; it hands over, takes another store and goes on", async () => {
+// Regression: a read that hit a corrupt record inside the Ready loop stopped the driver but not the
+// member, which kept acting as leader of an old term.
+test("state repair: a linearizable read on the leader hits a corrupt record → it fails with Corrupt, and the member is repaired", async () => {
   const cluster = await Cluster.start({ seed: 902, size: 3 });
   const workload = new Workload(cluster);
   const leader = await cluster.untilLeader();
@@ -333,9 +333,9 @@ test("care: a linearizable read on the leader meets a rotten record → an answe
   await goesOn(cluster, workload);
 });
 
-// A slow client was still reading the damaged store when another had taken its place, and met the
-// damage: the new one was replaced as well. Three of them, and the member stayed out for good.
-test("care: the store that was replaced is still read, and damaged → the new one stays", async () => {
+// Regression: a slow client still reading the old store hit the damage, so the new store was
+// replaced too. After three replacements the member stayed quarantined for good.
+test("state repair: corruption is reported from the store that was just replaced → the new store is kept", async () => {
   const cluster = await Cluster.start({ seed: 904, size: 3 });
   const workload = new Workload(cluster);
   await cluster.untilLeader();
@@ -356,7 +356,7 @@ test("care: the store that was replaced is still read, and damaged → the new o
   await goesOn(cluster, workload);
 });
 
-/** Says, compares and keeps no digest, as a member of etcd does; until it is started again. */
+/** Until its next restart, the member sends, compares and keeps no digest, like an etcd member. */
 function actAsEtcd({ running }: ClusterNode): void {
   const { consistency } = running.parts.stateRepair;
   consistency.report = () => undefined;
@@ -366,9 +366,9 @@ function actAsEtcd({ running }: ClusterNode): void {
   running.parts.state.current.chain.isKnown = false;
 }
 
-// It put a digest of its own making into the log, from which the only member that knew the right
-// one differed; the etcd member could not decide, and writes stopped though nothing was wrong.
-test("care: a member leads whose store came from an etcd leader, who knows the digest is started again, the etcd member goes → writes go on, and all have one digest", async () => {
+// Regression: the new leader logged a made-up digest, which differed from that of the only member
+// that knew the right one. The etcd member could not break the tie, so writes stopped needlessly.
+test("state digest: a member whose snapshot came from etcd leads, the member that knows the digest restarts, and etcd stops → writes continue and digests agree", async () => {
   const settings = { snapshotCount: 20, snapshotCatchUpEntries: 10 };
   const cluster = await Cluster.start({ seed: 909, size: 3, settings });
   const workload = new Workload(cluster);
@@ -403,8 +403,8 @@ test("care: a member leads whose store came from an etcd leader, who knows the d
   await goesOn(cluster, workload);
 });
 
-/** The put was answered with a text that no client knows, the change of the members not at all. */
-test("care: puts and a new member wait where another one's store comes → an answer that clients know, at once", async () => {
+/** Regression: the put got an error that no client knows, and the member add got no response. */
+test("state repair: puts and a member add are pending on a member whose store is being replaced → they end promptly, with success or etcd's timeout error", async () => {
   const settings = { strictReconfig: false };
   const cluster = await Cluster.start({ seed: 950, size: 3, settings });
   const leader = await cluster.untilLeader();

@@ -1,4 +1,4 @@
-/** Clients of a simulated cluster that work on their own while faults happen, and keep records. */
+/** Clients of a simulated cluster that run during faults and record their history. */
 import type { Prng } from "../../src/base/index.ts";
 import { EtcdError, errors } from "../../src/errors/index.ts";
 import { type RecordedEvent, WatchRecorder } from "../../src/testing/index.ts";
@@ -6,14 +6,14 @@ import { type Cluster, readKey } from "./harness.ts";
 import { History } from "./linearizability.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** A write that was acknowledged: it must be found at its revision for ever. */
+/** An acknowledged write: it must remain readable at its revision. */
 export interface Acknowledged {
   readonly key: string;
   readonly value: string;
   readonly revision: number;
 }
 
-/** Refusals that say for sure that nothing was done. */
+/** Errors that guarantee that the write was not applied. */
 const NEVER_DONE = new Set<unknown>([
   errors.TooManyRequests,
   errors.DeadlineExceeded,
@@ -24,7 +24,7 @@ const NEVER_DONE = new Set<unknown>([
 export class Workload {
   readonly history = new History();
   readonly acknowledged: Acknowledged[] = [];
-  /** Error text -> how often. */
+  /** Error message -> count. */
   readonly refusals = new Map<string, number>();
   readonly cluster: Cluster;
   reads = 0;
@@ -69,7 +69,7 @@ export class Workload {
     return new Promise((resolve) => void this.cluster.time.after(ms, resolve));
   }
 
-  /** One attempt. Each value must be written once only. Resolves whatever comes of it. */
+  /** One attempt; never rejects. Each value may be written only once. */
   async write(node: ClusterNode, key: string, value: string): Promise<void> {
     const operation = this.history.call("write", key, value);
     try {
@@ -103,8 +103,8 @@ export class Workload {
   }
 
   /**
-   * What every member must hold once the cluster is whole; throws what is wrong. History up to
-   * `compacted` may be gone.
+   * Throws unless the healed members hold every acknowledged write and the history is linearizable.
+   * Revisions up to `compacted` are not checked.
    */
   check(nodes: readonly ClusterNode[] = this.cluster.live, compacted = 0): void {
     const kept = this.acknowledged.filter(({ revision }) => revision > compacted);
@@ -130,22 +130,22 @@ function checkAcknowledged(node: ClusterNode, { key, value, revision }: Acknowle
   }
 }
 
-/** Watches a range from revision 1 on, at one member after another; notes what is not right. */
+/** Watches a range from revision 1, resuming on other members, and records violations. */
 export class Follower {
   readonly events: RecordedEvent[] = [];
   /** By revision: when the event came, in simulated ms. */
   readonly seenAtMs = new Map<number, number>();
   readonly faults: string[] = [];
-  /** Times that it had to begin at another member. */
+  /** How many times the watch was opened. */
   moves = 0;
   readonly #cluster: Cluster;
   readonly #key: string;
   readonly #rangeEnd: string;
   #life: object | undefined;
   #close: () => void = () => undefined;
-  /** All up to here was seen. */
+  /** All events up to this revision were seen. */
   #revision = 0;
-  /** Up to here something may have been missed rightly. */
+  /** Events up to this revision may have been lost to compaction. */
   #compacted = 0;
 
   constructor(cluster: Cluster, key: string, rangeEnd: string) {
@@ -154,7 +154,7 @@ export class Follower {
     this.#rangeEnd = rangeEnd;
   }
 
-  /** Watches at this node from where it stands; ends what it had. */
+  /** Closes the current watch and resumes on `node` after the last revision seen. */
   follow(node: ClusterNode): void {
     this.#close();
     const life = {};
@@ -187,7 +187,7 @@ export class Follower {
     this.moves += 1;
   }
 
-  /** What it wanted is compacted: it goes on after that, the next time that it is mended. */
+  /** The start revision was compacted: the next `mend` resumes after the compact revision. */
   #canceled(compactRevision: number): void {
     this.#life = undefined;
     this.#compacted = compactRevision;
@@ -198,7 +198,7 @@ export class Follower {
     return this.#life !== undefined;
   }
 
-  /** Goes to some other member when its own is gone. */
+  /** Resumes on a live member if the watch has ended. */
   mend(): void {
     const [node] = this.#cluster.live;
     if (!this.isFollowing && node !== undefined) this.follow(node);

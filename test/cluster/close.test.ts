@@ -5,7 +5,7 @@ import { emptyPutRequest } from "../../src/wire/index.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterMember } from "./node.ts";
 
-/** Asks for one thing of each kind; the answers come into `answers`, one line each. */
+/** Sends one request of each kind, and records every response in `answers` under its name. */
 function askEverything(
   member: ClusterMember,
   target: bigint,
@@ -32,9 +32,9 @@ function askEverything(
 }
 
 for (const part of ["leader", "follower"] as const) {
-  // A change of the membership that was asked for at a stop was never answered: it was noted after
-  // those that waited had been refused, and the clock that would have ended it was stopped.
-  test(`close: a ${part} without a quorum, asked for everything → each is answered once`, async () => {
+  // Regression: a membership change requested during shutdown got no response. It was registered
+  // after pending requests had been failed, and its timeout timer was already stopped.
+  test(`close: a ${part} without a quorum has requests of every kind → each gets exactly one response`, async () => {
     const cluster = await Cluster.start({ seed: 301, size: 3 });
     const leader = await cluster.untilLeader();
     await cluster.run(6_000);
@@ -59,7 +59,7 @@ for (const part of ["leader", "follower"] as const) {
     ] as const) {
       for (const [name, lines] of answers) {
         assert.equal(lines.length, 1, `${name}, asked ${when} the stop: ${lines}`);
-        // A leader renews by itself for as long as it may believe that it leads.
+        // A leader renews leases locally for as long as it may assume that it still leads.
         const needsQuorum = name !== "renew" || part === "follower" || when === "after";
         if (needsQuorum) assert.notEqual(lines[0], "done", `${name} needs a quorum`);
       }
@@ -68,7 +68,7 @@ for (const part of ["leader", "follower"] as const) {
   });
 }
 
-test("close: a follower with a quorum → what was asked before is done, not refused", async () => {
+test("close: a follower with a quorum → earlier requests complete successfully", async () => {
   const cluster = await Cluster.start({ seed: 302, size: 3 });
   await cluster.untilLeader();
   const [follower] = cluster.followers();

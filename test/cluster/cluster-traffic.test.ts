@@ -1,4 +1,4 @@
-/** Each profile on a cluster that is left alone: what it is for happens, and nothing is wrong. */
+/** Each traffic profile on a fault-free cluster produces its intended load and no violations. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/index.ts";
@@ -31,7 +31,7 @@ function kindsOf({ traffic }: ClusterTraffic): Set<string> {
 }
 
 for (const { name } of PROFILES) {
-  test(`traffic: profile ${name} on three members → many answers, watches were shown much, no problem`, async () => {
+  test(`ClusterTraffic: profile ${name} on three members → many responses and watch events, no violations`, async () => {
     const done = await run(profileNamed(name));
     assert.ok(done.answered > 200, `${done.answered} answers`);
     const { watches } = done.traffic.side.recorder;
@@ -43,7 +43,7 @@ for (const { name } of PROFILES) {
   });
 }
 
-test("traffic: the judges of a simulated run → say what a member did wrong", async () => {
+test("ClusterTraffic: a tampered history → the checkers report a linearizability violation", async () => {
   const cluster = await Cluster.start({ seed: 92, size: 1 });
   const profile = { ...profileNamed("put"), compactEveryMs: 0 };
   const traffic = new ClusterTraffic(cluster, { profile, prng: new Prng(1) });

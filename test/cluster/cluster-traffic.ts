@@ -1,5 +1,5 @@
 /**
- * Traffic on a simulated cluster, and its judgement:
+ * Generates traffic on a simulated cluster and checks its history:
  *
  *   const traffic = new ClusterTraffic(cluster, { profile, prng });
  *   traffic.start();  ... faults ...  await traffic.stop();  await cluster.heal();
@@ -26,9 +26,9 @@ export interface ClusterTrafficOptions {
   readonly drift?: number;
 }
 
-/** What the harness itself writes. */
+/** The key that the harness writes in `untilEven`. */
 const OWN_KEY = "even";
-/** Older revisions that are looked at in each member's store. */
+/** Roughly how many old revisions are checked in each member's store. */
 const OLD_REVISIONS_MAX = 20;
 /** Longest time between the end of a lease and its revocation, apart from an election's. */
 const REVOKE_SLACK_MS = 4_000;
@@ -86,7 +86,7 @@ export class ClusterTraffic {
     this.traffic.end();
   }
 
-  /** What is wrong; empty = nothing. Others may have compacted up to `compacted`. */
+  /** The violations found, if any. Other clients may have compacted up to `compacted`. */
   problems(compacted = 0): Problem[] {
     const cluster = this.#cluster;
     const { chronicle } = cluster.invariants;
@@ -103,7 +103,7 @@ export class ClusterTraffic {
     return judge({ ...record, calls }, ending);
   }
 
-  /** What the cluster put itself, to see whether all members come to the same. */
+  /** The puts of `untilEven`, as calls with an unknown outcome. */
   #ownCalls(firstId: number): Call[] {
     const events = [...this.#cluster.invariants.chronicle.values()].flat();
     const own = events.filter(({ pair }) => pair.key === OWN_KEY);
@@ -120,7 +120,7 @@ export class ClusterTraffic {
     }));
   }
 
-  /** Throws what is wrong. */
+  /** Throws if there is any violation. */
   check(): void {
     const problems = this.problems();
     if (problems.length === 0) return;
@@ -128,7 +128,7 @@ export class ClusterTraffic {
   }
 }
 
-/** Everything that a member itself holds at the end, now and at each revision that it still has. */
+/** A member's local contents at the current revision and at a sample of older ones. */
 function storeOf(member: string, running: ClusterMember): StoreContent {
   const at = (revision: number) => {
     const found = running.kv.range({ ...emptyRangeRequest(), key: "a", rangeEnd: "z", revision });

@@ -50,7 +50,7 @@ test("diverged: the command that keeps the others' data works", async () => {
   await cluster.close();
 });
 
-/** Two of three members go back to an old disk, and outgrow the third's log while it is down. */
+/** Two of three members roll back to old disks, then outgrow the third's log while it is down. */
 async function outgrown(seed: number, hasWatermarks = true) {
   const settings = { snapshotCount: 10, snapshotCatchUpEntries: 5, logSegmentBytes: 65_536 };
   const cluster = await Cluster.start({ seed, size: 3, ...(hasWatermarks && { settings }) });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { errors } from "../../src/errors/index.ts";
 import { Cluster } from "./harness.ts";
 
-test("election: three founders → one leader, all follow it, one member list (RA-01, RA-06)", async () => {
+test("election: three initial members → all agree on one leader and one member list (RA-01, RA-06)", async () => {
   const cluster = await Cluster.start({ seed: 1, size: 3 });
   const leader = await cluster.untilLeader();
   await cluster.untilEven();
@@ -26,7 +26,7 @@ test("election: three founders → one leader, all follow it, one member list (R
   await cluster.close();
 });
 
-test("election: the leader's machine is gone → another leads, the old one follows it", async () => {
+test("election: the leader's host crashes → another member leads, and the old leader follows it after a restart", async () => {
   const cluster = await Cluster.start({ seed: 2, size: 3 });
   const first = await cluster.untilLeader();
   await cluster.put("a", "1");
@@ -43,7 +43,7 @@ test("election: the leader's machine is gone → another leads, the old one foll
   await cluster.close();
 });
 
-test("election: the leader's process is gone, its host answers → a new leader at once", async () => {
+test("election: the leader's process dies but its host is up → a new leader well before the election timeout", async () => {
   const cluster = await Cluster.start({ seed: 3, size: 3 });
   const first = await cluster.untilLeader();
   await cluster.put("a", "1");
@@ -55,8 +55,8 @@ test("election: the leader's process is gone, its host answers → a new leader 
 });
 
 /**
- * Each gave up its candidacy, whose votes were still on their way, for a new one every 100 ms:
- * seven to eleven terms, and up to three seconds without a leader.
+ * Regression: every 100 ms each candidate started a new campaign while its votes were still in
+ * flight, which took seven to eleven terms and up to three seconds without a leader.
  */
 test("election: the leader's process is gone, members are 60 ms apart → a leader soon, in few terms", async () => {
   const link = { delayMinMs: 30, delayMaxMs: 31 };
@@ -75,7 +75,7 @@ test("election: the leader's process is gone, members are 60 ms apart → a lead
   }
 });
 
-test("election: an orderly stop of the leader → it hands over first, a follower's puts go on (FR-13)", async () => {
+test("election: the leader stops gracefully → it transfers leadership first, and a follower's puts continue (FR-13)", async () => {
   const cluster = await Cluster.start({ seed: 4, size: 3 });
   const first = await cluster.untilLeader();
   const [follower] = cluster.followers();
@@ -100,7 +100,7 @@ test("election: an orderly stop of the leader → it hands over first, a followe
   await cluster.close();
 });
 
-/** A put that came while the leader handed over was refused, and written a moment later. */
+/** Regression: a put during a leadership transfer was refused, yet applied a moment later. */
 test("election: members 60 ms apart, the leader is stopped → no put of a follower is refused (FR-13)", async () => {
   const link = { delayMinMs: 60, delayMaxMs: 61 };
   for (let offsetMs = 0; offsetMs < 300; offsetMs += 20) {
@@ -116,8 +116,8 @@ test("election: members 60 ms apart, the leader is stopped → no put of a follo
   }
 });
 
-/** Once in each election timeout the leader knew of nobody that was active, and just went. */
-test("election: a leader 60 ms from the others is stopped, at whatever moment → it hands over first", async () => {
+/** Regression: once per election timeout the leader saw no active peer, and just exited. */
+test("election: a leader 60 ms from its peers is stopped at any moment → it transfers leadership first", async () => {
   const link = { delayMinMs: 30, delayMaxMs: 31 };
   for (let offsetMs = 0; offsetMs < 1_000; offsetMs += 50) {
     const cluster = await Cluster.start({ seed: 5, size: 3, link });
@@ -131,7 +131,7 @@ test("election: a leader 60 ms from the others is stopped, at whatever moment �
   }
 });
 
-test("election: an isolated leader → steps down; back again, it follows, no new term", async () => {
+test("election: an isolated leader → steps down, and follows without a new term once reconnected", async () => {
   const cluster = await Cluster.start({ seed: 5, size: 3 });
   const first = await cluster.untilLeader();
   const others = cluster.nodes.filter((node) => node !== first);
@@ -146,7 +146,7 @@ test("election: an isolated leader → steps down; back again, it follows, no ne
   await cluster.close();
 });
 
-test("election: a follower that hears nothing but is heard → does not disturb the leader (FR-14)", async () => {
+test("election: a follower that cannot receive from the leader → does not disrupt it (FR-14)", async () => {
   const cluster = await Cluster.start({ seed: 6, size: 3 });
   const leader = await cluster.untilLeader();
   const [deaf] = cluster.followers();
@@ -159,7 +159,7 @@ test("election: a follower that hears nothing but is heard → does not disturb 
   await cluster.close();
 });
 
-test("move leader: to a follower → it leads; asked elsewhere, or of a stranger → refused (MA-08)", async () => {
+test("move leader: to a follower → it leads; sent to a follower, or with an unknown target → refused (MA-08)", async () => {
   const cluster = await Cluster.start({ seed: 7, size: 3 });
   const leader = await cluster.untilLeader();
   const [follower, other] = cluster.followers();
@@ -174,7 +174,7 @@ test("move leader: to a follower → it leads; asked elsewhere, or of a stranger
   await cluster.close();
 });
 
-test("election: all stop and start again → what was acknowledged is there", async () => {
+test("election: all members crash and restart → acknowledged writes survive", async () => {
   const cluster = await Cluster.start({ seed: 8, size: 3 });
   for (let number = 0; number < 30; number += 1) await cluster.put(`k${number}`, "v");
   for (const node of cluster.nodes) node.crash();

@@ -1,10 +1,10 @@
-/** What a member takes in its first moments: writes of a new cluster, and alarms raised by hand. */
+/** Requests right after startup: writes to a new cluster, and manually raised alarms. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AlarmAction, AlarmType } from "../../src/wire/index.ts";
 import { Cluster } from "./harness.ts";
 
-test("new cluster: a write at once, while a founder is missing → applied after the incarnation", async () => {
+test("new cluster: an immediate write while an initial member is missing → applied after the incarnation is set", async () => {
   const cluster = new Cluster({ seed: 5, size: 3 });
   const nodes = cluster.nodes.slice(0, 2);
   await cluster.settled(Promise.all(nodes.map((node) => node.start())));
@@ -19,7 +19,7 @@ test("new cluster: a write at once, while a founder is missing → applied after
   await cluster.close();
 });
 
-test("NOSPACE: raised by hand before the first look at the disk → it stays", async () => {
+test("NOSPACE: raised manually before the first disk space check → it stays raised", async () => {
   const cluster = await Cluster.start({ seed: 6, size: 3 });
   const [node] = cluster.followers();
   assert.ok(node !== undefined);

@@ -16,7 +16,7 @@ async function forced() {
     each.crash();
     cluster.forget(each);
   }
-  /** Returns the size of the cluster that it is then a member of. */
+  /** Restarts the node and returns the number of members in its cluster. */
   const restart = async (options = {}): Promise<number> => {
     node.crash();
     await cluster.settled(node.start(options));
@@ -27,7 +27,7 @@ async function forced() {
   return { cluster, node, restart };
 }
 
-test("forced: the flag stays while the cluster grows → ignored, until a start without it", async () => {
+test("--force-new-cluster: left set while the cluster grows → ignored until after a start without it", async () => {
   const { cluster, node, restart } = await forced();
   const others = [await cluster.join("x"), await cluster.join("y")];
   await cluster.run(1_000);
@@ -46,7 +46,7 @@ test("forced: the flag stays while the cluster grows → ignored, until a start 
   await cluster.close();
 });
 
-test("forced: again, after adding a voter that never started → alone again", async () => {
+test("--force-new-cluster: repeated after adding a voter that never started → a single member again", async () => {
   const { cluster, node, restart } = await forced();
   await cluster.settled(
     cluster.ask<MembershipChange>(node, (member, waiter) =>
@@ -60,7 +60,7 @@ test("forced: again, after adding a voter that never started → alone again", a
   await cluster.close();
 });
 
-test("forced: a running survivor is ahead → refused, and that one can be forced", async () => {
+test("--force-new-cluster: a running survivor is ahead → refused, but accepted on that survivor", async () => {
   const cluster = await Cluster.start({ seed: 65, size: 3 });
   await cluster.run(1_000);
   const [behind, ahead, lost] = cluster.nodes;

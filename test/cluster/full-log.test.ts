@@ -1,6 +1,6 @@
 /**
- * Members that can apply nothing, until the log in their memory is full: then they take no more of
- * it. They waited for ever for a log that reached the store they were sent.
+ * A member that cannot apply entries stops accepting them once its in-memory log is full.
+ * Regression: it then waited forever for its log to reach the index of the store that it was sent.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -17,7 +17,7 @@ async function writes(cluster: Cluster, leader: ClusterNode, count: number): Pro
   }
 }
 
-test("full log: a store is lost, and the log since its last snapshot is too long → it gets another one's", async () => {
+test("full log: the store is lost, and the log since the last snapshot exceeds memory → the member gets a peer's store", async () => {
   const settings = {
     ...SMALL,
     ...{ snapshotCount: 400, snapshotCatchUpEntries: 200, logSegmentBytes: 100_000, walsMax: 1 },
@@ -36,7 +36,7 @@ test("full log: a store is lost, and the log since its last snapshot is too long
   await cluster.close();
 });
 
-test("full log: who sends a store hands over and is lost → the two that are left go on", async () => {
+test("full log: the leader sending a store transfers leadership and crashes → the other two recover", async () => {
   const cluster = await Cluster.start({ seed: 951, size: 3, settings: SMALL });
   const leader = await cluster.untilLeader();
   const [wrong, third] = cluster.followers() as [ClusterNode, ClusterNode];
@@ -59,7 +59,7 @@ test("full log: who sends a store hands over and is lost → the two that are le
   await cluster.close();
 });
 
-test("full log: of a member that stays out since its machine is at fault → it stays out", async () => {
+test("full log: a member quarantined for a hardware fault → stays quarantined, and still counts for the quorum", async () => {
   const settings = { ...SMALL, snapshotCount: 100, snapshotCatchUpEntries: 50 };
   const cluster = await Cluster.start({ seed: 901, size: 3, settings });
   const leader = await cluster.untilLeader();

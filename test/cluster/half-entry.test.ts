@@ -1,7 +1,7 @@
 /**
- * A transaction put a pair, and then read a record that had rotted: the entry was applied in part.
- * That part came to the disk under the index before it, and when the member had started again the
- * whole entry came on top: its revisions were one ahead of everybody's.
+ * Regression: a transaction put a key and then read a corrupt record, so its entry was partly
+ * applied. That part was committed under the previous index. After a restart the whole entry was
+ * applied on top of it, which left the member's revision one ahead of its peers'.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,17 +19,17 @@ async function writeAndRead(cluster: Cluster, node: ClusterNode): Promise<void> 
   await cluster.settled(cluster.propose(node, { kind: "txn", txn }).catch(() => undefined));
 }
 
-test("damage in the middle of a transaction → nothing of it is on the disk when it is applied again", async () => {
+test("apply: a transaction hits a corrupt record midway → no partial effects are on disk when it is replayed", async () => {
   const cluster = await Cluster.start({ seed: 31, size: 3 });
   const node = await cluster.untilLeader();
   await cluster.settled(cluster.putOn(node, "old", "1"));
-  // It is on the disk, and out of memory.
+  // Wait until the key is on disk and no longer in memory.
   await cluster.run(10_000);
   const { currentRevision } = node.running;
   node.mayFail = true;
   node.rotStore(cluster.prng);
   await writeAndRead(cluster, node);
-  // As is done now and then, whatever waits.
+  // Flush pending writes, as the periodic commit would.
   await cluster.settled(node.running.parts.state.current.pacer.flush());
   node.crash();
   // The disk can be read again.

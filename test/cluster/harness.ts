@@ -1,9 +1,9 @@
 /**
- * A whole cluster in one process: members as in production from the Member interface down to the
- * bytes of the log, on simulated disks, a simulated network and time that the test moves. All of it
- * follows from one seed: the same seed gives the same run, byte for byte.
+ * A whole cluster in one process. Members run production code from the Member interface down to the
+ * bytes of the log, on simulated disks, network and time. A run is deterministic: the same seed
+ * gives the same run, byte for byte.
  *
- * Time moves in `run`, `until` and `settled` alone, from one planned moment to the next.
+ * Only `run`, `until` and `settled` advance time, from one scheduled event to the next.
  */
 import type { ApplyResponse } from "../../src/apply/index.ts";
 import { Prng } from "../../src/base/index.ts";
@@ -46,14 +46,14 @@ export const SETTINGS: MemberSettings = {
 
 export interface ClusterOptions {
   readonly seed: number;
-  /** Founding members. */
+  /** Number of initial members. */
   readonly size: number;
   readonly settings?: Partial<MemberSettings>;
   readonly link?: Partial<LinkConditions>;
   readonly diskDelayMaxMs?: number;
-  /** A directory of each host that is not put back with the rest of its disk. */
+  /** A directory on each host that is not rolled back with the rest of its disk. */
   readonly witnessDirectory?: string;
-  /** Where every line of the trace goes as well. */
+  /** A file that also receives every line of the trace. */
   readonly traceFile?: string;
 }
 
@@ -64,9 +64,9 @@ const MADE_ALREADY = new Set<unknown>([
   errors.MemberNotFound,
   errors.MemberNotLearner,
 ]);
-/** Moments of simulated time between two turns of Node's own loop. */
+/** Simulation steps between two yields to Node's event loop. */
 const STEPS_PER_TURN = 1_000;
-/** Between two attempts of a client that retries. */
+/** Delay between a client's retries. */
 const RETRY_MS = 50;
 
 export class Cluster {
@@ -77,7 +77,7 @@ export class Cluster {
   readonly invariants = new Invariants();
   readonly trace: Trace;
   readonly nodes: ClusterNode[] = [];
-  /** Hosts that are no longer looked after, since their members were removed. */
+  /** Hosts that the harness no longer manages, because their members were removed. */
   readonly forgotten: ClusterNode[] = [];
   /** Called when a member has sent its vote to a candidate. */
   onVote: ((host: string) => void) | undefined;
@@ -87,7 +87,7 @@ export class Cluster {
   snapshotsDelivered = 0;
   /** Who asked for votes, and in which terms. */
   readonly campaigns = new Set<string>();
-  /** Appends that a follower could not take: its log is not the leader's there. */
+  /** Appends that a follower rejected because its log did not match the leader's. */
   appendsRefused = 0;
   /** By how much the clock of a member may run fast, as a share: 0.05. */
   driftMax = 0;
@@ -132,7 +132,7 @@ export class Cluster {
     }
   }
 
-  /** All founders started, a leader elected, and all published. */
+  /** Starts all initial members and waits until they have published their attributes. */
   static async start(options: ClusterOptions): Promise<Cluster> {
     const cluster = new Cluster(options);
     await cluster.startAll();
@@ -145,12 +145,12 @@ export class Cluster {
     await this.untilReady(stopped);
   }
 
-  /** The members have introduced themselves to the cluster. */
+  /** Waits until the members have published their attributes. */
   async untilReady(nodes: readonly ClusterNode[] = this.live): Promise<void> {
     await this.settled(Promise.all(nodes.map((node) => node.running.published)));
   }
 
-  /** Longest time that a call of a disk takes while nothing is wrong with it. */
+  /** Maximum latency of an operation on a healthy disk. */
   get diskDelayMaxMs(): number {
     return this.#options.diskDelayMaxMs ?? 0.5;
   }
@@ -183,7 +183,7 @@ export class Cluster {
     return node;
   }
 
-  /** It was removed from the cluster: its host is no longer looked after. */
+  /** Stops managing a host whose member was removed from the cluster. */
   forget(node: ClusterNode): void {
     if (node.isRunning) node.crash();
     this.nodes.splice(this.nodes.indexOf(node), 1);
@@ -201,7 +201,7 @@ export class Cluster {
     return this.nodes.filter(({ member }) => member !== undefined);
   }
 
-  /** The member that leads in the newest term that any member is in; undefined while none does. */
+  /** The self-declared leader with the highest term, if any. */
   leader(): ClusterNode | undefined {
     const leaders = this.live.filter(({ running }) => running.leader === running.id);
     leaders.sort((a, b) => b.running.raftTerm - a.running.raftTerm);
@@ -224,7 +224,7 @@ export class Cluster {
     return this.live.filter((node) => node !== leader);
   }
 
-  /** The id that a founder has by its name and the token (ID-05). */
+  /** An initial member's ID, derived from its peer URLs and the cluster token (ID-05). */
   founderId(node: ClusterNode): bigint {
     return deriveMemberId(node.peerUrls, "simulated", systemDigests);
   }
@@ -240,8 +240,8 @@ export class Cluster {
   /* Time */
 
   /**
-   * Moves time from one planned moment to the next, not beyond `endMs`, until `isOver` says so
-   * between two of them. At each moment everything happens that can, promises included.
+   * Advances time from one scheduled event to the next, not beyond `endMs`, until `isOver` returns
+   * true. All pending work, including promises, runs before each advance.
    */
   #moveTime(endMs: number, isOver: () => boolean): Promise<void> {
     const { time } = this;
@@ -259,21 +259,21 @@ export class Cluster {
           const next = Math.min(time.nextDueMs ?? endMs, endMs);
           time.advance(Math.max(0, next - nowMs));
           this.#steps += 1;
-          // Timeouts of the test runner and signals get their turn.
+          // Yield so that the test runner's timeouts and signals can fire.
           if (this.#steps % STEPS_PER_TURN === 0) setImmediate(drained);
           else process.nextTick(drained);
         } catch (error) {
           reject(error);
         }
       };
-      // A tick planned by a promise's turn comes when no other promise has anything left to do.
+      // A nextTick callback scheduled from a microtask runs only once the microtasks are drained.
       const drained = (): void => queueMicrotask(step);
       time.turn();
       queueMicrotask(() => process.nextTick(drained));
     });
   }
 
-  /** Everything that can happen now happens. */
+  /** Runs all pending work without advancing time. */
   quiesce(): Promise<void> {
     return this.#moveTime(this.time.monotonicMs(), () => true);
   }
@@ -324,7 +324,7 @@ export class Cluster {
       question(node.running, { done: resolve, refused: reject });
     });
     const answered = node.whileRunning(asked);
-    // Whoever asks may look at the answer late, or never.
+    // The caller may await the result late or never: avoid an unhandled rejection.
     answered.catch(() => undefined);
     return answered;
   }
@@ -335,7 +335,7 @@ export class Cluster {
     );
   }
 
-  /** Answers the revision. */
+  /** Returns the revision. */
   async putOn(node: ClusterNode, key: string, value: string, lease = 0n): Promise<number> {
     const put = { ...emptyPutRequest(), key, value: Buffer.from(value), lease };
     const response = await this.propose(node, { kind: "put", put });
@@ -348,7 +348,7 @@ export class Cluster {
     return this.read(node, key);
   }
 
-  /** What the member itself holds at present. */
+  /** Reads the member's local state, like a serializable read. */
   read(node: ClusterNode, key: string): string | undefined {
     return readKey(node.running, key);
   }
@@ -376,7 +376,7 @@ export class Cluster {
     }
   }
 
-  /** The EtcdError that an attempt ends with; fails when it goes well. */
+  /** Returns the EtcdError that the attempt fails with; throws if it succeeds. */
   refusal(attempt: Promise<unknown>, maxMs = WAIT_MAX_MS): Promise<EtcdError> {
     return this.settled(refusalOf(attempt), maxMs);
   }
@@ -403,13 +403,13 @@ export class Cluster {
     return node;
   }
 
-  /** A change of the membership, tried until it is made. Moves time. */
+  /** Retries a membership change until it has taken effect. Moves time. */
   async changed(attempt: (node: ClusterNode) => Promise<MembershipChange>): Promise<void> {
     await this.retried(async (node) => {
       try {
         await attempt(node);
       } catch (error) {
-        // An attempt whose answer was lost.
+        // These errors mean that an earlier attempt succeeded but its response was lost.
         if (!MADE_ALREADY.has(error)) throw error;
       }
     });
@@ -429,7 +429,7 @@ export class Cluster {
 
   /* The end of a run */
 
-  /** All faults end, all hosts run, and all members come to the same state. */
+  /** Ends all faults, starts all hosts, and waits until the members have converged. */
   async heal(): Promise<void> {
     this.network.heal();
     for (const node of this.nodes) if (node.process.isPaused) node.process.resume();
@@ -440,29 +440,29 @@ export class Cluster {
     await this.untilEven();
   }
 
-  /** As an operator does, so that there is room for a learner in a lost member's place. */
+  /** Promotes learners as an operator would, to free the learner slot for a replacement member. */
   async #promoteLearners(): Promise<void> {
     const members = this.leader()?.running.members() ?? [];
     for (const { id, isLearner } of members) {
       const node = this.live.find((other) => other.id === id);
-      // One whose state is in doubt does not catch up.
+      // A quarantined learner does not catch up.
       if (isLearner && node?.member?.isQuarantined === false) await this.promote(id);
     }
   }
 
   /**
-   * As an operator does: hosts whose member was removed while they were down, so that nobody could
-   * tell them, are switched off.
+   * Shuts down hosts whose member was removed while they were down and never learned of it, as an
+   * operator would.
    */
   async #tidyUp(node: ClusterNode): Promise<void> {
     await this.ask<void>(node, (member, waiter) => member.readIndex(waiter));
     const ids = new Set(node.running.members().map(({ id }) => id));
-    // One whose disk lost something may be between two ids.
+    // A member that lost data may be rejoining under a new ID.
     const gone = this.live.filter((other) => !ids.has(other.id) && !other.mayBeAccused);
     for (const other of gone) this.forget(other);
   }
 
-  /** Every live member has applied all that any of them has. */
+  /** Writes a key, then waits until all live members have the same applied index. */
   async untilEven(nodes?: readonly ClusterNode[]): Promise<void> {
     await this.untilLeader();
     await this.put("even", String(this.nowMs));
@@ -473,7 +473,7 @@ export class Cluster {
     }, "all members to apply the same");
   }
 
-  /** The hash of each live member; throws unless they agree. */
+  /** Returns the members' common KV hash; throws if they differ. */
   async sameHash(nodes: readonly ClusterNode[] = this.live): Promise<number> {
     const revision = Math.min(...nodes.map(({ running }) => running.currentRevision));
     const hashes: string[] = [];
@@ -487,13 +487,13 @@ export class Cluster {
     return Number.parseInt(hashes[0] as string, 10);
   }
 
-  /** Ends everything where it stands. */
+  /** Ends all processes abruptly. */
   abandon(): void {
     for (const { process } of this.nodes) process.end();
     this.trace.close();
   }
 
-  /** Orderly stops for all, so that nothing is left behind. */
+  /** Stops all members gracefully. */
   async close(): Promise<void> {
     for (const node of this.live) await this.settled(node.stop()).catch(() => undefined);
     this.trace.close();
@@ -508,7 +508,7 @@ export function readKey(member: ClusterMember, key: string, revision = 0): strin
   return kv === undefined ? undefined : decodeKeyValue(kv).value.toString();
 }
 
-/** Looks at once, so that a refusal is never unheard. */
+/** Awaits the attempt immediately, so that its rejection is never unhandled. */
 export async function refusalOf(attempt: Promise<unknown>): Promise<EtcdError> {
   try {
     await attempt;

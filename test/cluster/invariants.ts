@@ -1,4 +1,4 @@
-/** What must hold at every moment of a run, whatever the faults; a breach fails the run at once. */
+/** Invariants that must hold throughout a run, under any faults; a violation fails it at once. */
 import {
   type AppliedPoint,
   MemoryBackend,
@@ -24,7 +24,7 @@ interface Effects {
   readonly rows: readonly Row[];
 }
 
-/** Of a revision in table `key`; a deletion's has a mark behind it. */
+/** Length of a revision in table `key`; a tombstone has an extra marker byte. */
 const REVISION_BYTES = 17;
 
 interface AppliedEntry {
@@ -36,19 +36,19 @@ interface AppliedEntry {
 export class Invariants {
   /** Term -> who acted as its leader. */
   readonly leaders = new Map<number, bigint>();
-  /** Index -> what the first member to apply it made of it. */
+  /** Index -> the entry's effects on the first member that applied it. */
   readonly applied = new Map<number, AppliedEntry>();
   /** Revision -> what the first member to apply it changed, as clients see it. */
   readonly chronicle = new Map<number, readonly HistoryEvent[]>();
   readonly breaches: string[] = [];
   /** "member/term" -> for whom it voted. */
   readonly #votes = new Map<string, bigint>();
-  /** Members made to go wrong on purpose: what they make of entries is not judged. */
+  /** Members that misapply entries on purpose, whose effects are not checked. */
   readonly excused = new Set<string>();
   /** "index/term" -> the term of the entry before it, and its content. */
   readonly #logs = new Map<string, { readonly before: number; readonly entry: Entry }>();
 
-  /** Election safety: at most one leader a term, one vote of a member. Log matching: `#append`. */
+  /** Election safety: at most one leader per term, and one vote per member and term. */
   network({ fate, message }: NetworkEvent): void {
     if (fate === "sent" && message.type === MessageType.VOTE_RESP) this.#vote(message);
     if (fate !== "sent" || !isLeaders(message)) return;
@@ -72,7 +72,7 @@ export class Invariants {
     }
   }
 
-  /** Log matching: an index and a term name one entry, and one entry before it. */
+  /** Log matching: an index and term identify one entry, and the term of its predecessor. */
   #append({ entries, logTerm }: Message): void {
     let before = logTerm;
     for (const entry of entries) {
@@ -121,13 +121,13 @@ export class Invariants {
     }
   }
 
-  /** Every entry moves the applied index by one, whatever it is about. */
+  /** Records a violation: every entry must advance the applied index by exactly one. */
   jumped(by: string, from: number, to: number): void {
     if (this.excused.has(by)) return;
     this.breaches.push(`state machine: ${by} went from index ${from} to ${to} at once`);
   }
 
-  /** No member may fail by itself: the disks of these runs are whole. */
+  /** Records a violation: a member must not fail while its disk is intact. */
   fatal(by: string, error: Error): void {
     this.breaches.push(`member failed: ${by}: ${error.stack ?? error.message}`);
   }
@@ -146,13 +146,13 @@ function isLeaders({ type }: Message): boolean {
 export interface WatchedBackendOptions extends MemoryBackendOptions {
   readonly name: string;
   readonly invariants: Invariants;
-  /** An entry that was applied wrongly on purpose, whose effects are on this medium. */
+  /** The deliberately misapplied entry whose effects are in this store, if any. */
   readonly strike: () => { readonly index: number; effects: string | undefined } | undefined;
-  /** Plans the settling of a batch. */
+  /** Schedules the completion of a batch commit. */
   readonly later: (run: () => void) => void;
 }
 
-/** A backend that takes some time to settle, and tells the effects of each entry. */
+/** A backend whose commits take time, and which reports each entry's effects to the invariants. */
 export class WatchedBackend extends MemoryBackend {
   readonly #options: WatchedBackendOptions;
   #effects: string[] = [];
@@ -172,13 +172,13 @@ export class WatchedBackend extends MemoryBackend {
 
   override delete(table: Table, key: Buffer): void {
     super.delete(table, key);
-    // Compaction takes records away at each member's own pace.
+    // Each member compacts at its own pace, so those deletions are not effects of an entry.
     if (isEffect(table, key) && table !== "key") this.#effects.push(effect(table, key, undefined));
   }
 
   override setApplied(point: AppliedPoint): void {
     const { index } = this.applied;
-    // A store that is filled from a snapshot jumps.
+    // The applied index jumps when a store is filled from a snapshot.
     const isNext = point.index === index + 1;
     super.setApplied(point);
     const text = this.#effects.join(",");

@@ -1,6 +1,6 @@
 /**
- * A leader whose own disk hangs held up the writes of all for as long as it did, where the others
- * knew no more than it had written: it handed over only when they did.
+ * Regression: a leader with a hung disk blocked all writes for as long as it hung, because it
+ * transferred leadership only if its followers had entries that it had not yet written.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,12 +16,12 @@ async function assertWritable(cluster: Cluster, hanging: ClusterNode): Promise<v
   await cluster.settled(cluster.putOn(other, "a", "3"));
 }
 
-test("writes: the disk of the leader's store hangs, its log's does not → another member leads, writes go on", async () => {
+test("writes: the leader's store hangs while its log works → another member leads, and writes continue", async () => {
   const cluster = await Cluster.start({ seed: 21, size: 3 });
   const leader = await cluster.untilLeader();
   await cluster.settled(cluster.putOn(leader, "a", "1"));
   await cluster.run(1_000);
-  // More than what may wait for the store does; a commit has begun, and does not end.
+  // Simulate a commit that never ends: the uncommitted bytes exceed the backlog limit.
   Object.defineProperty(leader.running.parts.state.current.backend, "overlayBytes", {
     get: () => 2 ** 28,
   });
@@ -29,7 +29,7 @@ test("writes: the disk of the leader's store hangs, its log's does not → anoth
   cluster.abandon();
 });
 
-test("writes: the leader's disk hangs while it notes that a change of the members is committed → another member leads, writes go on", async () => {
+test("writes: the leader's disk hangs while it persists the commit of a membership change → another member leads, and writes continue", async () => {
   const cluster = await Cluster.start({ seed: 22, size: 3 });
   const leader = await cluster.untilLeader();
   await cluster.settled(cluster.putOn(leader, "a", "1"));
@@ -37,7 +37,7 @@ test("writes: the leader's disk hangs while it notes that a change of the member
   const { driver } = leader.running.parts;
   const { committed } = driver;
   const { delay } = leader.disk;
-  // The entry itself is written; what is begun when it is committed does not end.
+  // The entry itself is written, but disk operations started after its commit never finish.
   Object.defineProperty(leader.disk, "delay", {
     value: () => (driver.committed > committed ? new Promise(() => undefined) : delay()),
   });

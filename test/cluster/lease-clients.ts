@@ -1,10 +1,10 @@
-/** Clients that hold leases while faults happen, and what they were promised. */
+/** Clients that hold leases during faults, and check that each lasts as long as promised. */
 import type { Prng } from "../../src/base/index.ts";
 import type { Follower } from "./clients.ts";
 import type { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** A renewal that was answered: from its call on, the lease lives for its TTL. */
+/** An acknowledged renewal: the lease must live for its TTL from the time of the request. */
 interface Promised {
   readonly fromMs: number;
   readonly untilMs: number;
@@ -34,7 +34,7 @@ export class LeaseClients {
     for (let number = 0; number < count; number += 1) this.#running.push(this.#client(prng));
   }
 
-  /** Stops renewing, and waits until all leases must be over; call it on a healed cluster. */
+  /** Stops renewing, and waits until all leases must have expired. Needs a healed cluster. */
   async finish(): Promise<void> {
     this.#isOver = true;
     await this.#cluster.settled(Promise.all(this.#running));
@@ -70,7 +70,7 @@ export class LeaseClients {
     }
   }
 
-  /** False: it is known to be over. */
+  /** Returns false if the lease is known to have expired. */
   async #renew(node: ClusterNode | undefined, id: bigint, held: Held): Promise<boolean> {
     if (node === undefined) return true;
     const cluster = this.#cluster;

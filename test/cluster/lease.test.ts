@@ -48,7 +48,7 @@ test("lease: nobody renews it → expires after its TTL, once, on all members (L
   await cluster.close();
 });
 
-test("lease: renewed and asked for on any member → the leader answers (LE-04, LE-05)", async () => {
+test("lease: keep-alive and time-to-live on any member → answered by the leader (LE-04, LE-05)", async () => {
   const cluster = await Cluster.start({ seed: 92, size: 3 });
   await cluster.untilLeader();
   await grant(cluster, 4);
@@ -67,7 +67,7 @@ test("lease: renewed and asked for on any member → the leader answers (LE-04, 
   await cluster.close();
 });
 
-test("lease: the leader is lost → never early, at most its TTL and an election later (LE-09)", async () => {
+test("lease: the leader is lost → never expires early, and at most its TTL plus an election later (LE-09)", async () => {
   for (const [seed, afterMs] of [
     [93, 100],
     [94, 2_500],
@@ -84,7 +84,7 @@ test("lease: the leader is lost → never early, at most its TTL and an election
     if (afterMs < 4_500) assert.ok(isThere(second, cluster));
     const electedMs = cluster.nowMs;
     await cluster.until(() => !isThere(second, cluster), "the lease to expire");
-    // What is left was written down meanwhile, and is all that the new leader gives.
+    // The new leader grants only the remaining TTL that was checkpointed.
     assert.ok(cluster.nowMs - grantedMs > 5_000, "its TTL was honoured");
     assert.ok(cluster.nowMs - electedMs < 5_000 + 1_000 + 500, "and no more than an election");
     await cluster.close();
@@ -121,7 +121,7 @@ test("lease: renewed again and again while leaders change → never expires", as
   await cluster.close();
 });
 
-test("lease: a long one at an election → keeps the rest that was written down (LE-07, LE-09)", async () => {
+test("lease: a long lease across an election → keeps its checkpointed remaining TTL (LE-07, LE-09)", async () => {
   const cluster = await Cluster.start({ seed: 97, size: 3 });
   const leader = await cluster.untilLeader();
   await grant(cluster, 1_000);
@@ -134,7 +134,7 @@ test("lease: a long one at an election → keeps the rest that was written down 
   await cluster.close();
 });
 
-test("lease: an isolated leader → expires nothing, renews nothing for long (LE-10)", async () => {
+test("lease: an isolated leader → expires no lease, and soon stops renewing (LE-10)", async () => {
   const cluster = await Cluster.start({ seed: 98, size: 3 });
   const old = await cluster.untilLeader();
   await grant(cluster, 4);
@@ -155,11 +155,11 @@ test("lease: an isolated leader → expires nothing, renews nothing for long (LE
 });
 
 /**
- * The store of a leader was behind for longer than a proposal waits, and remaining times that were
- * still in the queue were given up. They counted as on their way for as long as that member led:
- * each renewal of their leases cost an entry in the log.
+ * Regression: the leader's store lagged for longer than the proposal timeout, so queued lease
+ * checkpoints were dropped. They still counted as in flight for as long as that member led, and
+ * each renewal of their leases cost a log entry.
  */
-test("lease: a remaining time waits in vain for a slow store → later renewals cost no entries (LE-04)", async () => {
+test("lease: a checkpoint times out behind a slow store → later renewals add no log entries (LE-04)", async () => {
   const cluster = await Cluster.start({ seed: 97, size: 1 });
   const leader = await cluster.untilLeader();
   await grant(cluster, 60);

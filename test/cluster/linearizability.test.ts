@@ -21,7 +21,7 @@ test("linearizability: a read of what was overwritten before it began → fault"
   assert.deepEqual(history.faults(), ["a"]);
 });
 
-test("linearizability: an unknown write → seen late, or never, but not taken back", () => {
+test("linearizability: a write with an unknown outcome → may appear late or never, but cannot be undone", () => {
   const history = new History();
   history.answered(history.call("write", "a", "1"));
   history.call("write", "a", "2");

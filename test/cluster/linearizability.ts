@@ -1,8 +1,7 @@
 /**
- * Whether a history of reads and writes of single keys could have come from one copy of the data
- * (Wing and Gong's search, with the memory of Lowe): each operation takes effect at one moment
- * between its call and its answer. A write whose outcome is unknown may take effect at any time
- * after its call, or never.
+ * Checks whether a history of single-key reads and writes is linearizable, using Wing and Gong's
+ * search with Lowe's memoization: each operation takes effect at one instant between its call and
+ * its response. A write with an unknown outcome may take effect any time after its call, or never.
  */
 
 export interface Operation {
@@ -12,11 +11,11 @@ export interface Operation {
   value: string | undefined;
   /** Position of the call and of the answer among all calls and answers. */
   readonly calledAt: number;
-  /** Infinity: nobody knows whether it happened. */
+  /** Infinity if the outcome is unknown. */
   answeredAt: number;
 }
 
-/** Records what clients do; reads that failed and writes that never were are left out. */
+/** Records client operations. Failed reads and definitely failed writes are not checked. */
 export class History {
   operations: Operation[] = [];
   #position = 0;
@@ -35,12 +34,12 @@ export class History {
     if (operation.kind === "read") operation.value = value;
   }
 
-  /** It is certain that it never happened. */
+  /** Drops an operation that definitely did not take effect. */
   withdraw(operation: Operation): void {
     this.operations = this.operations.filter((other) => other !== operation);
   }
 
-  /** The keys whose history no single copy could have had. */
+  /** The keys whose history is not linearizable. */
   faults(): string[] {
     const byKey = new Map<string, Operation[]>();
     for (const operation of this.operations) {
@@ -81,7 +80,7 @@ export function isLinearizable(history: readonly Operation[]): boolean {
   return false;
 }
 
-/** Operations that may come next: called before any that is open was answered. */
+/** The operations that may come next: those called before any remaining one returned. */
 function nextSteps(operations: readonly Operation[], step: Step): Step[] {
   const steps: Step[] = [];
   let at = step.at;

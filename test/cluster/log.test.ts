@@ -7,7 +7,7 @@ import type { ClusterNode } from "./node.ts";
 
 const WAL = "/data/member.etcd/member/wal";
 
-/** A member that was away; what it lacks stands on the disks of the others and not in memory. */
+/** Takes one follower down until the entries that it lacks are only on its peers' disks. */
 async function lagging(seed: number): Promise<{
   cluster: Cluster;
   late: ClusterNode;
@@ -24,7 +24,7 @@ async function lagging(seed: number): Promise<{
     await cluster.settled(workload.write(node, `k${number % 30}`, `${number}`.repeat(100)));
   }
   await cluster.run(5_000);
-  // What is applied when a member starts is not read into memory.
+  // A restarted member does not load already applied entries into memory.
   for (const node of [...cluster.live]) {
     node.crash();
     await cluster.settled(node.start());
@@ -40,7 +40,7 @@ async function allWell(cluster: Cluster, workload: Workload): Promise<void> {
   await cluster.close();
 }
 
-test("log: a follower behind what memory holds → gets the entries from disk, no snapshot (RA-05)", async () => {
+test("log: a follower is behind the in-memory log → it gets entries from disk, not a snapshot (RA-05)", async () => {
   const { cluster, late, workload } = await lagging(81);
   await cluster.settled(late.start());
   await cluster.untilEven();

@@ -1,4 +1,4 @@
-/** A member whose log is damaged or gone comes back under another id, and nothing is lost. */
+/** A member whose log is damaged or missing rejoins under a new ID, and no write is lost. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Workload } from "./clients.ts";
@@ -27,7 +27,7 @@ const LOSSES: Readonly<Record<string, (node: ClusterNode) => Promise<void>>> = {
   },
 };
 
-/** A disk takes its time from the process that uses it, and there is none. */
+/** Disables disk latency during `work`: delays need the timers of a running process. */
 async function whileDown(node: ClusterNode, work: (node: ClusterNode) => Promise<void>) {
   const { diskDelayMaxMs } = node;
   node.diskDelayMaxMs = 0;
@@ -35,14 +35,14 @@ async function whileDown(node: ClusterNode, work: (node: ClusterNode) => Promise
   node.diskDelayMaxMs = diskDelayMaxMs;
 }
 
-/** As the leader has it. */
+/** Whether the leader lists the node as a voter among three members. */
 function isVoter(cluster: Cluster, { member }: ClusterNode): boolean {
   const rows = cluster.leader()?.running.members() ?? [];
   return rows.length === 3 && rows.some(({ id, isLearner }) => id === member?.id && !isLearner);
 }
 
 for (const [name, lose] of Object.entries(LOSSES)) {
-  test(`lost log: ${name} → the member is replaced by itself, and has all that the others have`, async () => {
+  test(`lost log: ${name} → the member replaces itself and catches up fully`, async () => {
     const cluster = await Cluster.start({ seed: 910, size: 3 });
     const workload = new Workload(cluster);
     await cluster.untilLeader();
@@ -53,12 +53,12 @@ for (const [name, lose] of Object.entries(LOSSES)) {
       }
     };
     await write(40);
-    // The members are kept beside the store a moment after they are known.
+    // The member list is saved to peers.json shortly after it changes.
     await cluster.run(1_000);
     const victim = cluster.followers()[0] as ClusterNode;
     const before = victim.id;
     victim.crash();
-    // It will say that it lost what it promised, and be right.
+    // Tell the harness to expect a report of lost acknowledged entries.
     victim.wentBack = true;
     await write(20);
     await whileDown(victim, lose);
@@ -78,8 +78,8 @@ for (const [name, lose] of Object.entries(LOSSES)) {
   });
 }
 
-/** What was left of the log counted on the store that had gone first: no start got past that. */
-test("lost log: the process is killed while the log is set aside, after any segment → the next start goes on", async () => {
+/** Regression: the remaining segments needed the store, which was moved first, so starts failed. */
+test("lost log: the process is killed after any segment while the log is set aside → the next start completes the recovery", async () => {
   const settings = { logSegmentBytes: 3_000 };
   for (let killedAt = 1, isOver = false; !isOver; killedAt += 1) {
     const cluster = await Cluster.start({ seed: 915, size: 3, settings });
@@ -108,7 +108,7 @@ test("lost log: the process is killed while the log is set aside, after any segm
   }
 });
 
-test("lost log: of a member alone → it does not start, and says what it found", async () => {
+test("lost log: a sole member → refuses to start, and names the WAL", async () => {
   const cluster = await Cluster.start({ seed: 911, size: 1 });
   const node = await cluster.untilLeader();
   await cluster.put("k", "v");
@@ -123,9 +123,9 @@ test("lost log: of a member alone → it does not start, and says what it found"
 });
 
 /**
- * Both were given to a member whose log was damaged. It set its store aside, which was to be gone
- * on with. Forced to be alone, it began an empty cluster. With the other one it voted with nothing:
- * a member that was behind came to lead, and the newest writes were gone.
+ * Regression: with either option, a member with a damaged log set aside the store that it was meant
+ * to keep. With `forceNewCluster` it started an empty cluster. With `acceptsRollback` it voted with
+ * an empty log, so a lagging member was elected and the newest writes were lost.
  */
 const FORCED = [
   { what: "is forced to go on alone", seed: 913, options: { forceNewCluster: true } },
@@ -153,7 +153,7 @@ for (const { what, seed, options } of FORCED) {
       }
       const wanted = isStartedBefore ? /needs data, but the store/ : /\.wal/;
       await assert.rejects(cluster.settled(node.start(options)), wanted);
-      // Nothing was changed by that: the others may be found after all.
+      // The refused start changed nothing, so the member can still rejoin its peers later.
       if (!isStartedBefore)
         assert.ok(!(await node.disk.list(WAL)).some((name) => /damaged/.test(name)));
       cluster.abandon();
@@ -161,9 +161,9 @@ for (const { what, seed, options } of FORCED) {
   }
 }
 
-// The list was written once for each change, and the disk was full at that moment: whoever lost its
-// log later did not know whom to ask.
-test("lost log: the list of members cannot be kept beside it → it is kept a little later", async () => {
+// Regression: the list was written only once per change. If the disk was full at that moment, a
+// member that later lost its log did not know which peers to contact.
+test("lost log: saving peers.json fails on a full disk → it is retried later", async () => {
   const cluster = await Cluster.start({ seed: 914, size: 3 });
   const leader = await cluster.untilLeader();
   await cluster.run(1_000);

@@ -1,4 +1,4 @@
-/** Traffic's way to the members of a simulated cluster: requests become operations and reads. */
+/** A simulated member as a traffic endpoint: turns requests into proposals and reads. */
 import { SlicedTask } from "../../src/base/index.ts";
 import { EtcdError, errors } from "../../src/errors/index.ts";
 import type { ApplyResponse } from "../../src/apply/index.ts";
@@ -38,7 +38,7 @@ import { briefly, outcomeText, responseText, watchText } from "./call-text.ts";
 import type { Cluster } from "./harness.ts";
 import type { ClusterMember, ClusterNode } from "./node.ts";
 
-/** Refusals that say for sure that nothing was done, and nothing will be. */
+/** Errors that guarantee that the request was not applied and never will be. */
 const NEVER_DONE = new Set<unknown>([
   errors.TooManyRequests,
   errors.DeadlineExceeded,
@@ -48,7 +48,7 @@ const NEVER_DONE = new Set<unknown>([
   errors.LeaseNotFound,
   errors.LeaseExist,
 ]);
-/** As soon as a connection that was full has room again. */
+/** Longest time until a full connection drains. */
 const DRAIN_MAX_MS = 400;
 
 export class MemberEndpoint implements Endpoint {
@@ -71,7 +71,7 @@ export class MemberEndpoint implements Endpoint {
     const number = cluster.calls;
     cluster.note(`${this.name} call ${number}: ${briefly(request)}`);
     const answer = await this.#attempt(request, timeoutMs);
-    // Of a state that went wrong a moment ago: that it is found is checked, not what it says.
+    // Ignore the response of a member whose injected divergence is not yet detected.
     const outcome: Outcome = this.#node.mayLie
       ? { kind: "unknown", error: `not believed: ${outcomeText(answer)}` }
       : answer;
@@ -181,7 +181,7 @@ export class MemberEndpoint implements Endpoint {
     if (request.isSerializable) return look();
     return this.#cluster.ask<Response | EtcdError>(this.#node, (_at, waiter) =>
       member.readIndex({
-        // In the turn in which it may read, as the services do.
+        // Read synchronously in the ReadIndex callback, as the gRPC services do.
         done: () => waiter.done(look()),
         refused: (error) => waiter.refused(error),
       }),

@@ -14,7 +14,7 @@ async function busy(
 ): Promise<{ cluster: Cluster; workload: Workload }> {
   const cluster = await Cluster.start({ size: 3, ...options });
   await cluster.untilLeader();
-  // Reconfigurations want members that have been connected for a while (CL-02).
+  // A membership change requires members that have been connected for a while (CL-02).
   await cluster.run(6_000);
   const workload = new Workload(cluster);
   workload.start(3, { keys: 4, restMaxMs: 40, prng: new Prng(options.seed) });
@@ -33,7 +33,7 @@ async function allWell(
   await cluster.close();
 }
 
-test("member add: three become five under load → all alike (CL-01, CL-02)", async () => {
+test("member add: three members grow to five under load → all have the same state (CL-01, CL-02)", async () => {
   const { cluster, workload } = await busy({ seed: 101 });
   for (const name of ["m4", "m5"]) {
     const node = await cluster.join(name);
@@ -45,7 +45,7 @@ test("member add: three become five under load → all alike (CL-01, CL-02)", as
   await allWell(cluster, workload);
 });
 
-test("member add: one becomes three → no write is refused on the way", async () => {
+test("member add: one member grows to three under load → no acknowledged write is lost", async () => {
   const { cluster, workload } = await busy({ seed: 102, size: 1 });
   for (const name of ["m2", "m3"]) {
     const node = await cluster.join(name);
@@ -55,7 +55,7 @@ test("member add: one becomes three → no write is refused on the way", async (
   await allWell(cluster, workload);
 });
 
-test("member add: before the new one has started → the leader alone sees to its key index's file", async (t) => {
+test("member add: before the new member starts → only the leader refreshes its key index checkpoint", async (t) => {
   const cluster = await Cluster.start({ seed: 2, size: 3, settings: { strictReconfig: false } });
   const leader = await cluster.untilLeader();
   const refresh = t.mock.method(IndexCheckpointer.prototype, "refresh");
@@ -101,7 +101,7 @@ test("learner: does not vote, is promoted once it has caught up, then counts (CL
   await allWell(cluster, workload, nodes);
 });
 
-test("learner: behind → refused promotion; one that is gone blocks nothing (CL-08)", async () => {
+test("learner: one that lags is refused promotion, and can be removed while it is down (CL-08)", async () => {
   const { cluster, workload } = await busy({ seed: 104 });
   const learner = await cluster.join("m4", { isLearner: true });
   const { id } = learner;
@@ -116,7 +116,7 @@ test("learner: behind → refused promotion; one that is gone blocks nothing (CL
   await allWell(cluster, workload);
 });
 
-test("member remove: a follower under load → it is told, the others go on (CL-05, PE-20)", async () => {
+test("member remove: a follower under load → it learns of its removal, and the others continue (CL-05, PE-20)", async () => {
   const { cluster, workload } = await busy({ seed: 105 });
   await cluster.untilLeader();
   const [follower] = cluster.followers();
@@ -129,7 +129,7 @@ test("member remove: a follower under load → it is told, the others go on (CL-
   await allWell(cluster, workload, rest);
 });
 
-test("member remove: one that was cut off → is told when it comes back (PE-20)", async () => {
+test("member remove: a partitioned member → learns of its removal when it reconnects (PE-20)", async () => {
   const { cluster, workload } = await busy({ seed: 106 });
   await cluster.untilLeader();
   const [follower] = cluster.followers();
@@ -150,7 +150,7 @@ test("member remove: one that was cut off → is told when it comes back (PE-20)
   await allWell(cluster, workload, rest);
 });
 
-test("member remove: the leader → leads on to the end, then another one does", async () => {
+test("member remove: the leader → it learns of its removal, and another member leads", async () => {
   const { cluster, workload } = await busy({ seed: 107 });
   const leader = await cluster.untilLeader();
   await cluster.remove(leader.id);
@@ -180,8 +180,8 @@ test("member: all three replaced, one by one, under load → nothing lost", asyn
   await allWell(cluster, workload, rest);
 });
 
-/** The leader before passed it on to the asker, which took it for a message of its own. */
-test("member add: waits for its turn at a leader that hands over to the asker → is done at once (CL-01)", async () => {
+/** Regression: the old leader returned it to its sender, which took it for a local message. */
+test("member add: queued at a leader that transfers leadership to the requester → completes promptly (CL-01)", async () => {
   const settings = { strictReconfig: false, learnersMax: 2 };
   const cluster = await Cluster.start({ seed: 2, size: 3, settings });
   const leader = await cluster.untilLeader();

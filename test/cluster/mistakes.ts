@@ -1,19 +1,19 @@
 /**
- * Wrong applies, made on purpose from outside of a member: what its machine does with one entry is
- * replaced. Nothing in the sources knows of it.
+ * Injects apply faults from outside a member, by replacing what its state machine does with one
+ * entry. Production code has no hooks for this.
  */
 import type { ApplyOutcome, Machine } from "../../src/apply/index.ts";
 import type { Backend } from "../../src/backend/index.ts";
 import { errors } from "../../src/errors/index.ts";
 import type { RaftOperation, RaftRequest, RequestOp } from "../../src/wire/index.ts";
 
-/** Of a member: what applies entries, and what they have their effects on. */
+/** A member's state machine and the backend that it writes to. */
 export interface Applying {
   readonly machine: Machine;
   readonly backend: Backend;
 }
 
-/** What is done with an entry instead of applying it; `apply` is the machine's own. */
+/** Runs instead of the normal apply; `apply` is the state machine's original method. */
 type Misapply = (
   parts: Applying,
   apply: Machine["apply"],
@@ -47,7 +47,7 @@ export const MISTAKES = {
   },
   twice: ({ backend }, apply, index, term, request) => {
     const { setApplied } = backend;
-    // All of it is of one index.
+    // Both applications belong to one index, so advance the applied index only once.
     backend.setApplied = () => undefined;
     const outcome = apply(index, term, request, true);
     backend.setApplied = setApplied;
@@ -58,7 +58,7 @@ export const MISTAKES = {
 
 export type Mistake = keyof typeof MISTAKES;
 
-/** Requests that change keys; which of them really do shows when another member applies them. */
+/** Requests that may change keys. Whether one did shows when another member applies it. */
 const CHANGING = new Set(["put", "deleteRange", "txn"]);
 
 export function canGoWrong({ operation }: RaftRequest): boolean {

@@ -1,4 +1,4 @@
-/** The hosts of the simulation themselves: what a crash leaves of a store that was being made. */
+/** Tests of the simulated host itself: a crash while a new store is being created. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "./harness.ts";
@@ -9,7 +9,7 @@ for (const [what, left] of [
   ["empty", ""],
   ["of the right size and unwritten", "\0"],
 ] as const) {
-  test(`simulated host: a crash left the file of a new store ${what} → the store is a new one, not the host's first`, async () => {
+  test(`ClusterNode: a crash leaves the file of a new store ${what} → the host opens a new store, not its first one`, async () => {
     const cluster = await Cluster.start({ seed: 910, size: 3 });
     await cluster.put("key", "value");
     const node = cluster.followers()[0]!;

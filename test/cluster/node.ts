@@ -1,4 +1,4 @@
-/** One host of a simulated cluster: its disk, what is left of its store, and its process. */
+/** One host of a simulated cluster: its disk, its persisted store and its process. */
 import { type Backend, MemoryMedium } from "../../src/backend/index.ts";
 import { Prng } from "../../src/base/index.ts";
 import { systemDigests } from "../../src/host/index.ts";
@@ -24,7 +24,7 @@ import { startAfterWipe, survey } from "./start-after-wipe.ts";
 
 export type ClusterMember = Awaited<ReturnType<typeof openMember>>;
 
-/** The process is gone, and with it what it was asked. */
+/** The process ended, so its pending requests get no response. */
 export class ProcessGone extends Error {
   constructor(host: string) {
     super(`the process on ${host} is gone`);
@@ -37,26 +37,26 @@ export interface NodeContext {
   readonly network: SimulatedNetwork;
   readonly invariants: Invariants;
   readonly settings: MemberSettings;
-  /** Longest time that a call of the disk takes; 0 = none passes. */
+  /** Maximum latency of a disk operation; 0 = none. */
   readonly diskDelayMaxMs: number;
-  /** Some member has, or had, a reason to be found wrong. */
+  /** Whether any member has or had an injected fault that integrity checks may report. */
   readonly isAnyWrong: () => boolean;
-  /** All hosts run that the cluster has, and none of them is one of these members. */
+  /** Whether all of the cluster's hosts are running, and none of them has one of these IDs. */
   readonly areGone: (ids: unknown) => boolean;
   readonly log: (host: string, level: string, message: string, fields?: LogFields) => void;
 }
 
-/** What a call of a disk says whose machine crashed meanwhile. */
+/** The error message of a disk operation that was interrupted by a crash. */
 const CRASHED = new DiskCrashed().message;
-/** Findings of care that say that this member's own state or files are not right. */
+/** Repair events that blame this member's own state or files. */
 const OWN_FINDINGS = new Set<unknown>(["suspect", "damage", "quarantined", "hardware"]);
-/** Those that say so of some member. */
+/** Repair events that report a mismatch between members. */
 const FINDINGS = new Set<unknown>(["difference", "split"]);
 
 /** An entry that was applied wrongly on purpose. */
 interface Strike {
   readonly index: number;
-  /** What it did; undefined until it is done. */
+  /** The entry's effects; undefined until it has been applied. */
   effects: string | undefined;
 }
 
@@ -68,17 +68,17 @@ export interface StartOptions {
   readonly detects?: boolean;
 }
 
-/** What a machine had at some moment. */
+/** A point-in-time copy of a host's disk and stores. */
 export interface NodeImage {
   readonly disk: DiskImage;
   readonly media: readonly MemoryMedium[];
 }
 
 const DATA = "/data/member.etcd";
-/** Records that rot at once. */
+/** Maximum number of records that `rotStore` corrupts. */
 const ROTTEN_MAX = 20;
 const MEDIUM_FILE = "simulated-medium";
-/** Where the store is that is served from; others are on their way to take its place. */
+/** The directory of the active store; other store directories hold pending replacements. */
 const STORE = `${DATA}/member/store`;
 
 export class ClusterNode {
@@ -88,37 +88,37 @@ export class ClusterNode {
   readonly clientUrls: readonly string[];
   readonly disk: SimulatedDisk;
   readonly prng: Prng;
-  /** What the present life failed of. */
+  /** Fatal errors of the current process. */
   readonly fatal: Error[] = [];
   process: SimulatedProcess;
   member: ClusterMember | undefined;
   isRunning = false;
-  /** It was told that the cluster goes on without it. */
+  /** The member learned that it was removed from the cluster. */
   wasRemoved = false;
-  /** Its disk has faults: that its member fails is no breach. */
+  /** Its disk has injected faults, so a fatal error is not an invariant violation. */
   mayFail = false;
   beginning: (() => Promise<StartMode>) | undefined;
   /** The other members' peer URLs in its --initial-cluster. */
   listedUrls: readonly string[] = [];
   /** It has lost its whole disk at least once. */
   wasWiped = false;
-  /** Its disk was put back to what it once was. */
+  /** Its disk was rolled back. */
   wentBack = false;
-  /** An entry was applied wrongly on purpose; it stays so until the member is whole again. */
+  /** An entry was misapplied on purpose; stays set until the member is repaired. */
   wasMisled = false;
-  /** That was so once: as a leader it may have put its digest into the log, for all to read. */
+  /** It has ever misapplied an entry: as leader it may have logged its wrong digest. */
   hasMisled = false;
-  /** It goes wrong with the next entry that changes keys. */
+  /** It will misapply the next entry that changes keys. */
   isArmed = false;
-  /** Of its own volume, which is not rolled back with the rest. */
+  /** A directory on a separate volume, which is not rolled back with the rest. */
   witnessDirectory: string | undefined;
   /** How much the wall clock of this host is wrong. */
   wallOffsetMs = 0;
-  /** Longest time that a call of its disk takes; may be changed at any time. */
+  /** Maximum latency of a disk operation; may be changed at any time. */
   diskDelayMaxMs: number;
   /** How much faster than true time its clock runs. */
   clockRate = 1;
-  /** What became of its lives so far. */
+  /** Totals over all processes that have run on this host. */
   readonly counts = {
     starts: 0,
     failures: 0,
@@ -133,11 +133,11 @@ export class ClusterNode {
   };
   readonly #context: NodeContext;
   readonly #media: MemoryMedium[] = [];
-  /** What the store is on that the member serves from. */
+  /** The medium of the active store. */
   #serving: MemoryMedium | undefined;
   readonly #strikes = new Map<MemoryMedium, Strike>();
   readonly #strikeRuns = new Set<() => void>();
-  /** As it was when the last moment was over. */
+  /** Whether the member was quarantined at the end of the last simulation step. */
   #isKnownWrong = false;
 
   constructor(host: string, context: NodeContext, prng: Prng) {
@@ -239,7 +239,7 @@ export class ClusterNode {
     }
   }
 
-  /** As the server does it: what is in the directory says as whom it comes back. */
+  /** Restarts the member as the server does; the data directory determines its identity. */
   async #reopen(life: SimulatedProcess, options = {}): Promise<void> {
     const member = await this.whileRunning(this.running.close()).catch(() => undefined);
     void member;
@@ -256,13 +256,13 @@ export class ClusterNode {
       if (!this.mayBeAccused) this.#accused(message);
     }
     if (message.startsWith("integrity: rejoined as ")) counts.comebacks += 1;
-    // As an operator does, who knows that those were removed and never come back.
+    // Act as an operator who knows that the missing members were removed: drop strict mode.
     if (state === "rollback-check-pending" && this.#context.areGone(fields?.["missing"])) {
       const life = this.process;
       life.after(1, () => void this.#reopen(life, { detects: true }));
     }
     if (!message.startsWith("integrity: ")) return;
-    // The process is gone in the middle of what it said.
+    // Ignore findings that were caused by the simulated crash itself.
     if (fields?.["found"] === CRASHED) return;
     const kind = fields?.["kind"];
     counts.careNotes += 1;
@@ -273,19 +273,19 @@ export class ClusterNode {
     if (isWrong || isNobody) this.#accused(`${String(kind)}: ${String(fields?.["found"])}`);
   }
 
-  /** Nothing was done to it: it has all that it was given, and did all that it should. */
+  /** Records a violation: a member without an injected fault was reported as faulty. */
   #accused(why: unknown): void {
     this.#context.invariants.breaches.push(`${this.host} is accused: ${String(why)}`);
   }
 
-  /** Something was done to it that may be found, and has not been made good yet. */
+  /** Whether it has an injected fault that may be detected and is not yet repaired. */
   get mayBeAccused(): boolean {
     return this.mayFail || this.wentBack || this.wasMisled;
   }
 
-  /* Wrong applies */
+  /* Apply faults */
 
-  /** With the next entry that changes keys. Answers how to call it off. */
+  /** Misapplies the next entry that changes keys. Returns a function that cancels this. */
   misapply(mistake: Mistake): () => void {
     const local = this.running.parts.state.current;
     const { machine } = local;
@@ -316,28 +316,28 @@ export class ClusterNode {
     return over;
   }
 
-  /** Whether the store that it serves from has effects of an entry that are not the entry's. */
+  /** Whether the active store contains the effects of a misapplied entry. */
   get isAstray(): boolean {
     return this.#serving !== undefined && this.#strikeOn(this.#serving) !== undefined;
   }
 
-  /** Nobody can have found out yet: what it answers is of a wrong state. */
+  /** Whether it has diverged without being quarantined yet, so that its responses may be wrong. */
   get mayLie(): boolean {
     return this.isAstray && !this.#isKnownWrong;
   }
 
-  /** What it said in the moment in which it found out, it may have said before. */
+  /** Ends a simulation step. Responses from the step of the quarantine may precede it. */
   momentOver(): void {
     this.#isKnownWrong = this.member?.isQuarantined === true;
   }
 
-  /** Called when an entry goes wrong. Answers how to take it back. */
+  /** Registers a callback for the next misapplied entry. Returns a function that removes it. */
   onStrike(run: () => void): () => void {
     this.#strikeRuns.add(run);
     return () => this.#strikeRuns.delete(run);
   }
 
-  /** One that did what it should after all, a transaction with no effect for one, is none. */
+  /** Ignores a fault that happened to have the right effects, such as a skipped no-op txn. */
   #strikeOn(medium: MemoryMedium): Strike | undefined {
     const strike = this.#strikes.get(medium);
     if (strike === undefined) return undefined;
@@ -347,7 +347,7 @@ export class ClusterNode {
     return undefined;
   }
 
-  /** All that is on its disk, and what its store has: as a snapshot of the whole machine. */
+  /** Copies its disk and stores, like a VM snapshot. */
   image(): NodeImage {
     return {
       disk: this.disk.image(),
@@ -355,7 +355,7 @@ export class ClusterNode {
     };
   }
 
-  /** The machine goes back to what it was; no process runs meanwhile. */
+  /** Rolls the host back to an image, crashing its process if one is running. */
   putBack({ disk, media }: NodeImage): void {
     if (this.isRunning) this.crash();
     this.wentBack = true;
@@ -377,11 +377,11 @@ export class ClusterNode {
     this.fatal.push(error);
     this.counts.failures += 1;
     this.#context.log(this.host, "fatal", error.message);
-    // A process that can not go on ends in a moment.
+    // A process exits shortly after a fatal error.
     life.after(1, () => this.#end());
   }
 
-  /** As the promise; rejects when the process ends before. */
+  /** Settles like `promise`, but rejects if the process ends first. */
   whileRunning<T>(promise: Promise<T>): Promise<T> {
     promise.catch(() => undefined);
     return new Promise((resolve, reject) => {
@@ -397,7 +397,7 @@ export class ClusterNode {
     });
   }
 
-  /** The file says which medium is meant, and moves with its directory. */
+  /** A file in the store directory names the in-memory medium, so it follows directory renames. */
   async #openBackend(disk: Disk, directory: string, life: SimulatedProcess): Promise<Backend> {
     const path = `${directory}/${MEDIUM_FILE}`;
     const number = (await mediumIn(disk, path)) ?? (await this.#newMedium(disk, directory));
@@ -405,7 +405,7 @@ export class ClusterNode {
     if (medium === undefined) throw new Error(`${path} names no medium`);
     if (directory === STORE) this.#serving = medium;
     const strike = this.#strikes.get(medium);
-    // The entry is not on the disk: it comes again, and is applied as it should be.
+    // The misapplied entry was not persisted, so it will be replayed correctly.
     if (strike !== undefined && medium.applied.index < strike.index) this.#strikes.delete(medium);
     return new WatchedBackend({
       name: this.host,
@@ -417,7 +417,7 @@ export class ClusterNode {
   }
 
   async #newMedium(disk: Disk, directory: string): Promise<number> {
-    // It is there before its file can be: no crash leaves a number that another one gets.
+    // Allocate the medium before writing its file, so that no crash causes a number to be reused.
     const number = this.#media.push(new MemoryMedium()) - 1;
     const file = await disk.open(`${directory}/${MEDIUM_FILE}`, "create");
     await file.writeDurable(Buffer.from(String(number)), 0);
@@ -426,7 +426,7 @@ export class ClusterNode {
     return number;
   }
 
-  /** The newest records of its store can no longer be read; how many. */
+  /** Corrupts the newest records of the store, and returns how many. */
   rotStore(prng: Prng): number {
     return this.#serving?.damageNewest("key", 1 + prng.below(ROTTEN_MAX)) ?? 0;
   }
@@ -435,18 +435,18 @@ export class ClusterNode {
     return (this.#serving?.damaged.size ?? 0) > 0;
   }
 
-  /** What rotted and was not found can be read again. */
+  /** Makes corrupted records readable again. */
   mendStore(): void {
     for (const medium of this.#media) medium.damaged.clear();
   }
 
-  /** The machine loses its power: what was not synced may be lost, nobody is told anything. */
+  /** Power loss: unsynced writes may be lost, and peers are not notified. */
   crash(): void {
     this.#end();
     this.disk.crash(this.prng);
   }
 
-  /** The process is killed; the kernel lives on, keeps what was written and tells the peers. */
+  /** Kills the process. The kernel keeps what was written and closes the peer connections. */
   kill(): void {
     const endpoint = this.#context.network.endpointOf(this.host);
     if (endpoint !== undefined) this.#context.network.announceGone(endpoint);
@@ -466,7 +466,7 @@ export class ClusterNode {
     this.isRunning = false;
   }
 
-  /** An orderly stop. */
+  /** Stops the member gracefully. */
   async stop(): Promise<void> {
     await this.whileRunning(this.running.close());
     this.#end();
@@ -474,9 +474,9 @@ export class ClusterNode {
 }
 
 /**
- * Undefined where there is none yet. A crash while the file was made may have left its name and not
- * what was written: nothing was ever stored there. Taken for a number it would be the first one,
- * and the store of long ago would be back.
+ * Returns undefined if there is no medium yet. A crash during creation may leave the file without
+ * content, before anything was stored. Parsed as a number, an empty file would mean medium 0 and
+ * bring back the host's first store.
  */
 async function mediumIn(disk: Disk, path: string): Promise<number | undefined> {
   if (!(await disk.exists(path))) return undefined;

@@ -1,8 +1,8 @@
 /**
- * The only voter answered linearizable reads from what it had applied. Its learner was made a
- * voter, applied that first (the leader's store was behind, as with large values), and acknowledged
- * a write that the leader had committed, alone, but not applied: the leader's next read did not
- * find it.
+ * Regression: a sole voter served linearizable reads from its applied state. Its learner was
+ * promoted and applied the promotion first, because the leader's store lagged (as with large
+ * values). It then acknowledged a write that the leader had committed alone but not yet applied,
+ * and the leader's next read missed that write.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -17,12 +17,12 @@ test("read: a learner is promoted while the only voter's store is behind, and ac
   const { driver, state } = leader.running.parts;
   const local = state.current;
   const base = driver.applied;
-  // What waits for the store: beyond the limit from `heldFrom` on.
+  // Simulate a store backlog above the limit from index `heldFrom` on.
   let heldFrom = Number.POSITIVE_INFINITY;
   Object.defineProperty(local.backend, "overlayBytes", {
     get: () => (driver.applied >= heldFrom ? 2 ** 30 : 0),
   });
-  // One batch, on its way to the disk when the store falls behind.
+  // One batch, which is being written to the log when the store falls behind.
   for (let number = 0; number < 1_000; number += 1) void cluster.putOn(leader, `k${number}`, "v");
   await cluster.quiesce();
   assert.equal(driver.applied, base);

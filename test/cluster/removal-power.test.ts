@@ -4,25 +4,25 @@ import type { MembershipChange } from "../../src/member/index.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
-// A commit index alone is written with the next entries, as in etcd. With two voters that was not
-// enough: whoever was removed ended, and the other came back from a power cut as one of two that
-// had never heard of it, and could not vote alone (found as simulated seed 500021).
+// As in etcd, a new commit index is normally persisted with the next entries. With two voters that
+// was not enough: the removed member exited, and the other came back from a power loss unaware of
+// the removal and could not win an election alone (found by simulation seed 500021).
 
 interface Removal {
   readonly removed: "follower" | "leader";
-  /** Whose power fails at the moment. */
+  /** Which member loses power. */
   readonly fails: "leader" | "follower" | "both";
-  /** Moments of simulated time from the request on. */
+  /** Simulation steps between the request and the power loss. */
   readonly moment: number;
 }
 
-/** Beyond: it should have been over long ago. */
+/** A removal must finish well within this many steps. */
 const MOMENTS_MAX = 200;
 
 /**
- * One of two voters is removed, and at one moment of it the power of a machine fails. As an
- * operator does, whoever was removed is switched off for good once that was answered. Answers what
- * was found afterwards: "alive", or why the cluster takes no writes; "over" = all had happened.
+ * Removes one of two voters and cuts power at the given step. As an operator would, it shuts the
+ * removed member down for good once the removal is acknowledged. Returns "alive" if writes succeed
+ * afterwards, "over" if the removal had also finished before the power loss, or else the error.
  */
 async function removal({ removed, fails, moment }: Removal): Promise<string> {
   const cluster = await Cluster.start({
@@ -38,7 +38,7 @@ async function removal({ removed, fails, moment }: Removal): Promise<string> {
   const { id } = target;
   let isAnswered = false;
   const asked = cluster.ask<MembershipChange>(follower, (member, waiter) =>
-    // The log alone: a leader would hand over first if it was asked itself.
+    // Propose directly, bypassing the leadership transfer that precedes a leader's removal.
     member.parts.cluster.changes.remove(id, waiter),
   );
   asked.then(
@@ -84,7 +84,7 @@ for (const removed of ["follower", "leader"] as const) {
   }
 }
 
-/** Four voters. The leader commits a removal, and its last words reach only `informed`. */
+/** Four voters. The leader commits a removal, but only `informed` learns the new commit index. */
 async function removalFromFour(informed: "the removed member" | "a member with a shorter log") {
   const cluster = await Cluster.start({ seed: 41, size: 4, settings: { strictReconfig: false } });
   const leader = await cluster.untilLeader();

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { errors } from "../../src/errors/index.ts";
 import { Cluster, refusalOf } from "./harness.ts";
 
-// What a follower had passed on when it was removed was never answered: nobody tells a removed
-// member of the entries that follow. Its writers waited for the 3 s that a stop gives to calls
-// under way, and its process ended after 5 s, at each `member replace` of a member that serves.
-test("put: under way on a follower that is removed → refused at once (CL-05)", async () => {
+// Regression: requests that a follower had forwarded when it was removed got no response, because a
+// removed member receives no later entries. Its clients waited out the 3 s shutdown grace period
+// and the process took 5 s to exit, on every `member replace` of a member with traffic.
+test("put: in flight on a follower that is removed → fails with Stopped (CL-05)", async () => {
   const cluster = await Cluster.start({ seed: 312, size: 3 });
   const leader = await cluster.untilLeader();
   await cluster.run(6_000);

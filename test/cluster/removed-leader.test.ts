@@ -3,10 +3,10 @@ import { test } from "node:test";
 import type { EtcdError } from "../../src/errors/index.ts";
 import { Cluster } from "./harness.ts";
 
-// A leader answers reads without a round when there is one voter. It looked at how many there are,
-// and not at who it is: the leader that had removed itself from two, and leads on for a moment,
-// answered from its own store while the one that is left could already lead and take writes.
-test("get: a leader that has left a cluster of two → asks the voter that is left (KV-10, CL-05)", async () => {
+// Regression: a leader skips the ReadIndex round when there is one voter, but did not check that it
+// was that voter. A leader that had removed itself from a cluster of two still leads briefly, and
+// served reads from its own store while the remaining member could already lead and take writes.
+test("get: on a leader removed from a cluster of two → needs confirmation from the remaining voter (KV-10, CL-05)", async () => {
   const cluster = await Cluster.start({ seed: 311, size: 2 });
   const leader = await cluster.untilLeader();
   await cluster.run(6_000);
@@ -15,7 +15,7 @@ test("get: a leader that has left a cluster of two → asks the voter that is le
   const member = leader.running;
   const reads: string[] = [];
   let isRemoved = false;
-  // Past the transfer of the leadership that comes before it otherwise.
+  // Bypass the leadership transfer that normally precedes the removal.
   member.parts.cluster.changes.remove(member.id, {
     done: () => {
       isRemoved = true;

@@ -4,7 +4,7 @@ import { Workload } from "./clients.ts";
 import { Cluster, type ClusterOptions } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** The long suite tries every moment, the short one some. */
+/** The long suite uses finer time steps. */
 const STEP = process.env["LONG_SUITE"] === undefined ? 4 : 1;
 const SMALL = { snapshotCount: 20, snapshotCatchUpEntries: 10 };
 
@@ -35,17 +35,17 @@ async function allWell(cluster: Cluster, workload: Workload): Promise<void> {
   await cluster.close();
 }
 
-test("snapshot: a follower far behind → gets one and goes on from there (RA-05)", async () => {
+test("snapshot: a follower far behind → receives one and catches up (RA-05)", async () => {
   const { cluster, late, workload } = await lagging({ seed: 71 });
   await cluster.settled(late.start());
   await cluster.untilEven();
-  // What it took from the snapshot is in its own files now.
+  // The snapshot's contents must survive a crash.
   late.crash();
   await cluster.settled(late.start());
   await allWell(cluster, workload);
 });
 
-test("snapshot: its connection breaks, more than once → it arrives all the same", async () => {
+test("snapshot: the connection breaks repeatedly → the transfer still completes", async () => {
   for (const atByte of [0, 1, 9_000, 20_000, 30_000]) {
     const { cluster, late, workload } = await lagging({ seed: 72 });
     cluster.network.breakNextSnapshot(atByte);
@@ -56,7 +56,7 @@ test("snapshot: its connection breaks, more than once → it arrives all the sam
   }
 });
 
-test("snapshot: the follower crashes at any moment of its arrival → it comes to the same state", async () => {
+test("snapshot: the follower crashes at any point of the transfer → it reaches the same state", async () => {
   for (let delayMs = 1; delayMs < 100; delayMs += 3 * STEP) {
     const { cluster, late, workload } = await lagging({ seed: 73, diskDelayMaxMs: 1 });
     await cluster.settled(late.start());
@@ -80,7 +80,7 @@ test("snapshot: the leader crashes while it sends one → the next one sends its
   }
 });
 
-test("snapshot: two leaders send theirs, one after the other → one of them is taken whole", async () => {
+test("snapshot: two successive leaders each send one → the follower installs a complete one", async () => {
   for (let delayMs = 5; delayMs < 300; delayMs += 20 * STEP) {
     const { cluster, late, workload } = await lagging({ seed: 77, diskDelayMaxMs: 3 });
     const leader = await cluster.untilLeader();
@@ -104,7 +104,7 @@ test("snapshot: two leaders send theirs, one after the other → one of them is 
   }
 });
 
-test("snapshot: writes go on while it travels → none is lost, none comes twice", async () => {
+test("snapshot: writes continue during the transfer → none is lost or applied twice", async () => {
   const { cluster, late, workload } = await lagging({ seed: 75 });
   cluster.network.setConditions("m1", "m2", { delayMinMs: 5, delayMaxMs: 15 });
   cluster.network.setConditions("m1", "m3", { delayMinMs: 5, delayMaxMs: 15 });
@@ -116,8 +116,8 @@ test("snapshot: writes go on while it travels → none is lost, none comes twice
   await allWell(cluster, workload);
 });
 
-// A member that was sent 1 GB warned every seven seconds that it could not publish itself.
-test("snapshot: it travels for longer than a request may take → its receiver warns of nothing", async (t) => {
+// Regression: a member receiving 1 GB warned every 7 s that it could not publish its attributes.
+test("snapshot: the transfer outlasts the request timeout → the receiver logs no warning", async (t) => {
   const { cluster, late, workload } = await lagging({ seed: 78 });
   await cluster.settled(late.start());
   const note = t.mock.method(cluster, "note");
@@ -137,7 +137,7 @@ test("snapshot: it travels for longer than a request may take → its receiver w
   await allWell(cluster, workload);
 });
 
-test("configuration: right after a restart it is known, before any entry is applied", async () => {
+test("membership: known right after a restart, before any entry is applied", async () => {
   const cluster = await Cluster.start({ seed: 76, size: 3, settings: SMALL });
   for (let number = 0; number < 60; number += 1) await cluster.put("k", String(number));
   await cluster.run(2_000);

@@ -4,9 +4,9 @@ import { Follower } from "./clients.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** Of the follower that is furthest behind, while one client writes at the leader without rest. */
+/** The largest lag of any follower, in entries, while one client writes to the leader nonstop. */
 async function entriesBehindMax(cluster: Cluster, leader: ClusterNode): Promise<number> {
-  // Followers say whether they are read when they answer a heartbeat.
+  // Followers report in their heartbeat responses whether they have readers.
   await cluster.run(300);
   let behindMax = 0;
   for (let count = 0; count < 100; count += 1) {
@@ -17,7 +17,7 @@ async function entriesBehindMax(cluster: Cluster, leader: ClusterNode): Promise<
   return behindMax;
 }
 
-test("spare follower: further behind only while no client reads or watches there (RA-03)", async () => {
+test("lazy replication: a follower lags further only while no client reads or watches on it (RA-03)", async () => {
   const cluster = await Cluster.start({ seed: 91, size: 3, diskDelayMaxMs: 0 });
   const leader = await cluster.untilLeader();
   const unread = await entriesBehindMax(cluster, leader);

@@ -1,13 +1,13 @@
-/** A cluster with clients and faults, of which disks go back in time. */
+/** One random run with clients, faults and disk rollbacks. */
 import assert from "node:assert/strict";
 import { Prng } from "../../src/base/index.ts";
 import { Workload } from "./clients.ts";
 import { Cluster } from "./harness.ts";
 
-/** Megabytes of zeros ahead of the records would cost as much as the rest of a run. */
+/** Small segments: preallocating megabytes would cost as much as the rest of the run. */
 const LOG_SEGMENT_BYTES = 65_536;
 
-/** Crashes, kills and partitions, and now and then a disk that is put back to what it was. */
+/** Injects crashes, kills, partitions and disk rollbacks. Returns the number of rollbacks. */
 export async function history(seed: number): Promise<number> {
   const prng = new Prng(seed);
   const cluster = new Cluster({
@@ -32,7 +32,7 @@ export async function history(seed: number): Promise<number> {
       cluster.network.partition([[other.host], rest]);
     } else if (fault === "crash" && other.isRunning) other.crash();
     else if (fault === "kill" && other.isRunning) other.kill();
-    // What the witness has not seen yet, nobody may know of.
+    // Wait for the witness file to be updated: a rollback of newer state may be undetectable.
     await cluster.run(2_200 + prng.below(1_000));
     node.putBack(image);
     putBack += 1;
@@ -41,7 +41,7 @@ export async function history(seed: number): Promise<number> {
     await cluster.run(prng.below(3_000));
     cluster.network.heal();
     for (const one of cluster.nodes) if (!one.isRunning) one.start().catch(() => undefined);
-    // One at a time: of two that forget at once, there may be none left who knows.
+    // One rollback at a time: after two at once, no member may be left that can detect them.
     await cluster.until(
       () =>
         cluster.live.length === 3 &&

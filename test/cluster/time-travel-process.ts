@@ -1,10 +1,10 @@
 /**
- * Histories of disks that go back in time, one after the other, each from a seed. A process by
- * itself: the test runner follows every promise there is, which costs a fifth of the time.
+ * Runs one random disk rollback history per seed. Runs as a separate process because the test
+ * runner's promise tracking costs a fifth of the time.
  *
- *   node time-travel-process.ts    seeds on standard input, one a line
+ *   node time-travel-process.ts    seeds on standard input, one per line
  *
- * One line each: the seed and `<count> disks put back`, or `failed` and why.
+ * Prints one line per seed: the seed and `<count> disks put back`, or `failed` and the reason.
  */
 import { answerEach } from "../harness/feed.ts";
 import { history } from "./time-travel-history.ts";

@@ -1,4 +1,4 @@
-/** Members whose whole disk went back in time: found, kept out, and brought back. */
+/** A member whose whole disk was rolled back is detected, kept out of Raft, and replaced. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -17,7 +17,7 @@ async function writes(cluster: Cluster, workload: Workload, count: number): Prom
   }
 }
 
-/** It is found, replaced, and a voter again; nothing is left of its old self. */
+/** Waits until the node is a voter under a new ID, and checks that its old ID is gone. */
 async function recovered(cluster: Cluster, node: ClusterNode, oldId: bigint): Promise<void> {
   await cluster.until(() => {
     const leader = cluster.leader();
@@ -29,7 +29,7 @@ async function recovered(cluster: Cluster, node: ClusterNode, oldId: bigint): Pr
 }
 
 for (let seed = 1; seed <= RUNS; seed += 1) {
-  test(`time travel: an old copy of a follower's disk under the same leader → found within a second, back as a learner and a voter within 10 s, seed ${seed}`, async () => {
+  test(`disk rollback: a follower, under the same leader → detected within a second, and a voter again within 10 s, seed ${seed}`, async () => {
     const cluster = await Cluster.start({ seed, size: 3 });
     const workload = new Workload(cluster);
     const leader = await cluster.untilLeader();
@@ -60,7 +60,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
 
 for (let seed = 1; seed <= RUNS; seed += 1) {
   for (const restart of ["the leader", "everyone"] as const) {
-    test(`time travel: an old copy of a follower's disk, and ${restart} restarted meanwhile → found all the same, seed ${seed}`, async () => {
+    test(`disk rollback: a follower, with ${restart} restarted meanwhile → still detected, seed ${seed}`, async () => {
       const cluster = await Cluster.start({ seed: 100 + seed, size: 3 });
       const workload = new Workload(cluster);
       const leader = await cluster.untilLeader();
@@ -87,14 +87,14 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     });
   }
 
-  test(`time travel: writes on the leader and an old member, the third running and behind; the leader dies, the member comes with an old disk → nothing is lost, seed ${seed}`, async () => {
+  test(`disk rollback: the leader dies, the up-to-date follower rolls back, and the third member lags → no write is lost, seed ${seed}`, async () => {
     const cluster = await Cluster.start({ seed: 200 + seed, size: 3 });
     const workload = new Workload(cluster);
     const leader = await cluster.untilLeader();
     const [old, third] = cluster.followers() as [ClusterNode, ClusterNode];
     await writes(cluster, workload, 10);
     const image = old.image();
-    // It hears of what is acknowledged, and does not get it.
+    // The third member learns what was acknowledged, but does not receive all the entries.
     cluster.network.setConditions(leader.host, third.host, { lossRate: 0.7 });
     await writes(cluster, workload, 20);
     await cluster.run(300);
@@ -105,7 +105,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
     cluster.network.heal();
     await cluster.settled(old.start());
     await cluster.run(5_000);
-    // Two are not enough to go on with: one of them does not know what it promised.
+    // These two must not form a quorum: one of them has lost entries that it acknowledged.
     assert.match(old.running.timeTravel ?? "", /its/);
     assert.equal(cluster.leader(), undefined);
     await cluster.settled(leader.start());
@@ -118,7 +118,7 @@ for (let seed = 1; seed <= RUNS; seed += 1) {
   });
 }
 
-test("time travel: an old copy of the leader's disk, in a cluster of five → another leads, the old one is found and back", async () => {
+test("disk rollback: the leader of five → another member leads, and the old leader is detected and replaced", async () => {
   const cluster = await Cluster.start({ seed: 400, size: 5 });
   const workload = new Workload(cluster);
   const leader = await cluster.untilLeader();
@@ -139,7 +139,7 @@ test("time travel: an old copy of the leader's disk, in a cluster of five → an
   await cluster.close();
 });
 
-test("time travel: a member is killed at any moment of its way back → it gets there all the same", async () => {
+test("disk rollback: the member is killed at a random point of its recovery → the recovery still completes", async () => {
   const cluster = await Cluster.start({ seed: 401, size: 3 });
   const workload = new Workload(cluster);
   await cluster.untilLeader();
@@ -168,10 +168,10 @@ test("time travel: a member is killed at any moment of its way back → it gets 
   await cluster.close();
 });
 
-// It promoted itself when it had caught up, whatever it had been: there were four voters.
+// Regression: a former learner promoted itself once it had caught up, which made four voters.
 for (const isInterrupted of [false, true]) {
   const leaderDies = isInterrupted ? ", and the leader dies when it has removed it" : "";
-  test(`time travel: an old copy of a learner's disk${leaderDies} → it comes back as a learner, without an alarm`, async () => {
+  test(`disk rollback: a learner${leaderDies} → it rejoins as a learner, without an alarm`, async () => {
     const cluster = await Cluster.start({ seed: 402, size: 3 });
     const workload = new Workload(cluster);
     await cluster.untilLeader();
@@ -205,7 +205,7 @@ for (const isInterrupted of [false, true]) {
   });
 }
 
-test("time travel: a voter's disk is from before its promotion, and the leader dies when it has removed it → it comes back as a voter", async () => {
+test("disk rollback: a voter's disk predates its promotion, and the leader dies after removing it → it rejoins as a voter", async () => {
   const cluster = await Cluster.start({ seed: 403, size: 3 });
   const workload = new Workload(cluster);
   await cluster.run(7_000);
@@ -230,7 +230,7 @@ test("time travel: a voter's disk is from before its promotion, and the leader d
   await cluster.close();
 });
 
-/** The third of three members is down while the other two go on; then the leader dies, too. */
+/** Two members write while the third is down; then the leader dies and the other rolls back. */
 async function forgetful(
   seed: number,
   options: { readonly strict?: boolean; readonly witness?: boolean },
@@ -261,7 +261,7 @@ async function forgetful(
   return { cluster, workload, leader, old, third };
 }
 
-test("time travel: the only one who knows is dead, and there is a witness → found, blocked until it is back, nothing lost", async () => {
+test("disk rollback: only the dead leader knows, but there is a witness file → detected, no leader until the old one returns, nothing lost", async () => {
   const { cluster, workload, leader, old } = await forgetful(300, { witness: true });
   await cluster.run(5_000);
   assert.match(old.running.timeTravel ?? "", /its/);
@@ -275,7 +275,7 @@ test("time travel: the only one who knows is dead, and there is a witness → fo
   await cluster.close();
 });
 
-test("time travel: the only one who knows is dead, strict → nobody leads, it is said why; back again, nothing is lost", async () => {
+test("disk rollback: strict mode, only the dead leader knows → no leader until it returns, the log says why, nothing lost", async () => {
   const { cluster, workload, leader, old } = await forgetful(301, { strict: true });
   await cluster.run(15_000);
   assert.equal(cluster.leader(), undefined);
@@ -292,7 +292,7 @@ test("time travel: the only one who knows is dead, strict → nobody leads, it i
   await cluster.close();
 });
 
-test("time travel: strict, and all are restarted in order or by a power cut → they go on at once, nobody is accused", async () => {
+test("disk rollback: strict mode, all members restart gracefully or after a power loss → prompt recovery, no false detection", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 302, size: 3, settings });
   const workload = new Workload(cluster);
@@ -310,10 +310,10 @@ test("time travel: strict, and all are restarted in order or by a power cut → 
 });
 
 /**
- * Two members that lagged waited for one that had been removed, which they did not know; the others
- * waited for their votes.
+ * Regression: two lagging members waited for a peer that they did not know had been removed, and
+ * the others waited for their votes.
  */
-test("time travel: strict, a member is removed while two are down, and all are restarted → they lead and write again", async () => {
+test("disk rollback: strict mode, a member is removed while two are down, then all restart → a leader is elected and writes succeed", async () => {
   const settings = { rollbackProtection: "strict", strictReconfig: false } as const;
   const cluster = await Cluster.start({ seed: 304, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -334,10 +334,10 @@ test("time travel: strict, a member is removed while two are down, and all are r
 });
 
 /**
- * No time passed for the member that was restarted, which could not be compared with all: it kept
- * the vote that the others needed for the leader that was lost, for ever.
+ * Regression: the restarted member did not tick while it could not check with every peer. So its
+ * leader lease never expired, and it withheld forever the vote that the others needed.
  */
-test("time travel: strict, of five one is down, one was restarted, and the leader's machine is lost → another leads", async () => {
+test("disk rollback: strict mode, one of five is down, one has restarted, and the leader crashes → another member leads", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 305, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -354,11 +354,11 @@ test("time travel: strict, of five one is down, one was restarted, and the leade
 });
 
 /**
- * The leader's disk went back by writes that only one of the others had by then. Of that nobody
- * knew yet, and its vote went to the third member, which lacked them as well: they were gone, and
- * the one that had them was replaced.
+ * Regression: the leader's disk lost writes that only one follower had. Before anyone detected
+ * that, it voted for the third member, which lacked them too. The writes were lost, and the member
+ * that had them was replaced.
  */
-test("time travel: strict, the leader's disk goes back by its last writes → who has them leads", async () => {
+test("disk rollback: strict mode, the leader loses its last writes → they survive on the follower that has them", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   for (const seed of [308, 309, 310, 311]) {
     const cluster = await Cluster.start({ seed, size: 3, settings });
@@ -380,8 +380,8 @@ test("time travel: strict, the leader's disk goes back by its last writes → wh
   }
 });
 
-/** The one that might stand lacked the last entry, and those that had it waited for a candidate. */
-test("time travel: strict, of five one is down, and the leader is lost with all that had a write but two that were restarted → one of them leads", async () => {
+/** Regression: the only member allowed to campaign lacked the last entry, so nobody was elected. */
+test("disk rollback: strict mode, one of five is down, the leader crashes, and only two restarted members have the last write → one of them leads", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 306, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -400,8 +400,8 @@ test("time travel: strict, of five one is down, and the leader is lost with all 
   await cluster.close();
 });
 
-/** Nobody took the lead over: each waited to be compared with the one that was down. */
-test("time travel: strict, of five one is down, and the others are restarted in turn, the leader last → it hands over (FR-13)", async () => {
+/** Regression: nobody accepted leadership, as each waited to check with the one that was down. */
+test("disk rollback: strict mode, one of five is down, and the rest restart in turn, the leader last → it transfers leadership (FR-13)", async () => {
   const settings = { rollbackProtection: "strict" } as const;
   const cluster = await Cluster.start({ seed: 307, size: 5, settings });
   const leader = await cluster.untilLeader();
@@ -421,7 +421,7 @@ test("time travel: strict, of five one is down, and the others are restarted in 
   await cluster.close();
 });
 
-test("time travel: the loss is accepted, the old leader comes back → its log diverges, it says where, and it is replaced", async () => {
+test("disk rollback: the operator accepts the loss, then the old leader returns → it reports where its log diverges, and is replaced", async () => {
   const { cluster, leader, old } = await forgetful(303, { witness: true });
   await cluster.until(() => old.running.timeTravel !== undefined, "the finding");
   const id = cluster.founderId(leader);
@@ -447,7 +447,7 @@ test("time travel: the loss is accepted, the old leader comes back → its log d
 const HISTORIES = Number(process.env["TIME_TRAVEL_HISTORIES"] ?? 3);
 const CHILD = join(import.meta.dirname, "time-travel-process.ts");
 
-test(`time travel: clients, crashes, partitions and disks put back, ${HISTORIES} times → no acknowledged write is lost`, async (t) => {
+test(`disk rollback: ${HISTORIES} random runs with clients, crashes and partitions → no acknowledged write is lost`, async (t) => {
   const seeds = Array.from({ length: HISTORIES }, (_, at) => String(1_001 + at));
   const outcomes = await feed({ program: CHILD, args: [] }, seeds);
   let putBack = 0;

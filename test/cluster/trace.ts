@@ -3,10 +3,10 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import type { NetworkEvent } from "../../src/testing/index.ts";
 import { MessageType } from "../../src/wire/index.ts";
 
-/** What is kept for whoever wants to read the last lines. */
+/** How many recent lines are kept for `last`. */
 const KEPT_MAX = 1_024;
 const CHUNK_CHARACTERS = 65_536;
-/** Where all lines go as well, for reading. */
+/** A file that also receives every line. */
 const FILE = process.env["SIM_TRACE_FILE"];
 
 const TYPE_NAMES = new Map<number, string>(
@@ -15,7 +15,7 @@ const TYPE_NAMES = new Map<number, string>(
 
 interface Line {
   readonly atMs: number;
-  /** Messages become words when somebody reads them: most are never read. */
+  /** Network events are formatted lazily, since most are never read. */
   readonly what: string | NetworkEvent;
 }
 
@@ -36,7 +36,7 @@ export class Trace {
     this.#keep({ atMs, what: line });
   }
 
-  /** All that `describe` shows of it counts for the digest. */
+  /** Every field that `describe` prints goes into the digest. */
   event(atMs: number, event: NetworkEvent): void {
     const { message } = event;
     const mixer = this.#mixer;
@@ -67,12 +67,12 @@ export class Trace {
     if (this.#fileChunk.length > CHUNK_CHARACTERS) this.#flush();
   }
 
-  /** Somebody will read it: `detail` is worth its price. */
+  /** Whether there is a trace file, and hence any point in calling `detail`. */
   get isRead(): boolean {
     return this.#file !== undefined;
   }
 
-  /** For the file alone. */
+  /** Writes to the trace file only, not to the digest. */
   detail(atMs: number, line: string): void {
     if (this.#file !== undefined) this.#write(textOf({ atMs, what: line }));
   }
@@ -82,12 +82,12 @@ export class Trace {
     this.#fileChunk = "";
   }
 
-  /** Equal for two runs that did the same at the same times: of every line, from the first on. */
+  /** A hash of all lines: equal for two runs with the same events at the same times. */
   digest(): string {
     return `${this.#count}:${this.#mixer.digest()}`;
   }
 
-  /** Nothing is added any more. */
+  /** Flushes and closes the trace file. */
   close(): void {
     this.#flush();
     if (this.#file !== undefined) closeSync(this.#file);
@@ -137,7 +137,7 @@ function textOf({ atMs, what }: Line): string {
   return `${atMs.toFixed(3)} ${typeof what === "string" ? what : describe(what)}\n`;
 }
 
-/** What was sent with all that matters of it; what became of it by its number. */
+/** Describes a message in full when it is sent, and by its number afterwards. */
 function describe({ fate, from, to, message, number }: NetworkEvent): string {
   const type = TYPE_NAMES.get(message.type) ?? String(message.type);
   const way = `#${number} ${from}>${to} ${type}`;

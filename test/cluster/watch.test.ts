@@ -4,7 +4,7 @@ import { Prng } from "../../src/base/index.ts";
 import { Follower, Workload } from "./clients.ts";
 import { Cluster } from "./harness.ts";
 
-test("watch: on every member, over changes of the leader → ordered, complete, once", async () => {
+test("watch: on every member, across leader changes → every event arrives once and in order", async () => {
   const cluster = await Cluster.start({ seed: 81, size: 3 });
   await cluster.untilLeader();
   const workload = new Workload(cluster);
@@ -35,7 +35,7 @@ test("watch: on every member, over changes of the leader → ordered, complete, 
   await cluster.close();
 });
 
-test("watch: on a member that takes in a snapshot → goes on, nothing missed", async () => {
+test("watch: on a member that installs a snapshot → continues without missing an event", async () => {
   const cluster = await Cluster.start({
     seed: 82,
     size: 3,

@@ -37,7 +37,7 @@ test("put: many at once on all members → each revision once, same everywhere",
   await cluster.close();
 });
 
-test("put: the leader crashes with writes in flight → acknowledged ones stay, others either way", async () => {
+test("put: the leader crashes with writes in flight → acknowledged writes survive, and the history is linearizable", async () => {
   for (let seed = 23; seed < 33; seed += 1) {
     const cluster = await Cluster.start({ seed, size: 3, diskDelayMaxMs: 2 });
     const leader = await cluster.untilLeader();
@@ -56,7 +56,7 @@ test("put: the leader crashes with writes in flight → acknowledged ones stay, 
   }
 });
 
-test("put: a minority → writes and linearizable reads time out, nothing happens (FR-08, KV-10)", async () => {
+test("put: on a minority → writes and linearizable reads fail without effect (FR-08, KV-10)", async () => {
   const cluster = await Cluster.start({ seed: 41, size: 3 });
   const leader = await cluster.untilLeader();
   await cluster.put("a", "before");
@@ -84,9 +84,9 @@ test("put: a minority → writes and linearizable reads time out, nothing happen
   await cluster.close();
 });
 
-test("put: nobody leads until its time is up → DeadlineExceeded, nothing happens (FR-08)", async () => {
-  // Two members were away for 12 s. The writes of etcd's Go client had waited for them at etcd, for
-  // that client sends a write again on this code; here they had failed, as timed out.
+test("put: no leader until the deadline → DeadlineExceeded, and it is never applied (FR-08)", async () => {
+  // etcd's Go client retries a write on this code, so against etcd its writes survived a 12 s loss
+  // of quorum. Regression: Holdfast returned "request timed out", and they failed.
   const cluster = await Cluster.start({ seed: 46, size: 3 });
   const last = await cluster.untilLeader();
   const rest = cluster.followers();
@@ -100,7 +100,7 @@ test("put: nobody leads until its time is up → DeadlineExceeded, nothing happe
   await cluster.close();
 });
 
-test("get: a leader that was replaced and does not know it → never answers (KV-10)", async () => {
+test("get: on a deposed leader that does not know it yet → never returns stale data (KV-10)", async () => {
   const cluster = await Cluster.start({ seed: 42, size: 3 });
   const old = await cluster.untilLeader();
   await cluster.put("a", "old");
@@ -148,7 +148,7 @@ test("get: a leader that is paused, replaced and resumed → sees what was writt
   }
 });
 
-test("put: what waits when the process ends → the client hears of it, a retry goes elsewhere", async () => {
+test("put: pending when the process ends → it fails, and a retry on another member succeeds", async () => {
   const cluster = await Cluster.start({ seed: 61, size: 3 });
   const leader = await cluster.untilLeader();
   const lost = cluster.putOn(leader, "a", "1");
@@ -159,7 +159,7 @@ test("put: what waits when the process ends → the client hears of it, a retry 
   await cluster.close();
 });
 
-test("force new cluster: one member of three that are lost → alone, with all that it had", async () => {
+test("--force-new-cluster: the only survivor of three → leads alone, with all its data", async () => {
   const cluster = await Cluster.start({ seed: 62, size: 3 });
   await cluster.put("a", "1");
   await cluster.untilEven();
@@ -180,7 +180,7 @@ test("force new cluster: one member of three that are lost → alone, with all t
   await cluster.close();
 });
 
-test("cluster: a simulated second → a few milliseconds", async () => {
+test("Cluster: simulating an idle second takes less than 50 ms", async () => {
   const cluster = await Cluster.start({ seed: 63, size: 3 });
   await cluster.untilLeader();
   const began = process.hrtime.bigint();
@@ -191,8 +191,8 @@ test("cluster: a simulated second → a few milliseconds", async () => {
 });
 
 /**
- * The leader applied 600 000 deletions before the others heard that they may, and was not heard for
- * two seconds: another member led, which did the same.
+ * Regression: the leader applied 600 000 deletions before it sent the commit index, and was silent
+ * for two seconds. Another member was elected, and did the same.
  */
 test("writes: a range is deleted → all members apply it at the same time", async () => {
   const cluster = await Cluster.start({ seed: 31, size: 3 });
@@ -206,7 +206,7 @@ test("writes: a range is deleted → all members apply it at the same time", asy
     () => leader.running.parts.driver.applied > applied,
     "the leader to apply it",
   );
-  // A message's way; of a put they hear 2 ms later.
+  // One network delay. The commit index of a put would be sent 2 ms later.
   await cluster.run(1);
   for (const { running } of cluster.followers()) assert.ok(running.parts.driver.applied > applied);
   await cluster.settled(deleted);
