@@ -1,4 +1,4 @@
-/** A member that is full, or said to be corrupt: what it refuses, and how it comes back. */
+/** NOSPACE and CORRUPT alarms: which requests a member refuses, and how it recovers. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { METHODS, TestClient } from "../harness/client.ts";
@@ -33,7 +33,7 @@ describe("alarms", () => {
   const refusal = async (call: Promise<{ ok: boolean; refusal?: unknown }>): Promise<unknown> =>
     (await call).refusal;
 
-  test("quota: reached → NOSPACE, writes refused, reads and deletes served, then healed (QU-02 QU-05 PU-07 DL-03 TX-15 KV-12 LE-14 MA-02 HT-01 HT-03 DV-04)", async () => {
+  test("quota: reached → NOSPACE; writes are refused, reads and deletes work, and disarming restores writes (QU-02 QU-05 PU-07 DL-03 TX-15 KV-12 LE-14 MA-02 HT-01 HT-03 DV-04)", async () => {
     await client.must(METHODS.leaseGrant, { id: 5n, ttl: 600n });
     const value = Buffer.alloc(512 * 1024, 1);
     let refused: unknown;
@@ -43,7 +43,7 @@ describe("alarms", () => {
       refused = await refusal(client.call(METHODS.put, { key: bytes(`fill/${i}`), value }));
     }
     assert.deepEqual(refused, NO_SPACE);
-    // What was refused was not done all the same.
+    // The refused put must not have been applied.
     const kept = await client.must(METHODS.range, { ...FILLED, keysOnly: true });
     assert.equal(kept.count, attempts - 1n);
     const { alarms } = await client.must(METHODS.alarm, { action: ALARM.GET });

@@ -192,7 +192,7 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
     assert.equal(await post("/v3/lock/lock", { name: btoa("ann/lock") }, ann), "OK");
   });
 
-  test("a lease runs out → its keys go, though no user revokes it", async () => {
+  test("a lease expires → its keys are deleted, although no user revokes it", async () => {
     await client.must(request(METHODS.leaseGrant, { id: 8n, ttl: 1n }), ann);
     await client.must(put("ann/brief", { lease: 8n }), ann);
     const watch = streams.watch({ token: ann });
@@ -224,7 +224,7 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
     assert.match(await add("long", "p".repeat(73)), /exceeds 72 bytes/);
   });
 
-  test("a password changes → its tokens end; and no log line has a password or a token", async () => {
+  test("a password changes → the user's tokens become invalid; no log line contains a password or token", async () => {
     await client.send(loginRequest("ann", "mistyped-secret"));
     await client.send(loginRequest("ann-secret", ""));
     await client.must(
@@ -346,7 +346,7 @@ test("auth: a store that 0.1.0 restored --without-auth → stays open, with a wa
   const first = await serve(t, { dataDirectory, flags: CHEAP });
   await first.client.addUser("root");
   await first.server.stop();
-  // What that version left: etcd's row says that it is on, beside Holdfast's digest.
+  // The state that 0.1.0 left: etcd's authEnabled row is set, in a store with Holdfast's digest.
   const backend = await openLmdbBackend({ directory: join(dataDirectory, "member", "store") });
   backend.put("auth", bytes("authEnabled"), Buffer.of(1));
   await backend.commit();

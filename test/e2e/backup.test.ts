@@ -1,7 +1,6 @@
 /**
- * Scheduled backups of real processes: what they lead to is what the cluster had, whatever happened
- * to the member or to the disk that they are written to. BACKUP_RUNS says how many states are made
- * from backups and compared.
+ * Scheduled backups of real processes: a restore must reproduce the cluster's state, whatever
+ * happened to the member or the backup disk. BACKUP_RUNS sets how many restores are compared.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -27,11 +26,11 @@ import {
 const IS_LONG = process.env["LONG_SUITE"] === "1";
 const RUNS = Number(process.env["BACKUP_RUNS"] ?? (IS_LONG ? "100" : "3"));
 const KILLS = IS_LONG ? 20 : 1;
-/** Writes in each life of a member that is killed: its store must not grow with the waiting. */
+/** Limit on the writes between two kills, so that the store does not grow while the test waits. */
 const LIFE_WRITES = 1_000;
-/** A start and two images on a machine that does much else; each is waited for, not guessed. */
+/** Timeout for a start and two snapshots on a busy machine. */
 const LIFE_MS_MAX = 60_000;
-/** What an image of a small store takes. */
+/** Roughly how long a snapshot of a small store takes. */
 const IMAGE_MS = 600;
 const IMAGE_PART = "/image.part";
 const prng = new Prng(Number(process.env["SEED"] ?? "1"));
@@ -74,7 +73,7 @@ async function hashOf(address: string, revision: number): Promise<Hash> {
   };
 }
 
-/** Files of backups below a location. */
+/** The backup files under a backup location. */
 function filesIn(location: string): string[] {
   if (!existsSync(location)) return [];
   return readdirSync(location).flatMap((name) =>
@@ -95,12 +94,12 @@ function revisionOf(path: string): number {
   return Number(/_r(\d+)_/.exec(path)?.[1] ?? 0);
 }
 
-/** Images that a member has made since its start. */
+/** How many backup snapshots the member has made since it started. */
 function backedUp({ log }: Server): number {
   return log.split("created and verified a backup").length - 1;
 }
 
-/** Writes until it is stopped or there are `countMax`; the longest that one write took. */
+/** Writes until stopped or `countMax` is reached. `stop` also reports the slowest write. */
 function load(address: string, from = 0, countMax = Number.POSITIVE_INFINITY) {
   const client = new TestClient(address);
   let isStopped = false;
@@ -153,7 +152,7 @@ describe("backups", () => {
     return server;
   }
 
-  test("backups: taken by three members under load → states equal to the cluster's, at any revision", async () => {
+  test("backups: taken by three members under load → a restore matches the cluster at any revision", async () => {
     const location = join(root, "three");
     const cluster = await Cluster.start("holdfast", { members: 3, flags: flags(location) });
     disposals.push(() => cluster.dispose());
@@ -194,14 +193,14 @@ describe("backups", () => {
     }
   });
 
-  test("backups: the member is killed while it backs up → every named file is whole, nothing half stays, and the chain goes on", async (t) => {
+  test("backups: the member is killed during a backup → finished files are valid, partial ones are removed, and the chain has no gap", async (t) => {
     const location = join(root, "killed");
     const options = { flags: flags(location, "200ms", "100ms") };
     let server = await begin("holdfast", options);
     let kills = 0;
     for (let life = 0; life < KILLS; life += 1) {
       const loaded = load(server.address, life * 1_000, LIFE_WRITES);
-      // Soon after its start, whatever the life before it left.
+      // A snapshot follows soon after the start, whatever the previous process left behind.
       await poll("an image", () => backedUp(server) > 0, LIFE_MS_MAX);
       const isWriting = (): boolean => filesIn(location).some((path) => path.endsWith(IMAGE_PART));
       await poll("the next image is begun", isWriting, LIFE_MS_MAX);
@@ -237,7 +236,7 @@ describe("backups", () => {
     assert.deepEqual(found, await hashOf(server.address, 0));
   });
 
-  test("backups: a location that is full → no half file, told, and the member goes on", {
+  test("backups: the location is full → failures are logged and counted, and writes continue", {
     skip: process.getuid?.() === 0 ? false : "mounting needs root",
   }, async (t) => {
     const location = join(root, "full");
@@ -289,11 +288,11 @@ describe("backups", () => {
     await disk.stall(1, 2_500, 0);
     const { longestMs, count } = await loaded.stop();
     assert.ok(count - before > 20, `${count - before} writes in 2.5 s`);
-    // One that had waited for the disk would have taken as long as it stood still.
+    // A write that had waited for the disk would have taken as long as the stall.
     assert.ok(longestMs < 2_000, `a write took ${longestMs} ms`);
   });
 
-  test("restore: from backups, with the safe default → a new life of the cluster, no revision twice", async () => {
+  test("snapshot restore: from backups, with the default revision bump → a new incarnation, and no revision is reused", async () => {
     const location = join(root, "life");
     const server = await begin("holdfast", { flags: flags(location) });
     const loaded = load(server.address);
@@ -325,7 +324,7 @@ describe("backups", () => {
     assert.notEqual(await incarnation(again), before);
   });
 
-  test("start: an empty data directory and backups → begins with their state; a second member is refused", async () => {
+  test("--initial-restore-from: an empty data directory starts from the backups; a multi-member cluster is refused", async () => {
     const location = join(root, "life");
     const dataDirectory = join(root, "next host");
     const from = ["--initial-restore-from", location];
@@ -346,7 +345,7 @@ describe("backups", () => {
     assert.match(empty.log, /no backups found/);
   });
 
-  test("backups: real etcdctl takes an image as any snapshot (UT-02, UT-03)", async () => {
+  test("backups: etcdctl accepts a backup snapshot like any other (UT-02, UT-03)", async () => {
     const image = filesIn(join(root, "life")).find((path) => path.endsWith(".db"));
     assert.ok(image !== undefined);
     const env = { ETCDCTL_API: "3" };

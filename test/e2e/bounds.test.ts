@@ -98,7 +98,7 @@ test("leased keys: more than the V8 heap could hold → stored, restored and rev
 test("external memory of over twice the heap limit → writes do not cause one major GC after another", {
   skip: IS_LONG ? false : "in the long suite",
 }, async (t) => {
-  // The buffers stand for the index of 10 million keys. Unwritten, they take no physical memory.
+  // The buffers simulate the index of 10 million keys. Unwritten, they take no physical memory.
   const preload = `import { constants, PerformanceObserver } from "node:perf_hooks";
     import { isMainThread } from "node:worker_threads";
     if (isMainThread) {
@@ -140,7 +140,7 @@ test("compaction: every second record is removed → the file grows by less than
   assert.equal(await countKeys(client), count / 2 + 1);
 });
 
-test("descriptors: idle clients take all that they may → the metrics and peer ports answer", async (t) => {
+test("file descriptors: idle clients reach the connection limit → the metrics and peer ports still respond", async (t) => {
   const metricsUrl = `http://127.0.0.1:${await freePort()}`;
   const command = holdfastCommand();
   const limited = ["-c", 'ulimit -n 256 && exec "$@"', "sh", command.program, ...command.args];
@@ -160,7 +160,7 @@ test("descriptors: idle clients take all that they may → the metrics and peer 
   await server.ready();
   const idle = Array.from({ length: 300 }, () => connect(ports.client, "127.0.0.1"));
   t.after(() => idle.forEach((socket) => socket.destroy()));
-  // The member resets those that it has no room for, and all of them when it is killed.
+  // The member resets connections beyond its limit, and all of them when it is killed.
   for (const socket of idle) socket.on("error", () => socket.destroy());
   await Promise.all(idle.map((socket) => once(socket, "connect")));
   await server.says(/rejected connections/);

@@ -1,9 +1,10 @@
 /**
- * A cluster of processes of which one has a flipped byte in a file: also in the pages that LMDB
- * reads as memory, where it would end the process again and again. Whatever supervises the member
- * starts it anew when it ended; nobody does anything else.
+ * Flips bits in the files of one member of a process cluster, including pages that LMDB maps into
+ * memory, where corruption could cause a crash loop. The only intervention is a restart when the
+ * member exits, as a supervisor would do.
  *
- * BYTES_RUNS says how many bytes, in turn while the member is down and while it runs; SEED which.
+ * BYTES_RUNS sets the number of flips, alternately on a stopped and a running member. SEED selects
+ * the bytes.
  */
 import assert from "node:assert/strict";
 import { readdirSync, statSync } from "node:fs";
@@ -20,7 +21,7 @@ const SEED = numberFromEnv("SEED", 1);
 const RUNS = numberFromEnv("BYTES_RUNS", 2);
 const KEYS = 400;
 const HEALED_MS_MAX = 60_000;
-/** Of one damaged byte; a member that ends more often goes round in circles. */
+/** Exits allowed per flipped bit; more than this is a crash loop. */
 const DEATHS_MAX = 2;
 
 interface Flip {
@@ -38,7 +39,7 @@ function filesOf(member: ClusterMember): string[] {
     .filter((path) => statSync(path).isFile() && statSync(path).size > 0);
 }
 
-/** Mostly where LMDB keeps its own structures; else anywhere in any file. */
+/** Picks a bit: usually in an LMDB page header, otherwise anywhere in any file. */
 function pick(prng: Prng, member: ClusterMember): Flip {
   const bit = prng.below(8);
   if (prng.chance(0.3)) {
@@ -47,12 +48,12 @@ function pick(prng: Prng, member: ClusterMember): Flip {
   }
   const store = storeFileOf(member);
   const page = prng.below(Math.floor(statSync(store).size / PAGE_BYTES));
-  // Meta pages have more of it.
+  // The two meta pages have a longer header.
   const headBytes = page < 2 ? 160 : 64;
   return { path: store, at: page * PAGE_BYTES + prng.below(headBytes), bit };
 }
 
-describe(`bytes of a process's files, seed ${SEED}`, () => {
+describe(`bit flips in a member's files, seed ${SEED}`, () => {
   let cluster: Cluster;
   before(async () => {
     cluster = await Cluster.start("holdfast", { members: 3, flags: ["--snapshot-count", "200"] });
@@ -63,14 +64,14 @@ describe(`bytes of a process's files, seed ${SEED}`, () => {
   });
   after(() => cluster.dispose());
 
-  /** Reads every key from the member itself until all are there; never anything else. */
+  /** Whether it is a voter without alarms that serves every key. Throws on a wrong value. */
   async function isRight(member: ClusterMember): Promise<boolean> {
     for (let number = 0; number < KEYS; number += 1) {
       const query = { key: keyOf(number), serializable: true };
       const answer = await member.client.call(METHODS.range, query);
       if (!answer.ok) return false;
       const [kv] = answer.value.kvs;
-      // A member that begins anew has nothing yet.
+      // A member that is being rebuilt has no keys yet.
       if (kv === undefined) return false;
       assert.equal(kv.value.toString(), valueOf(number).toString());
     }
@@ -78,7 +79,7 @@ describe(`bytes of a process's files, seed ${SEED}`, () => {
     return alarms.length === 0 && (await member.status())?.isLearner !== true;
   }
 
-  /** Starts it whenever it ended; answers how often it had. */
+  /** Waits for recovery, restarting the member whenever it exits. Returns the number of exits. */
   async function untilWell(member: ClusterMember): Promise<number> {
     let deaths = 0;
     await poll(
@@ -107,7 +108,7 @@ describe(`bytes of a process's files, seed ${SEED}`, () => {
     });
   }
 
-  test(`bytes: ${RUNS} in the files of a member that is down, or runs → right or refused, the others go on, well again without a person; no loop of ends`, async (t) => {
+  test(`bit flip: ${RUNS} flips on a stopped or running member → no wrong reads, the cluster stays available, and the member recovers without a crash loop`, async (t) => {
     const prng = new Prng(SEED);
     for (let round = 0; round < RUNS; round += 1) {
       const victim = cluster.members[round % 3] as ClusterMember;
@@ -130,14 +131,14 @@ describe(`bytes of a process's files, seed ${SEED}`, () => {
     }
   });
 
-  test("bytes: every page of the store is damaged under a member that is killed then → it starts once, and has another's store", async () => {
+  test("bit flip: every store page is damaged, then the member is killed → it starts on the first try and gets a peer's store", async () => {
     const [victim] = (await cluster.followers()) as [ClusterMember];
     const store = storeFileOf(victim);
     for (let page = 2; page < Math.floor(statSync(store).size / PAGE_BYTES); page += 1) {
       for (const bit of [4, 5, 6, 7]) flipBit(store, page * PAGE_BYTES + 23, bit);
     }
     await goesOn(victim);
-    // As a crash would: the store was not closed.
+    // Kill it, so that the store is not closed cleanly.
     await victim.kill();
     victim.launch();
     assert.equal(await untilWell(victim), 0);

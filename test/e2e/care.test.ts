@@ -1,6 +1,6 @@
 /**
- * A cluster of processes of which one has a damaged store: nothing wrong is ever served, the others
- * go on, and the member is well again without a person.
+ * One member of a process cluster has a damaged store: it never serves wrong data, the others keep
+ * working, and it recovers without an operator.
  */
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -14,10 +14,10 @@ import { flipBit, storeFileOf } from "../harness/store-file.ts";
 
 const KEYS = 200;
 const SEED = Number(process.env["SEED"] ?? 1);
-/** Damaged stores, one after the other. */
+/** How many stores are damaged, one after the other. */
 const ROUNDS = Number(process.env["CARE_RUNS"] ?? 3);
 const HEALED_MS_MAX = 60_000;
-/** Of one cluster: a member whose store is replaced for the fourth time in a day stays out. */
+/** Rounds per cluster: a member that needs a fourth new store in a day stays quarantined. */
 const CLUSTER_ROUNDS = 6;
 
 const keyOf = (number: number): Buffer => Buffer.from(`key-${number}`);
@@ -31,7 +31,7 @@ function logFile(member: ClusterMember): string {
   return join(directory, name);
 }
 
-/** Flips a bit in each place where `value` stands. */
+/** Flips a bit in every occurrence of `value` in the file, and returns their number. */
 function flip(path: string, value: Buffer): number {
   const bytes = readFileSync(path);
   let count = 0;
@@ -40,14 +40,14 @@ function flip(path: string, value: Buffer): number {
     bytes[byte] = (bytes[byte] ?? 0) ^ 1;
     count += 1;
   }
-  // In place: the process that has the file open sees it at once.
+  // Write in place, so that the process that has the file open sees the change at once.
   writeFileSync(path, bytes, { flag: "r+" });
   return count;
 }
 
-describe(`care of a damaged store, seed ${SEED}`, () => {
+describe(`repair of a damaged store, seed ${SEED}`, () => {
   let cluster: Cluster;
-  /** By member, how often; each has its turn. */
+  /** Store replacements by member name, to spread them evenly. */
   const replaced = new Map<string, number>();
   async function begin(): Promise<void> {
     cluster = await Cluster.start("holdfast", { members: 3, flags: ["--snapshot-count", "100"] });
@@ -59,7 +59,7 @@ describe(`care of a damaged store, seed ${SEED}`, () => {
 
   async function fill(round: number): Promise<void> {
     const { client } = await cluster.leader();
-    // Together: a round has few moments in which somebody waits for a disk.
+    // Put concurrently, so that the writes share few disk syncs.
     await Promise.all(
       Array.from({ length: KEYS }, (_, number) =>
         client.must(METHODS.put, { key: keyOf(number), value: valueOf(number, round) }),
@@ -76,7 +76,7 @@ describe(`care of a damaged store, seed ${SEED}`, () => {
     return victim;
   }
 
-  /** Reads the key from the member itself, until it answers; it must never answer anything else. */
+  /** Waits for a correct local read and no alarm; returns the errors. A wrong value throws. */
   async function healed(member: ClusterMember, number: number, round: number): Promise<string[]> {
     const refusals: string[] = [];
     await poll(
@@ -98,13 +98,13 @@ describe(`care of a damaged store, seed ${SEED}`, () => {
     return refusals;
   }
 
-  /** What is written is in the store's file and nowhere in memory: the store moves to another. */
+  /** Defragments, so that all data is in the store's file and none is cached in memory. */
   async function written(member: ClusterMember): Promise<void> {
     await member.client.must(METHODS.range, { key: keyOf(0) });
     await member.client.must(METHODS.defragment, {});
   }
 
-  test("store: values rot in the file of a running member → refused, never wrong; it takes another's store, writes go on", async () => {
+  test("store: values are corrupted under a running member → reads fail rather than return wrong data, it gets a peer's store, and writes continue", async () => {
     const prng = new Prng(SEED);
     for (let round = 1; round <= ROUNDS; round += 1) {
       if (round > 1 && round % CLUSTER_ROUNDS === 1) {
@@ -124,7 +124,7 @@ describe(`care of a damaged store, seed ${SEED}`, () => {
     }
   });
 
-  test("log: rots in the file of a running member, where nobody reads → found, and gone from the log; the member starts on it again", async () => {
+  test("log: an unread segment is corrupted under a running member → it is detected and dropped, and the member can restart", async () => {
     const [victim] = await cluster.followers();
     assert.ok(victim !== undefined);
     await victim.stop();
@@ -141,7 +141,7 @@ describe(`care of a damaged store, seed ${SEED}`, () => {
     await cluster.assertAlike();
   });
 
-  test("store: cut in halves, or gone, while the member was down → it starts without it and takes another's", async () => {
+  test("store: overwritten or deleted while the member is down → the member starts and gets a peer's store", async () => {
     await fill(100);
     for (const how of ["cut", "gone"] as const) {
       const victim = await pick();

@@ -1,4 +1,4 @@
-/** A member with an empty disk gets the leader's own store, over the network of real processes. */
+/** A member with an empty disk receives a copy of the leader's store, between real processes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { METHODS } from "../harness/client.ts";
@@ -6,7 +6,7 @@ import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { poll } from "../harness/process.ts";
 
 const KEYS = 900;
-/** The log is let go of when the store has what is in it: long before another member runs. */
+/** Release the log soon after the store has committed it, well before another member starts. */
 const FLAGS = [
   "--snapshot-count=200",
   "--snapshot-catchup-entries=50",
@@ -22,7 +22,7 @@ async function write(member: ClusterMember, from: number, count: number): Promis
   await Promise.all(puts);
 }
 
-/** So many revisions that the leader gives its key index along with the store. */
+/** Writes enough revisions that the leader sends its key index with the store. */
 async function rewrite(member: ClusterMember): Promise<void> {
   const success = Array.from({ length: 100 }, (_, at) => ({
     put: { key: Buffer.from(`often ${at}`), value: Buffer.from("v") },
@@ -45,7 +45,7 @@ async function assertSame(one: ClusterMember, other: ClusterMember): Promise<voi
   assert.equal(found.hash, hash);
 }
 
-test("catch-up: a member with an empty disk → the leader's own store and key index, the same HashKV, also after it was killed (PE-04, CL-08)", async (t) => {
+test("catch-up: a member with an empty disk → gets the leader's store and key index, and has the same HashKV, also after a kill (PE-04, CL-08)", async (t) => {
   const cluster = await Cluster.start("holdfast", { members: 1, flags: FLAGS });
   t.after(() => cluster.dispose());
   const leader = cluster.member(0);
@@ -63,7 +63,7 @@ test("catch-up: a member with an empty disk → the leader's own store and key i
   await first.start();
   await assertSame(leader, first);
 
-  // Its disk is lost: another takes its place, and is sent a store that was sent before.
+  // Replace the member, as after a lost disk: the leader sends its store a second time.
   const id = await first.id();
   await cluster.remove(first, id);
   await first.server.exited;

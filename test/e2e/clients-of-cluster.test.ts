@@ -43,7 +43,7 @@ async function metric(member: ClusterMember, name: string): Promise<number> {
   return Number(new RegExp(`^${name}(?:{.*})? (.*)$`, "m").exec(text)?.[1]);
 }
 
-test("cluster: what a member without a leader says (FR-21, HT-01, HT-02, MA-03, LE-04)", async () => {
+test("cluster: a member without a leader reports it in status, health and RPC errors (FR-21, HT-01, HT-02, MA-03, LE-04)", async () => {
   await withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const [left, gone] = (await cluster.followers()) as [ClusterMember, ClusterMember];
@@ -57,7 +57,7 @@ test("cluster: what a member without a leader says (FR-21, HT-01, HT-02, MA-03, 
     await patient.until((received) => received.length > 0);
     const lease = await client.must(METHODS.leaseGrant, { ttl: 60n });
     await gone.kill();
-    // Its process may be gone, and missed, well before we are told that it ended.
+    // Take the time first: peers may notice the leader's death well before `kill` returns.
     const lostAtMs = performance.now();
     await leader.kill();
     await poll("no leader", async () => (await left.status())?.leader === 0n, PATIENCE_MS);
@@ -89,7 +89,7 @@ test("cluster: what a member without a leader says (FR-21, HT-01, HT-02, MA-03, 
   });
 });
 
-test("cluster: a learner answers what it may, and all once it votes (FR-25, CL-08, HT-05)", async () => {
+test("cluster: a learner serves only serializable reads and status, and everything once promoted (FR-25, CL-08, HT-05)", async () => {
   await withCluster(1, async (cluster) => {
     const first = await cluster.leader();
     await first.client.must(METHODS.put, { key: Buffer.from("a"), value: Buffer.from("1") });
@@ -125,7 +125,7 @@ test("cluster: a learner answers what it may, and all once it votes (FR-25, CL-0
   });
 });
 
-test("cluster: leadership goes where it is sent, headers show the new term (MA-08, FR-26)", async () => {
+test("cluster: MoveLeader transfers leadership to the target, and headers show the new term (MA-08, FR-26)", async () => {
   await withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const [target] = (await cluster.followers()) as [ClusterMember];
@@ -142,7 +142,7 @@ test("cluster: leadership goes where it is sent, headers show the new term (MA-0
   });
 });
 
-test("cluster: renewals and times of a lease, asked of a follower (LE-04, LE-05)", async () => {
+test("cluster: a follower serves lease keep-alive and time-to-live requests (LE-04, LE-05)", async () => {
   await withCluster(3, async (cluster) => {
     const [follower] = (await cluster.followers()) as [ClusterMember];
     const { client } = follower;
@@ -163,7 +163,7 @@ test("cluster: renewals and times of a lease, asked of a follower (LE-04, LE-05)
   });
 });
 
-test("cluster: a downgrade lowers the cluster version, cancelling lifts it (MA-09, PV-01, PV-02)", async () => {
+test("cluster: a downgrade lowers the cluster version, and canceling restores it (MA-09, PV-01, PV-02)", async () => {
   await withCluster(3, async (cluster) => {
     const [follower] = (await cluster.followers()) as [ClusterMember];
     const { client } = follower;
@@ -187,7 +187,7 @@ test("cluster: a downgrade lowers the cluster version, cancelling lifts it (MA-0
   });
 });
 
-test("cluster: of two changes at once one may wait in vain, and goes alone later (CL-10)", async () => {
+test("cluster: one of two concurrent membership changes may time out, and succeeds on retry (CL-10)", async () => {
   await withCluster(3, async (cluster) => {
     const leader = await cluster.leader();
     const ids = await Promise.all(cluster.members.map((member) => member.id()));
@@ -212,7 +212,7 @@ test("cluster: of two changes at once one may wait in vain, and goes alone later
   });
 });
 
-test("cluster: members go down a version one by one, then the downgrade is over (MA-09, PV-01)", async () => {
+test("cluster: a downgrade ends once every member has restarted at the lower version (MA-09, PV-01)", async () => {
   const env: Record<string, string> = {};
   const run = async (cluster: Cluster) => {
     const ask = async (action: number, version: string) => {

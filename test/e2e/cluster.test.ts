@@ -1,4 +1,4 @@
-/** Clusters of processes from outside: how they start, who may join, how members end. */
+/** Black-box tests of process clusters: bootstrap, joining, removal and shutdown. */
 import assert from "node:assert/strict";
 import { after, describe, test } from "node:test";
 import { deriveClusterId, deriveMemberId } from "../../src/datadir/index.ts";
@@ -111,7 +111,7 @@ describe("cluster of processes", () => {
     assert.equal(await version, 200);
   });
 
-  test("start refused: a list without this member, or with other URLs for it, in etcd's words", async () => {
+  test("start: --initial-cluster lacks this member or has other URLs for it → refused with etcd's message", async () => {
     const all = await places("a", "b");
     const [a, b] = all as [Wanted, Wanted];
     assert.match(
@@ -130,7 +130,7 @@ describe("cluster of processes", () => {
     );
   });
 
-  test("join: refused until the cluster knows the member and the list is the cluster's; then it serves (PV-04 PV-05)", async () => {
+  test("join: refused until the member is added and --initial-cluster matches the cluster; then it serves (PV-04 PV-05)", async () => {
     const three = await cluster(3);
     const [d] = (await places("d")) as [Wanted];
     const old = three.members.map(
@@ -147,7 +147,7 @@ describe("cluster of processes", () => {
     );
     const { client } = await three.leader();
     let id = 0n;
-    // A cluster that has just come about counts as unhealthy for 5 s (CL-02).
+    // A newly formed cluster counts as unhealthy for 5 s (CL-02).
     await poll("the cluster takes a member", async () => {
       const peerUrls = [urlOf(d)];
       const added = await client.call(METHODS.memberAdd, { peerUrls, isLearner: false });
@@ -168,7 +168,7 @@ describe("cluster of processes", () => {
     assert.equal(stdout.trim().split("\n").length, 4);
   });
 
-  test("removed: the member ends by itself with code 0 and etcd's lines, at a restart again (PE-20)", async () => {
+  test("member remove: the removed member exits with code 0 and etcd's log lines, also after a restart (PE-20)", async () => {
     const three = await cluster(3);
     const [leaving] = await three.followers();
     assert.ok(leaving !== undefined);
@@ -190,7 +190,7 @@ describe("cluster of processes", () => {
     assert.ok(again.log.includes("permanently removed"), again.tail());
   });
 
-  test("peer TLS: members with the allowed common name are a cluster, a stranger is left out (TL-04)", async () => {
+  test("peer TLS: members with the allowed common name form a cluster, and another name is rejected (TL-04)", async () => {
     const pki = new Pki();
     const all = await places("a", "b", "c");
     const [a, b, c] = all as [Wanted, Wanted, Wanted];
@@ -264,7 +264,7 @@ describe("cluster of processes", () => {
     assert.ok(performance.now() - startedAt < 5_000);
   });
 
-  test("stop: the leader hands over first, so that writes go on at once (FR-13)", async () => {
+  test("stop: the leader transfers leadership first, so writes continue without an election timeout (FR-13)", async () => {
     const three = await cluster(3);
     const leader = await three.leader();
     const [follower] = await three.followers();
@@ -274,7 +274,7 @@ describe("cluster of processes", () => {
     const put = async (i: number): Promise<void> => {
       await client.must(METHODS.put, { key: Buffer.from(`k${i}`), value: Buffer.from("v") });
     };
-    // The first puts of new processes wait for code that is not compiled yet.
+    // Warm up: the first puts of a new process run before the JIT has compiled the code.
     for (let i = 0; i < 200; i += 1) await put(i);
     let longestMs = 0;
     let isOver = false;
@@ -287,12 +287,12 @@ describe("cluster of processes", () => {
     })();
     assert.deepEqual(await leader.stop(), { code: 0, signal: null });
     isOver = true;
-    // None failed, though what a leader takes with it is refused.
+    // No put may fail, although one in flight on a leader that just exits would.
     await writing;
     const last = server.tail(100);
     const stop = last.slice(last.indexOf("received signal"));
     assert.match(stop, /"elected leader"/, `it lived to see the next leader:\n${last}`);
-    // Without a hand-over an election takes 1 to 2 s.
+    // Without a leadership transfer, an election takes 1 to 2 s.
     assert.ok(longestMs < 700, `${longestMs} ms`);
   });
 });

@@ -30,7 +30,7 @@ async function holdfast(...words: string[]): Promise<void> {
   assert.equal(code, 0, stderr);
 }
 
-/** All are stopped and wiped, and m1 is restored. With `TOKEN` the IDs stay the same. */
+/** Kills and wipes all members, then restores m1. With `TOKEN` the IDs stay the same. */
 async function restoreFirst(t: TestContext, three: Cluster, token: string): Promise<Three> {
   const m1 = three.member(0);
   const directory = temporaryDirectory("holdfast");
@@ -58,7 +58,9 @@ async function untilAllHave(three: Cluster, keys: readonly string[]): Promise<vo
   await untilVoters(three, 3);
 }
 
-test("another token → a new cluster, although the old one still runs", { skip }, async (t) => {
+test("--initial-cluster-token: a different token starts a new cluster, although the old one still runs", {
+  skip,
+}, async (t) => {
   const three = await cluster(t);
   const [m1, m2, m3] = three.members as Three;
   await m1.stop();
@@ -88,7 +90,9 @@ async function started(member: ClusterMember, flags: readonly string[]): Promise
 for (const token of [TOKEN, "restored"]) {
   const ids = token === TOKEN ? "the same IDs" : "new IDs";
 
-  test(`restored with ${ids}: empty members join it, also after a wipe`, { skip }, async (t) => {
+  test(`snapshot restore with ${ids}: empty members join the restored one, also after a wipe`, {
+    skip,
+  }, async (t) => {
     const three = await cluster(t);
     const [m1, m2, m3] = await restoreFirst(t, three, token);
     await started(m1, []);
@@ -99,7 +103,7 @@ for (const token of [TOKEN, "restored"]) {
     await untilAllHave(three, ["old"]);
     assert.doesNotMatch(m2.server.log + m3.server.log, /bootstrapping a new cluster/);
 
-    // Only the cluster's memory of the token is left.
+    // Restart with another token, so that only the stored cluster state has the original one.
     for (const member of [m1, m2]) {
       await member.stop();
       await member.launch([OTHER_TOKEN]).ready(WAIT_MS);
@@ -110,7 +114,7 @@ for (const token of [TOKEN, "restored"]) {
     await untilAllHave(three, ["old"]);
   });
 
-  test(`restored with ${ids}: it starts last → the empty cluster gives way`, {
+  test(`snapshot restore with ${ids}: the restored member starts last → the empty cluster joins it`, {
     skip: token === TOKEN ? false : skip,
   }, async (t) => {
     const three = await cluster(t);
@@ -120,13 +124,15 @@ for (const token of [TOKEN, "restored"]) {
     await untilAllHave(three, ["old"]);
   });
 
-  test(`restored with ${ids}: all start at once → its data is served`, { skip }, async (t) => {
+  test(`snapshot restore with ${ids}: all members start at once → the restored data is served`, {
+    skip,
+  }, async (t) => {
     const three = await cluster(t);
     for (const member of await restoreFirst(t, three, token)) member.launch();
     await untilAllHave(three, ["old"]);
   });
 
-  test(`restored with ${ids}: the others took writes → the advice keeps its data`, {
+  test(`snapshot restore with ${ids}: the empty members took writes → following the advice keeps the restored data`, {
     skip,
   }, async (t) => {
     const three = await cluster(t);
@@ -152,12 +158,12 @@ for (const token of [TOKEN, "restored"]) {
   });
 }
 
-test("an imported etcd version → a wiped member takes it over, and keeps it", {
+test("compat version: a wiped member adopts the imported etcd version from its peers, and keeps it", {
   skip,
 }, async (t) => {
   const three = await cluster(t);
   const m3 = three.member(2);
-  // What an import leaves. The cluster version does not matter to the member's own.
+  // Write the compat file that an import leaves. It is independent of the cluster version.
   for (const member of three.members) {
     await member.stop();
     await writeCompat(hostDisk, member.dataDirectory, 5);

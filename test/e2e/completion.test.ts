@@ -1,7 +1,7 @@
 /**
- * Completion in the shells themselves, as a user types: bash and zsh on a pseudo terminal with the
- * tab key, fish by its own question for completions. PowerShell is in no Debian; its script is only
- * read through (src/ctl/completion, src/utl).
+ * Shell completion in real shells: bash and zsh on a pseudo terminal with the tab key, fish through
+ * `complete -C`. Debian has no PowerShell, so that script is only checked as text
+ * (src/ctl/completion, src/utl).
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import { Background, holdfastCommand, run, temporaryDirectory } from "../harness/process.ts";
 
-/** What is typed, and what it becomes with the tab key: there is one way to go on. */
+/** Pairs of a typed line and its only completion. */
 const LINES: Readonly<Record<string, readonly (readonly [string, string])[]>> = {
   ctl: [
     ["etcdctl le", "etcdctl lease "],
@@ -29,11 +29,11 @@ const LINES: Readonly<Record<string, readonly (readonly [string, string])[]>> = 
     ["etcdutl hashkv snap.db --re", "etcdutl hashkv snap.db --rev "],
   ],
 };
-/** A shell on a busy machine. */
+/** Timeout for a shell on a busy machine. */
 const SHELL_MS_MAX = 30_000;
 const NONE = temporaryDirectory("completion");
 
-/** Undefined: it is here. In CI it has to be. */
+/** The reason to skip, or undefined if all programs are installed. In CI a missing one fails. */
 function missing(...programs: readonly string[]): string | undefined {
   const absent = programs.filter((name) => spawnSync(name, ["--version"]).error !== undefined);
   if (absent.length === 0) return undefined;
@@ -51,7 +51,7 @@ async function scriptOf(verb: string, shell: string): Promise<string> {
   return path;
 }
 
-/** Commands by which a shell completes with tab, and tells its line with ^O and empties it. */
+/** Shell setup: tab completes, and ^O prints and clears the current line. */
 const BEGIN: Readonly<Record<string, (script: string) => readonly string[]>> = {
   bash: (script) => [
     `source '${script}'`,
@@ -67,7 +67,7 @@ const BEGIN: Readonly<Record<string, (script: string) => readonly string[]>> = {
   ],
 };
 
-/** Each line after the tab key. */
+/** Types each line followed by a tab, and returns the completed lines. */
 async function typed(shell: string, script: string, lines: readonly string[]): Promise<string[]> {
   const start: Readonly<Record<string, string>> = {
     bash: "bash --norc --noprofile -i",
@@ -94,10 +94,10 @@ async function typed(shell: string, script: string, lines: readonly string[]): P
   }
 }
 
-describe("completion in its shell", { concurrency: true }, () => {
+describe("shell completion", { concurrency: true }, () => {
   for (const [verb, cases] of Object.entries(LINES)) {
     for (const shell of ["bash", "zsh"]) {
-      test(`completion ${verb}: ${shell} on a terminal, with the tab key → the line goes on (CT-30, UT-07)`, async (t) => {
+      test(`completion ${verb}: ${shell} on a terminal → the tab key completes the line (CT-30, UT-07)`, async (t) => {
         const skip = missing(shell, "script");
         if (skip !== undefined) return t.skip(skip);
         const script = await scriptOf(verb, shell);
@@ -112,7 +112,7 @@ describe("completion in its shell", { concurrency: true }, () => {
         );
       });
     }
-    test(`completion ${verb}: fish → the word that goes on, with what it means (CT-30, UT-07)`, async (t) => {
+    test(`completion ${verb}: fish → one candidate, with a description (CT-30, UT-07)`, async (t) => {
       const skip = missing("fish");
       if (skip !== undefined) return t.skip(skip);
       const script = await scriptOf(verb, "fish");

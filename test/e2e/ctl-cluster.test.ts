@@ -1,4 +1,4 @@
-/** Commands about a cluster against members of Holdfast, as the newest etcdctl has them. */
+/** `holdfast ctl`'s cluster commands against Holdfast members, with the output of etcdctl 3.7. */
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { join } from "node:path";
@@ -33,7 +33,7 @@ describe("ctl on a cluster", { timeout: 120_000 }, () => {
     return stdout;
   }
 
-  /** Keys and values of the copy, in order. */
+  /** The mirror's keys and values, in order. */
   async function copied(): Promise<string> {
     const { kvs } = await copy.must(METHODS.range, {
       key: Buffer.from([0]),
@@ -63,7 +63,7 @@ describe("ctl on a cluster", { timeout: 120_000 }, () => {
     assert.deepEqual([one.Status.storageVersion, one.Status.downgradeInfo], ["3.7.0", {}]);
   });
 
-  test("CT-16 endpoint hashkv → with the revision it is of", async () => {
+  test("CT-16 endpoint hashkv → prints the hash and its revision", async () => {
     assert.match(
       await printed("endpoint", "hashkv"),
       new RegExp(`^${server.address}, \\d+, 1\\n$`),
@@ -93,12 +93,12 @@ describe("ctl on a cluster", { timeout: 120_000 }, () => {
     assert.match(await printed("member", "remove", id), /^Member +[0-9a-f]+ removed from cluster /);
   });
 
-  test("CT-12 defrag → how long it took; told while it goes on, on a terminal", async () => {
+  test("CT-12 defrag → prints how long it took", async () => {
     const line = `Finished defragmenting etcd member[${server.address}]. took `;
     assert.ok((await printed("defrag")).startsWith(line));
   });
 
-  test("CT-12 defrag, the first member is down → told, and the next one is done", async () => {
+  test("CT-12 defrag: the first endpoint is down → reports it, and defragments the next", async () => {
     const dead = `127.0.0.1:${await freePort()}`;
     const words = ["--endpoints", `${dead},${server.address}`, "defrag"];
     const { code, stdout, stderr } = await ctl(words);
@@ -107,7 +107,7 @@ describe("ctl on a cluster", { timeout: 120_000 }, () => {
     assert.match(stdout, new RegExp(`^Finished defragmenting etcd member\\[${server.address}\\]`));
   });
 
-  test("CT-20 snapshot save → whole, private, nothing left beside it; a bar on a terminal", async () => {
+  test("CT-20 snapshot save → mode 0600, no .part file left, and a progress bar on a terminal", async () => {
     const path = join(temporaryDirectory("ctl-save"), "s.db");
     const shown = await ctl(["--endpoints", server.address, "snapshot", "save", path], {
       isTerminal: true,
@@ -120,7 +120,7 @@ describe("ctl on a cluster", { timeout: 120_000 }, () => {
     assert.throws(() => statSync(`${path}.part`), { code: "ENOENT" });
   });
 
-  test("CT-29 downgrade validate, enable, cancel → a line each, refusals in etcd's words", async () => {
+  test("CT-29 downgrade validate, enable, cancel → one line each, and etcd's error messages", async () => {
     const success = (what: string, version: string): string =>
       `Downgrade ${what} success, cluster version ${version}\n`;
     assert.equal(await printed("downgrade", "validate", "3.6"), success("validate", "3.7"));
@@ -142,7 +142,7 @@ describe("ctl on a cluster", { timeout: 120_000 }, () => {
     }
   });
 
-  test("CT-28 make-mirror → keys that are there, then changes as they happen, renamed", async () => {
+  test("CT-28 make-mirror → copies existing keys, then live changes, under the new prefix", async () => {
     await put("app/1", "one");
     await put("app/2", "two");
     await put("other", "no");
@@ -186,8 +186,8 @@ describe("ctl on a cluster", { timeout: 120_000 }, () => {
     assert.equal(both.code, 128);
   });
 
-  test("CT-28 make-mirror → pairs that are too large together, or nearly so alone", async () => {
-    // 128 of them went into one request, whatever their size: not one was copied.
+  test("CT-28 make-mirror → copies values that exceed the request limit together, or nearly reach it alone", async () => {
+    // Regression: 128 pairs went into each request whatever their size, so none was copied.
     const keys = Array.from({ length: 100 }, (_, i) => `large/${100 + i}`);
     await Promise.all(keys.map((key) => put(key, "v".repeat(20_000))));
     await put("large/200", "v".repeat(1_500_000));
@@ -205,7 +205,7 @@ describe("ctl on a cluster", { timeout: 120_000 }, () => {
   test("CT-25 check perf, CT-26 check datascale → PASS, and nothing left behind", async () => {
     const flags = ["--endpoints", server.address, "check", "perf", "--duration", "500ms"];
     const perf = await ctl(flags);
-    // How fast this machine is just now is not the question: what is said must be what is told.
+    // The machine may be slow, so only check that the exit code matches the printed verdict.
     const verdict = perf.code === 0 ? "PASS" : "FAIL";
     assert.equal(perf.code, perf.stdout.includes("FAIL") ? 1 : 0, perf.stderr);
     const lines = perf.stdout.trimEnd().split("\n");

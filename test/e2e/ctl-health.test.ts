@@ -18,7 +18,7 @@ import {
 } from "../harness/process.ts";
 
 const { program, args: MAIN } = holdfastCommand();
-/** A process of its own takes a while to begin on a busy machine. */
+/** Timeout for a process to start on a busy machine. */
 const BEGIN_MS_MAX = 15_000;
 
 function holdfast(...words: string[]): Promise<CommandResult> {
@@ -45,7 +45,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
   const healthyLine = (member: ClusterMember): string =>
     `member ${idOf(member)} is healthy: got healthy result from ${member.clientUrl}`;
 
-  /** What each member's line says, and the last line. */
+  /** The state printed for each member ID, and for the cluster. */
   function verdicts(text: string): Record<string, string> {
     const found: Record<string, string> = {};
     for (const [, id = "", word = ""] of text.matchAll(/^member (\S+) is (\w+)/gm)) {
@@ -55,7 +55,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     return found;
   }
 
-  test("health: all well → the seed's lines, exit code 0, one glance more", async () => {
+  test("health: a healthy cluster → the cluster-health lines, a summary table and exit code 0", async () => {
     const { code, stdout, stderr } = await holdfast("health", "--endpoints", follower.address);
     assert.equal(`${code} ${stderr}`, "0 ");
     for (const member of cluster.members) assert.ok(stdout.includes(healthyLine(member)));
@@ -66,7 +66,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.equal(brief.stdout, `${stdout.split("\n\n")[0]}\n`);
   });
 
-  test("health: a frozen member → unreachable within --timeout, the others not held up", async () => {
+  test("health: a frozen member → unreachable within --timeout, and the others are reported healthy", async () => {
     const watching = new Background(program, [
       ...MAIN,
       ...["health", "--endpoints", all(), "--watch", "--interval", "100ms", "--timeout", "1s"],
@@ -102,7 +102,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.equal(await watching.end("SIGINT"), 0);
   });
 
-  test("cluster-health: --forever → told and asked again, until Ctrl-C", async () => {
+  test("cluster-health: --forever → prints the result and repeats until Ctrl-C", async () => {
     const words = [...MAIN, "ctl", "--endpoints", all(), "cluster-health", "--forever"];
     const forever = new Background(program, words);
     await forever.until((text) => text.endsWith("next check after 10 second...\n\n"), BEGIN_MS_MAX);
@@ -110,9 +110,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.equal(await forever.end("SIGINT"), 0);
   });
 
-  // Not in the first second of the member: what stands at its first look at the disk is taken for
-  // an alarm of before its start, and cleared.
-  test("health: an alarm → unhealthy, named, with what to do", async () => {
+  test("health: a NOSPACE alarm → the cluster is unavailable, and the alarm and its member are named", async () => {
     const memberId = await follower.id();
     await follower.client.must(METHODS.alarm, { action: 1, memberId, alarm: 1 });
     const { code, stdout } = await holdfast("health", "--endpoints", all());
@@ -122,7 +120,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     await follower.client.must(METHODS.alarm, { action: 2, memberId, alarm: 1 });
   });
 
-  test("health: added and never started → told where it should run", async () => {
+  test("health: a member that was added but never started → reported with its peer URL", async () => {
     const url = `http://127.0.0.1:${await freePort()}`;
     let id = 0n;
     await poll("a healthy cluster", async () => {
@@ -142,7 +140,7 @@ describe("health of three members", { timeout: 120_000 }, () => {
     assert.match(stdout, new RegExp(`^! ${hex}: it was added but has never .* at ${url}$`, "m"));
   });
 
-  test("health: down to two, one, none → degraded, unavailable, not listed: 5, 5, 4", async () => {
+  test("health: two, one or no members left → degraded, unavailable, cannot list members; exit codes 5, 5, 4", async () => {
     const [gone, next, last] = [...cluster.members] as [
       ClusterMember,
       ClusterMember,
@@ -193,9 +191,9 @@ describe("health of three members", { timeout: 120_000 }, () => {
   });
 });
 
-// Plain HTTP on this host, TLS for all others: whoever gave no certificate was told that a majority
-// was lost, and nothing of certificates.
-test("health: a member that wants certificates → which option is missing, until none is", async (t) => {
+// Regression: with plain HTTP locally and TLS for all other hosts, a user who gave no certificate
+// was told that the quorum was lost, with no mention of certificates.
+test("health: a member that requires TLS certificates → names each missing option", async (t) => {
   const pki = new Pki();
   const { certFile, keyFile } = pki.issue("server");
   const [plain, secure] = [await freePort(), await freePort()];

@@ -1,6 +1,6 @@
 /**
- * Members restarted and replaced under load by single commands, and those commands killed at each
- * step. What stands for the hosts is a small server that `--exec` asks.
+ * `rolling-restart` and `member replace` under load, also when they are killed at each step. A
+ * small HTTP server, called through `--exec`, stands in for the hosts.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -16,17 +16,17 @@ import { Background, holdfastCommand, temporaryDirectory } from "../harness/proc
 
 const SAMPLE_MS = 10;
 const WRITES_PER_SECOND = 500;
-/** Half an election timeout: what a busy machine may keep a member from its work. */
+/** Half an election timeout: how long a busy machine may stall a member. */
 const BEHIND_MS_MAX = 500;
-/** A process of its own takes a while to begin on a busy machine. */
+/** Timeout for a process to start on a busy machine. */
 const BEGIN_MS_MAX = 30_000;
 
-/** Of util-linux; makes a terminal. */
+/** Whether util-linux's `script` is installed, which provides a pseudo terminal. */
 function hasScript(): boolean {
   return spawnSync("script", ["--version"]).status === 0;
 }
 
-/** The hosts: `%n` is restarted, or started empty, by GET. */
+/** Stands in for the hosts: a GET restarts member `%n`, or starts it with an empty directory. */
 class Hosts {
   readonly restarted: string[] = [];
   onAsked: (() => void) | undefined;
@@ -91,7 +91,7 @@ class Hosts {
   }
 }
 
-/** Writes at a fixed rate by a client that tries again, until it is ended. */
+/** Writes at a fixed rate through a retrying client, until `end`. */
 class Writer {
   readonly acknowledged: number[] = [];
   readonly errors: string[] = [];
@@ -136,7 +136,7 @@ class Writer {
     await Promise.all(this.#writes);
   }
 
-  /** Numbers that were acknowledged and are not there. */
+  /** The acknowledged writes that are missing. */
   async lost(): Promise<number[]> {
     const { kvs } = await this.client.kv.get("rolling/", { prefix: true });
     const there = new Map(kvs.map(({ key, value }) => [key.toString(), value.toString()]));
@@ -144,7 +144,7 @@ class Writer {
   }
 }
 
-describe("operating three members by single commands", { timeout: 240_000 }, () => {
+describe("ctl operations on three members", { timeout: 240_000 }, () => {
   let cluster: Cluster;
   let hosts: Hosts;
   const state = temporaryDirectory("ctl-state");
@@ -163,10 +163,10 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     ...["--endpoints", cluster.addresses.join(",")],
     ...more,
   ];
-  /** In this process. */
+  /** Runs ctl in this process. */
   const run = (...more: string[]) => ctl(words(...more), { env: { XDG_STATE_HOME: state } });
 
-  /** In a process of its own, killed as soon as `isTime` holds. */
+  /** Runs ctl in a child process, and kills it as soon as `isTime` holds. */
   async function killed(isTime: (stdout: string) => boolean, ...more: string[]): Promise<void> {
     const { program, args } = holdfastCommand();
     const env = { XDG_STATE_HOME: state };
@@ -208,7 +208,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     }
   });
 
-  test("rolling-restart: killed while one restarts, and between two → goes on, each once", async () => {
+  test("rolling-restart: killed during a restart, and between two → resumes without repeating finished members", async () => {
     hosts.restarted.length = 0;
     const exec = hosts.command("");
     let isAsked = false;
@@ -225,13 +225,13 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
       result.stdout,
       new RegExp(`^(-  ${first}: already done|-> ${first}: already restarted)$`, "m"),
     );
-    // It was being restarted when the first run was killed: once more does no harm.
+    // The first member was restarting when the first run was killed, so it may restart twice.
     const others = hosts.restarted.filter((name) => name !== first);
     assert.equal(others.length, 2);
     assert.equal(new Set(others).size, 2);
   });
 
-  test("member replace: killed at each step → the same command goes on", async () => {
+  test("member replace: killed at each step → rerunning the command resumes it", async () => {
     const [, , lost] = cluster.members as [ClusterMember, ClusterMember, ClusterMember];
     const id = (await lost.id()).toString(16);
     await lost.kill();
@@ -243,7 +243,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     }
     const result = await run(...command);
     const isNoted = result.code === 0;
-    // Killed after the vote, and before or after the last line.
+    // The last kill came after the promotion, either before or after the command finished.
     assert.ok(isNoted || /there is no member/.test(result.stderr), result.stderr);
     const list = await run("member", "list");
     assert.match(
@@ -256,7 +256,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     assert.equal(health.code, 0, health.stdout + health.stderr);
   });
 
-  test("member replace: the others are no majority → refused, nothing changed", async () => {
+  test("member replace: the other members are not a healthy quorum → refused", async () => {
     const [first, second] = cluster.members as [ClusterMember, ClusterMember];
     const id = (await second.id()).toString(16);
     second.pause();
@@ -271,7 +271,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     }
   });
 
-  test("top, tree, browse, care log: a real cluster", async () => {
+  test("top, tree, browse and care log: show the state of a real cluster", async () => {
     const top = await run("top", "--once", "--interval", "200ms");
     assert.match(top.stdout, /cluster is .*; m\d leads; term \d+, revision \d+\n/, top.stderr);
     assert.match(top.stdout, /^m1 +(leader|follower) +\d+ +\d+ +\d+ +\d+ +\d+ +\d/m);
@@ -297,7 +297,7 @@ describe("operating three members by single commands", { timeout: 240_000 }, () 
     assert.ok(Array.isArray(JSON.parse(care.stdout)), care.stderr);
   });
 
-  test("browse: a pseudo terminal → typed letters are obeyed, and it is left as it was", {
+  test("browse: on a pseudo terminal → responds to keys, and restores the terminal on exit", {
     skip: !hasScript() && "script is not installed",
   }, async () => {
     await run("put", "typed/key", "a value on a terminal");

@@ -1,4 +1,4 @@
-/** `holdfast ctl` as a process, and what etcdctl does not do: a lock's program that is told. */
+/** `holdfast ctl` as a process: stdio, signals, interactive modes and the child of `lock`. */
 import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -36,15 +36,15 @@ describe("CT ctl", { concurrency: false }, () => {
     assert.equal((await run(get.program, get.args)).stdout, "two\nlines, é\n\n");
   });
 
-  // `get / --prefix > backup` on a full disk left half a file, and not a word.
-  test("CT-02 as a process: the output cannot be written → told, exit code 6", async () => {
+  // Regression: `get / --prefix > backup` on a full disk left a partial file without an error.
+  test("CT-02 as a process: the output cannot be written → an error message and exit code 6", async () => {
     const { program, args } = command("version");
     const shell = ["-c", 'exec "$@" > /dev/full', "sh", program, ...args];
     const stderr = "Error: ENOSPC: no space left on device, write\n";
     assert.deepEqual(await run("sh", shell), { code: 6, stdout: "", stderr });
   });
 
-  test("CT-05 watch as a process: a program for each event; SIGINT → ended as by it", async () => {
+  test("CT-05 watch as a process: runs a program for each event, and exits with 130 on SIGINT", async () => {
     const { program, args } = command(
       "watch",
       "w",
@@ -56,7 +56,7 @@ describe("CT ctl", { concurrency: false }, () => {
     const watch = new Background(program, args);
     let count = 0;
     await watch.until(() => {
-      // The watch says nothing when it has begun.
+      // The watch prints nothing once it is established, so keep putting.
       count += 1;
       if (count % 10 === 1) void ctl(["--endpoints", server.address, "put", "w", "v"]);
       return watch.stdout.includes('got "v"');
@@ -64,7 +64,7 @@ describe("CT ctl", { concurrency: false }, () => {
     assert.equal(await watch.end("SIGINT"), 130);
   });
 
-  test("CT bin/holdfast: through a link named etcdctl → is etcdctl", async () => {
+  test("CT bin/holdfast: run through a symlink named etcdctl → acts as etcdctl", async () => {
     const link = join(temporaryDirectory("link"), "etcdctl");
     symlinkSync(join(ROOT, "bin", "holdfast"), link);
     const { stdout } = await run(link, ["version"]);
@@ -72,7 +72,7 @@ describe("CT ctl", { concurrency: false }, () => {
     if (stdout !== "") assert.equal(stdout, "etcdctl version: 3.7.1\nAPI version: 3.7\n");
   });
 
-  test("CT-04 txn -i: the parts are asked for in turn", async () => {
+  test("CT-04 txn -i: prompts for compares, success and failure requests in turn", async () => {
     const input = 'create("t") = "0"\n\nput t 1\n\nget t\n\n';
     const first = await ctl(["--endpoints", server.address, "txn", "-i"], { input });
     assert.equal(
@@ -84,7 +84,7 @@ describe("CT ctl", { concurrency: false }, () => {
     assert.equal(again.stdout, "FAILURE\n\nt\n1\n");
   });
 
-  test("CT-05 watch -i: progress → shown once by each watch, and events", async () => {
+  test("CT-05 watch -i: each watch prints a progress notification once, and its events", async () => {
     const lines = Promise.withResolvers<void>();
     const watch = new CtlRun(["--endpoints", server.address, "watch", "-i"], {
       input: "watch a\nwatch b\nprogress\n",
@@ -99,7 +99,7 @@ describe("CT ctl", { concurrency: false }, () => {
     assert.equal(stderr, "Error: error reading watch request line: EOF\n");
   });
 
-  test("CT-27 lock: servers out of reach for longer than the ttl → the program is told", async () => {
+  test("CT-27 lock: the server is unreachable for longer than the TTL → the child program gets SIGTERM", async () => {
     const told = 'trap "echo told; exit 0" TERM; echo holding; while :; do sleep 0.05; done';
     const other = await start("holdfast");
     try {
@@ -124,7 +124,7 @@ describe("CT ctl", { concurrency: false }, () => {
     }
   });
 
-  test("CT-01 get --stream: a range in pieces → the same answer", async () => {
+  test("CT-01 get --stream: prints the same as a plain get", async () => {
     const whole = await ctl(["--endpoints", server.address, "get", "", "--prefix", "-w", "json"]);
     const pieces = await ctl([
       "--endpoints",

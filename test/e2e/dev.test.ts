@@ -13,7 +13,7 @@ import {
   temporaryDirectory,
 } from "../harness/process.ts";
 
-/** On a machine with other work. */
+/** Startup timeout on a busy machine. */
 const START_MS_MAX = 30_000;
 
 /** The first of `count` free ports in a row. */
@@ -57,7 +57,7 @@ describe("holdfast dev", () => {
     );
   }
 
-  test("three members start, the leader is killed, writes go on, everything is stopped and gone", async () => {
+  test("dev: three members start, writes survive a leader kill, and exit removes the processes and data", async () => {
     const port = await basePort(6);
     const child = dev("--base-port", String(port));
     const pids = await ready(child);
@@ -96,7 +96,7 @@ describe("holdfast dev", () => {
     assert.equal(await child.end("SIGTERM"), 0);
   });
 
-  test("a given directory is kept, and the same command starts the same cluster again", async () => {
+  test("--data-dir: the directory is kept, and starts the same cluster again", async () => {
     const directory = join(temporaryDirectory("dev"), "cluster");
     const port = await basePort(2);
     const parts = ["--members", "1", "--base-port", String(port), "--data-dir", directory];
@@ -112,7 +112,7 @@ describe("holdfast dev", () => {
     assert.ok(existsSync(join(directory, "m1", "member")));
   });
 
-  test("killed itself → its members end too", async () => {
+  test("dev: killed with SIGKILL → its members exit too", async () => {
     const port = await basePort(2);
     const child = dev("--members", "1", "--base-port", String(port));
     const pids = await ready(child);
@@ -123,7 +123,7 @@ describe("holdfast dev", () => {
     rmSync(directory, { recursive: true });
   });
 
-  test("--kill-leader-every: kills and starts again, without end", async () => {
+  test("--kill-leader-every: repeatedly kills and restarts the leader", async () => {
     const port = await basePort(6);
     const child = dev("--base-port", String(port), "--kill-leader-every", "2");
     await ready(child);
@@ -135,7 +135,7 @@ describe("holdfast dev", () => {
     assert.equal(await child.end("SIGTERM"), 0);
   });
 
-  test("what cannot be is told, with exit code 1: a taken port, a flag that no member takes", async () => {
+  test("dev: a port in use, or a flag value that members reject → an error message and exit code 1", async () => {
     const port = await basePort(2);
     const parts = ["--members", "1", "--base-port", String(port)];
     const first = dev(...parts);
@@ -162,8 +162,8 @@ describe("holdfast dev", () => {
     );
   });
 
-  // The last line is that of the usage: "m1 ended by itself (exit code 2):     Show all flags."
-  test("a flag that there is not → the reason, not the usage behind it", async () => {
+  // Regression: it showed the last line of the member's usage text, "Show all flags."
+  test("dev: an unknown member flag → shows the error, not the usage text after it", async () => {
     const { program, args } = holdfastCommand();
     const port = String(await basePort(6));
     const wrong = await run(program, [...args, "dev", "--base-port", port, "--", "--nonsense"]);

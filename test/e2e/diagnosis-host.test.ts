@@ -15,7 +15,7 @@ type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 const IS_LONG = process.env["LONG_SUITE"] === "1";
 const CLOCK_AHEAD = "const now = Date.now; Date.now = () => now() + 60_000;";
 
-test("health: a wrong clock, a starved leader, few descriptors, a stranger → each is named", async (t) => {
+test("health: clock skew, a starved leader, few file descriptors, or a foreign member at an address → each is reported", async (t) => {
   const three = await Cluster.start("holdfast", { members: 3 });
   t.after(() => three.dispose());
   const [m1, m2, m3] = three.members as Three;

@@ -31,7 +31,7 @@ function putBack(member: ClusterMember): void {
   renameSync(`${member.dataDirectory}.copy`, member.dataDirectory);
 }
 
-test("a store that is corrupt again and again → repaired three times, then the host is blamed", {
+test("diagnosis: a store is corrupted repeatedly → three repairs, then faulty-hardware", {
   skip,
 }, async (t) => {
   const three = await cluster(t);
@@ -41,7 +41,7 @@ test("a store that is corrupt again and again → repaired three times, then the
   const corrupt = async (round: number, beforeRead?: () => void): Promise<void> => {
     const key = `the key of round ${round}`;
     await put(m3, key);
-    // It leaves the record in the file, and nowhere in memory.
+    // Defragment, so that the record is in the file and not cached in memory.
     await m3.client.must(METHODS.defragment, {});
     const path = storeFileOf(m3);
     const bytes = readFileSync(path);
@@ -70,7 +70,7 @@ test("a store that is corrupt again and again → repaired three times, then the
   assert.equal(await health.shows(m3, "faulty-hardware"), blamed);
 });
 
-test("a second, empty process of a running member → told to stop, and the member stays", {
+test("diagnosis: a second, empty process of a running member → duplicate-member, and the original stays", {
   skip,
 }, async (t) => {
   const three = await cluster(t);
@@ -92,12 +92,12 @@ test("a second, empty process of a running member → told to stop, and the memb
   assert.equal(await m3.id(), id);
 });
 
-test("a replaced member that cannot be promoted yet → rejoining, and not ready", {
+test("diagnosis: a replaced member that cannot be promoted yet → rejoining, and not ready", {
   skip,
 }, async (t) => {
   const three = await cluster(t);
   const [m1, m2, m3] = three.members as Three;
-  // The others are frozen between the replacement and the promotion; if that is missed, again.
+  // Freeze the others between the replacement and the promotion; retry if that window is missed.
   const isCaught = async (): Promise<boolean> => {
     await m3.stop();
     m3.wipe();
@@ -117,7 +117,7 @@ test("a replaced member that cannot be promoted yet → rejoining, and not ready
   assert.deepEqual(await keysOf(m3), ["old"]);
 });
 
-test("first writes without an incarnation, beside the old cluster → stranded, with a command", {
+test("diagnosis: a member with writes but no incarnation meets the old cluster → stranded, and the suggested command works", {
   skip,
 }, async (t) => {
   const three = await cluster(t);
@@ -131,7 +131,7 @@ test("first writes without an incarnation, beside the old cluster → stranded, 
   renameSync(m2.dataDirectory, `${m2.dataDirectory}.copy`);
   m3.wipe();
 
-  // A cluster gets no incarnation while a member is etcd, which holds that first moment open.
+  // A cluster gets no incarnation while any member is etcd, so a fake etcd keeps it in that state.
   const etcd = createServer((request, response) => {
     response.statusCode = request.url === "/version" ? 200 : 404;
     response.end(JSON.stringify({ etcdserver: "3.7.0", etcdcluster: "not_decided" }));
@@ -154,7 +154,7 @@ test("first writes without an incarnation, beside the old cluster → stranded, 
   assert.deepEqual(await keysOf(m3), ["old"]);
 });
 
-test("two rolled-back members wrote without the third → diverged, and its data can be kept", {
+test("diagnosis: two rolled-back members wrote without the third → diverged-no-quorum, and the third's data can be kept", {
   skip,
 }, async (t) => {
   const three = await cluster(t);

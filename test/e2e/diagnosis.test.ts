@@ -25,7 +25,7 @@ async function states(members: readonly ClusterMember[]): Promise<string[]> {
   return findings.map(({ state, member = "cluster" }) => `${member} ${state}`);
 }
 
-test("two members rolled back → named as running, with a command that heals all", async (t) => {
+test("diagnosis: two members are rolled back → reported as recovering, and the suggested command repairs the cluster", async (t) => {
   const three = await cluster(t, 3);
   const [m1, m2, m3] = three.members as Three;
   await put(m1, "before");
@@ -65,7 +65,9 @@ test("two members rolled back → named as running, with a command that heals al
   assert.match(m3.server.log, /"level":"info"[^\n]*integrity: rejoined as voter/);
 });
 
-test("alarms → each has its state, and CORRUPT clears when all agree", { skip }, async (t) => {
+test("diagnosis: each alarm has its own state, and CORRUPT clears when all members agree", {
+  skip,
+}, async (t) => {
   const three = await cluster(t, 3);
   const [m1, m2, m3] = three.members as Three;
   const alarm = (action: number, memberId: bigint, type: number) =>
@@ -88,7 +90,9 @@ test("alarms → each has its state, and CORRUPT clears when all agree", { skip 
   await untilVoters(three, 3);
 });
 
-test("strict protection with a member down → says whom it waits for", { skip }, async (t) => {
+test("diagnosis: strict rollback protection with a member down → names the member that it waits for", {
+  skip,
+}, async (t) => {
   const three = await cluster(t, 3, ["--rollback-protection=strict"]);
   const [m1, m2] = three.members as Three;
   for (const member of three.members) await member.stop();
@@ -100,7 +104,9 @@ test("strict protection with a member down → says whom it waits for", { skip }
   await m1.server.ready();
 });
 
-test("a full quota → the warning, and then the alarm", { skip }, async (t) => {
+test("diagnosis: the quota is used up → quota-nearly-used and quota-exceeded", {
+  skip,
+}, async (t) => {
   const one = await cluster(t, 1, ["--quota-backend-bytes=4000000"]);
   const value = Buffer.alloc(100_000);
   await poll("the quota is used up", async () => {

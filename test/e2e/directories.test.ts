@@ -81,7 +81,7 @@ function assertExplained(result: { code: number | null; stderr: string }, messag
   assert.doesNotMatch(result.stderr, /"stack"|\n +at /);
 }
 
-test("directories: a second member on the same --wal-dir → refused, and the first goes on", async (t) => {
+test("directories: a second member on the same --wal-dir → refused, and the first keeps working", async (t) => {
   const root = temporaryDirectory("shared-wal");
   const wal = ["--wal-dir", join(root, "wal")];
   const first = await begin(t, join(root, "d1"), ...wal);

@@ -1,6 +1,6 @@
 /**
- * Two of three members are lost for good: what the third has comes back with one command, and the
- * cluster comes back to three by the commands that it prints, run as they were printed.
+ * Two of three members are lost permanently. One command recovers the third one's data, and the
+ * commands that it prints, run verbatim, grow the cluster back to three.
  */
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
@@ -14,21 +14,21 @@ import { Shell } from "../harness/shell.ts";
 
 const SEED = numberFromEnv("SEED", 1);
 const IS_LONG = process.env["LONG_SUITE"] === "1";
-/** Stories in which each step is killed once; story n has seed SEED + n. */
+/** Number of recovery runs in which each step is killed once; run n has seed SEED + n. */
 const KILLED = numberFromEnv("DISASTER_RUNS", IS_LONG ? 50 : 1);
 const STORY_MS_MAX = 180_000;
 const WRITERS = 8;
 const ACKNOWLEDGED_MIN = 600;
 const CATCH_UP_MS_MAX = 60_000;
 
-/** What was acknowledged: key, value, revision. */
+/** An acknowledged write. */
 interface Acknowledged {
   readonly key: string;
   readonly value: string;
   readonly revision: bigint;
 }
 
-/** Writes until the cluster has no majority any more. */
+/** Writes through all members until `isOver`. */
 async function write(
   members: readonly ClusterMember[],
   acknowledged: Acknowledged[],
@@ -50,7 +50,7 @@ async function write(
 interface Scene {
   readonly survivor: ClusterMember;
   readonly acknowledged: readonly Acknowledged[];
-  /** What the survivor has left, never to be changed. */
+  /** A pristine copy of the survivor's data directory. */
   readonly origin: string;
 }
 
@@ -84,7 +84,7 @@ async function disaster(t: TestContext): Promise<Scene> {
 interface Printed {
   readonly start: string;
   readonly health: string;
-  /** For each host that joins. */
+  /** The commands for each host that joins. */
   readonly joins: readonly {
     readonly add: string;
     readonly start: string;
@@ -93,7 +93,7 @@ interface Printed {
   readonly revisionBefore: bigint;
 }
 
-/** The commands as they were printed. */
+/** Extracts the commands from the output of `disaster recover`. */
 function readPrinted(stdout: string): Printed {
   const commands = stdout.replaceAll(/ \\\n\s+/g, " ").match(/^ {3}holdfast .*$/gm) ?? [];
   const [start = "", health = "", ...rest] = commands.map((command) => command.trim());
@@ -111,7 +111,7 @@ function flagOf(command: string, name: string): string {
   return new RegExp(`--${name} (\\S+)`).exec(command)?.[1] ?? "";
 }
 
-/** The whole way back; with `random`, each step is killed once before it is done. */
+/** One complete recovery. With `random`, each step is killed once and then rerun. */
 class Story {
   readonly #shell: Shell;
   readonly #scene: Scene;
@@ -159,7 +159,7 @@ class Story {
       async () => {
         const added = await this.#shell.run(add);
         refusal = added.stderr;
-        // Within seconds of another change the cluster may not be sure of itself yet.
+        // Retry: the cluster may count as unhealthy for a few seconds after another change.
         return added.code === 0 || /Peer URLs already exists/.test(refusal);
       },
       CATCH_UP_MS_MAX,
@@ -238,7 +238,7 @@ async function sameHash(clients: readonly TestClient[]): Promise<void> {
   );
 }
 
-test("disaster: two of three members lost under load → one command, and three members by those that it prints, with all of the survivor's data", {
+test("disaster recover: two of three members are lost under load → the printed commands rebuild three members with all of the survivor's data", {
   timeout: (KILLED + 2) * STORY_MS_MAX,
 }, async (t) => {
   const scene = await disaster(t);

@@ -88,7 +88,7 @@ test("ctl: a command's flag before the command, a zero dial timeout, a sorted st
   for (const key of ["s/b", "s/a"]) await must("put", key, "1");
   const sorted = ["get", "s/", "--prefix", "--stream", "--sort-by=CREATE"];
   assert.equal(await must(...sorted), "s/b\n1\ns/a\n1\n");
-  // Large enough to be sent in pieces.
+  // Large enough to be streamed in several chunks.
   await must("put", "s/0", "x".repeat(1_000_000));
   assert.equal(await must(...sorted), `s/b\n1\ns/a\n1\ns/0\n${"x".repeat(1_000_000)}\n`);
   assert.equal(await must("--consistency", "s", "get", "s/a"), "s/a\n1\n");

@@ -1,7 +1,7 @@
 /**
- * How long a member is away whose store is damaged, and what the clients of the others feel of it
- * meanwhile. HEAL_MB says how large the store is; limits hold for the long form, on a
- * machine that has nothing else to do.
+ * Measures how long a member with a damaged store is unavailable, and the effect on clients of the
+ * other members. HEAL_MB sets the store size. HEAL_LIMITS=1 enforces the time limits, which assume
+ * an idle machine.
  */
 import assert from "node:assert/strict";
 import { openSync, readSync, closeSync, statSync, writeSync } from "node:fs";
@@ -19,10 +19,10 @@ const NORMAL_WRITES = MEGABYTES >= 100 ? 1_000 : 100;
 const HEALED_MS_MAX = 120_000;
 const HEALED_MS_WANTED = 10_000;
 const SLOWER_MAX = 2;
-/** Bytes that stand in one value and in no other. */
+/** Bytes that occur in exactly one value. */
 const MARK = Buffer.from("this one is going to rot");
 
-/** Flips a bit wherever the mark stands. */
+/** Flips a bit in every occurrence of MARK, and returns their number. */
 function rot(path: string): number {
   const file = openSync(path, "r+");
   const window = Buffer.alloc(1 << 20);
@@ -38,7 +38,7 @@ function rot(path: string): number {
   return count;
 }
 
-/** Puts through one member, one after the other, until told to end; the latencies in ms. */
+/** Puts sequentially through one member until `end`, recording latencies in ms. */
 function writer({ client }: ClusterMember): { latencies: number[]; end(): Promise<void> } {
   const latencies: number[] = [];
   let isOver = false;
@@ -51,7 +51,7 @@ function writer({ client }: ClusterMember): { latencies: number[]; end(): Promis
     }
   };
   const running = loop();
-  // Looked at when it ends, which a failure elsewhere may keep from happening.
+  // Avoid an unhandled rejection if the test fails before `end` awaits this.
   running.catch(() => undefined);
   return {
     latencies,
@@ -80,7 +80,7 @@ async function fill({ client }: ClusterMember): Promise<void> {
   }
 }
 
-/** It answers what is right, and no member knows of an alarm. */
+/** Whether the victim serves the right value, and no member has an alarm. */
 async function isWell(cluster: Cluster, victim: ClusterMember): Promise<boolean> {
   const query = { key: Buffer.from("rots"), serializable: true };
   const answer = await victim.client.call(METHODS.range, query);
@@ -93,7 +93,7 @@ async function isWell(cluster: Cluster, victim: ClusterMember): Promise<boolean>
   return true;
 }
 
-test(`heal time: a value rots in a store of ${MEGABYTES} MB → another's store, no alarm, the same digests; the others' clients hardly feel it`, async (t) => {
+test(`repair time: a value is corrupted in a ${MEGABYTES} MB store → the member gets a peer's store, alarms clear, and digests match, while writes continue`, async (t) => {
   const cluster = await Cluster.start("holdfast", { members: 3 });
   try {
     const leader = await cluster.leader();
@@ -101,7 +101,7 @@ test(`heal time: a value rots in a store of ${MEGABYTES} MB → another's store,
     await fill(leader);
     await leader.client.must(METHODS.put, { key: Buffer.from("rots"), value: MARK });
     await victim.client.must(METHODS.range, { key: Buffer.from("rots") });
-    // What is in memory goes to the file.
+    // Defragment, so that the value is in the file and not cached in memory.
     const options = { deadlineMs: HEALED_MS_MAX };
     const moved = await victim.client.call(METHODS.defragment, {}, options);
     assert.ok(moved.ok);
@@ -119,7 +119,7 @@ test(`heal time: a value rots in a store of ${MEGABYTES} MB → another's store,
     await poll("the member to be well", () => isWell(cluster, victim), HEALED_MS_MAX);
     const tookMs = performance.now() - sinceMs;
     await meanwhile.end();
-    // Not asked again and again before: to hash the whole store would be felt by the writes.
+    // Compare only now: hashing the whole store earlier would have slowed the measured writes.
     await cluster.assertAlike();
     const before = p99(normal.latencies);
     const during = p99(meanwhile.latencies);

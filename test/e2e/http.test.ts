@@ -49,7 +49,7 @@ describe("http", () => {
     assert.equal(version.storage, "3.7.0");
   });
 
-  test("http: /metrics → what dashboards read, in the text format (HT-06)", async () => {
+  test("http: /metrics → has the series that dashboards use, in the text format (HT-06)", async () => {
     const { status, body } = await http(`${server.url}/metrics`);
     assert.equal(status, 200);
     const names = [

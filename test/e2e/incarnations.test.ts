@@ -41,7 +41,7 @@ async function split(t: TestContext, flags: readonly string[] = []): Promise<Clu
   return three;
 }
 
-/** Runs the restarts that the conflict's text names for keeping the data of `kept`. */
+/** Runs the restarts that the conflict message suggests for keeping the data of `kept`. */
 async function keep(three: Cluster, text: string, kept: string): Promise<void> {
   const pattern = new RegExp(`keep the data of ${kept}, restart (.+?) with (--\\S+=\\w+)`);
   const [, names = "", flag = ""] = pattern.exec(text) ?? assert.fail(text);
@@ -75,7 +75,7 @@ test("a wiped majority: both sides report the conflict, and the old data can be 
   for (const member of three.members) assert.equal((await page(member, "/readyz")).text, "ok\n");
 });
 
-test("a wiped majority: --accept-rollback does not cross, and the new data can be kept", {
+test("a wiped majority: --accept-rollback does not cross incarnations, and the new data can be kept", {
   skip,
 }, async (t) => {
   const three = await split(t, ["--accept-rollback"]);
@@ -99,7 +99,7 @@ test("a wiped majority: --accept-rollback does not cross, and the new data can b
   assert.deepEqual(await keysOf(m1), ["new1", "new2"]);
 });
 
-test("a wiped majority beside the running survivor waits, and says how to go on", {
+test("a wiped majority: waits while the survivor runs, and suggests a command that works", {
   skip,
 }, async (t) => {
   const three = await cluster(t);
@@ -115,7 +115,7 @@ test("a wiped majority beside the running survivor waits, and says how to go on"
   for (const member of three.members) assert.deepEqual(await keysOf(member), ["old"]);
 });
 
-test("--force-new-cluster beside a majority is refused, and changes nothing", async (t) => {
+test("--force-new-cluster: refused without changes while the other members have a leader", async (t) => {
   const three = await cluster(t);
   const leader = await three.leader();
   await leader.kill();
@@ -126,7 +126,7 @@ test("--force-new-cluster beside a majority is refused, and changes nothing", as
   await untilVoters(three, 3);
 });
 
-test("a wiped member rejoins with its first flags, twice, and not after its removal", async (t) => {
+test("a wiped member: rejoins twice with its original flags, but not after it was removed", async (t) => {
   const three = await cluster(t);
   const m3 = three.member(2);
   for (let round = 0; round < 2; round += 1) {

@@ -1,8 +1,8 @@
 /**
- * How long writes are held up when the leader goes: stopped cleanly it hands over first, killed it
- * is missed after an election timeout. Puts go one after the other to the two others, 300 ms a try.
- * etcd 3.4.23 on a quiet machine: 25 to 308 ms stopped, 1.5 to 2.1 s killed. LONG_SUITE=1 runs
- * more often, and wants what a quiet machine reaches, or no more than etcd takes beside it.
+ * Measures how long writes pause when the leader is stopped (it transfers leadership first) or
+ * killed (the others elect a new one). Puts go sequentially to the other two members, with 300 ms
+ * per attempt. etcd 3.4.23 on an idle machine: 25 to 308 ms stopped, 1.5 to 2.1 s killed.
+ * LONG_SUITE=1 runs more rounds, and demands an idle machine's limits or no more than etcd takes.
  */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
@@ -14,7 +14,7 @@ const IS_LONG = process.env["LONG_SUITE"] === "1";
 const RUNS = IS_LONG ? 9 : 1;
 const TRY_MS = 300;
 const START_MS_MAX = 60_000;
-/** Medians of the longest gap between two acknowledgements. A busy machine gets more. */
+/** Limits on the median of the longest gap between acknowledgements; looser in the short suite. */
 const STOPPED_MS_MAX = IS_LONG ? 35 : 700;
 const KILLED_MS_MAX = IS_LONG ? 1_700 : 5_000;
 
@@ -79,10 +79,10 @@ async function check(
   assert.ok(ours <= Math.max(quietMsMax, theirs), `${ours} ms, etcd ${theirs} ms`);
 }
 
-test("leader stop: handed over before it ends → writes hardly pause", async (t) => {
+test("leader stop: leadership is transferred first → writes barely pause", async (t) => {
   await check(t, STOPPED_MS_MAX, (leader) => leader.stop());
 });
 
-test("leader kill: another one after an election timeout → writes go on", async (t) => {
+test("leader kill: a new leader is elected → writes resume", async (t) => {
   await check(t, KILLED_MS_MAX, (leader) => leader.kill());
 });

@@ -1,4 +1,4 @@
-/** The process: how it starts, what it refuses, how it ends, and what is there after a restart. */
+/** The server process: startup, startup errors, shutdown, and state after a restart. */
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -36,7 +36,7 @@ describe("lifecycle", () => {
     return server;
   }
 
-  test("start: lines are JSON, and the one that tools wait for is there", async () => {
+  test("start: log lines are JSON, and include the ready line that tools wait for", async () => {
     const server = await begin("holdfast");
     await poll("the line", () => server.log.includes("ready to serve client requests"));
     const lines = server.log.trim().split("\n");
@@ -48,7 +48,7 @@ describe("lifecycle", () => {
     }
   });
 
-  test("start as 3.4: the two lines that tools of that time wait for, at each start", async () => {
+  test("start: --compat 3.4 logs, at every start, the two lines that 3.4-era tools wait for", async () => {
     const flags = ["--compat", "3.4"];
     const server = await begin("holdfast", { flags });
     await server.stop();
@@ -63,7 +63,7 @@ describe("lifecycle", () => {
     assert.match(version.body, /"etcdserver":"3\.4\.\d+"/);
   });
 
-  test("stop: SIGTERM under load → answers given, exit 0 within 5 s (FR-13)", async () => {
+  test("stop: SIGTERM under load → pending requests end, and it exits with 0 within 5 s (FR-13)", async () => {
     const server = await begin("holdfast");
     const client = new TestClient(server.address);
     let acknowledged = 0;
@@ -120,7 +120,7 @@ describe("lifecycle", () => {
     again.close();
   });
 
-  test("log: a new cluster begins with its member, each start with an empty entry of a new term (RA-06 RA-07 RA-10)", async () => {
+  test("log: a new cluster's first entry adds its member, and each start appends an empty entry in a new term (RA-06 RA-07 RA-10)", async () => {
     const first = await begin("holdfast");
     await first.stop();
     const second = await begin("holdfast", { dataDirectory: first.dataDirectory });
@@ -142,7 +142,7 @@ describe("lifecycle", () => {
     }
   });
 
-  test("log: snapshot records follow the store, and a restart goes on from there (SN-05 WL-09)", async () => {
+  test("log: snapshot records are written in order, and a restart resumes from them (SN-05 WL-09)", async () => {
     const flags = ["--snapshot-count", "20"];
     const first = await begin("holdfast", { flags });
     const client = new TestClient(first.address);
@@ -171,7 +171,7 @@ describe("lifecycle", () => {
     assert.equal(kvs[0]?.version, BigInt(count));
   });
 
-  test("refused: a data directory in use → one clear line and exit 1, its owner goes on", async () => {
+  test("start: a data directory in use → exit 1 with its path, and its owner keeps running", async () => {
     const owner = await begin("holdfast");
     const url = `http://127.0.0.1:${await freePort()}`;
     const second = await holdfast([
@@ -183,7 +183,7 @@ describe("lifecycle", () => {
     assert.equal((await http(`${owner.url}/health`)).status, 200);
   });
 
-  test("refused: a port in use → exit 1, with the address", async () => {
+  test("start: a port in use → exit 1, with the address", async () => {
     const owner = await begin("holdfast");
     const directory = temporaryDirectory("port");
     directories.push(directory);
@@ -195,7 +195,7 @@ describe("lifecycle", () => {
     assert.ok(second.stderr.includes(owner.address), second.stderr);
   });
 
-  test("refused: a data directory that cannot be made → exit 1, with its path", async () => {
+  test("start: a data directory that cannot be created → exit 1, with its path", async () => {
     const directory = temporaryDirectory("file");
     directories.push(directory);
     const file = join(directory, "file");
@@ -206,7 +206,7 @@ describe("lifecycle", () => {
     assert.ok(result.stderr.includes(path), result.stderr);
   });
 
-  test("refused: unknown flags, flags given twice, bad values → the flag by name", async () => {
+  test("start: an unknown, unsupported, conflicting or invalid flag → the error names it", async () => {
     const unknown = await holdfast(["--no-such-flag", "1"]);
     assert.equal(unknown.code, 2);
     assert.match(unknown.stderr, /no-such-flag/);
@@ -221,7 +221,7 @@ describe("lifecycle", () => {
     assert.match(bad.stderr, /max-txn-ops/);
   });
 
-  test("asked: --version and --help → text on standard output, exit 0", async () => {
+  test("--version and --help: print to standard output, and exit with 0", async () => {
     const version = await holdfast(["--version"]);
     assert.equal(version.code, 0);
     assert.match(version.stdout, /^etcd Version: 3\.7\.\d+\n/);

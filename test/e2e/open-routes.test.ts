@@ -1,6 +1,6 @@
 /**
- * The table "What a stranger gets" of docs/operating/auth.md, against an agent with every API on.
- * Routes are found by asking for each path that the sources spell, so an unlisted one fails here.
+ * Checks the table "What a stranger gets" in docs/operating/auth.md against an agent with every API
+ * enabled. It requests every path that occurs in the sources, so an unlisted route fails.
  */
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
@@ -13,9 +13,9 @@ import { METHODS } from "../harness/client.ts";
 import { ctl } from "../harness/ctl.ts";
 import { ROOT } from "../harness/process.ts";
 
-/** In a key, a value, a user's name and the command line. */
+/** Placed in a key, a value, a user name and the command line; no open route may reveal it. */
 const SECRET = "classified";
-/** Empty, and with a key where a range, a compare or a leader key has it. */
+/** Request bodies: empty, or with a key in the field of a range, a compare or a leader key. */
 const MESSAGES = ["", "0a016b", "0a031a016b", "0a0312016b"].map((hex) => Buffer.from(hex, "hex"));
 const IS_GRPC = /^\/[\w.]+\.[A-Z]\w+\/[A-Z]\w+$/;
 
@@ -93,7 +93,7 @@ async function checkMethods(host: Host, client: AuthClient, paths: Set<string>):
   }
 }
 
-test("authentication is on", async (t) => {
+test("open routes with authentication enabled", async (t) => {
   const flags = ["--bootstrap-expect=1", "--size=1", "--bcrypt-cost=4", "--enable-v2"];
   const fleet = await Fleet.create(t, 1, [...flags, `--initial-cluster-token=${SECRET}`]);
   const host = fleet.host(1).start();
@@ -108,23 +108,26 @@ test("authentication is on", async (t) => {
   const basic = (pair: string): string => `Basic ${Buffer.from(pair).toString("base64")}`;
   const as = (authorization: string): RequestInit => ({ headers: { authorization } });
 
-  await t.test("routes: a stranger → what the manual's table lists, and nothing else", async () => {
-    const checks = (await ask(`${host.url}/readyz?verbose`)).body.matchAll(/^\[.\](\w+) /gm);
-    const metrics = (await ask(`${host.url}/metrics`)).body;
-    const methods = metrics.matchAll(/grpc_method="(\w+)",grpc_service="([\w.]+)"/g);
-    const found = [
-      ...pathsInSources(),
-      ...TABLE.map(({ route }) => route).filter((route) => /^\/[^*]*$/.test(route)),
-      ...[...checks].map(([, name]) => `/readyz/${name}`),
-      ...[...methods].map(([, method, service]) => `/${service}/${method}`),
-    ];
-    const pages = new Set(found.filter((path) => !IS_GRPC.test(path)));
-    await checkPages(host, false, pages);
-    await checkPages(host, true, pages);
-    await checkMethods(host, client, new Set(found.filter((path) => IS_GRPC.test(path))));
-  });
+  await t.test(
+    "routes: an anonymous client gets what the manual's table lists, and nothing else",
+    async () => {
+      const checks = (await ask(`${host.url}/readyz?verbose`)).body.matchAll(/^\[.\](\w+) /gm);
+      const metrics = (await ask(`${host.url}/metrics`)).body;
+      const methods = metrics.matchAll(/grpc_method="(\w+)",grpc_service="([\w.]+)"/g);
+      const found = [
+        ...pathsInSources(),
+        ...TABLE.map(({ route }) => route).filter((route) => /^\/[^*]*$/.test(route)),
+        ...[...checks].map(([, name]) => `/readyz/${name}`),
+        ...[...methods].map(([, method, service]) => `/${service}/${method}`),
+      ];
+      const pages = new Set(found.filter((path) => !IS_GRPC.test(path)));
+      await checkPages(host, false, pages);
+      await checkPages(host, true, pages);
+      await checkMethods(host, client, new Set(found.filter((path) => IS_GRPC.test(path))));
+    },
+  );
 
-  await t.test("v2: a stranger writes → refused without a log entry", async () => {
+  await t.test("v2: an anonymous write → refused without a log entry", async () => {
     const index = async (): Promise<number> =>
       JSON.parse((await ask(`${host.url}/debug/vars`)).body)["raft.status"].commit;
     const before = await index();
@@ -154,7 +157,7 @@ test("authentication is on", async (t) => {
   });
 
   await t.test(
-    "health and care log: credentials missing, wrong or too weak → said so",
+    "health and care log: missing, wrong or insufficient credentials → the error says which",
     async () => {
       const run = (...words: string[]) => ctl([fleet.endpoints, ...words]);
       const anonymous = await run("health");

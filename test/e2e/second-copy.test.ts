@@ -1,6 +1,6 @@
 /**
- * A member's data is copied to another machine and started there, while the member runs. The copy
- * took the member's messages, and in one of three runs the cluster removed the one that was well.
+ * A running member's data is copied to another machine and started there. Regression: the copy
+ * received the member's messages, and in one run of three the cluster removed the healthy original.
  */
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ import { METHODS } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { poll, start } from "../harness/process.ts";
 
-test("cluster: a copy of a member that runs is started elsewhere → it ends, and says why", async () => {
+test("cluster: a copy of a running member is started elsewhere → it exits, and says why", async () => {
   const cluster = await Cluster.start("holdfast", { members: 3 });
   try {
     const [follower] = await cluster.followers();

@@ -1,4 +1,4 @@
-/** The services of a running member, as a client meets them: headers, sizes, streams, health. */
+/** A running member's gRPC services as a client sees them: headers, sizes, streams and health. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, describe, test } from "node:test";
@@ -80,7 +80,7 @@ describe("services", () => {
     assert.equal(answer.ok, true);
   });
 
-  test("reads: a put that was answered is seen by both kinds of read (KV-05 KV-10)", async () => {
+  test("reads: an acknowledged put is visible to linearizable and serializable reads (KV-05 KV-10)", async () => {
     for (let i = 0; i < 50; i++) {
       const value = bytes(String(i));
       await client.must(METHODS.put, { key: bytes("fresh"), value });
@@ -118,7 +118,7 @@ describe("services", () => {
     assert.equal(answer.ok ? 0 : answer.refusal.code, 12);
   });
 
-  test("bytes that are no message → refused, and the connection goes on (FR-32)", async () => {
+  test("a malformed message → refused, and the connection stays usable (FR-32)", async () => {
     const garbage = { fields: [{ ...METHODS.put.request.fields[0]!, kind: "int64" as const }] };
     const broken = { ...METHODS.put, request: garbage as typeof METHODS.put.request };
     const answer = await client.call(broken, { key: 5n as never });
@@ -164,7 +164,7 @@ describe("services", () => {
       return { parts, kvs: parts.flatMap((part) => part?.kvs ?? []), last: parts.at(-1) };
     }
 
-    test("range stream: all chunks merged are the unary answer (RS-02 RS-03 RS-04 RS-07)", async () => {
+    test("range stream: the merged chunks equal the unary response (RS-02 RS-03 RS-04 RS-07)", async () => {
       const { parts, kvs, last } = await merged(PREFIX);
       const unary = await client.must(METHODS.range, PREFIX);
       assert.deepEqual(kvs, unary.kvs);
@@ -197,7 +197,7 @@ describe("services", () => {
       assert.equal(below.kvs.length, COUNT);
     });
 
-    test("range stream: orders and bounds → Unimplemented, refusals as in Range (RS-01)", async () => {
+    test("range stream: sort orders and revision filters → Unimplemented; other errors as in Range (RS-01)", async () => {
       const order = await client.rangeStream({ ...PREFIX, sortOrder: 2 });
       assert.deepEqual(order.status, {
         code: 12,

@@ -12,7 +12,7 @@ import { decode, encode } from "../harness/proto.ts";
 
 const KEYS = 300;
 const VALUE_BYTES = 10_000;
-/** Together more than the kernel's socket buffers take. */
+/** Together, the responses exceed the kernel's socket buffers. */
 const SLOW_LISTS = 8;
 const WINDOW_BYTES = 2 ** 30;
 

@@ -13,13 +13,13 @@ async function put(member: ClusterMember, key: string): Promise<void> {
   assert.ok(answer.ok, `put ${key}`);
 }
 
-describe("time travel", () => {
+describe("disk rollback", () => {
   const clusters: Cluster[] = [];
   after(async () => {
     for (const cluster of clusters) await cluster.dispose();
   });
 
-  test("time travel: an old copy of a data directory is put back → no crash, the reason in the log, a voter again in the same process", async () => {
+  test("disk rollback: an old copy of a data directory is put back → the member logs the reason, and rejoins as a voter in the same process", async () => {
     const cluster = await Cluster.start("holdfast", { members: 3 });
     clusters.push(cluster);
     const leader = await cluster.leader();

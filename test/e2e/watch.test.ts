@@ -60,7 +60,7 @@ describe("watch", () => {
     watch.cancel();
   });
 
-  test("watch: fragment → large history in pieces below the limit, nothing lost (WA-14)", async () => {
+  test("watch: fragment → a large history arrives complete, in fragments below the limit (WA-14)", async () => {
     const first = await put("piece/0");
     const value = "v".repeat(700_000);
     for (let i = 1; i < 8; i++) await put(`piece/${i}`, value);
@@ -129,7 +129,7 @@ describe("watch", () => {
   });
 });
 
-test("watch: the server stops → the stream ends with a status, not in silence (WA-15 FR-13)", async () => {
+test("watch: the server stops → the stream ends with an error status (WA-15 FR-13)", async () => {
   const server = await start("holdfast");
   const client = new TestClient(server.address);
   try {

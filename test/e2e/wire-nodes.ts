@@ -1,7 +1,7 @@
 /**
- * Three hosts as the runbook of Wire's etcd describes them, on one: each has an address of its own,
- * certificates, an environment file as Kubespray writes it, and a `bin` with the tools and scripts
- * that the runbook calls. What the tools print is shown with the runbook's addresses and ports.
+ * Emulates the three hosts of Wire's etcd runbook on one machine. Each has its own address,
+ * certificates, Kubespray's environment variables, and a `bin` with the tools and scripts that the
+ * runbook calls. Tool output is rewritten to the runbook's addresses and ports.
  */
 import { spawn } from "node:child_process";
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
@@ -18,10 +18,10 @@ import {
   temporaryDirectory,
 } from "../harness/process.ts";
 
-/** The runbook's hosts are 10.10.1.10 to 12; these are on this machine alone. */
+/** The runbook's hosts are 10.10.1.10 to 12; these loopback addresses stand in for them. */
 const NET = "127.10.1.";
 const RUNBOOK_NET = "10.10.1.";
-/** The etcdctl that its outputs come from. */
+/** The etcdctl version that produced the runbook's output. */
 const COMPAT = "3.2";
 const READY_MS_MAX = 30_000;
 
@@ -63,7 +63,7 @@ export class WireNode {
     return `https://${this.host}:${this.#ports.client}`;
   }
 
-  /** Only the first node can also listen where the runbook's scripts ask, 127.0.0.1. */
+  /** The runbook's scripts connect to 127.0.0.1, where only the first node can listen. */
   get localUrl(): string {
     return `https://127.0.0.1:${this.#ports.client}`;
   }
@@ -94,7 +94,7 @@ export class WireNode {
     return this.#server !== undefined && !this.#server.hasExited;
   }
 
-  /** Until its log says that it serves. */
+  /** Waits for the ready line in its log. */
   async untilReady(): Promise<void> {
     const { server } = this;
     await poll(
@@ -112,7 +112,7 @@ export class WireNode {
     return this.server.stop();
   }
 
-  /** A line of the runbook in this node's shell; paths and addresses are put in place. */
+  /** Runs a runbook line in this node's shell, substituting local paths and addresses. */
   async type(line: string): Promise<CommandResult> {
     const words = line
       .replaceAll("/var/lib/etcd", this.dataDirectory)
@@ -130,7 +130,7 @@ export class WireNode {
       .replaceAll(`:${this.#ports.peer}`, ":2380");
   }
 
-  /** The scripts as the runbook has them, but for where the certificates are. */
+  /** Writes the runbook's scripts, with the certificate paths changed. */
   #writeTools({ ca, cert, key }: { ca: string; cert: string; key: string }): void {
     mkdirSync(this.#bin, { recursive: true });
     const { program, args } = holdfastCommand();

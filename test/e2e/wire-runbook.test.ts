@@ -1,7 +1,7 @@
 /**
- * The runbook of Wire's etcd, word for word, on three members of Holdfast: what is typed is what
- * the page says, and what is printed is what the page shows. A member that went back in time is
- * removed, added, wiped and started; before that, all are restarted one by one under load.
+ * Runs Wire's etcd runbook verbatim on three Holdfast members, and compares the output with the
+ * runbook's. All members are restarted in turn under load; then one, as after a disk rollback, is
+ * removed, added, wiped and started.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -20,7 +20,7 @@ cURL Command: curl -X GET https://127.0.0.1:2379/v2/members
 class Runbook {
   readonly nodes: readonly WireNode[];
   readonly pki: Pki;
-  /** Ids as they came to be, and as they are shown. */
+  /** Actual ID -> placeholder in the output. */
   readonly #ids = new Map<string, string>();
 
   private constructor(nodes: readonly WireNode[], pki: Pki) {
@@ -60,7 +60,7 @@ class Runbook {
     return this.nodes[index] as WireNode;
   }
 
-  /** From now on this id is shown so. */
+  /** Shows this ID as `name` from now on. */
   call(id: string, name: string): void {
     this.#ids.set(id, name);
   }
@@ -69,9 +69,9 @@ class Runbook {
     return [...this.#ids].find(([, known]) => known === name)?.[0] ?? "";
   }
 
-  /** With ids as names, and members, whose order their ids decide, in that of their names. */
+  /** Replaces IDs with placeholders, and sorts member lines by name instead of by ID. */
   show(text: string): string {
-    // Ids are filled up to 16 places with blanks (%16x), so one that begins with a zero has more.
+    // IDs are padded to 16 characters (%16x), so a small one is preceded by extra spaces.
     let shown = text.replace(/(Member|cluster) +(?=[0-9a-f]+\b)/g, "$1 ");
     for (const [id, name] of this.#ids) shown = shown.replaceAll(id, name);
     const member = /^(?:failed to check .*\n)*(?:member )?(<etcd_\d>).*\n/gm;
@@ -81,7 +81,7 @@ class Runbook {
     return shown.replaceAll(member, () => sorted.shift()?.[0] ?? "");
   }
 
-  /** What a line of the runbook prints on a node, errors and all. */
+  /** Runs a runbook line on a node, and returns its stdout and stderr. */
   async print(index: number, line: string): Promise<string> {
     const { stdout } = await this.node(index).type(`${line} 2>&1`);
     return this.show(stdout);
@@ -105,8 +105,8 @@ class Runbook {
   }
 
   /**
-   * The same, typed again until all members have been connected for five seconds: for so long
-   * after a start the members are not changed.
+   * Like `print`, but retries on "unhealthy cluster": membership changes are refused until all
+   * members have been connected for five seconds.
    */
   async printOnceHealthy(index: number, line: string): Promise<string> {
     let text = "";
@@ -121,7 +121,7 @@ class Runbook {
     return text;
   }
 
-  /** What `etcdctl3.sh` says of a change that is not made. */
+  /** The stderr of an `etcdctl3.sh` command that must fail. */
   async refusal(line: string): Promise<string> {
     const { code, stderr } = await this.node(0).type(`etcdctl3.sh ${line}`);
     assert.equal(code, 1, line);
@@ -133,7 +133,7 @@ class Runbook {
   }
 }
 
-/** Puts one key after the other, each until it is acknowledged, and remembers those. */
+/** Puts keys sequentially, retrying each, and records the acknowledged ones. */
 class Writer {
   readonly client: Client;
   readonly acknowledged: string[] = [];
@@ -152,7 +152,7 @@ class Writer {
     }
   }
 
-  /** As a client does that tries again: only what stays refused is an error. */
+  /** Retries like a real client: only a put that keeps failing counts as an error. */
   async #put(key: string): Promise<boolean> {
     const giveUpAt = performance.now() + WAIT_MS;
     for (;;) {
@@ -183,7 +183,7 @@ describe("Wire's runbook", { timeout: 180_000 }, () => {
     await book?.dispose();
   });
 
-  test("how to see cluster health → three healthy members", async () => {
+  test("etcd-health.sh → three healthy members", async () => {
     assert.equal(
       await book.print(0, "etcd-health.sh"),
       `${HEAD}member <etcd_0> is healthy: got healthy result from https://10.10.1.10:2379
@@ -194,7 +194,7 @@ cluster is healthy
     );
   });
 
-  test("health, over TLS → the same lines, and the glance", async () => {
+  test("health over TLS → the same lines, and the summary table", async () => {
     const text = await book.print(0, "etcdctl3.sh health");
     assert.ok(text.includes("\ncluster is healthy\n\nMEMBER "), text);
     for (const name of ["etcd_0", "etcd_1", "etcd_2"]) {
@@ -231,7 +231,7 @@ cluster is healthy
     );
   });
 
-  test("a node that cannot start → the symptoms as shown", async () => {
+  test("etcd-health.sh with a node down → the runbook's output", async () => {
     await book.node(2).stop();
     assert.equal(
       await book.print(0, "etcd-health.sh"),
@@ -244,7 +244,7 @@ cluster is healthy
     );
   });
 
-  test("member remove → the line shown, and two healthy members", async () => {
+  test("member remove → the runbook's output, and two healthy members", async () => {
     const remove = `etcdctl3.sh  member remove ${book.idOf("<etcd_2>")}`;
     const text = await book.printOnceHealthy(0, remove);
     assert.match(text, /^Member <etcd_2> removed from cluster [0-9a-f]+\n$/);
@@ -258,7 +258,7 @@ cluster is healthy
     );
   });
 
-  test("the URL of another member → refused in etcd's words", async () => {
+  test("member add with another member's URL → etcd's error message", async () => {
     const taken = "etcdctl3.sh member add etcd_2 --peer-urls https://10.10.1.11:2380";
     assert.equal(
       await book.printOnceHealthy(0, taken),
@@ -295,7 +295,7 @@ ETCD_INITIAL_CLUSTER_STATE="existing"
     );
   });
 
-  test("changes that an unstarted member forbids → refused in etcd's words", async () => {
+  test("member add and remove while a member is unstarted → etcd's error message", async () => {
     const few = "etcdserver: re-configuration failed due to not enough started members";
     const add = "member add etcd_3 --peer-urls https://10.10.1.13:2380";
     assert.equal(await book.refusal(add), `Error: ${few}\n`);
