@@ -5,7 +5,7 @@ import { PROPOSALS_MAX } from "../../src/member/limits.ts";
 import { emptyPutRequest } from "../../src/wire/index.ts";
 import { Service } from "./harness.ts";
 
-test("service: a full queue → too many requests; what waits is answered, and then more is taken (FR-10)", async () => {
+test("service: a full proposal queue → too many requests; queued proposals complete, and new ones are then accepted (FR-10)", async () => {
   const service = await Service.open();
   let done = 0;
   const refused: EtcdError[] = [];

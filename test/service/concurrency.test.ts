@@ -98,7 +98,7 @@ test("lock: a waiter that gives up leaves the queue, and the next keeps waiting"
   assert.equal(await heldKey(third), "n/3");
 });
 
-test("lock and campaign: a waiter whose lease ends → is told while the holder still holds", async () => {
+test("lock and campaign: a waiter's lease is revoked → its call fails while the lock is still held", async () => {
   const service = await withLeases(1n, 2n, 3n);
   await lock(service, 1n);
   const waiters = [await lock(service, 2n), await campaign(service, 3n, "v")];
@@ -175,7 +175,7 @@ test("lock: without a lease it is held for 60 seconds", async () => {
   assert.deepEqual(await queueOf(service), []);
 });
 
-test("lock: a stopping member sends waiters elsewhere", async () => {
+test("lock: a stopping member ends waiting calls with Unavailable", async () => {
   const service = await withLeases(1n, 2n);
   await lock(service, 1n);
   const waiter = await lock(service, 2n);

@@ -1,7 +1,7 @@
 /**
- * A whole member behind its client port in one process: simulated disk, store in memory, time that
- * the test moves, and a gRPC client of ours on the other end of a connection in memory. The same
- * code as in production from the bytes of a request to the bytes of the log and back.
+ * A whole member in one process, with a simulated disk, an in-memory store, manual time, and
+ * Holdfast's gRPC client on an in-memory connection. It runs production code from the bytes of a
+ * request to the bytes of the log and back.
  */
 import { MemoryBackend, MemoryMedium } from "../../src/backend/index.ts";
 import { Prng } from "../../src/base/index.ts";
@@ -89,7 +89,7 @@ async function versionDecided(member: RaftMember, timers: Timers): Promise<void>
   }
 }
 
-/** Turns of the loop after which a test that still waits is hung. */
+/** Event loop iterations after which a test that still waits counts as hung. */
 const ROUNDS_MAX = 20_000;
 
 export type Answer =
@@ -186,7 +186,7 @@ export class Service {
     this.client = group.open(this.#ends[0], { authority: "localhost:2379" });
   }
 
-  /** On their way to the client. */
+  /** Bytes that the server has sent and the client has not yet received. */
   get sentBytes(): number {
     return this.#ends[1].bufferedBytes;
   }
@@ -199,13 +199,13 @@ export class Service {
     await this.#start();
   }
 
-  /** An orderly stop and a new start. */
+  /** Stops gracefully and starts again. */
   async restart(): Promise<void> {
     await this.until(this.member.close());
     await this.#start();
   }
 
-  /** One turn: what was put off runs, bytes travel both ways, promises settle. */
+  /** One event loop iteration: runs deferred work, delivers bytes both ways, settles promises. */
   async round(): Promise<void> {
     this.time.turn();
     this.#ends?.[0].deliver();
@@ -213,7 +213,7 @@ export class Service {
     await new Promise((resolve) => setImmediate(resolve));
   }
 
-  /** Goes round until the promise settles. */
+  /** Runs rounds until the promise settles. */
   async until<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false;
     const settled = promise.finally(() => {
@@ -232,7 +232,7 @@ export class Service {
     throw new Error("nothing happens any more, and what the test waits for did not");
   }
 
-  /** Moves time on in small steps, with turns between them. */
+  /** Advances time in small steps, with rounds between them. */
   async pass(ms: number): Promise<void> {
     const stepMs = 50;
     for (let passed = 0; passed < ms; passed += stepMs) {
@@ -284,7 +284,7 @@ export function range(request: Partial<RangeRequest>): Buffer {
   return marshal(encodeRangeRequest, { ...emptyRangeRequest(), ...request });
 }
 
-/** A streaming call and all that came of it. */
+/** A streaming call, with its received messages and final status. */
 export class StreamRecord {
   readonly call: ClientCall;
   readonly messages: Buffer[] = [];

@@ -40,8 +40,8 @@ async function withKeys(count: number, valueBytes = 4): Promise<Service> {
   return service;
 }
 
-// A leader's client waited until the next batch of others had been proposed, too.
-test("put: applied → its answer is sent before anything else of the turn", async () => {
+// Regression: a response on the leader waited until the next batch had been proposed too.
+test("put: the response is sent as soon as its batch is applied, before other work", async () => {
   const service = await Service.open();
   const sent: [before: number, after: number][] = [];
   service.member.onBatchApplied(() => {
@@ -116,7 +116,7 @@ test("service: a request over the limit is refused, and the next one served (FR-
   bytesOf(await service.put({ key: "a", value: big.subarray(0, 1_500_000) }));
 });
 
-test("service: a request that is no message ends its call alone", async () => {
+test("service: a malformed request fails only its own call", async () => {
   const service = await Service.open();
   const answer = await service.call("/etcdserverpb.KV/Put", Buffer.from([0x0a, 0xff]));
   assert.equal(answer.code, Code.INTERNAL);
@@ -171,7 +171,7 @@ test("service: a range of many megabytes is one message, equal to what was store
   assert.deepEqual([limited.kvs.length, limited.more, limited.count], [50, true, 60]);
 });
 
-// Some are held whole, some in part, and the last ones find the shared allowance used up.
+// Some responses are buffered whole, some in part, and the last find the shared budget used up.
 test("service: many large ranges at once, of any limit and order → each is exact", async () => {
   const service = await withKeys(1_300, 5_000);
   const all = Array.from({ length: 1_300 }, (_, at) => `k${String(at).padStart(5, "0")}`);
@@ -190,7 +190,7 @@ test("service: many large ranges at once, of any limit and order → each is exa
   }
 });
 
-test("service: a large range is of one revision, whatever is written meanwhile", async () => {
+test("service: a large range reads one revision, despite concurrent writes", async () => {
   const service = await withKeys(40, 50_000);
   const reading = service.range({ key: "k", rangeEnd: "l" });
   const writing = service.put({ key: "k00039", value: value("new") });
@@ -235,7 +235,7 @@ test("service: a transaction that only reads makes no entry and no revision (TX-
   assert.equal(service.member.status().raftIndex, before);
 });
 
-test("service: compaction, and what it takes away (CP-01, CP-02, CP-07)", async () => {
+test("service: compaction makes older revisions unreadable, and rejects compacted and future ones (CP-01, CP-02, CP-07)", async () => {
   const service = await withKeys(5);
   const compact = (revision: number, physical = false) =>
     service.call(
@@ -295,7 +295,7 @@ test("range stream: the chunks merged equal the unary answer (RS-01, RS-03, RS-0
   assert.equal(chunks.at(-1)?.revision, unary.revision);
 });
 
-test("range stream: a limit leaves more, and count tells how many there are (RS-05)", async () => {
+test("range stream: with a limit, the last chunk has more and the total count (RS-05)", async () => {
   const service = await withKeys(50);
   const { chunks } = await streamed(service, { key: "k", rangeEnd: "l", limit: 25 });
   assert.equal(chunks.flatMap((chunk) => chunk.kvs).length, 25);
@@ -316,7 +316,7 @@ test("range stream: count only and an empty range are one message (RS-06, RS-09)
   assert.equal(negative.chunks.flatMap((chunk) => chunk.kvs).length, 5);
 });
 
-test("range stream: sorting and filters are refused in so many words (RS-01)", async () => {
+test("range stream: sort orders and revision filters are refused with etcd's messages (RS-01)", async () => {
   const service = await withKeys(1);
   const sorted = await streamed(service, { key: "k", rangeEnd: "l", sortTarget: 3, sortOrder: 1 });
   assert.deepEqual(sorted.end, {
@@ -361,7 +361,7 @@ test("service: NOSPACE is raised at the quota, stops puts and lets deletes pass 
   assert.ok(put({ key: "x" }).length > 0);
 });
 
-test("service: calls are counted by the client's API version, one that is no text is refused (FR-22)", async () => {
+test("service: calls are counted by client-api-version, and invalid UTF-8 in it is refused (FR-22)", async () => {
   const service = await Service.open();
   const call = (metadata: string[]) =>
     service.until(
@@ -378,7 +378,7 @@ test("service: calls are counted by the client's API version, one that is no tex
   assert.deepEqual(counts.sort(), ["unary 3.7: 2", "unary unknown: 1"]);
 });
 
-test("service: keys_only has the lease before 3.7, one key and many (KV-06, DV-05)", async () => {
+test("service: keys_only includes the lease before 3.7, for a single key and a range (KV-06, DV-05)", async () => {
   for (const keysOnlyWithLease of [true, false]) {
     const service = await Service.open({ settings: { keysOnlyWithLease } });
     const grant = marshal(encodeLeaseGrantRequest, { id: 5n, ttlSeconds: 60 });

@@ -11,7 +11,7 @@ import { Service } from "./harness.ts";
 
 const CALLS = 40;
 
-/** 8 MB: for all calls at once more than a connection may hold for its client. */
+/** Stores 8 MB, so that the responses of all calls together exceed a connection's buffer limit. */
 async function withKeys(): Promise<Service> {
   const service = await Service.open();
   const value = Buffer.alloc(1_000_000, "v");
@@ -19,7 +19,7 @@ async function withKeys(): Promise<Service> {
   return service;
 }
 
-// The connection was closed with all calls on it; so it was again after the client had redialled.
+// Regression: the connection was closed with all its calls, and again after each reconnect.
 test("service: many watch streams of one connection see one large change → each gets it", async () => {
   const service = await withKeys();
   const watch = { progressNotify: false, filters: [], watchId: 0, fragment: false, prevKv: true };

@@ -84,7 +84,7 @@ test("lease service: revoke deletes the keys in one revision (LE-03)", async () 
   assert.equal(again.code, Code.NOT_FOUND);
 });
 
-test("lease service: one that is not renewed expires with its keys, not before (LE-08)", async () => {
+test("lease service: a lease that is not renewed expires with its keys, and not early (LE-08)", async () => {
   const service = await Service.open();
   await grant(service, 5n, 10);
   await service.put({ key: "k", lease: 5n });
@@ -124,7 +124,7 @@ test("lease service: time to live, granted TTL and keys (LE-05, LE-11)", async (
   assert.deepEqual(await timeToLive(service, 99n), { ttl: -1, granted: 0, keys: [] });
 });
 
-test("lease service: the list has all, the one that expires first in front (LE-06)", async () => {
+test("lease service: the list has all leases, in order of expiry (LE-06)", async () => {
   const service = await Service.open();
   await grant(service, 1n, 300);
   await grant(service, 2n, 100);
@@ -151,7 +151,7 @@ test("lease service: a restart keeps keys and remaining time, after a crash too 
   assert.equal(await count(service, "k"), 0);
 });
 
-test("lease service: a renewal is not forgotten by a crash right after it (LE-04)", async () => {
+test("lease service: a renewal survives a crash right after it (LE-04)", async () => {
   const service = await Service.open();
   await grant(service, 5n, 100);
   await service.pass(80_000);

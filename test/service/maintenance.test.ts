@@ -67,7 +67,7 @@ test("maintenance service: alarms are raised, listed, seen in status, disarmed (
   assert.equal((await service.put({ key: "k" })).code, Code.OK);
 });
 
-test("maintenance service: an unknown alarm action or type is refused, nobody dies (DV-01)", async () => {
+test("maintenance service: an unknown alarm action or type is refused, and the member keeps running (DV-01)", async () => {
   // etcd 3.4 to 3.7 dereferences nil for {"action":99}: the member that got the call exits.
   const service = await Service.open();
   for (const bytes of [alarmRequest(99, 1), alarmRequest(1, 9), alarmRequest(-1, 0)]) {
@@ -88,7 +88,7 @@ test("maintenance service: a corrupt alarm stops writes with DataLoss, not reads
   assert.equal((await service.range({ key: "k" })).code, Code.OK);
 });
 
-test("maintenance service: hash and hash of the keys answer, refusals for other times (MA-05, MA-06)", async () => {
+test("maintenance service: Hash and HashKV depend on the data, and a future revision is refused (MA-05, MA-06)", async () => {
   const service = await Service.open();
   for (let at = 0; at < 5; at += 1) await service.put({ key: `k${at}` });
   const hash = async () =>
@@ -162,7 +162,7 @@ test("cluster service: the list has this member, started, with its ids (CL-07, C
   }
 });
 
-test("health service: check, list, watch and what they say at a stop (HE-01)", async () => {
+test("health service: Check, List and Watch report SERVING, and Watch reports NOT_SERVING at shutdown (HE-01)", async () => {
   const service = await Service.open();
   const check = (name: string) =>
     service.call(

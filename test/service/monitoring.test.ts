@@ -104,7 +104,7 @@ test("gateway: /livez and /readyz, alone, verbose and with exclusions (HT-04, HT
   assert.equal((await get("/livez")).status, 200);
 });
 
-test("gateway: a read meets a damaged record → DataLoss, a CORRUPT alarm, once, and /health tells (HT-01, MA-02)", async () => {
+test("gateway: a read hits a corrupt record → DataLoss, one CORRUPT alarm, and /health reports it (HT-01, MA-02)", async () => {
   const { get, alarm, service } = await setUp();
   await service.put({ key: "bad" });
   await service.put({ key: "good" });
@@ -125,7 +125,7 @@ test("gateway: a read meets a damaged record → DataLoss, a CORRUPT alarm, once
   assert.equal((await service.range({ key: "good" })).code, Code.OK);
   assert.deepEqual(await service.put({ key: "good" }), refused);
   assert.equal(service.fatal.length, 0);
-  // Whoever disarms it without a repair is told again.
+  // An alarm that is disarmed without a repair is raised again.
   await alarm(2, 2);
   assert.deepEqual(answer(await get("/health"))[0], 200);
   assert.deepEqual(await service.range({ key: "bad" }), refused);
@@ -209,7 +209,7 @@ test("gateway: the metrics port has the health pages and no more (HT-11)", async
   assert.equal((await getMetrics("/version")).status, 404);
 });
 
-test("gateway: what is not there and what is not asked for with GET (HT-01)", async () => {
+test("gateway: an unknown path → 404; a method other than GET → 405 (HT-01)", async () => {
   const { get } = await setUp();
   assert.equal((await get("/nothing")).status, 404);
   const refused = await get("/health", "POST");

@@ -1,7 +1,7 @@
 /**
- * Nothing is learned without permission: two stores that differ only where the caller may not read
- * give it the same responses. docs/operating/auth.md lists what a user may learn all the same, and
- * the stores agree in that.
+ * No information leaks without permission: two stores that differ only in what the caller may not
+ * read must give it the same responses. docs/operating/auth.md lists what a user can still learn;
+ * the stores are equal in that.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ import { randomRequest, REQUEST_BYTES_MAX, TXN, VALUES } from "./random-requests
 
 const SEED = numberFromEnv("SEED", 1);
 const STEPS = numberFromEnv("DIFF_RUNS", 900);
-/** Event-loop iterations after which a stream, or a call that waits for a lock, has said all. */
+/** Event-loop iterations after which a stream or a blocked lock call has sent all that it will. */
 const ROUNDS = 40;
 const QUOTA_BYTES = 64 * 1024;
 const WITH_KEYS = /\.(KV|Watch|Lease|Lock|Election)\//;
@@ -121,9 +121,9 @@ async function compare(
   return [...statuses].join("\n");
 }
 
-test("non-interference: a stranger, any method → the same responses from different stores", async () => {
+test("non-interference: an anonymous client, any method → the same responses from different stores", async () => {
   const stores = [await openStore(0, QUOTA_BYTES), await openStore(1, QUOTA_BYTES)] as const;
-  // A stranger may not even learn the leases, or that one store is close to its quota.
+  // An anonymous client must not even learn the leases, or that a store is close to its quota.
   await stores[1].must(request(METHODS.leaseRevoke, { id: 8n }));
   for (let at = 0; at < 6; at += 1) await stores[1].must(put(`pub/${at}`, "v".repeat(9_000)));
   const seen = await compare(stores, STEPS, (_, isForged) => (isForged ? "forged.1" : undefined));

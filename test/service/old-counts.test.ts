@@ -16,8 +16,8 @@ async function txn(service: Service, success: RequestOp[]): Promise<void> {
   await service.ok("/etcdserverpb.KV/Txn", request);
 }
 
-// With a million keys a member said nothing for 3 to 5 s, and a leader lost its lead.
-test("service: many counts of the past in one transaction → the loop turns between them", async () => {
+// Regression: with a million keys the member was silent for 3 to 5 s, and lost leadership.
+test("service: a transaction with many counts at an old revision → yields to the event loop between them", async () => {
   const service = await Service.open();
   const write = async (value: string): Promise<void> => {
     for (let lo = 0; lo < 10 * OPS; lo += OPS) {

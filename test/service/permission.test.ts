@@ -1,4 +1,4 @@
-/** Permission comes first: what a caller without it cannot make a member do, and what is logged. */
+/** Permission is checked first: unauthorized requests have no effect, and rejections are logged. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LogFields, Logger } from "../../src/io/index.ts";
@@ -18,7 +18,7 @@ import { nestedTxn, TXN } from "./random-requests.ts";
 
 const key = Buffer.from("secret");
 
-test("permission: writes without it → no log entry, and no alarm from the quota", async () => {
+test("permission: unauthorized writes → no log entry, and no quota alarm", async () => {
   const store = await GuardedStore.open({ settings: { quotaBytes: 64 * 1024 } });
   const { member } = store.service;
   // The leader records that authentication is in use.
@@ -51,7 +51,7 @@ test("permission: the member applies a grant while it catches up → the write i
   assert.equal(write.status, "OK");
 });
 
-test("txn: nested as deep as validation allows → applied, and the same for a stranger (TX-02)", async () => {
+test("txn: nested as deep as validation allows → applied, also for an anonymous client (TX-02)", async () => {
   const store = await GuardedStore.open();
   const deepest = { path: TXN, bytes: nestedTxn(128) };
   const applied = await store.must(deepest);

@@ -96,8 +96,8 @@ test("watch service: ids, cancels and refusals (WA-03, WA-04, WA-08)", async () 
 });
 
 /**
- * Clients choose ids from all of int64, at random for instance. Beyond 2^53 they came back rounded:
- * the client knew none of them, and the second of two neighbours was refused as a duplicate.
+ * Clients may choose any int64 as an ID, for example at random. Regression: IDs beyond 2^53 came
+ * back rounded, so the client recognized none, and the second of two adjacent IDs was a duplicate.
  */
 test("watch service: ids beyond 2^53 → each comes back as it was chosen, and is cancelled by it (WA-04)", async () => {
   const service = await Service.open();
@@ -139,7 +139,7 @@ test("watch service: prev_kv and filters (WA-09, WA-11)", async () => {
   assert.deepEqual([key, value.length, version], ["k", 0, 0]);
 });
 
-test("watch service: progress asked for is answered with id -1 (WA-13, DV-07)", async () => {
+test("watch service: a progress request is answered with id -1 (WA-13, DV-07)", async () => {
   const service = await Service.open();
   const stream = service.stream(PATH);
   create(stream, { key: "k" });
@@ -164,7 +164,7 @@ test("watch service: progress notifications come when nothing else does (WA-12)"
   assert.deepEqual([watchId, header.revision, events.length], [0, 2, 0]);
 });
 
-test("watch service: a message that is none of the three is passed over (WA-18)", async () => {
+test("watch service: a request that is not create, cancel or progress is ignored (WA-18)", async () => {
   const service = await Service.open();
   const stream = service.stream(PATH);
   stream.send(Buffer.alloc(0));
@@ -184,7 +184,7 @@ test("watch service: a stop of the member ends the stream with Unavailable (WA-1
   });
 });
 
-test("watch service: a reader that stops costs no memory and loses nothing", async () => {
+test("watch service: a client that stops reading becomes a slow watcher and loses no events", async () => {
   const service = await Service.open();
   const stream = service.stream(PATH);
   create(stream, { key: "k", rangeEnd: "l" });
@@ -205,8 +205,8 @@ test("watch service: a reader that stops costs no memory and loses nothing", asy
   );
 });
 
-test("watch service: asked for more between two fragments → answered after the last one (WA-14)", async () => {
-  // etcd's client drops a response of which it sees the beginning and then something else.
+test("watch service: a create request between two fragments → answered after the last fragment (WA-14)", async () => {
+  // etcd's client drops a fragmented response if another response arrives in the middle of it.
   const service = await Service.open();
   const value = Buffer.alloc(1_000_000);
   for (let at = 0; at < 8; at += 1) await service.put({ key: `k${at}`, value });
