@@ -1,4 +1,4 @@
-/** TLS and users: what connections of the client library show, check and renew. */
+/** TLS and authentication in the client library: certificates, verification and token renewal. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { before, describe, test } from "node:test";
@@ -18,7 +18,7 @@ async function failureOf(client: Client): Promise<string> {
 }
 
 function tlsScenario(kind: Kind): void {
-  test(`${kind}: TLS with a client certificate; refused without, and with others`, async () => {
+  test(`${kind}: TLS connects with a client certificate; a missing certificate or CA, or a wrong server name, fails`, async () => {
     const pki = new Pki();
     const [server, client] = [pki.issue("server"), pki.issue("client")];
     const flags = [
@@ -82,7 +82,7 @@ describe("client library with users", { skip: !hasEtcd() && "etcd is not install
     }
   });
 
-  test("etcd: a user is logged in, refused and allowed; tokens are renewed", async () => {
+  test("etcd: the client logs in, gets auth errors, and renews its token after a server restart", async () => {
     const client = connect({ endpoints: [server.address], user, timeoutMs: 30_000 });
     const guest = connect({
       endpoints: [server.address],
@@ -102,7 +102,7 @@ describe("client library with users", { skip: !hasEtcd() && "etcd is not install
       nobody.close();
       const watch = client.watch("k");
       await watch.created;
-      // Its tokens live in memory: a server that was started again knows none of them.
+      // etcd keeps tokens in memory, so a restart invalidates all of them.
       const { ports, dataDirectory } = server;
       await server.kill();
       server = await start("etcd", { ports, dataDirectory });

@@ -35,7 +35,7 @@ async function open(t: TestContext) {
     end,
     settle: () => service.pass(500),
     queued: async () => (await end(client.kv.get("n/", { prefix: true }))).count,
-    /** The next transaction times out. The result sends it after all; `isApplied` does so first. */
+    /** Times out the next txn (after its commit if `isApplied`). The result delivers it late. */
     delayNext: (isApplied = false): (() => Promise<unknown>) => {
       let late: TxnParts | undefined;
       const timeOut = async (txn: TxnParts, options: UnaryOptions = {}) => {

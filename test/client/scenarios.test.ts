@@ -1,6 +1,6 @@
 /**
- * The client library against clusters of processes, the same scenarios on Holdfast and on real
- * etcd: what it promises must not depend on whose server it is.
+ * Runs the same client library scenarios against process clusters of Holdfast and of etcd: the
+ * library's guarantees must hold with either server.
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
@@ -78,7 +78,7 @@ function scenarios(kind: Kind): void {
     assert.equal(text(gone.prevKvs[2]?.value), "r/c");
   });
 
-  test(`${kind}: refusals are etcd's, with code, text and endpoint (KV-02)`, async () => {
+  test(`${kind}: errors carry etcd's code and message, and the endpoint (KV-02)`, async () => {
     const future = client.kv.get("a", { revision: 1_000_000 });
     await assert.rejects(future, (error: unknown) => {
       assert.ok(error instanceof ClientError);
@@ -91,7 +91,7 @@ function scenarios(kind: Kind): void {
     await assert.rejects(client.kv.put("", "x"), (error) => isRefusal(error, "EmptyKey"));
   });
 
-  test(`${kind}: a transaction takes the branch its compares say, nested too (TX-01)`, async () => {
+  test(`${kind}: a transaction takes the branch that its compares select, also when nested (TX-01)`, async () => {
     const build = () =>
       client.kv
         .txn()
@@ -117,7 +117,7 @@ function scenarios(kind: Kind): void {
     assert.equal(removed.deleteRange.deleted, 1);
   });
 
-  test(`${kind}: behind a namespace keys are whole, outside they are not seen`, async () => {
+  test(`${kind}: a namespace prefixes keys transparently and hides the keys outside it`, async () => {
     const inner = connect({ endpoints: cluster.addresses, namespace: "ns/" });
     try {
       await client.kv.put("outside", "1");
@@ -184,11 +184,11 @@ function scenarios(kind: Kind): void {
     synced.close();
   });
 
-  test(`${kind}: a watch from a compacted revision says up to where (WA-06)`, async () => {
+  test(`${kind}: a watch from a compacted revision fails with the compact revision (WA-06)`, async () => {
     await client.kv.put("old", "1");
     const { header } = await client.kv.put("old", "2");
     await client.kv.compact(header.revision);
-    // A member that had not compacted yet when it is asked would serve the watch, and rightly.
+    // Wait for every member: one that has not compacted yet may legitimately serve the watch.
     for (const endpoint of client.endpoints) {
       const one = connect({ endpoints: [endpoint] });
       await poll(`${endpoint} has compacted`, async () => {
@@ -210,7 +210,7 @@ function scenarios(kind: Kind): void {
     );
   });
 
-  test(`${kind}: filters, prevKv and refused spans of a watch (WA-03, WA-09, WA-11)`, async () => {
+  test(`${kind}: a watch honors filters and prevKv, and rejects an empty range (WA-03, WA-09, WA-11)`, async () => {
     const watch = client.watch("f", { filters: ["noPut"], prevKv: true });
     await watch.created;
     await client.kv.put("f", "before");
@@ -239,7 +239,7 @@ function scenarios(kind: Kind): void {
       names,
       Array.from({ length: 40 }, (_, count) => `s/${count}`),
     );
-    // An answer of more than a request's size comes in fragments, put together again.
+    // A response above the request size limit arrives in fragments, which the client joins.
     const from = late[0]?.events[0]?.kv.modRevision ?? 0;
     const again = await take(
       client.watch("s/", { prefix: true, startRevision: from }),
@@ -251,7 +251,7 @@ function scenarios(kind: Kind): void {
     );
   });
 
-  test(`${kind}: a lease is renewed, is lost when it is revoked (LE-04)`, async () => {
+  test(`${kind}: a session's lease is renewed, and reported lost once it is revoked (LE-04)`, async () => {
     const session = await client.session({ ttlSeconds: 2 });
     await client.kv.put("leased", "1", { lease: session.lease });
     const renewed = new Promise((resolve) => {
@@ -279,7 +279,7 @@ function scenarios(kind: Kind): void {
     });
   });
 
-  test(`${kind}: one holder of a lock at a time, etcdctl's among them (HE-02)`, async () => {
+  test(`${kind}: a lock has one holder at a time, also when etcdctl contends for it (HE-02)`, async () => {
     const one = await client.session({ ttlSeconds: 10 });
     const two = await client.session({ ttlSeconds: 10 });
     const lock = await client.lock("work", one);
@@ -315,7 +315,7 @@ function scenarios(kind: Kind): void {
     await Promise.all([one.close(), two.close()]);
   });
 
-  test(`${kind}: a lock that waits ends when its session is lost`, async () => {
+  test(`${kind}: a pending lock call fails when its session is lost`, async () => {
     const one = await client.session({ ttlSeconds: 3 });
     const two = await client.session({ ttlSeconds: 3 });
     await client.lock("ends", one);
@@ -357,7 +357,7 @@ function scenarios(kind: Kind): void {
     await Promise.all([one.close(), two.close()]);
   });
 
-  test(`${kind}: members killed under contenders → never two holders of a lock`, async () => {
+  test(`${kind}: a lock never has two holders when the leader is killed under contention`, async () => {
     let holders = 0;
     let turns = 0;
     const revisions: number[] = [];
@@ -388,7 +388,7 @@ function scenarios(kind: Kind): void {
     );
   });
 
-  test(`${kind}: members killed under puts → no gap, nothing twice in any watch (FR-34)`, async () => {
+  test(`${kind}: watches have no gaps or duplicates when members are killed during puts (FR-34)`, async () => {
     const before = await client.kv.get("k");
     const startRevision = before.header.revision + 1;
     const watches = cluster.members.map(() => client.watch("k", { startRevision }));
@@ -403,7 +403,7 @@ function scenarios(kind: Kind): void {
         await client.kv.put("k", value);
         acknowledged.push(value);
       } catch (error) {
-        // What was on its way to a member that died may or may not have been written.
+        // A put in flight to a member that died may or may not have been applied.
         assert.ok(error instanceof ClientError && error.code === 14, String(error));
       }
       await client.kv.get("k");
