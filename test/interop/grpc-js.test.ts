@@ -147,7 +147,7 @@ test("grpc-js client: a deadline and a cancel end the call at the server too (FR
   assert.deepEqual(await cancelled, [true]);
 });
 
-test("grpc-js client: an answer of 20 MB in pieces", async (context) => {
+test("grpc-js client: a 20 MB response that is sent in pieces arrives whole", async (context) => {
   const { authority } = await startServer(context);
   const client = newClient(context, authority, { "grpc.max_receive_message_length": -1 });
   const { response } = await unary(client, "/test.Echo/Big", "20000000");
@@ -195,7 +195,7 @@ test("grpc-js client: a bidirectional stream of large messages, and a half-close
   assert.equal(receivedBytes, 50 * 300_000);
 });
 
-test("grpc-js client: gzip asked for → UNIMPLEMENTED", async (context) => {
+test("grpc-js client: a gzip request to a server without a decompressor → UNIMPLEMENTED", async (context) => {
   const { authority } = await startServer(context);
   const client = newClient(context, authority, { "grpc.default_compression_algorithm": 2 });
   const { status } = await unary(client, "/test.Echo/Unary", "x".repeat(1_000));

@@ -87,7 +87,7 @@ test("node:http2 client: no header table and a window of 1 000 bytes → all is 
   }
 });
 
-test("node:http2 client: a PING is answered, a drain ends the session in order", async (context) => {
+test("node:http2 client: a PING is answered, and a drain closes the session with a graceful GOAWAY", async (context) => {
   const { url, server } = await startServer(context);
   const client = session(context, url);
   await once(client, "remoteSettings");

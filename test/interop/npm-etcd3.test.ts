@@ -5,7 +5,7 @@ import { Etcd3, type IKeyValue } from "etcd3";
 import { Cluster } from "../harness/cluster.ts";
 import { poll, UNDER_TEST } from "../harness/process.ts";
 
-/** What an application does while a member goes and another one takes over. */
+/** Retries a call during a failover, as an application would. */
 async function retried<T>(what: string, call: () => PromiseLike<T>): Promise<T> {
   let answer: { value: T } | undefined;
   await poll(
@@ -14,7 +14,7 @@ async function retried<T>(what: string, call: () => PromiseLike<T>): Promise<T> 
       answer = await call().then(
         (value) => ({ value }),
         (error: unknown) => {
-          // Its own mistakes are TypeErrors; what a member or the way to it says is none.
+          // A TypeError is a programming error; retry only server and network errors.
           if (error instanceof TypeError) throw error;
           return undefined;
         },
@@ -26,7 +26,7 @@ async function retried<T>(what: string, call: () => PromiseLike<T>): Promise<T> 
   return (answer as { value: T }).value;
 }
 
-test("npm etcd3: kv, txn, lease, watch and lock, the leader killed half way → all go on", async () => {
+test("npm etcd3: kv, txn, lease, watch and lock keep working after the leader is killed", async () => {
   const cluster = await Cluster.start(UNDER_TEST, { members: 3 });
   const leader = await cluster.leader();
   const others = cluster.members.filter((member) => member !== leader);

@@ -34,7 +34,7 @@ function psql(query: string): string {
   return `env -C / runuser -u postgres -- psql -h /run/postgresql -p 5432 -Atc '${query}'`;
 }
 
-test("Patroni page: its commands → a primary that outlasts a Holdfast host, and a failover", {
+test("Patroni page: its commands → a primary that survives the loss of a Holdfast host, and a failover", {
   skip: whySkipped(),
 }, async (t) => {
   const boot = await hostNetwork(t);

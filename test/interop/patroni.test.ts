@@ -75,7 +75,7 @@ async function startNode(name: string, directory: string, store: object) {
         async () => (await http(`http://${api}/${role}`).catch(() => undefined))?.status === 200,
         PATIENCE_MS,
       ).catch((error: unknown) => assert.fail(`${String(error)}\n${patroni.stderr.slice(-4_000)}`)),
-    /** As a crash of the machine: the leader key is not given up, and has to expire. */
+    /** Like a machine crash: the leader key is not released, and has to expire. */
     crash: async () => {
       void patroni.end("SIGKILL");
       const pidFile = join(data, "postmaster.pid");
@@ -87,7 +87,7 @@ async function startNode(name: string, directory: string, store: object) {
 }
 
 for (const section of ["etcd3", "etcd"]) {
-  test(`Patroni (${section}): keeps its primary when a member dies, and fails over when that does`, {
+  test(`Patroni (${section}): keeps its primary when a member dies, and fails over when the primary dies`, {
     skip: whySkipped(),
   }, async (t) => {
     const cluster = await Cluster.start("holdfast", { members: 3, flags: ["--enable-v2"] });

@@ -19,7 +19,7 @@ def say(*words):
 
 
 def retried(call):
-    """What an application does while a member goes and another one takes over."""
+    """Retries a call during a failover, as an application would."""
     give_up = time.monotonic() + RETRY_SECONDS
     while True:
         try:
@@ -44,7 +44,7 @@ def watched(client, count, revision):
 
 
 def is_free(client, lock):
-    """What Lock.acquire asks. Its own wait for a lock that is taken fails with Debian's tenacity."""
+    """Runs the check of Lock.acquire, which itself cannot wait with Debian's tenacity."""
     free, _ = client.transaction(
         compare=[client.transactions.create(lock.key) == 0], success=[], failure=[]
     )

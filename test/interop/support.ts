@@ -1,5 +1,5 @@
 /**
- * A server of ours on a real port, and clients of ours, for tests against other implementations.
+ * Holdfast's gRPC server on a real port, and its client, for tests against other implementations.
  */
 import type { TestContext } from "node:test";
 import {
