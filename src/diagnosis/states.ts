@@ -246,7 +246,8 @@ const CLUSTER_STATES = {
     error(
       `${stranger} responds at its address`,
       "clients of that address reach another cluster",
-      "stop the process that does not belong there",
+      "stop the process that does not belong there; if it should be this member, correct its " +
+        "--initial-cluster-token and --initial-cluster, and move its data directory aside",
     ),
   isolated: (_: Facts) =>
     error(

@@ -131,9 +131,17 @@ async function lookAtMember(
     page("/care").then(parseSelfReport, () => undefined),
   ]);
   if (status === undefined) {
+    // A member that has never had a leader serves no gRPC. Its own findings, if any, say more.
+    if (report !== undefined && report.clusterId !== clusterId && report.findings.length === 0) {
+      return lookAtForeignMember(member, `a member of cluster ${report.clusterId.toString(16)}`);
+    }
     return { member, health: checked, status, tlsTrouble, metrics, notReady, report };
   }
-  if (status.header.clusterId !== clusterId) return lookAtForeignMember(member, status);
+  const { header } = status;
+  if (header.clusterId !== clusterId) {
+    const stranger = `member ${header.memberId.toString(16)} of cluster ${header.clusterId.toString(16)}`;
+    return lookAtForeignMember(member, stranger);
+  }
   const look = { member, status, tlsTrouble: undefined, metrics, notReady, report };
   if (checked.verdict !== "unreachable") return { ...look, health: checked };
   if (metrics === undefined) return { ...look, health: healthByStatus(member, status) };
@@ -148,8 +156,7 @@ async function lookAtMember(
 }
 
 /** The responder belongs to another cluster, so its status is discarded. */
-function lookAtForeignMember(member: ClusterMember, { header }: StatusResponse): MemberLook {
-  const stranger = `member ${header.memberId.toString(16)} of cluster ${header.clusterId.toString(16)}`;
+function lookAtForeignMember(member: ClusterMember, stranger: string): MemberLook {
   const line = `member ${member.id.toString(16)} is unreachable: ${stranger} answers in its place\n`;
   return {
     member,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberAlarm, StatusResponse } from "../../client/index.ts";
+import { diagnose } from "../../diagnosis/index.ts";
 import { type Asker, assess, lookAt, tlsHintOf, waitingMembers } from "../../health/index.ts";
 import { changes, glanceText, healthJson } from "./show.ts";
 
@@ -393,4 +394,29 @@ test("waitingMembers: reports members that are running but waiting for a quorum"
     "http://d:1 is running and waiting for a quorum: " +
       "TIME TRAVEL:it was started 3 times; see its log",
   ]);
+});
+
+test("health: a leaderless member of another cluster at a member's address → reported as such", async () => {
+  const withCarePage = async (page: object) => {
+    const asker = askerOf(but("b", { state: "alone" }));
+    const isB = (url: string): boolean => url.startsWith("http://b:");
+    const care = JSON.stringify({ revision: 1, findings: [], ...page });
+    const look = await lookAt({
+      ...asker,
+      // A member serves no gRPC until it has had a leader.
+      status: (url) => (isB(url) ? Promise.reject(new Error("timeout")) : asker.status(url)),
+      get: async (url) => (isB(url) && url.endsWith("/care") ? care : await asker.get(url)),
+    });
+    return assess(look, 7);
+  };
+  const foreign = await withCarePage({ clusterId: "bad" });
+  assert.equal(foreign.answeringVoters, 2);
+  assert.match(
+    foreign.troubles[1] ?? "",
+    /^b: a member of cluster bad responds at its address.*--initial-cluster-token/,
+  );
+  assert.equal(problems(await withCarePage({ clusterId: "9" }))[1], "b: it has no leader");
+  const finding = diagnose("stranded", { name: "b", incarnation: "1" });
+  const explained = await withCarePage({ clusterId: "bad", findings: [finding] });
+  assert.match(explained.troubles[1] ?? "", /--join-incarnation=1/);
 });
