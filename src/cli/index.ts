@@ -22,6 +22,7 @@ export { flagList, groupHelp } from "./help.ts";
 export { formatInitialCluster, parseInitialCluster, parsePeerUrls } from "./initial-cluster.ts";
 export type { Child, CliIo, CliOutput } from "./io.ts";
 export { parseFlags } from "./parse-posix.ts";
+export { warnOfCarriageReturn } from "./password.ts";
 export { processIo, startChild } from "./process-io.ts";
 export type { Command, Entry, Invocation, Program } from "./program.ts";
 export { resolveCommand, runCommand, runProgram, UnknownCommandError } from "./run.ts";

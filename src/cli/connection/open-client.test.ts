@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Flags } from "../flags.ts";
+import type { CliIo } from "../io.ts";
 import { parseFlags } from "../parse-posix.ts";
 import { CONNECTION_FLAGS } from "./flags.ts";
-import { keepaliveOf } from "./open-client.ts";
+import { keepaliveOf, openClient } from "./open-client.ts";
 
 test("CT keepalive: less than servers allow → 10 s, as grpc-go makes of it (FR-05)", () => {
   // The 2 s of --keepalive-time were taken as they are: a silent watch was cut off after 8 s.
@@ -15,4 +16,21 @@ test("CT keepalive: less than servers allow → 10 s, as grpc-go makes of it (FR
   assert.deepEqual(probed(), { timeMs: 10_000, timeoutMs: 6_000 });
   assert.equal(probed("--keepalive-time=9s").timeMs, 10_000);
   assert.equal(probed("--keepalive-time=30s").timeMs, 30_000);
+});
+
+test("openClient: a password that ends with a carriage return → a warning without it", async () => {
+  const stderrOf = async (...words: string[]): Promise<string> => {
+    const flags = new Flags(CONNECTION_FLAGS);
+    parseFlags(words, flags);
+    let written = "";
+    const io = { stderr: (text: string) => void (written += text) } as CliIo;
+    (await openClient(flags, io)).close();
+    return written;
+  };
+  assert.equal(await stderrOf("--user=ann:secret"), "");
+  for (const words of [["--user=ann:secret\r"], ["--user=ann", "--password=secret\r"]]) {
+    const written = await stderrOf(...words);
+    assert.match(written, /^Warning: the password ends with a carriage return/);
+    assert.doesNotMatch(written, /secret/);
+  }
 });

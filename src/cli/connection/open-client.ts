@@ -5,6 +5,7 @@ import { type Client, type ClientOptions, connect, type TlsOptions } from "../..
 import { CliError, Exit } from "../exit.ts";
 import type { Flags } from "../flags.ts";
 import type { CliIo } from "../io.ts";
+import { warnOfCarriageReturn } from "../password.ts";
 
 /**
  * grpc-go raises shorter keepalive times to this. Servers disconnect a client that pings more often
@@ -23,6 +24,7 @@ export async function openClient(
   const endpoints = await endpointsOf(flags, io);
   const tls = tlsOf(flags, endpoints);
   const user = await userOf(flags, io);
+  if (user !== undefined) warnOfCarriageReturn(user.password, io);
   const token = flags.text("auth-jwt-token");
   const orDefault = (count: number): number | undefined => (count > 0 ? count : undefined);
   return connect({

@@ -2,7 +2,14 @@
 import { AUTH } from "../auth/methods.ts";
 import { askNewPassword, emptyPassword } from "../auth/new-password.ts";
 import { printDone, printRole, printUser, printUsers } from "../auth/print.ts";
-import { CliError, Exit, type FlagSpec, switchFlag, textFlag } from "../../cli/index.ts";
+import {
+  CliError,
+  Exit,
+  type FlagSpec,
+  switchFlag,
+  textFlag,
+  warnOfCarriageReturn,
+} from "../../cli/index.ts";
 import type { Command } from "../command.ts";
 
 const INTERACTIVE: FlagSpec = {
@@ -41,6 +48,7 @@ export const userAdd: Command = {
     if (noPassword && said !== "") {
       context.err("Warning: --new-user-password is ignored because of --no-password\n");
     }
+    if (!noPassword) warnOfCarriageReturn(password, context.io);
     const client = await context.client();
     const { timeoutMs } = context;
     const request = { name, password, noPassword };

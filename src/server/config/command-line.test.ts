@@ -142,3 +142,13 @@ test("readEnvironment: variables of older etcd versions → reported as unknown,
   assert.deepEqual(warned, []);
   assert.deepEqual(names, ["compat", "experimental-max-learners", "proxy"]);
 });
+
+test("readEnvironment: a value that ends with a carriage return → kept, with a warning", () => {
+  const warned: string[] = [];
+  const settings: Settings = new Map();
+  const environment = { ETCD_DATA_DIR: "/data\r", ETCD_NAME: "a" };
+  readEnvironment(environment, settings, (message, key) => warned.push(`${key}: ${message}`));
+  assert.equal(settings.get("data-dir"), "/data\r");
+  assert.equal(warned.length, 1);
+  assert.match(warned[0] ?? "", /^ETCD_DATA_DIR: .*carriage return.*LF line ends/);
+});

@@ -119,6 +119,10 @@ export function variableOf(flagName: string): string {
 /** Variables that are read elsewhere, or that etcd reads although they are not flags. */
 const FOREIGN_VARIABLES = /^ETCD_(UNSUPPORTED_ARCH|CONFIG_FILE|VERSION)$/;
 
+const CARRIAGE_RETURN =
+  "environment variable ends with a carriage return, which becomes part of the name or path; " +
+  "save the file that sets it with LF line ends";
+
 /**
  * Adds the ETCD_* variables to `settings`. Setting an option both by flag and by variable is fatal,
  * as in etcd. Unknown variables only cause a warning, as do those of older etcd versions, since
@@ -154,6 +158,8 @@ export function readEnvironment(
     if (!isValue(flag, value)) {
       throw new ConfigError(`invalid value ${JSON.stringify(value)} for ${variable}: parse error`);
     }
+    // Kept, as in etcd: a member may already have its data in a directory of that name.
+    if (value.endsWith("\r")) warn(CARRIAGE_RETURN, variable);
     settings.set(flag.name, value);
   }
 }
