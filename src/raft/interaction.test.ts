@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { Prng } from "../base/index.ts";
 import {
   type ConfState,
+  emptyRaftMessage,
   type Entry,
   EntryType,
   type HardState,
@@ -151,6 +152,8 @@ class Scenario {
           this.#node(named.get("from")?.[0]).raw.transferLeader(BigInt(named.get("to")?.[0] ?? 0)),
         );
         return;
+      case "send-snapshot":
+        return this.#sendSnapshot(this.#node(plain[0]), this.#node(plain[1]));
       case "forget-leader":
         return this.#node(plain[0]).raw.forgetLeader();
       case "report-unreachable":
@@ -184,6 +187,14 @@ class Scenario {
       default:
         assert.fail(`${directive.at}: unknown command ${directive.command}`);
     }
+  }
+
+  /** Sends a snapshot that Raft did not ask for, so the receiver's progress stays as it is. */
+  #sendSnapshot({ id: from, raw, storage }: Node, { id: to }: Node): void {
+    const fields = { from, to, term: raw.raft.term, snapshot: storage.snapshot() };
+    const message = { ...emptyRaftMessage(), type: MessageType.SNAP, ...fields };
+    this.#messages.push(message);
+    this.#print(...messageLines(message));
   }
 
   #printLog({ storage }: Node): void {
@@ -421,7 +432,7 @@ function comparable(expected: readonly string[]): string[] {
 }
 
 test("scenario files: all of etcd's are replayed (RA-08)", { skip: SKIP_ETCD_SCENARIOS }, () => {
-  assert.equal(etcdScenarioFiles("interaction").length, 23);
+  assert.equal(etcdScenarioFiles("interaction").length, 28);
   assert.equal(etcdScenarioFiles("quorum").length, 3);
   assert.equal(etcdScenarioFiles("confchange").length, 8);
 });

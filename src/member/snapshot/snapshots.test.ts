@@ -212,6 +212,7 @@ async function healing() {
     disk,
     paths,
     timers,
+    clock: { monotonicMs: () => 0 },
     logger: { info: () => undefined, warn: () => undefined },
     storage: { isFull: false },
     inbox: { receive: async () => "/data/image", remove: () => Promise.resolve() },
