@@ -433,8 +433,8 @@ function comparable(expected: readonly string[]): string[] {
 
 test("scenario files: all of etcd's are replayed (RA-08)", { skip: SKIP_ETCD_SCENARIOS }, () => {
   assert.equal(etcdScenarioFiles("interaction").length, 28);
-  assert.equal(etcdScenarioFiles("quorum").length, 3);
-  assert.equal(etcdScenarioFiles("confchange").length, 8);
+  assert.equal(etcdScenarioFiles("quorum").length, 4);
+  assert.equal(etcdScenarioFiles("confchange").length, 9);
 });
 
 test("scenario files: message types have etcd's names (RA-08)", () => {
