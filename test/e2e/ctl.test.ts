@@ -67,9 +67,8 @@ describe("CT ctl", { concurrency: false }, () => {
   test("CT bin/holdfast: run through a symlink named etcdctl → acts as etcdctl", async () => {
     const link = join(temporaryDirectory("link"), "etcdctl");
     symlinkSync(join(ROOT, "bin", "holdfast"), link);
-    const { stdout } = await run(link, ["version"]);
-    // Without a build there is nothing that the link could start.
-    if (stdout !== "") assert.equal(stdout, "etcdctl version: 3.7.1\nAPI version: 3.7\n");
+    const { stdout, stderr } = await run(link, ["version"]);
+    assert.equal(stdout, "etcdctl version: 3.7.1\nAPI version: 3.7\n", stderr);
   });
 
   test("CT-04 txn -i: prompts for compares, success and failure requests in turn", async () => {
