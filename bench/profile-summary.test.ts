@@ -50,7 +50,7 @@ test("profile summary: the beginning skipped → only what comes after it", () =
 });
 
 test("profile summary: URLs of a checkout, a package and Node → file and room", () => {
-  assert.equal(fileOf("file:///work/main/src/mvcc/index.ts"), "src/mvcc/index.ts");
+  assert.equal(fileOf("file:///srv/holdfast/src/mvcc/index.ts"), "src/mvcc/index.ts");
   assert.equal(fileOf("node:internal/timers"), "node:internal/timers");
   assert.equal(moduleOf("src/mvcc/index.ts"), "mvcc");
   assert.equal(moduleOf("dist/index.js"), "dist/index.js");

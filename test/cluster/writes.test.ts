@@ -106,13 +106,9 @@ test("get: on a deposed leader that does not know it yet → never returns stale
   await cluster.put("a", "old");
   // The old leader still hears the others, which no longer hear it.
   for (const { host } of cluster.followers()) cluster.network.cutOneWay(old.host, host);
-  let answers = 0;
   const ask = () =>
     cluster.getOn(old, "a").then(
-      (value) => {
-        answers += 1;
-        assert.equal(value, "new");
-      },
+      (value) => assert.equal(value, "new"),
       () => undefined,
     );
   const second = await cluster.untilLeader(old);
@@ -126,7 +122,6 @@ test("get: on a deposed leader that does not know it yet → never returns stale
   cluster.network.heal();
   await cluster.until(() => old.running.leader === second.id, "the old leader to follow");
   assert.equal(await cluster.settled(cluster.getOn(old, "a")), "new");
-  assert.ok(answers <= asked.length);
   await cluster.close();
 });
 
