@@ -5,8 +5,9 @@ import { rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
+import { METHODS } from "../harness/client.ts";
 import { ClusterMember } from "../harness/cluster.ts";
-import { fetchJson, v2 } from "../harness/http-api.ts";
+import { v2 } from "../harness/http-api.ts";
 import { LoopbackNetwork } from "../harness/network.ts";
 import { poll, temporaryDirectory } from "../harness/process.ts";
 import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
@@ -45,13 +46,6 @@ test("features: v2 writes and auth changes follow what the third member runs, no
     await Promise.all([third.stop(), a.stop()]);
     await a.start();
   };
-  const appliedIndex = async () => {
-    const status = await fetchJson(`${a.clientUrl}/v3/maintenance/status`, {
-      method: "POST",
-      body: "{}",
-    });
-    return Number(status.body.raftAppliedIndex);
-  };
 
   await Promise.all([a.start(), b.start(), c.start()]);
   await served("in the whole cluster");
@@ -67,10 +61,17 @@ test("features: v2 writes and auth changes follow what the third member runs, no
   await c.start();
   await served("after its start");
   await c.stop();
-  const before = await appliedIndex();
   const old = memberOf("c", checkOutRelease("0.1.0"));
   await old.start();
-  await poll("its attributes and the new record", async () => (await appliedIndex()) >= before + 2);
+  await poll("the new record", async () => {
+    if ([a, b].some(({ server }) => /recorded the members' releases.*=0\.1\.0/.test(server.log)))
+      return true;
+    // Only a leader of this release writes it.
+    const status = await old.status();
+    if (status?.leader === status?.header?.memberId)
+      await old.client.call(METHODS.moveLeader, { targetId: await a.id() });
+    return false;
+  });
   await stopThirdAndRestartFirst(old);
   assert.ok(await isRefused(), "a downgraded member that is down would skip the write later");
   assert.match((await addRole()).text, /runs a Holdfast without authentication/);

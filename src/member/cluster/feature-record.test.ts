@@ -10,19 +10,19 @@ import {
 const OLD = { version: "0.1.0", features: [] };
 const NEW = { version: "0.3.0", features: ["v2"] };
 
-test("decideSupport: a connected member's announcement counts; otherwise all sources must agree", () => {
+test("decideSupport: a current announcement counts; otherwise all sources must agree", () => {
   const rows = [
     ["upgraded just now", NEW, true, OLD, true, NEW],
     ["downgraded just now", OLD, true, NEW, false, OLD],
     ["down since before this process started", undefined, false, NEW, true, NEW],
     ["downgraded and down", undefined, false, OLD, false, OLD],
-    ["downgraded and down before a leader recorded it", OLD, false, NEW, false, NEW],
+    ["downgraded and down, then an older record is applied", OLD, false, NEW, false, NEW],
     ["downgraded while cut off from this member", NEW, false, OLD, false, OLD],
     ["down, under a leader that writes no record", NEW, false, undefined, true, NEW],
     ["never seen", undefined, false, undefined, undefined, undefined],
   ] as const;
-  for (const [name, announced, isConnected, recorded, isSupported, release] of rows) {
-    const facts = { announced, isConnected, recorded };
+  for (const [name, announced, isCurrent, recorded, isSupported, release] of rows) {
+    const facts = { announced, isCurrent, recorded };
     assert.equal(decideSupport(facts, "v2"), isSupported, name);
     assert.equal(decideRelease(facts), release, name);
   }

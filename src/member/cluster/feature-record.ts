@@ -16,18 +16,19 @@ export interface FeatureRecord {
 export interface ReleaseFacts {
   /** From the last Raft stream that was established since this process started. */
   readonly announced: PeerRelease | undefined;
-  readonly isConnected: boolean;
+  /** The member is connected, or its row in the record has not changed since the announcement. */
+  readonly isCurrent: boolean;
   readonly recorded: PeerRelease | undefined;
 }
 
 /**
  * Whether the member can apply the feature's entries; undefined if nothing is known about it.
- * While it is connected, its announcement is current. Otherwise either source may be the older
- * one, and a wrong "yes" would make it diverge, so both must agree.
+ * A current announcement decides. Otherwise either source may be the older one, since a record
+ * can be applied late. A wrong "yes" would make the member diverge, so both must agree.
  */
 export function decideSupport(facts: ReleaseFacts, feature: string): boolean | undefined {
-  const { announced, isConnected, recorded } = facts;
-  const sources = isConnected && announced !== undefined ? [announced] : [announced, recorded];
+  const { announced, isCurrent, recorded } = facts;
+  const sources = isCurrent && announced !== undefined ? [announced] : [announced, recorded];
   const known = sources.filter((release) => release !== undefined);
   if (known.length === 0) return undefined;
   return known.every(({ features }) => features.includes(feature));
@@ -35,8 +36,8 @@ export function decideSupport(facts: ReleaseFacts, feature: string): boolean | u
 
 /** The best estimate of what the member runs, which is also what a leader records. */
 export function decideRelease(facts: ReleaseFacts): PeerRelease | undefined {
-  const { announced, isConnected, recorded } = facts;
-  return isConnected ? (announced ?? recorded) : (recorded ?? announced);
+  const { announced, isCurrent, recorded } = facts;
+  return isCurrent ? (announced ?? recorded) : (recorded ?? announced);
 }
 
 /** Equal records give equal text, if `members` is in the same order. */

@@ -54,6 +54,8 @@ export class Features implements MemberFeatures {
   /** The stored text that `#decoded` was made from. */
   #text: string | undefined;
   #decoded = EMPTY;
+  /** Announcements that were made before the member's row in the record last changed. */
+  readonly #superseded = new WeakSet<PeerRelease>();
   #updateAtMs = 0;
   #isProposing = false;
 
@@ -108,24 +110,33 @@ export class Features implements MemberFeatures {
     this.#isProposing = true;
     // After a refusal the record still differs, so a later tick proposes it again.
     const settled = (): void => void (this.#isProposing = false);
+    const recorded = (): void => {
+      settled();
+      const versions = releases.map(
+        ([member, release]) =>
+          `${formatId(member)}=${release === undefined ? "unknown" : release.version || "etcd"}`,
+      );
+      this.#options.logger.info("recorded the members' releases", { versions, "in-use": inUse });
+    };
     proposer.propose(
       { kind: "memberAttributesSet", memberId: id, attributes, features },
-      { done: settled, refused: settled },
+      { done: recorded, refused: settled },
     );
   }
 
   #factsOf(id: bigint): ReleaseFacts {
-    const { network, id: self } = this.#options;
-    return {
-      announced: network.releaseOf(id),
-      isConnected: id === self || network.connectedSinceMs(id) !== undefined,
-      recorded: this.#record.members[formatId(id)],
-    };
+    const { network } = this.#options;
+    const recorded = this.#record.members[formatId(id)];
+    const announced = network.releaseOf(id);
+    const isConnected = id === this.#options.id || network.connectedSinceMs(id) !== undefined;
+    const isCurrent = isConnected || (announced !== undefined && !this.#superseded.has(announced));
+    return { announced, isCurrent, recorded };
   }
 
   get #record(): FeatureRecord {
     const text = this.#options.state.current.machine.featureRecord;
     if (text === this.#text) return this.#decoded;
+    const previous = this.#decoded;
     this.#text = text;
     this.#decoded = EMPTY;
     try {
@@ -134,6 +145,13 @@ export class Features implements MemberFeatures {
       this.#options.logger.warn("ignoring an invalid feature record; the leader will replace it", {
         error: errorText(error),
       });
+    }
+    for (const { id } of this.#options.state.current.machine.members()) {
+      const [before, now] = [previous, this.#decoded].map(({ members }) =>
+        JSON.stringify(members[formatId(id)]),
+      );
+      const announced = this.#options.network.releaseOf(id);
+      if (announced !== undefined && before !== now) this.#superseded.add(announced);
     }
     return this.#decoded;
   }
