@@ -53,7 +53,7 @@ test("health: clock skew, a starved leader, few file descriptors, or a foreign m
   await m3.stop();
   const stranger = await start("holdfast", { ports: m3.server.ports });
   t.after(() => stranger.dispose());
-  assert.match(await health.shows(m3, "address-taken"), /member \w+ of cluster \w+ responds at/);
+  assert.match(await health.shows(m3, "address-taken"), /a member of cluster \w+ responds at/);
 });
 
 test("health: partitions → isolated, lagging, disconnected, and then no leader", {
