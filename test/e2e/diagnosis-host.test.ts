@@ -53,7 +53,9 @@ test("health: clock skew, a starved leader, few file descriptors, or a foreign m
   await m3.stop();
   const stranger = await start("holdfast", { ports: m3.server.ports });
   t.after(() => stranger.dispose());
-  assert.match(await health.shows(m3, "address-taken"), /a member of cluster \w+ responds at/);
+  // Its member ID is known only once it responds to gRPC.
+  const taken = await health.shows(m3, "address-taken");
+  assert.match(taken, /member (\w+ )?of cluster \w+ responds at/);
 });
 
 test("health: partitions → isolated, lagging, disconnected, and then no leader", {
