@@ -8,6 +8,7 @@ const RUNTIME_WORKSPACE = "holdfast-runtime@0.0.0";
 interface Component {
   readonly "bom-ref": string;
   readonly name: string;
+  readonly version: string;
   readonly externalReferences: readonly { readonly type: string }[];
 }
 
@@ -30,6 +31,12 @@ function installedIn(tree: string): Set<string> {
   );
 }
 
+/** Node.js's vulnerabilities are published under its CPE name, not that of its npm package. */
+function cpeOf({ name, version }: Component): string | undefined {
+  if (!name.startsWith("node-linux-")) return undefined;
+  return `cpe:2.3:a:nodejs:node.js:${version}:*:*:*:*:*:*:*`;
+}
+
 /** Lists Node.js, the packages installed in `tree`, and the libraries in the console's bundle. */
 export function sbomOf(tree: string): string {
   const flags = ["--sbom-format=cyclonedx", "--sbom-type=application", "--loglevel=error"];
@@ -44,6 +51,7 @@ export function sbomOf(tree: string): string {
     .filter((it) => installed.has(it["bom-ref"]) || assets.includes(`LICENSE.${it.name}`))
     .map((it) => ({
       ...it,
+      cpe: cpeOf(it),
       scope: "required",
       properties: [],
       // Download addresses name whichever registry mirror the build machine uses.
