@@ -8,9 +8,6 @@ name: holdfast
 
 x-host: &host
   image: holdfast:0.3.0
-  build:
-    context: ../..
-    dockerfile: deploy/container/Dockerfile
   command:
     - agent
     - --size=3
@@ -30,6 +27,10 @@ x-host: &host
 services:
   h1:
     <<: *host
+    # Only here: parallel builds of one tag can fail with "image already exists".
+    build:
+      context: ../..
+      dockerfile: deploy/container/Dockerfile
     hostname: h1
     environment: { ETCD_HOST_ID: h1 }
     ports: ["127.0.0.1:2379:2379"]

@@ -28,7 +28,7 @@ const COMPOSE = join(ROOT, "deploy/compose");
 
 interface Service {
   readonly image: string;
-  readonly build: { readonly context: string; readonly dockerfile: string };
+  readonly build?: { readonly context: string; readonly dockerfile: string };
   readonly hostname: string;
   readonly command: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
@@ -40,6 +40,13 @@ const { services } = parse(readFileSync(join(COMPOSE, "compose.yaml"), "utf8"), 
   merge: true,
 }) as { services: Record<string, Service> };
 const NAMES = Object.keys(services);
+
+test("compose.yaml: the services share one image → only the first builds it", () => {
+  const all = Object.values(services);
+  assert.equal(new Set(all.map(({ image }) => image)).size, 1);
+  const builders = NAMES.filter((name) => services[name]?.build !== undefined);
+  assert.deepEqual(builders, NAMES.slice(0, 1));
+});
 
 const skip = skipWithout({
   buildah: "buildah",
@@ -147,6 +154,7 @@ describe("container image", { skip }, () => {
     directory = temporaryDirectory("container");
     await buildBases();
     const { image, build } = services[NAMES[0] ?? ""] as Service;
+    assert.ok(build !== undefined);
     const context = join(COMPOSE, build.context);
     const dockerfile = join(context, build.dockerfile);
     await buildah(
