@@ -13,6 +13,9 @@ jobs:
       image: debian:12
       # The tests make network namespaces, cgroups and small file systems.
       options: --privileged --init
+      # They also mount overlays, whose writable layer cannot be on the container's own overlay.
+      volumes:
+        - tmp:/tmp
     steps:
       - run: apt-get update && apt-get install --yes git ca-certificates curl bzip2
       - uses: actions/checkout@v4
