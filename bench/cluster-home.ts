@@ -14,7 +14,7 @@ import {
   MemberAddResponseSchema,
   StatusRequestSchema,
   StatusResponseSchema,
-} from "../src/wire/index.ts";
+} from "#wire";
 import { callOnce } from "./load/channel.ts";
 import { Http2Channel } from "./load/http2-channel.ts";
 import { awaitReady } from "./load/ready.ts";

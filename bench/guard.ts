@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, type Guard } from "../src/client/index.ts";
+import { connect, type Guard } from "#client";
 import { parentOf, printed } from "../test/guard/support.ts";
 import { Cluster } from "../test/harness/cluster.ts";
 import { Background, ROOT, run } from "../test/harness/process.ts";

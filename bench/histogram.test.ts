@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../src/base/index.ts";
+import { Prng } from "#base";
 import { LatencyHistogram } from "./histogram.ts";
 
 test("histogram: random latencies of nine orders of magnitude → percentiles within 0.8 %", () => {

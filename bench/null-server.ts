@@ -2,9 +2,9 @@
  * A server that stores nothing and answers at once, on our own gRPC: what the generator reaches
  * against it is the generator's ceiling. Takes `--listen-client-urls` and ignores other flags.
  */
-import { Code } from "../src/errors/index.ts";
-import { GrpcServer, type Method, type ServerStream } from "../src/grpc/index.ts";
-import { ConnectionGate, listen, openLog, systemClock, systemTimers } from "../src/host/index.ts";
+import { Code } from "#errors";
+import { GrpcServer, type Method, type ServerStream } from "#grpc";
+import { ConnectionGate, listen, openLog, systemClock, systemTimers } from "#host";
 import {
   decodeWatchRequest,
   encodeLeaseGrantResponse,
@@ -17,7 +17,7 @@ import {
   marshalKeyValue,
   type ResponseHeader,
   type WatchResponse,
-} from "../src/wire/index.ts";
+} from "#wire";
 import { LARGE_RANGE_KEYS, VALUE_BYTES, WATCH_VALUE_BYTES } from "./cases.ts";
 import { KV_PUT, KV_RANGE, KV_TXN, LEASE_GRANT, LEASE_KEEP_ALIVE, WATCH } from "./load/channel.ts";
 

@@ -17,8 +17,8 @@ const profile = {
   nodes: [
     { id: 1, callFrame: frame("(root)", "") },
     { id: 2, callFrame: frame("(idle)", "") },
-    { id: 3, callFrame: frame("append", "file:///x/dist/wal/log.js", 9) },
-    { id: 4, callFrame: frame("", "file:///x/dist/wal/segment.js", 4) },
+    { id: 3, callFrame: frame("append", "file:///x/dist/storage/wal/log.js", 9) },
+    { id: 4, callFrame: frame("", "file:///x/dist/storage/wal/segment.js", 4) },
     { id: 5, callFrame: frame("writeBuffer", "") },
   ],
   samples: [2, 3, 3, 4, 5],
@@ -33,10 +33,14 @@ test("profile summary: samples of two profiles → self time by room, file and f
     ["wal", 700],
     ["writeBuffer", 300],
   ]);
-  assert.deepEqual(summary.files[0], ["dist/wal/log.js", 600]);
+  assert.deepEqual(summary.files[0], ["dist/storage/wal/log.js", 600]);
   assert.deepEqual(
     summary.functions.map(([name]) => name),
-    ["append dist/wal/log.js:10", "writeBuffer", "(anonymous) dist/wal/segment.js:5"],
+    [
+      "append dist/storage/wal/log.js:10",
+      "writeBuffer",
+      "(anonymous) dist/storage/wal/segment.js:5",
+    ],
   );
   const text = showSummary(summary, 1);
   assert.match(text, /busy 0\.00 s, 50 %/);
@@ -50,9 +54,9 @@ test("profile summary: the beginning skipped → only what comes after it", () =
 });
 
 test("profile summary: URLs of a checkout, a package and Node → file and room", () => {
-  assert.equal(fileOf("file:///srv/holdfast/src/mvcc/index.ts"), "src/mvcc/index.ts");
+  assert.equal(fileOf("file:///srv/holdfast/src/state/mvcc/index.ts"), "src/state/mvcc/index.ts");
   assert.equal(fileOf("node:internal/timers"), "node:internal/timers");
-  assert.equal(moduleOf("src/mvcc/index.ts"), "mvcc");
+  assert.equal(moduleOf("src/state/mvcc/index.ts"), "mvcc");
   assert.equal(moduleOf("dist/index.js"), "dist/index.js");
   assert.equal(moduleOf("node_modules/lmdb/node-index.js"), "node_modules/lmdb");
   assert.equal(moduleOf("node:internal/timers"), "node");

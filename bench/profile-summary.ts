@@ -115,7 +115,7 @@ function mapOf(url: string): SourceMap | undefined {
   return new SourceMap(JSON.parse(readFileSync(path, "utf8")));
 }
 
-/** "src/wal/log.ts" from any URL of a checkout or a package; what is Node's stays as it is. */
+/** "src/main.ts" from any URL of a checkout or a package; what is Node's stays as it is. */
 export function fileOf(url: string): string {
   const found = /(?:^|\/)((?:src|dist|bench|node_modules)\/.+)$/.exec(url);
   return found?.[1] ?? url;
@@ -123,7 +123,7 @@ export function fileOf(url: string): string {
 
 export function moduleOf(file: string): string {
   const parts = file.split("/");
-  if (parts[0] === "src" || parts[0] === "dist") return parts.length > 2 ? (parts[1] ?? "") : file;
+  if (parts[0] === "src" || parts[0] === "dist") return parts.length > 3 ? (parts[2] ?? "") : file;
   if (parts[0] === "node_modules") return `node_modules/${parts[1] ?? ""}`;
   if (parts[0] === "bench") return "bench";
   return file.startsWith("node:") ? "node" : file;

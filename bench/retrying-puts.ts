@@ -3,7 +3,7 @@
  * come and go. An attempt that is refused, or not answered in a while, is made again at the next
  * member. What is measured is the longest time in which no put of any client was acknowledged.
  */
-import { Prng } from "../src/base/index.ts";
+import { Prng } from "#base";
 import { LatencyHistogram } from "./histogram.ts";
 import { type Caller, KV_PUT } from "./load/channel.ts";
 import { Http2Channel } from "./load/http2-channel.ts";

@@ -5,17 +5,17 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { connect, op } from "../src/client/index.ts";
-import { holdingTimers, openLog, systemClock, systemEntropy } from "../src/host/index.ts";
-import { Flags } from "../src/cli/index.ts";
-import { Agent } from "../src/subnet/agent/agent.ts";
-import { Problems } from "../src/subnet/agent/problems.ts";
-import { AGENT_FLAGS, agentOptions } from "../src/subnet/commands/daemon-flags.ts";
-import { readNetwork } from "../src/subnet/index.ts";
-import { DEFAULT_PREFIX, EtcdStore } from "../src/subnet/store/etcd-store.ts";
+import { connect, op } from "#client";
+import { holdingTimers, openLog, systemClock, systemEntropy } from "#host";
+import { Flags } from "#cli";
+import { Agent } from "../src/programs/subnet/agent/agent.ts";
+import { Problems } from "../src/programs/subnet/agent/problems.ts";
+import { AGENT_FLAGS, agentOptions } from "../src/programs/subnet/commands/daemon-flags.ts";
+import { readNetwork } from "#subnet";
+import { DEFAULT_PREFIX, EtcdStore } from "../src/programs/subnet/store/etcd-store.ts";
 import { ROOT, start } from "../test/harness/process.ts";
 import { Lab } from "../test/subnet/lab.ts";
-import { systemDatagrams, systemResolver } from "../src/subnet/commands/network-ports.ts";
+import { systemDatagrams, systemResolver } from "../src/programs/subnet/commands/network-ports.ts";
 import { SimulatedKernel } from "../test/subnet/sim/kernel.ts";
 
 const AGENTS = 200;

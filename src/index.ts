@@ -10,5 +10,5 @@ export {
   type RunningMember,
   startEmbedded as startMember,
   type StartMemberOptions,
-} from "./server/index.ts";
-export type { LogFields, Logger, LogLevel } from "./io/index.ts";
+} from "#server";
+export type { LogFields, Logger, LogLevel } from "#io";

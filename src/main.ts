@@ -3,25 +3,31 @@
  * so that the command line tools do not pay for loading the server.
  */
 import { enableCompileCache } from "node:module";
-import { join } from "node:path";
-import type { Verb } from "./config/command-line.ts";
-import { printAll, STDERR, STDOUT } from "./process/print.ts";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Verb } from "#server/run";
+import { printAll, STDERR, STDOUT } from "#host/print";
 
+const root = dirname(fileURLToPath(import.meta.resolve("holdfast/package.json")));
 // Cache V8's compiled code for the next start. If the directory is read-only, every start compiles
 // again (docs/design/runtime.md).
-enableCompileCache(join(import.meta.dirname, "..", "..", ".cache", "code"));
+enableCompileCache(join(root, ".cache", "code"));
 
 type Program = (parts: readonly string[]) => Promise<number>;
 
-const stdio = async () => (await import("../cli/index.ts")).processIo();
+const server = () => import("#server/run");
+const stdio = async () => (await import("#cli")).processIo();
 
 const PROGRAMS: Readonly<Record<Verb, Program>> = {
-  agent: (parts) => runServer(parts, true).then(() => 0),
-  console: async (parts) => (await import("../console/index.ts")).runConsole(parts, await stdio()),
-  ctl: async (parts) => (await import("../ctl/index.ts")).runCtl(parts, await stdio()),
-  dev: async (parts) => (await import("../dev/index.ts")).runDev(parts),
+  agent: (parts) =>
+    server()
+      .then(({ runServer }) => runServer(parts, true))
+      .then(() => 0),
+  console: async (parts) => (await import("#console")).runConsole(parts, await stdio()),
+  ctl: async (parts) => (await import("#ctl")).runCtl(parts, await stdio()),
+  dev: async (parts) => (await import("#dev")).runDev(parts),
   disaster: async (parts) => {
-    const { runDisaster } = await import("../disaster/index.ts");
+    const { runDisaster } = await import("#disaster");
     return runDisaster(parts, {
       stdout: (text) => printAll(STDOUT, text),
       stderr: (text) => printAll(STDERR, text),
@@ -29,17 +35,17 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
       env: process.env,
     });
   },
-  guard: async (parts) => (await import("../guard/index.ts")).runGuard(parts, await stdio()),
+  guard: async (parts) => (await import("#guard")).runGuard(parts, await stdio()),
   health: (parts) => PROGRAMS.ctl(["health", ...parts]),
   subnet: async (parts) => {
-    const { runSubnet } = await import("../subnet/index.ts");
-    const { HOLDFAST_VERSION: version } = await import("./config/versions.ts");
-    const { notifySystemd } = await import("./process/notify-systemd.ts");
+    const { runSubnet } = await import("#subnet");
+    const { HOLDFAST_VERSION: version } = await import("#server/version");
+    const { notifySystemd } = await import("#server/systemd");
     const notifyReady = (): void => void notifySystemd(process.env, "READY=1");
     return runSubnet(parts, { ...(await stdio()), version, notifyReady });
   },
   utl: async (parts) => {
-    const { runUtl } = await import("../utl/index.ts");
+    const { runUtl } = await import("#utl");
     return runUtl(parts, {
       stdout: (text) => printAll(STDOUT, text),
       stderr: (text) => printAll(STDERR, text),
@@ -48,12 +54,5 @@ const PROGRAMS: Readonly<Record<Verb, Program>> = {
 };
 
 const program = new Map<string | undefined, Program>(Object.entries(PROGRAMS)).get(process.argv[2]);
-if (program === undefined) await runServer(process.argv.slice(2));
+if (program === undefined) await (await server()).runServer(process.argv.slice(2), false);
 else process.exitCode = await program(process.argv.slice(3));
-
-async function runServer(parts: readonly string[], isAgent = false): Promise<void> {
-  const { textFor } = await import("./config/texts.ts");
-  const text = textFor(parts, isAgent);
-  if (text !== undefined) printAll(STDOUT, text);
-  else await (await import("./serve.ts")).serve(parts, isAgent);
-}

@@ -11,14 +11,14 @@ import {
   readCommandLine,
   readEnvironment,
   type Settings,
-} from "../src/server/config/command-line.ts";
+} from "../src/programs/server/config/command-line.ts";
 import {
   agentSettingsOf,
   joinEntriesOf,
   withAgentDefaults,
-} from "../src/server/agent/agent-flags.ts";
-import { FLAGS } from "../src/server/config/flag-table.ts";
-import { resolveConfig } from "../src/server/config/server-config.ts";
+} from "../src/programs/server/agent/agent-flags.ts";
+import { FLAGS } from "../src/programs/server/config/flag-table.ts";
+import { resolveConfig } from "../src/programs/server/config/server-config.ts";
 import { ROOT, run, temporaryDirectory } from "./harness/process.ts";
 
 const UNIT = "deploy/systemd/holdfast.service";

@@ -4,8 +4,8 @@ import { spawnSync } from "node:child_process";
 import { existsSync, globSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { readCommandLine } from "../src/server/config/command-line.ts";
-import { resolveConfig } from "../src/server/config/server-config.ts";
+import { readCommandLine } from "../src/programs/server/config/command-line.ts";
+import { resolveConfig } from "../src/programs/server/config/server-config.ts";
 import { anchorsOf, linksOf, type Page, parsePage, readPages } from "./harness/pages.ts";
 import { poll, ROOT, run, type Server, start, temporaryDirectory } from "./harness/process.ts";
 import { Shell } from "./harness/shell.ts";
@@ -138,7 +138,7 @@ for (const { path, blocks } of PAGES) {
       assert.ok(language === "ts" && expected !== undefined, `cannot run: ${code}`);
       const file = join(shell.directory, "example.mts");
       const program = localize(code)
-        .replace('"holdfast/client"', JSON.stringify(join(ROOT, "src/client/index.ts")))
+        .replace('"holdfast/client"', JSON.stringify(join(ROOT, "src/clients/client/index.ts")))
         .replace('"holdfast"', JSON.stringify(join(ROOT, "src/index.ts")));
       writeFileSync(file, program);
       const options = { cwd: shell.directory, deadlineMs: EXAMPLE_MS_MAX };

@@ -7,16 +7,16 @@ import {
   QUOTA_BYTES_DEFAULT,
   REQUEST_BYTES_MAX,
   TXN_OPS_MAX,
-} from "../src/base/index.ts";
-import { BUDGET_LOW_SHARE, GRPC_LIMITS_DEFAULT as GRPC } from "../src/grpc/limits.ts";
-import { connectionsMaxOf } from "../src/host/index.ts";
-import { HANDSHAKE_TIMEOUT_MS, HEADERS_TIMEOUT_MS } from "../src/host/listen.ts";
-import { LEASE_TTL_ELECTIONS_MIN } from "../src/member/leases/lease-service.ts";
-import { PROPOSALS_MAX, READS_WAITING_MAX } from "../src/member/limits.ts";
-import { requestTimeoutMsOf } from "../src/member/settings.ts";
-import { HEAP_BYTES_PER_OBJECT } from "../src/member/state/local-store.ts";
-import { readCommandLine } from "../src/server/config/command-line.ts";
-import { resolveConfig } from "../src/server/config/server-config.ts";
+} from "#base";
+import { BUDGET_LOW_SHARE, GRPC_LIMITS_DEFAULT as GRPC } from "../src/protocol/grpc/limits.ts";
+import { connectionsMaxOf } from "#host";
+import { HANDSHAKE_TIMEOUT_MS, HEADERS_TIMEOUT_MS } from "../src/foundation/host/listen.ts";
+import { LEASE_TTL_ELECTIONS_MIN } from "../src/cluster/member/leases/lease-service.ts";
+import { PROPOSALS_MAX, READS_WAITING_MAX } from "../src/cluster/member/limits.ts";
+import { requestTimeoutMsOf } from "../src/cluster/member/settings.ts";
+import { HEAP_BYTES_PER_OBJECT } from "../src/cluster/member/state/local-store.ts";
+import { readCommandLine } from "../src/programs/server/config/command-line.ts";
+import { resolveConfig } from "../src/programs/server/config/server-config.ts";
 import { SETTINGS } from "./cluster/harness.ts";
 import { readPages } from "./harness/pages.ts";
 

@@ -10,14 +10,14 @@ const PORTABLE = { HOLDFAST_PORTABLE: "1" };
 
 /** The tests of the code that has a fallback. */
 const FALLBACK_TESTS = [
-  "src/host/disk.test.ts",
-  "src/host/member-directories.test.ts",
-  "src/host/platform.test.ts",
-  "src/server/process/end-process.test.ts",
+  "src/foundation/host/disk.test.ts",
+  "src/foundation/host/member-directories.test.ts",
+  "src/foundation/host/platform.test.ts",
+  "src/programs/server/process/end-process.test.ts",
 ];
 const CORE_TESTS = [
-  "src/host/directory-lock.test.ts",
-  "src/disaster/recover.test.ts",
+  "src/foundation/host/directory-lock.test.ts",
+  "src/programs/disaster/recover.test.ts",
   "test/e2e/{lifecycle,cluster,dev}.test.ts",
 ];
 
@@ -34,10 +34,10 @@ test("portable: source that names /proc → checks IS_LINUX", () => {
   const exclude = [
     "**/*.{test,bench,child}.ts",
     // Only `guard run` and the subnet daemons use these, and they refuse to start elsewhere.
-    "src/guard/process/*",
-    "src/subnet/**",
+    "src/programs/guard/process/*",
+    "src/programs/subnet/**",
     // It cannot import host. When the open fails, it reads through the page cache.
-    "src/backend/lmdb-store-file.ts",
+    "src/storage/backend/lmdb-store-file.ts",
   ];
   const unchecked = globSync("src/**/*.ts", { cwd: ROOT, exclude }).filter((path) => {
     const code = parseSource(path, readFileSync(join(ROOT, path), "utf8")).uncommented;

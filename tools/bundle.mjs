@@ -11,10 +11,10 @@ import { rollup } from "rollup";
 
 /** The program, and the threads that it starts by the name of their file. */
 const ENTRIES = [
-  "server/main.js",
-  "backend/lmdb-writer.js",
-  "backend/lmdb-image-thread.js",
-  "backup/reader-thread.js",
+  "main.js",
+  "storage/backend/lmdb-writer.js",
+  "storage/backend/lmdb-image-thread.js",
+  "cluster/backup/reader-thread.js",
 ];
 
 /** V8 keeps the source text in memory, so comments are dropped and the rest is made ASCII. */

@@ -1,10 +1,10 @@
 /**
- * Generates src/gateway/schema-table.ts from the descriptors of proto/, so that the JSON gateway
+ * Generates gateway/schema-table.ts from the descriptors of proto/, so that the JSON gateway
  * needs no protobuf runtime. `npm run proto` runs it.
  */
 import { writeFileSync } from "node:fs";
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
-import type { FieldRow, SchemaTable } from "../src/gateway/schema-types.ts";
+import type { FieldRow, SchemaTable } from "../src/api/gateway/schema-types.ts";
 import { Auth } from "../test/contract/gen/etcdserverpb/auth_pb.ts";
 import { Cluster } from "../test/contract/gen/etcdserverpb/cluster_pb.ts";
 import { KV } from "../test/contract/gen/etcdserverpb/kv_pb.ts";
@@ -69,5 +69,5 @@ import type { SchemaTable } from "./schema-types.ts";
 
 export const SCHEMA_TABLE: SchemaTable = ${JSON.stringify(schemaTable())};
 `;
-  writeFileSync(new URL("../src/gateway/schema-table.ts", import.meta.url), text);
+  writeFileSync(new URL("../src/api/gateway/schema-table.ts", import.meta.url), text);
 }

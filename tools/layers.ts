@@ -1,12 +1,24 @@
-/** The layer table: which module may see which, and the listed exceptions to the rules. */
+/** The layer table: which module may import which, and the listed exceptions to the rules. */
 
+/** The folders of src/, lowest first. A module may import the modules of lower groups. */
+export const GROUPS: readonly string[] = [
+  "foundation",
+  "protocol",
+  "storage",
+  "state",
+  "cluster",
+  "api",
+  "clients",
+  "programs",
+];
+
+/** What a module's place in the tree does not say. Lists name modules or whole groups. */
 export interface Module {
-  readonly layer: number;
-  /** Modules of the same layer that it may import. */
-  readonly friends?: readonly string[];
-  /** Modules below that it must not import all the same. */
+  /** Modules of its own group that it may import. */
+  readonly uses?: readonly string[];
+  /** What it must not import from lower groups. */
   readonly never?: readonly string[];
-  /** If given, the only modules it may import. */
+  /** If given, all that it may import from lower groups. */
   readonly only?: readonly string[];
   /** May import `node:` modules. */
   readonly usesNode?: boolean;
@@ -14,170 +26,116 @@ export interface Module {
   readonly touchesWorld?: boolean;
 }
 
-const DURABLE_AND_BELOW = ["raft", "wal", "backend", "snapshot"];
+const DATA_MODEL = ["wal", "protocol"];
+const API = ["raft", "storage", "peer", "backup", "fleet"];
+const PROCESS = { usesNode: true, touchesWorld: true };
 
-/** Layers of ARCHITECTURE.md. A module imports what stands below it, and its listed friends. */
 export const MODULES: Readonly<Record<string, Module>> = {
-  base: { layer: 0 },
-  diagnosis: { layer: 0, only: [] },
-  errors: { layer: 0, friends: ["base"] },
-  wire: { layer: 0, friends: ["base", "errors"] },
-  io: { layer: 1 },
-  host: {
-    layer: 1,
-    friends: ["io"],
-    only: ["base", "errors", "io"],
-    usesNode: true,
-    touchesWorld: true,
+  errors: { uses: ["base"] },
+  wire: { uses: ["base", "errors"] },
+  io: { uses: ["base", "errors", "wire"] },
+  host: { uses: ["base", "errors", "io"], ...PROCESS },
+  prometheus: { uses: ["base"] },
+
+  raft: { only: ["base", "errors", "wire", "io"] },
+  http2: { only: ["base", "errors", "io"] },
+  grpc: { uses: ["http2"] },
+
+  wal: { never: ["protocol"] },
+  // It writes snapshots as bbolt files, on a thread of its own.
+  backend: { uses: ["snapshot"], never: ["protocol"], usesNode: true },
+  snapshot: { never: ["protocol"] },
+
+  mvcc: { never: DATA_MODEL },
+  watch: { uses: ["mvcc"], never: DATA_MODEL },
+  lease: { uses: ["mvcc"], never: DATA_MODEL },
+  auth: { never: DATA_MODEL },
+  v2store: { uses: ["auth"], never: DATA_MODEL },
+  alarm: { never: DATA_MODEL },
+  apply: {
+    uses: ["alarm", "auth", "lease", "mvcc", "v2store"],
+    never: [...DATA_MODEL, "snapshot"],
   },
-  testing: {
-    layer: 1,
-    friends: ["io"],
-    only: ["base", "errors", "wire", "io"],
-    usesNode: true,
-  },
-  raft: { layer: 2, only: ["base", "errors", "wire", "io"] },
-  http2: { layer: 2, only: ["base", "errors", "io"] },
-  grpc: { layer: 2, friends: ["http2"] },
-  wal: { layer: 3, never: ["raft", "http2", "grpc"] },
-  // A store gives an image of itself as a bbolt file, made by a thread of its own.
-  backend: { layer: 3, friends: ["snapshot"], never: ["raft", "http2", "grpc"], usesNode: true },
-  snapshot: { layer: 3, never: ["raft", "http2", "grpc"] },
-  mvcc: { layer: 4, never: ["wal", "raft", "http2", "grpc"] },
-  watch: { layer: 4, friends: ["mvcc"], never: ["wal", "raft", "http2", "grpc"] },
-  lease: { layer: 4, friends: ["mvcc"], never: ["wal", "raft", "http2", "grpc"] },
-  auth: { layer: 4, never: ["wal", "raft", "http2", "grpc"] },
-  v2store: { layer: 4, friends: ["auth"], never: ["wal", "raft", "http2", "grpc"] },
-  alarm: { layer: 4, never: ["wal", "raft", "http2", "grpc"] },
-  apply: { layer: 5, never: ["wal", "raft", "http2", "grpc", "snapshot"] },
-  datadir: { layer: 5, friends: ["apply"], never: ["raft", "http2", "grpc"] },
-  member: { layer: 6, friends: ["integrity"], never: ["http2", "grpc"] },
-  integrity: { layer: 6, never: ["http2", "grpc"] },
-  rpc: { layer: 7, never: DURABLE_AND_BELOW },
-  gateway: { layer: 7, only: ["base", "errors", "io", "grpc"] },
-  v2http: { layer: 7, never: DURABLE_AND_BELOW },
-  monitoring: { layer: 7, never: DURABLE_AND_BELOW },
-  peer: { layer: 7, never: ["backend"] },
-  client: { layer: 7, only: ["base", "errors", "wire", "io", "raft", "http2", "grpc", "host"] },
-  health: { layer: 7, friends: ["client"], only: ["base", "diagnosis", "client"] },
-  cli: {
-    layer: 7,
-    friends: ["client"],
-    only: ["base", "client", "host"],
-    usesNode: true,
-    touchesWorld: true,
-  },
-  // A finished backup is read back by a thread of its own.
-  backup: { layer: 7, never: ["raft", "http2", "grpc", "peer", "rpc"], usesNode: true },
-  agent: { layer: 7, friends: ["monitoring", "peer"], never: ["wal", "backend", "snapshot"] },
-  server: {
-    layer: 8,
-    friends: ["console", "ctl", "dev", "disaster", "guard", "subnet", "utl"],
-    usesNode: true,
-    touchesWorld: true,
-  },
-  dev: {
-    layer: 8,
-    friends: ["console"],
-    only: ["agent", "base", "wire", "cli", "client", "console"],
-    usesNode: true,
-    touchesWorld: true,
-  },
+  datadir: { uses: ["alarm", "apply", "auth", "lease", "mvcc", "v2store"], never: ["protocol"] },
+
+  integrity: { never: ["http2", "grpc"] },
+  member: { uses: ["integrity"], never: ["http2", "grpc"] },
+  peer: { never: ["backend"] },
+  // It verifies a finished backup on a thread of its own.
+  backup: { uses: ["integrity"], never: ["protocol"], usesNode: true },
+  fleet: { uses: ["member", "peer"], never: ["storage"] },
+
+  rpc: { never: API },
+  gateway: { only: ["base", "errors", "io", "grpc"] },
+  v2http: { never: API },
+  "metrics-and-probes": { never: API },
+
+  client: { only: ["base", "errors", "wire", "io", "host", "protocol"] },
+  cli: { uses: ["client"], only: ["base", "host"], ...PROCESS },
+  "health-report": { uses: ["client"], only: ["base", "runbook"] },
+
+  server: { uses: ["disaster"], ...PROCESS },
+  ctl: { only: ["base", "errors", "wire", "host", "fleet", "clients"], ...PROCESS },
+  utl: { never: ["member", "peer", "api"], ...PROCESS },
+  disaster: { never: ["member", "peer", "api"], ...PROCESS },
+  dev: { uses: ["console"], only: ["base", "wire", "fleet", "clients"], ...PROCESS },
   // Its browser/ folder has a tsconfig.json of its own, and imports only api.ts from the rest.
-  console: {
-    layer: 8,
-    friends: ["ctl", "guard", "subnet"],
-    only: ["cli", "client", "ctl", "guard", "health", "subnet"],
-    usesNode: true,
-    touchesWorld: true,
-  },
-  ctl: {
-    layer: 8,
-    only: ["agent", "health", "base", "errors", "wire", "cli", "client", "host"],
-    usesNode: true,
-    touchesWorld: true,
-  },
-  disaster: { layer: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
-  utl: { layer: 8, never: ["member", "rpc", "peer"], usesNode: true, touchesWorld: true },
-  guard: {
-    layer: 8,
-    only: ["base", "errors", "io", "cli", "client", "host", "monitoring"],
-    usesNode: true,
-    touchesWorld: true,
-  },
-  subnet: {
-    layer: 8,
-    only: ["base", "errors", "io", "cli", "client", "host", "monitoring"],
-    usesNode: true,
-  },
+  console: { uses: ["ctl", "guard", "subnet"], only: ["clients"], ...PROCESS },
+  guard: { only: ["base", "errors", "io", "host", "prometheus", "clients"], ...PROCESS },
+  subnet: { only: ["base", "errors", "io", "host", "prometheus", "clients"], usesNode: true },
 };
 
-/** Above host, only these may import it: everyone else gets its I/O interfaces handed in. */
-export const HOST_USERS: readonly string[] = [
-  "server",
-  "client",
-  "cli",
-  "ctl",
-  "utl",
-  "disaster",
-  "guard",
-  "subnet",
-];
+/** Only these groups import host. The others are given the interfaces of io. */
+export const HOST_USERS: readonly string[] = ["clients", "programs"];
 
 /** npm packages that more than one module may import. */
 export const SHARED_PACKAGES: Readonly<Record<string, readonly string[]>> = {
   yaml: ["console", "server"],
 };
 
-/**
- * Entry points beside a module's index.ts, for programs that need a small part of a large module.
- */
-export const EXTRA_ENTRY_POINTS: readonly string[] = [
-  "src/host/outbound.ts",
-  "src/host/supervision.ts",
-  "src/client/guard/index.ts",
-  "src/cli/connection/open-client.ts",
-  "src/monitoring/exposition.ts",
-  "src/ctl/inspect.ts",
-];
-
 /** Files of `src/` that nobody needs to import, since something outside starts there. */
 export const ENTRY_POINTS: readonly string[] = [
   "src/index.ts",
-  "src/client/index.ts",
-  "src/server/main.ts",
-  "src/guard/process/exec.ts",
-  "src/guard/process/watchdog.ts",
+  "src/clients/client/index.ts",
+  "src/main.ts",
+  "src/programs/guard/process/exec.ts",
+  "src/programs/guard/process/watchdog.ts",
 ];
 
 /** Files that may have up to 1 500 lines: one state machine each, its control flow in one place. */
-export const LARGE_FILES: readonly string[] = ["src/raft/raft.ts", "src/http2/connection.ts"];
+export const LARGE_FILES: readonly string[] = [
+  "src/protocol/raft/raft.ts",
+  "src/protocol/http2/connection.ts",
+];
 export const FILE_LINES_MAX = 800;
 export const LARGE_FILE_LINES_MAX = 1500;
 export const LINE_COLUMNS_MAX = 100;
 
 /** Source files that have no test of their own, each with what proves them instead. */
 export const UNTESTED: Readonly<Record<string, string>> = {
-  "src/server/main.ts": "the process tests under test/ start it",
-  "src/server/agent/start-agent.ts": "the suites under test/fleet/ start it",
-  "src/server/agent/process-host.ts": "the suites under test/fleet/ start it",
-  "src/server/serve.ts": "the process tests under test/ start it",
-  "src/server/startup/running-member.ts":
+  "src/main.ts": "the process tests under test/ start it",
+  "src/programs/server/agent/start-agent.ts": "the suites under test/fleet/ start it",
+  "src/programs/server/agent/process-host.ts": "the suites under test/fleet/ start it",
+  "src/programs/server/run.ts": "the process tests under test/ start it",
+  "src/programs/server/serve.ts": "the process tests under test/ start it",
+  "src/programs/server/startup/running-member.ts":
     "test/e2e/time-travel.test.ts has it start a member again",
-  "src/server/process/print.ts": "src/server/program.test.ts reads what it writes",
-  "src/backup/reader-thread.ts": "src/backup/thread-reader.test.ts runs it",
-  "src/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
-  "src/server/startup/start-member.ts": "every suite under test/e2e/ starts it",
-  "src/server/startup/early-callers.ts": "test/e2e/incarnations.test.ts wipes a first member",
-  "src/server/startup/member-options.ts": "every suite under test/e2e/ opens a member with them",
-  "src/server/process/stop-signals.ts": "src/server/program.test.ts sends them",
-  "src/guard/process/exec.ts": "test/guard/transparency.test.ts runs it",
-  "src/guard/process/watchdog.ts": "test/guard/run.test.ts runs it",
-  "src/dev/fleet-status.ts": "test/e2e/dev.test.ts runs it",
-  "src/dev/dev-console.ts": "test/e2e/dev.test.ts runs it",
-  "src/dev/dev-cluster.ts": "test/e2e/dev.test.ts runs it",
-  "src/server/embed.ts": "test/package.test.ts embeds a member",
-  "src/server/config/help.ts": "test/e2e/lifecycle.test.ts asks for it",
+  "src/foundation/host/print.ts": "src/programs/server/program.test.ts reads what it writes",
+  "src/cluster/backup/reader-thread.ts": "src/cluster/backup/thread-reader.test.ts runs it",
+  "src/programs/server/startup/client-api.ts": "every suite under test/e2e/ uses it",
+  "src/programs/server/startup/start-member.ts": "every suite under test/e2e/ starts it",
+  "src/programs/server/startup/early-callers.ts":
+    "test/e2e/incarnations.test.ts wipes a first member",
+  "src/programs/server/startup/member-options.ts":
+    "every suite under test/e2e/ opens a member with them",
+  "src/programs/server/process/stop-signals.ts": "src/programs/server/program.test.ts sends them",
+  "src/programs/guard/process/exec.ts": "test/guard/transparency.test.ts runs it",
+  "src/programs/guard/process/watchdog.ts": "test/guard/run.test.ts runs it",
+  "src/programs/dev/fleet-status.ts": "test/e2e/dev.test.ts runs it",
+  "src/programs/dev/dev-console.ts": "test/e2e/dev.test.ts runs it",
+  "src/programs/dev/dev-cluster.ts": "test/e2e/dev.test.ts runs it",
+  "src/programs/server/embed.ts": "test/package.test.ts embeds a member",
+  "src/programs/server/config/help.ts": "test/e2e/lifecycle.test.ts asks for it",
   "src/index.ts": "test/package.test.ts imports it from the installed package",
 };
 
@@ -187,16 +145,17 @@ export const UNTESTED: Readonly<Record<string, string>> = {
  */
 export const SUITES: Readonly<Record<string, string>> = {
   // Its tests stand beside the code, and use it as others do.
-  host: "src/host/",
-  health: "src/ctl/health/",
-  peer: "src/peer/",
+  host: "src/foundation/host/",
+  "health-report": "src/programs/ctl/health/",
+  peer: "src/cluster/peer/",
   backend: "test/contract/",
+  prometheus: "test/service/",
   member: "test/service/",
   rpc: "test/service/",
-  monitoring: "test/service/",
+  "metrics-and-probes": "test/service/",
   v2http: "test/service/",
   console: "test/console/",
   guard: "test/guard/",
   subnet: "test/subnet/",
-  agent: "test/fleet/",
+  fleet: "test/fleet/",
 };

@@ -17,7 +17,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -103,11 +103,27 @@ function buildStamp() {
     /(?<!\.(test|bench|child))\.(tsx?|css|html|svg)$/.test(path),
   );
   const makers = ["tools/setup.mjs", "tools/bundle.mjs", "tsconfig.json", "tsconfig.build.json"];
-  for (const path of [...sources, ...makers, "package-lock.json"]) {
+  for (const path of [...sources, ...makers, "package.json", "package-lock.json"]) {
     const stat = statSync(join(ROOT, path));
     hash.update(`${path} ${stat.size} ${stat.mtimeMs}\n`);
   }
   return hash.digest("hex");
+}
+
+/**
+ * Replaces the `#module` imports in the compiled files by relative paths. package.json maps them to
+ * src/, which does not ship.
+ */
+function resolveEntryPoints(directory) {
+  const { imports } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  for (const file of filesBelow(".", directory)) {
+    const text = readFileSync(join(directory, file), "utf8");
+    const resolved = text.replace(/(?<=from |import\(|import )"(#[^"]+)"/g, (_, name) => {
+      const path = relative(join("src", dirname(file)), imports[name]).replace(/\.ts$/, ".js");
+      return JSON.stringify(path.startsWith(".") ? path : `./${path}`);
+    });
+    if (resolved !== text) writeFileSync(join(directory, file), resolved);
+  }
 }
 
 function bundle(directory) {
@@ -120,7 +136,7 @@ const CONSOLE_LIBRARIES = ["preact", "uplot", "diff"];
 
 /** Writes the files that the console serves to a browser into `console-assets/`. */
 function bundleConsole(directory) {
-  const from = join(ROOT, "src", "console", "browser");
+  const from = join(ROOT, "src", "programs", "console", "browser");
   const to = join(directory, "console-assets");
   const flags = ["--bundle", "--minify", "--format=esm", "--log-level=warning", `--outdir=${to}`];
   const files = [join(from, "main.tsx"), join(from, "main.css")];
@@ -147,6 +163,7 @@ export function build() {
   try {
     const flags = ["-p", join(ROOT, "tsconfig.build.json"), "--outDir", aside];
     const result = spawnSync(bin("tsc"), flags, { cwd: ROOT, stdio: ["ignore", 2, 2] });
+    if (result.status === 0) resolveEntryPoints(aside);
     if (result.status !== 0 || !bundle(aside) || !bundleConsole(aside)) {
       say("the build failed; see the compiler's output above");
       return false;

@@ -10,7 +10,7 @@ export interface Import {
 }
 
 export interface SourceFile {
-  /** From the root, with slashes: "src/wire/index.ts". */
+  /** From the root, with slashes: "src/foundation/wire/index.ts". */
   readonly path: string;
   readonly text: string;
   /** `text` with comments blanked. */

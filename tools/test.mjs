@@ -68,7 +68,7 @@ function parse() {
 function check() {
   const checks = [
     ["types", bin("tsc"), ["-p", "tsconfig.check.json"]],
-    ["browser types", bin("tsc"), ["-p", "src/console/browser"]],
+    ["browser types", bin("tsc"), ["-p", "src/programs/console/browser"]],
     ["lint", bin("oxlint"), ["--type-aware", "--quiet"]],
     ["unused exports", bin("knip"), ["--no-progress"]],
     ["format", bin("biome"), ["format", "."]],

@@ -24,7 +24,9 @@ import type { Finding, Rule } from "./tidy.ts";
 const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 
 function messages(rule: Rule, texts: Record<string, string>, packages: string[] = []): string[] {
-  return rule(makeTree(texts, packages)).map((f: Finding) => `${f.path}:${f.line} ${f.message}`);
+  return rule(makeTree(texts, packages, real.entryPoints)).map(
+    (f: Finding) => `${f.path}:${f.line} ${f.message}`,
+  );
 }
 
 const real = readTree(ROOT);
@@ -36,57 +38,59 @@ for (const rule of RULES) {
 }
 
 test("tidy: files named in the lists of exceptions exist", () => {
-  const named = [...Object.keys(UNTESTED), ...ENTRY_POINTS];
-  // A large file may still be to come (raft/), but one that came must be there.
+  const entryPoints = Object.values(real.entryPoints).map((path) => path.slice(2));
+  const named = [...Object.keys(UNTESTED), ...ENTRY_POINTS, ...LARGE_FILES, ...entryPoints];
   const missing = named.filter((path) => !real.files.has(path));
   assert.deepEqual(missing, []);
-  assert.ok(LARGE_FILES.every((path) => MODULES[path.split("/")[1] ?? ""] !== undefined));
+  const unknown = Object.keys(MODULES).filter((name) => !(`#${name}` in real.entryPoints));
+  assert.deepEqual(unknown, []);
 });
 
-test("tidy: an import upwards → refused", () => {
-  assert.deepEqual(
-    messages(layers, { "src/wal/a.ts": 'import { x } from "../member/index.ts";' }),
-    ["src/wal/a.ts:1 wal/ (layer 3) must not import member/ (layer 6)"],
-  );
-});
-
-test("tidy: an import between neighbours → refused unless they are listed friends", () => {
-  const found = messages(layers, {
-    "src/lease/a.ts": 'import type { S } from "../mvcc/index.ts";',
-    "src/mvcc/a.ts": '\nimport type { L } from "../lease/index.ts";',
-  });
-  assert.deepEqual(found, ["src/mvcc/a.ts:2 mvcc/ (layer 4) must not import lease/ (layer 4)"]);
-});
-
-test("tidy: a module kept from a lower one → refused", () => {
-  const found = messages(layers, {
-    "src/rpc/kv.ts": 'import { open } from "../wal/index.ts";',
-    "src/member/a.ts": 'import { Disk } from "../host/index.ts";',
-    "src/rpc/b.ts": 'import { sim } from "../testing/index.ts";',
-  });
-  assert.deepEqual(found, [
-    "src/rpc/kv.ts:1 rpc/ must never import wal/",
-    "src/member/a.ts:1 host/ is handed in through io/",
-    "src/rpc/b.ts:1 testing/ is for tests only",
+test("tidy: an import from a higher group → refused", () => {
+  assert.deepEqual(messages(layers, { "src/storage/wal/a.ts": 'import { x } from "#member";' }), [
+    "src/storage/wal/a.ts:1 storage/ must not import cluster/, which is above it",
   ]);
 });
 
-test("tidy: an import past an entry point → refused, except from a test or of a listed file", () => {
+test("tidy: an import within a group → refused unless it is listed", () => {
   const found = messages(layers, {
-    "src/client/a.ts": 'import { connect } from "../host/outbound.ts";',
-    "src/grpc/a.ts": 'import { f } from "../http2/frame.ts";',
-    "src/grpc/a.test.ts": 'import { f } from "../http2/frame.ts";',
-    "src/index.ts": 'export { startMember } from "./server/start.ts";',
+    "src/state/lease/a.ts": 'import type { S } from "#mvcc";',
+    "src/state/mvcc/a.ts": '\nimport type { L } from "#lease";',
+  });
+  assert.deepEqual(found, ["src/state/mvcc/a.ts:2 mvcc/ does not list lease/ in tools/layers.ts"]);
+});
+
+test("tidy: an import of a lower module that the table excludes → refused", () => {
+  const found = messages(layers, {
+    "src/api/rpc/kv.ts": 'import { open } from "#wal";',
+    "src/api/gateway/a.ts": 'import { open } from "#mvcc";',
+    "src/cluster/member/a.ts": 'import { Disk } from "#host";',
+    "src/api/rpc/b.ts": 'import { sim } from "#fakes";',
   });
   assert.deepEqual(found, [
-    "src/grpc/a.ts:1 imports src/http2/frame.ts past src/http2/index.ts",
-    "src/index.ts:1 imports src/server/start.ts past src/server/index.ts",
+    "src/api/rpc/kv.ts:1 rpc/ must never import wal/",
+    "src/api/gateway/a.ts:1 gateway/ may import only base, errors, io, grpc",
+    "src/cluster/member/a.ts:1 use host/ through io/",
+    "src/api/rpc/b.ts:1 imports test/fakes/index.ts from outside src/",
   ]);
 });
 
-test("tidy: an unknown module → refused until it has a layer", () => {
-  const found = messages(layers, { "src/cellar/a.ts": 'import { b } from "../base/index.ts";' });
-  assert.deepEqual(found, ['src/cellar/a.ts:1 module "cellar" has no layer in tools/layers.ts']);
+test("tidy: an import of another module by path → refused, except from a test", () => {
+  const found = messages(layers, {
+    "src/clients/client/a.ts": 'import { connect } from "#host/outbound";',
+    "src/protocol/grpc/a.ts": 'import { f } from "../http2/frame.ts";',
+    "src/protocol/grpc/a.test.ts": 'import { f } from "../http2/frame.ts";',
+    "src/index.ts": 'export { startMember } from "./programs/server/start.ts";',
+  });
+  assert.deepEqual(found, [
+    'src/protocol/grpc/a.ts:1 imports src/protocol/http2/frame.ts by path; use a "#" entry point',
+    'src/index.ts:1 imports src/programs/server/start.ts by path; use a "#" entry point',
+  ]);
+});
+
+test("tidy: a module outside the groups → refused", () => {
+  const found = messages(layers, { "src/misc/a/a.ts": 'import { b } from "#base";' });
+  assert.deepEqual(found, ["src/misc/a/a.ts:1 misc/ is not a group in tools/layers.ts"]);
 });
 
 test("tidy: files that import each other in a ring → named with the ring", () => {
@@ -104,27 +108,27 @@ test("tidy: a package in two modules, undeclared or unused → refused", () => {
   const found = messages(
     dependencies,
     {
-      "src/backend/a.ts": 'import { open } from "lmdb";',
-      "src/wal/a.ts": 'import { open } from "lmdb/sub";',
-      "src/wire/a.ts": 'import { x } from "@scope/thing/sub";',
-      "src/wire/a.test.ts": 'import fc from "fast-check";',
+      "src/storage/backend/a.ts": 'import { open } from "lmdb";',
+      "src/storage/wal/a.ts": 'import { open } from "lmdb/sub";',
+      "src/foundation/wire/a.ts": 'import { x } from "@scope/thing/sub";',
+      "src/foundation/wire/a.test.ts": 'import fc from "fast-check";',
     },
     ["lmdb", "yaml"],
   );
   assert.deepEqual(found, [
-    "src/wal/a.ts:1 lmdb belongs to backend/ alone",
-    "src/wire/a.ts:1 @scope/thing is not in package.json's dependencies",
+    "src/storage/wal/a.ts:1 lmdb belongs to backend/ alone",
+    "src/foundation/wire/a.ts:1 @scope/thing is not in package.json's dependencies",
     "package.json:1 yaml is imported by no module",
   ]);
 });
 
 test("tidy: a Node module outside host/, server/ and backend/ → refused", () => {
   const found = messages(nodeModules, {
-    "src/host/a.ts": 'import { open } from "node:fs";',
-    "src/mvcc/a.ts": 'import { open } from "node:fs";',
-    "src/mvcc/a.test.ts": 'import { test } from "node:test";',
+    "src/foundation/host/a.ts": 'import { open } from "node:fs";',
+    "src/state/mvcc/a.ts": 'import { open } from "node:fs";',
+    "src/state/mvcc/a.test.ts": 'import { test } from "node:test";',
   });
-  assert.deepEqual(found, ["src/mvcc/a.ts:1 node:fs belongs behind an io/ interface"]);
+  assert.deepEqual(found, ["src/state/mvcc/a.ts:1 node:fs belongs behind an io/ interface"]);
 });
 
 test("tidy: clock, randomness, timers, process and console → refused in a module of the middle", () => {
@@ -138,7 +142,7 @@ test("tidy: clock, randomness, timers, process and console → refused in a modu
     'const s = "process.env";',
     "this.process.run();",
   ].join("\n");
-  const found = messages(world, { "src/mvcc/a.ts": code, "src/host/a.ts": code });
+  const found = messages(world, { "src/state/mvcc/a.ts": code, "src/foundation/host/a.ts": code });
   assert.deepEqual(
     found.map((line) => line.split(" ")[1]),
     [
@@ -170,18 +174,18 @@ test("tidy: a long line and a long file → refused", () => {
     "src/a/wide.ts": `${"f(); ".repeat(21)}\n// ${"word ".repeat(20)}.\n`,
     "src/a/literal.ts": `f("${"x".repeat(100)}");\n`,
     "src/a/long.ts": "a();\n".repeat(801),
-    "src/raft/raft.ts": "a();\n".repeat(1500),
-    "src/http2/connection.ts": "a();\n".repeat(1501),
+    "src/protocol/raft/raft.ts": "a();\n".repeat(1500),
+    "src/protocol/http2/connection.ts": "a();\n".repeat(1501),
   });
   assert.deepEqual(found, [
     "src/a/wide.ts:1 104 columns, 100 at most",
     "src/a/wide.ts:2 104 columns, 100 at most",
     "src/a/long.ts:801 801 lines, 800 at most",
-    "src/http2/connection.ts:1501 1501 lines, 1500 at most",
+    "src/protocol/http2/connection.ts:1501 1501 lines, 1500 at most",
   ]);
 });
 
-test("tidy: a file that only a test imports → dead, except in testing/", () => {
+test("tidy: a file that only a test imports → dead", () => {
   const found = messages(dead, {
     "src/index.ts": 'export { a } from "./a/index.ts";',
     "src/a/index.ts":
@@ -189,8 +193,7 @@ test("tidy: a file that only a test imports → dead, except in testing/", () =>
     "src/a/used.ts": "",
     "src/a/w.ts": "",
     "src/a/unused.ts": "",
-    "src/a/unused.test.ts": 'import { u } from "./unused.ts"; import "../testing/disk.ts";',
-    "src/testing/disk.ts": "",
+    "src/a/unused.test.ts": 'import { u } from "./unused.ts";',
   });
   assert.deepEqual(found, ["src/a/unused.ts:1 no file of the product imports it"]);
 });
@@ -217,17 +220,17 @@ test("tidy: a file that no test of its module reaches → refused, unless it hol
 
 test("tidy: a suite under test/ proves its module through the entry point, other modules not", () => {
   const found = messages(tested, {
-    "src/rpc/index.ts": 'export { f } from "./kv.ts";',
-    "src/rpc/kv.ts": "export function f() {}",
-    "src/rpc/alone.ts": "export function g() {}",
-    "src/wal/index.ts": 'export { w } from "./wal.ts";',
-    "src/wal/wal.ts": "export function w() {}",
-    "test/service/harness.ts": 'import { f } from "../../src/rpc/index.ts";',
-    "test/service/kv.test.ts": 'import "./harness.ts"; import "../../src/wal/index.ts";',
+    "src/api/rpc/index.ts": 'export { f } from "./kv.ts";',
+    "src/api/rpc/kv.ts": "export function f() {}",
+    "src/api/rpc/alone.ts": "export function g() {}",
+    "src/storage/wal/index.ts": 'export { w } from "./wal.ts";',
+    "src/storage/wal/wal.ts": "export function w() {}",
+    "test/service/harness.ts": 'import { f } from "../../src/api/rpc/index.ts";',
+    "test/service/kv.test.ts": 'import "./harness.ts"; import "../../src/storage/wal/index.ts";',
   });
   assert.deepEqual(
     found.map((line) => line.split(" ")[0]),
-    ["src/rpc/alone.ts:1", "src/wal/wal.ts:1"],
+    ["src/api/rpc/alone.ts:1", "src/storage/wal/wal.ts:1"],
   );
 });
 

@@ -1,6 +1,6 @@
 /**
  * The repository rules that neither the compiler, the linter nor the formatter knows: layers and
- * front doors, what may touch the world, one module for each dependency, and no dead files.
+ * entry points, who may use Node.js directly, one module for each dependency, and no dead files.
  *
  * Every rule is a function of a `Tree`, so that its test can show it a small tree that breaks it.
  */
@@ -9,13 +9,13 @@ import { join } from "node:path";
 import {
   ENTRY_POINTS,
   FILE_LINES_MAX,
+  GROUPS,
   HOST_USERS,
   LARGE_FILE_LINES_MAX,
   LARGE_FILES,
   LINE_COLUMNS_MAX,
   MODULES,
   SHARED_PACKAGES,
-  EXTRA_ENTRY_POINTS,
   SUITES,
   UNTESTED,
 } from "./layers.ts";
@@ -26,6 +26,8 @@ export interface Tree {
   readonly files: ReadonlyMap<string, SourceFile>;
   /** Names in package.json's "dependencies". */
   readonly dependencies: readonly string[];
+  /** package.json's "imports": the entry points of the modules. */
+  readonly entryPoints: Readonly<Record<string, string>>;
 }
 
 export interface Finding {
@@ -35,15 +37,18 @@ export interface Finding {
   readonly message: string;
 }
 
+const MAIN = "src/main.ts";
+
 export type Rule = (tree: Tree) => Finding[];
 
 export function makeTree(
   texts: Readonly<Record<string, string>>,
   dependencies: readonly string[] = [],
+  entryPoints: Tree["entryPoints"] = {},
 ): Tree {
   const files = new Map<string, SourceFile>();
   for (const [path, text] of Object.entries(texts)) files.set(path, parseSource(path, text));
-  return { files, dependencies };
+  return { files, dependencies, entryPoints };
 }
 
 /** The TypeScript files of src/, test/, bench/ and tools/, without generated ones. */
@@ -59,9 +64,10 @@ export function readTree(root: string): Tree {
   };
   for (const directory of ["src", "test", "bench", "tools"]) walk(directory);
   const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
-    dependencies?: Record<string, string>;
+    dependencies: Record<string, string>;
+    imports: Record<string, string>;
   };
-  return makeTree(texts, Object.keys(manifest.dependencies ?? {}));
+  return makeTree(texts, Object.keys(manifest.dependencies), manifest.imports);
 }
 
 /** Tests, measurements, processes that tests start, and everything outside src/. */
@@ -69,58 +75,55 @@ export function isTest(path: string): boolean {
   return /\.(test|bench|child)\.ts$/.test(path) || !path.startsWith("src/");
 }
 
-/** "wire" for src/wire/kv.ts; "" for src/index.ts. */
+/** "wire" for src/foundation/wire/kv.ts; "" for src/main.ts. */
 function moduleOf(path: string): string {
   const parts = path.split("/");
-  return parts.length > 2 ? (parts[1] ?? "") : "";
+  return parts.length > 3 ? (parts[2] ?? "") : "";
+}
+
+/** The file that an import names; undefined for a package or a Node.js module. */
+function targetOf(tree: Tree, from: string, specifier: string): string | undefined {
+  if (specifier.startsWith(".")) return resolveImport(from, specifier);
+  return tree.entryPoints[specifier]?.slice("./".length);
 }
 
 function productFiles(tree: Tree): SourceFile[] {
   return [...tree.files.values()].filter((file) => !isTest(file.path));
 }
 
-function mayImport(module: string, target: string): string | undefined {
-  const from = MODULES[module];
-  const to = MODULES[target];
-  if (from === undefined) return `module "${module}" has no layer in tools/layers.ts`;
-  if (to === undefined) return `module "${target}" has no layer in tools/layers.ts`;
-  if (target === "testing") return "testing/ is for tests only";
-  if (target === "host" && !HOST_USERS.includes(module)) return "host/ is handed in through io/";
-  if (from.only?.includes(target) === false)
-    return `${module}/ may import only ${from.only.join(", ")}`;
-  if (from.never?.includes(target) === true) return `${module}/ must never import ${target}/`;
-  const isBelow = to.layer < from.layer;
-  const isFriend = from.friends?.includes(target) === true;
-  if (isBelow || isFriend) return undefined;
-  return `${module}/ (layer ${from.layer}) must not import ${target}/ (layer ${to.layer})`;
+/** Why the module of file `from` must not import that of file `to`; undefined if it may. */
+function refusal(from: string, to: string): string | undefined {
+  const [, group = "", module = ""] = from.split("/");
+  const [, toGroup = "", toModule = ""] = to.split("/");
+  const { uses = [], never = [], only } = MODULES[module] ?? {};
+  const isIn = (list: readonly string[]): boolean =>
+    list.includes(toModule) || list.includes(toGroup);
+  if (!GROUPS.includes(group)) return `${group}/ is not a group in tools/layers.ts`;
+  if (moduleOf(to) === "") return "the files of src/ itself are above every module";
+  if (group === toGroup)
+    return isIn(uses) ? undefined : `${module}/ does not list ${toModule}/ in tools/layers.ts`;
+  if (GROUPS.indexOf(toGroup) > GROUPS.indexOf(group))
+    return `${group}/ must not import ${toGroup}/, which is above it`;
+  if (toModule === "host" && !HOST_USERS.includes(group)) return "use host/ through io/";
+  if (only !== undefined && !isIn(only)) return `${module}/ may import only ${only.join(", ")}`;
+  return isIn(never) ? `${module}/ must never import ${toModule}/` : undefined;
 }
 
-/** Imports between modules go downwards, and through the other module's entry point. */
+/** Imports between modules go downwards, and name an entry point of package.json. */
 export const layers: Rule = (tree) => {
   const findings: Finding[] = [];
-  for (const file of productFiles(tree)) {
-    const module = moduleOf(file.path);
-    for (const { specifier, line } of file.imports) {
-      if (!specifier.startsWith(".")) continue;
-      const target = resolveImport(file.path, specifier);
-      const add = (rule: string, message: string): void => {
-        findings.push({ rule, path: file.path, line, message });
+  for (const { path, imports } of productFiles(tree)) {
+    for (const { specifier, line } of imports) {
+      const target = targetOf(tree, path, specifier);
+      const add = (message: string | undefined): void => {
+        if (message !== undefined) findings.push({ rule: "layers", path, line, message });
       };
-      if (!target.startsWith("src/")) {
-        if (!target.endsWith(".json")) add("layers", `imports ${target} from outside src/`);
-        continue;
+      if (target === undefined || target.endsWith(".json")) continue;
+      if (!target.startsWith("src/")) add(`imports ${target} from outside src/`);
+      else if (moduleOf(target) !== moduleOf(path)) {
+        if (specifier.startsWith(".")) add(`imports ${target} by path; use a "#" entry point`);
+        if (moduleOf(path) !== "") add(refusal(path, target));
       }
-      const targetModule = moduleOf(target);
-      if (targetModule === module) continue;
-      const isEntryPoint =
-        target === `src/${targetModule}/index.ts` || EXTRA_ENTRY_POINTS.includes(target);
-      if (targetModule !== "" && !isEntryPoint) {
-        add("entry point", `imports ${target} past src/${targetModule}/index.ts`);
-      }
-      if (module === "") continue;
-      const refusal =
-        targetModule === "" ? "src/ itself is above every module" : mayImport(module, targetModule);
-      if (refusal !== undefined) add("layers", refusal);
     }
   }
   return findings;
@@ -135,9 +138,8 @@ export const cycles: Rule = (tree) => {
     state.set(path, "open");
     trail.push(path);
     for (const { specifier, line } of tree.files.get(path)?.imports ?? []) {
-      if (!specifier.startsWith(".")) continue;
-      const target = resolveImport(path, specifier);
-      if (!tree.files.has(target)) continue;
+      const target = targetOf(tree, path, specifier);
+      if (target === undefined || !tree.files.has(target)) continue;
       if (state.get(target) === "open") {
         const loop = [...trail.slice(trail.indexOf(target)), target];
         findings.push({ rule: "cycle", path, line, message: loop.join(" -> ") });
@@ -161,7 +163,7 @@ export const dependencies: Rule = (tree) => {
   const owners = new Map<string, string>();
   for (const file of productFiles(tree)) {
     for (const { specifier, line } of file.imports) {
-      if (specifier.startsWith(".") || specifier.startsWith("node:")) continue;
+      if (/^(\.|#|node:)/.test(specifier)) continue;
       const name = packageName(specifier);
       const module = moduleOf(file.path);
       const add = (message: string): void => {
@@ -182,12 +184,12 @@ export const dependencies: Rule = (tree) => {
   return findings;
 };
 
-/** Only the modules at the edge of the machine know Node's modules. */
+/** Only the modules that the layer table marks import Node.js modules. */
 export const nodeModules: Rule = (tree) =>
   productFiles(tree).flatMap((file) =>
     file.imports
       .filter(({ specifier }) => specifier.startsWith("node:"))
-      .filter(() => MODULES[moduleOf(file.path)]?.usesNode !== true)
+      .filter(() => file.path !== MAIN && MODULES[moduleOf(file.path)]?.usesNode !== true)
       .map(({ specifier, line }) => ({
         rule: "node modules",
         path: file.path,
@@ -211,7 +213,7 @@ const WORLD = [
 /** Clock, randomness, timers, process and console are handed in, so that a test can hold them. */
 export const world: Rule = (tree) =>
   productFiles(tree)
-    .filter((file) => MODULES[moduleOf(file.path)]?.touchesWorld !== true)
+    .filter((file) => file.path !== MAIN && MODULES[moduleOf(file.path)]?.touchesWorld !== true)
     .flatMap((file) =>
       matches(file, "world", WORLD, (text) => `${text} belongs behind an io/ interface`),
     );
@@ -283,8 +285,8 @@ function importersOf(tree: Tree): Map<string, string[]> {
   const importers = new Map<string, string[]>();
   for (const file of tree.files.values()) {
     for (const { specifier } of file.imports) {
-      if (!specifier.startsWith(".")) continue;
-      const target = resolveImport(file.path, specifier);
+      const target = targetOf(tree, file.path, specifier);
+      if (target === undefined) continue;
       const list = importers.get(target);
       if (list === undefined) importers.set(target, [file.path]);
       else list.push(file.path);
@@ -293,16 +295,12 @@ function importersOf(tree: Tree): Map<string, string[]> {
   return importers;
 }
 
-/** Every product file is reached from another one; testing/ from a test. */
+/** Every product file is imported by another one. */
 export const dead: Rule = (tree) => {
   const importers = importersOf(tree);
   return productFiles(tree)
     .filter((file) => !ENTRY_POINTS.includes(file.path))
-    .filter((file) => {
-      const users = importers.get(file.path) ?? [];
-      const isForTests = moduleOf(file.path) === "testing";
-      return !users.some((user) => isForTests || !isTest(user));
-    })
+    .filter((file) => (importers.get(file.path) ?? []).every(isTest))
     .map((file) => ({
       rule: "dead file",
       path: file.path,
@@ -317,21 +315,23 @@ const HAS_CODE =
 /** Files of a module that its own tests reach past the entry point, or its suite through it. */
 function reachedByTests(tree: Tree): Set<string> {
   const reached = new Set<string>();
+  const helpersSeen = new Set<string>();
   const visit = (from: SourceFile, mayEnter: (target: string) => boolean): void => {
     for (const { specifier } of from.imports) {
-      if (!specifier.startsWith(".")) continue;
-      const target = resolveImport(from.path, specifier);
+      const target = targetOf(tree, from.path, specifier) ?? "";
       const file = tree.files.get(target);
-      if (file === undefined || reached.has(target) || !mayEnter(target)) continue;
-      reached.add(target);
+      const seen = isTest(target) ? helpersSeen : reached;
+      if (file === undefined || seen.has(target) || !mayEnter(target)) continue;
+      seen.add(target);
       visit(file, mayEnter);
     }
   };
   for (const file of tree.files.values()) {
     if (!file.path.endsWith(".test.ts")) continue;
+    helpersSeen.clear();
     const folder = file.path.slice(0, file.path.lastIndexOf("/") + 1);
     visit(file, (target) => {
-      if (folder === SUITES[moduleOf(target)]) return true;
+      if (folder === SUITES[moduleOf(target)] || target.startsWith("test/fixtures/")) return true;
       return target.startsWith(folder) && !target.endsWith("/index.ts");
     });
   }
@@ -345,7 +345,7 @@ export const tested: Rule = (tree) => {
   const reached = reachedByTests(tree);
   return productFiles(tree)
     .filter((file) => !file.path.endsWith("/index.ts") && UNTESTED[file.path] === undefined)
-    .filter((file) => moduleOf(file.path) !== "testing" && HAS_CODE.test(file.code))
+    .filter((file) => HAS_CODE.test(file.code))
     .filter((file) => {
       const stem = file.path.slice(0, -".ts".length);
       const beside = [".test.ts", ".prop.test.ts", ".fuzz.test.ts"];

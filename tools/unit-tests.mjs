@@ -5,6 +5,6 @@ const STARTS_PROCESSES = /from "node:child_process"|\/test\/harness\//;
 
 /** Tests beside the code, apart from random tests and those that start other programs. */
 export function isUnitTest(path) {
-  if (!path.startsWith("src/") || /\.(prop|fuzz)\.test\.ts$/.test(path)) return false;
+  if (!/^(src|test\/fakes)\//.test(path) || /\.(prop|fuzz)\.test\.ts$/.test(path)) return false;
   return !STARTS_PROCESSES.test(readFileSync(path, "utf8"));
 }

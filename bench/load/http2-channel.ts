@@ -1,5 +1,5 @@
 /**
- * A gRPC channel on src/http2's client side and a socket, made to cost the machine little: it
+ * A gRPC channel on http2's client side and a socket, made to cost the machine little: it
  * reads into one buffer for all connections, makes no promise and no closure per call, and answers
  * to one read leave in one write.
  */
@@ -12,7 +12,7 @@ import {
   type Http2Limits,
   PreparedHeaders,
   type Stream,
-} from "../../src/http2/index.ts";
+} from "#http2";
 import type { Caller, Channel, OpenStream } from "./channel.ts";
 import { clientTlsFiles, dial } from "./dial.ts";
 

@@ -2,7 +2,7 @@
  * The storage client of one Kubernetes resource: it sends the requests that kube-apiserver sends,
  * to the members in turn, and rejects when a response differs from what it wrote.
  */
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import {
   CompareResult,
   CompareTarget,
@@ -18,7 +18,7 @@ import {
   type RangeRequest,
   type RangeResponse,
   type RequestOp,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { PAGE_KEYS } from "../cases.ts";
 import { callOnce, type Channel, KV_RANGE, KV_TXN } from "./channel.ts";
 import type { WatchedRange } from "./kube-watch.ts";

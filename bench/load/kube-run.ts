@@ -8,7 +8,7 @@ import {
   encodeCompactionRequest,
   encodeLeaseGrantRequest,
   marshal,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import type { Figures } from "../cases.ts";
 import { sumCpuMicros } from "../process-stats.ts";
 import { type Channel, KV_COMPACT, LEASE_GRANT } from "./channel.ts";

@@ -6,7 +6,7 @@ import {
   keyValueModRevision,
   marshal,
   type WatchEvent,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { type Channel, type OpenStream, WATCH } from "./channel.ts";
 
 const PROGRESS_REQUEST = marshal(encodeWatchRequest, { kind: "progress" });

@@ -1,5 +1,5 @@
 /** Reads a whole store in one Range after another, and drops what comes. */
-import { emptyRangeRequest, encodeRangeRequest, marshal } from "../../src/wire/index.ts";
+import { emptyRangeRequest, encodeRangeRequest, marshal } from "#wire";
 import type { Figures } from "../cases.ts";
 import { type Caller, KV_RANGE } from "./channel.ts";
 import { Http2Channel } from "./http2-channel.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import {
   decodePutRequest,
   decodeRangeRequest,
@@ -9,7 +9,7 @@ import {
   encodeTxnResponse,
   marshal,
   marshalKeyValue,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { LARGE_RANGE_KEYS, type OperationName, PAGE_KEYS, VALUE_BYTES } from "../cases.ts";
 import { orderedKey, scatteredKey } from "./keys.ts";
 import { makeOperation, type Operation } from "./operations.ts";

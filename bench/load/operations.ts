@@ -3,7 +3,7 @@
  * patches a key of 8 bytes into the one buffer, which the channel copies. Only compare-and-put,
  * whose revisions change, encodes each time.
  */
-import { ByteWriter, type Prng } from "../../src/base/index.ts";
+import { ByteWriter, type Prng } from "#base";
 import {
   CompareResult,
   CompareTarget,
@@ -18,7 +18,7 @@ import {
   encodeTxnRequest,
   marshal,
   type TxnRequest,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { LARGE_RANGE_KEYS, type OperationName, PAGE_KEYS, VALUE_BYTES } from "../cases.ts";
 import { KV_PUT, KV_RANGE, KV_TXN } from "./channel.ts";
 import { KEY_BYTES, orderedKey, writeOrderedKey, writeUint32 } from "./keys.ts";

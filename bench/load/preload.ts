@@ -1,11 +1,6 @@
 /** Fills a store as fast as it takes keys: transactions of 100 puts, several under way. */
-import { ByteWriter, Prng } from "../../src/base/index.ts";
-import {
-  emptyPutRequest,
-  encodeTxnRequest,
-  type PutRequest,
-  type TxnRequest,
-} from "../../src/wire/index.ts";
+import { ByteWriter, Prng } from "#base";
+import { emptyPutRequest, encodeTxnRequest, type PutRequest, type TxnRequest } from "#wire";
 import type { Figures } from "../cases.ts";
 import { type Caller, type Channel, KV_TXN } from "./channel.ts";
 import { Http2Channel } from "./http2-channel.ts";

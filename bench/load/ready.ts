@@ -1,5 +1,5 @@
 /** Asks a server that is starting until it answers. */
-import { emptyRangeRequest, encodeRangeRequest, marshal } from "../../src/wire/index.ts";
+import { emptyRangeRequest, encodeRangeRequest, marshal } from "#wire";
 import type { Figures } from "../cases.ts";
 import { callOnce, KV_RANGE } from "./channel.ts";
 import { Http2Channel } from "./http2-channel.ts";

@@ -1,12 +1,12 @@
 /** Runs a case of requests: connects, gives each client its connection, and starts the run. */
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import {
   decodeLeaseGrantResponse,
   decodeLeaseKeepAliveResponse,
   encodeLeaseGrantRequest,
   encodeLeaseKeepAliveRequest,
   marshal,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import type { Figures } from "../cases.ts";
 import { type Caller, callOnce, type Channel, LEASE_GRANT, LEASE_KEEP_ALIVE } from "./channel.ts";
 import type { OpenStream } from "./channel.ts";

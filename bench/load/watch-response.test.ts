@@ -1,11 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  encodeWatchResponse,
-  marshal,
-  marshalKeyValue,
-  type WatchResponse,
-} from "../../src/wire/index.ts";
+import { encodeWatchResponse, marshal, marshalKeyValue, type WatchResponse } from "#wire";
 import { readWatchResponse } from "./watch-response.ts";
 
 function response(part: Partial<WatchResponse>): Buffer {

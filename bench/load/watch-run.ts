@@ -6,12 +6,7 @@
  * measures the fan-out of single events. A larger one lets a server join several events in one
  * message to a watcher that lags.
  */
-import {
-  emptyPutRequest,
-  encodePutRequest,
-  encodeWatchRequest,
-  marshal,
-} from "../../src/wire/index.ts";
+import { emptyPutRequest, encodePutRequest, encodeWatchRequest, marshal } from "#wire";
 import { type Figures, WATCH_VALUE_BYTES } from "../cases.ts";
 import { LatencyHistogram } from "../histogram.ts";
 import { sumCpuMicros } from "../process-stats.ts";

@@ -4,13 +4,13 @@
  *
  * Run: node bench/micro/apply.ts
  */
-import { openAlarms } from "../../src/alarm/index.ts";
-import { createMachine } from "../../src/apply/index.ts";
-import { MemoryBackend } from "../../src/backend/index.ts";
-import { openLessor } from "../../src/lease/index.ts";
-import { openStore, type Store } from "../../src/mvcc/index.ts";
-import { ModelStore } from "../../src/testing/index.ts";
-import type { RaftRequest } from "../../src/wire/index.ts";
+import { openAlarms } from "#alarm";
+import { createMachine } from "#apply";
+import { MemoryBackend } from "#backend";
+import { openLessor } from "#lease";
+import { openStore, type Store } from "#mvcc";
+import { ModelStore } from "#fakes";
+import type { RaftRequest } from "#wire";
 
 const COUNT = 200_000;
 const header = { memberPrefix: 1, sequence: 1, username: "", authRevision: 0 };

@@ -7,8 +7,8 @@
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { Client as GrpcJsClient, credentials } from "@grpc/grpc-js";
-import { connect } from "../../src/client/index.ts";
-import { encodePutRequest, emptyPutRequest, marshal } from "../../src/wire/index.ts";
+import { connect } from "#client";
+import { encodePutRequest, emptyPutRequest, marshal } from "#wire";
 import { freePort } from "../../test/harness/ports.ts";
 
 const VALUE = Buffer.alloc(256, 0x61);

@@ -6,7 +6,7 @@
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { bench, do_not_optimize, group, run } from "mitata";
-import { ByteWriter, latin1FromBytes, Prng } from "../../src/base/index.ts";
+import { ByteWriter, latin1FromBytes, Prng } from "#base";
 import {
   PutRequestSchema,
   RangeRequestSchema,
@@ -15,7 +15,7 @@ import {
 import { InternalRaftRequestSchema } from "../../test/contract/gen/etcdserverpb/raft_internal_pb.ts";
 import { WatchResponseSchema } from "../../test/contract/gen/etcdserverpb/watch_pb.ts";
 import { EntrySchema } from "../../test/contract/gen/raftpb/raft_pb.ts";
-import * as wire from "../../src/wire/index.ts";
+import * as wire from "#wire";
 
 const prng = new Prng(1);
 const writer = new ByteWriter(64 * 1024);

@@ -6,15 +6,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { ClientGroup, GrpcServer, type Method, type UnaryDone } from "../../src/grpc/index.ts";
-import {
-  connect,
-  ConnectionGate,
-  listen,
-  systemClock,
-  systemTimers,
-} from "../../src/host/index.ts";
-import type { Logger } from "../../src/io/index.ts";
+import { ClientGroup, GrpcServer, type Method, type UnaryDone } from "#grpc";
+import { connect, ConnectionGate, listen, systemClock, systemTimers } from "#host";
+import type { Logger } from "#io";
 
 const PATH = "/bench.Echo/Unary";
 const WARM_UP_SECONDS = 2;

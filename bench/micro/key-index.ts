@@ -6,8 +6,8 @@
  * then does an operation (`update`, `get`, `miss`; `load` = nothing more) a million times on random
  * keys, and prints the CPU time of each; with `--expose-gc` also the memory that a key takes.
  */
-import { Prng } from "../../src/base/index.ts";
-import { KeyIndex } from "../../src/mvcc/key-index.ts";
+import { Prng } from "#base";
+import { KeyIndex } from "../../src/state/mvcc/key-index.ts";
 import { orderedKey, scatteredKey } from "../load/keys.ts";
 
 const OPERATIONS = 1_000_000;

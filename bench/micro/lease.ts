@@ -3,8 +3,8 @@
  *
  * Run: node bench/micro/lease.ts
  */
-import { MemoryBackend } from "../../src/backend/index.ts";
-import { openLessor } from "../../src/lease/index.ts";
+import { MemoryBackend } from "#backend";
+import { openLessor } from "#lease";
 
 const COUNT = 100_000;
 

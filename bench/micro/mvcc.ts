@@ -8,10 +8,10 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as yieldToLoop } from "node:timers/promises";
-import { type Backend, openLmdbBackend, shouldCommit } from "../../src/backend/index.ts";
-import { latin1FromBytes, Prng } from "../../src/base/index.ts";
-import { hostDisk } from "../../src/host/index.ts";
-import { openStore } from "../../src/mvcc/index.ts";
+import { type Backend, openLmdbBackend, shouldCommit } from "#backend";
+import { latin1FromBytes, Prng } from "#base";
+import { hostDisk } from "#host";
+import { openStore } from "#mvcc";
 
 const KEYS = Number(process.argv[2] ?? 1_000_000);
 const BATCH = 64;

@@ -18,10 +18,10 @@ import {
   systemDigests,
   systemEntropy,
   systemTimers,
-} from "../../src/host/index.ts";
-import { openPeers, type Peers } from "../../src/peer/index.ts";
-import type { HttpStreamHandler, Logger, PeerHandler } from "../../src/io/index.ts";
-import { emptyRaftMessage, type Message, MessageType } from "../../src/wire/index.ts";
+} from "#host";
+import { openPeers, type Peers } from "#peer";
+import type { HttpStreamHandler, Logger, PeerHandler } from "#io";
+import { emptyRaftMessage, type Message, MessageType } from "#wire";
 
 const LEADER = 1n;
 const FOLLOWER = 2n;

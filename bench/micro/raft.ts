@@ -4,9 +4,9 @@
  *
  * Run: node bench/micro/raft.ts
  */
-import { Prng } from "../../src/base/index.ts";
-import { ETCD_RAFT_OPTIONS, MemoryStorage, RawNode } from "../../src/raft/index.ts";
-import type { Message } from "../../src/wire/index.ts";
+import { Prng } from "#base";
+import { ETCD_RAFT_OPTIONS, MemoryStorage, RawNode } from "#raft";
+import type { Message } from "#wire";
 
 const IDS = [1n, 2n, 3n];
 const DATA = Buffer.alloc(256, 120);

@@ -4,17 +4,17 @@
  *
  * Run: node bench/micro/watch.ts
  */
-import { ByteWriter } from "../../src/base/index.ts";
-import { MemoryBackend } from "../../src/backend/index.ts";
-import { openStore } from "../../src/mvcc/index.ts";
-import { ModelStore } from "../../src/testing/index.ts";
-import { createWatchHub, type WatchSink } from "../../src/watch/index.ts";
+import { ByteWriter } from "#base";
+import { MemoryBackend } from "#backend";
+import { openStore } from "#mvcc";
+import { ModelStore } from "#fakes";
+import { createWatchHub, type WatchSink } from "#watch";
 import {
   encodeHeaderField,
   encodeWatchResponseHead,
   marshal,
   type WatchCreateRequest,
-} from "../../src/wire/index.ts";
+} from "#wire";
 
 const STREAMS = 100;
 const EVENTS = 300;

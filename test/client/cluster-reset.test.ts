@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { type Client, ClusterResetError, connect } from "../../src/client/index.ts";
+import { type Client, ClusterResetError, connect } from "#client";
 import { hasEtcd, http, type Kind, poll, start, temporaryDirectory } from "../harness/process.ts";
 
 const FLAGS = ["--heartbeat-interval", "20", "--election-timeout", "100"];

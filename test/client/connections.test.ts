@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { before, describe, test } from "node:test";
-import { type Client, ClientError, connect, isRefusal } from "../../src/client/index.ts";
+import { type Client, ClientError, connect, isRefusal } from "#client";
 import { Pki } from "../harness/pki.ts";
 import { freePort } from "../harness/ports.ts";
 import { etcdctl, hasEtcd, type Kind, type Server, start } from "../harness/process.ts";

@@ -45,7 +45,7 @@ describe("docs/client.md", () => {
   for (const { heading, program, prints } of examples()) {
     test(`docs: "${heading}" prints what the page says`, async () => {
       const file = join(folder, "example.mts");
-      const library = join(ROOT, "src", "client", "index.ts");
+      const library = join(ROOT, "src", "clients", "client", "index.ts");
       const text = program
         .replace('"holdfast/client"', JSON.stringify(library))
         .replaceAll("127.0.0.1:2379", server.address);

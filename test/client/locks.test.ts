@@ -1,12 +1,12 @@
 /** The client library's locks and elections on an in-process member, with late requests. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { Client } from "../../src/client/client.ts";
-import { deadlineExceeded, isRefusal } from "../../src/client/error.ts";
-import type { Session } from "../../src/client/session.ts";
-import type { TxnParts } from "../../src/client/txn.ts";
-import type { UnaryOptions } from "../../src/client/unary-call.ts";
-import { connectionPair, type PairedConnection } from "../../src/testing/index.ts";
+import { Client } from "../../src/clients/client/client.ts";
+import { deadlineExceeded, isRefusal } from "../../src/clients/client/error.ts";
+import type { Session } from "../../src/clients/client/session.ts";
+import type { TxnParts } from "../../src/clients/client/txn.ts";
+import type { UnaryOptions } from "../../src/clients/client/unary-call.ts";
+import { connectionPair, type PairedConnection } from "#fakes";
 import { Service } from "../service/harness.ts";
 
 async function open(t: TestContext) {

@@ -13,7 +13,7 @@ import {
   isRefusal,
   op,
   type WatchBatch,
-} from "../../src/client/index.ts";
+} from "#client";
 import { Cluster } from "../harness/cluster.ts";
 import { Background, hasEtcd, type Kind, poll } from "../harness/process.ts";
 

@@ -4,10 +4,10 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Caller } from "../../src/auth/index.ts";
-import { Prng } from "../../src/base/index.ts";
-import type { EtcdError } from "../../src/errors/index.ts";
-import { type AuthRequest, emptyPutRequest } from "../../src/wire/index.ts";
+import type { Caller } from "#auth";
+import { Prng } from "#base";
+import type { EtcdError } from "#errors";
+import { type AuthRequest, emptyPutRequest } from "#wire";
 import { numberFromEnv } from "../harness/process.ts";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";

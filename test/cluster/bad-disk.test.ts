@@ -1,7 +1,7 @@
 /** Disks that are full, or have sectors that cannot be read. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../../src/errors/index.ts";
+import { errors } from "#errors";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 

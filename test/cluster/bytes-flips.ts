@@ -3,9 +3,9 @@
  * how that member recovers.
  */
 import assert from "node:assert/strict";
-import { errors } from "../../src/errors/index.ts";
-import type { Disk } from "../../src/io/index.ts";
-import { emptyDeleteRangeRequest } from "../../src/wire/index.ts";
+import { errors } from "#errors";
+import type { Disk } from "#io";
+import { emptyDeleteRangeRequest } from "#wire";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode, NodeImage } from "./node.ts";
 

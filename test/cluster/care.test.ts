@@ -1,9 +1,9 @@
 /** A member whose state diverges from the others' is detected, quarantined and repaired. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CorruptRecord } from "../../src/backend/index.ts";
-import { errors } from "../../src/errors/index.ts";
-import { AlarmAction, AlarmType, emptyRangeRequest } from "../../src/wire/index.ts";
+import { CorruptRecord } from "#backend";
+import { errors } from "#errors";
+import { AlarmAction, AlarmType, emptyRangeRequest } from "#wire";
 import { Workload } from "./clients.ts";
 import { Cluster } from "./harness.ts";
 import type { Mistake } from "./mistakes.ts";

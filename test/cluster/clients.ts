@@ -1,7 +1,7 @@
 /** Clients of a simulated cluster that run during faults and record their history. */
-import type { Prng } from "../../src/base/index.ts";
-import { EtcdError, errors } from "../../src/errors/index.ts";
-import { type RecordedEvent, WatchRecorder } from "../../src/testing/index.ts";
+import type { Prng } from "#base";
+import { EtcdError, errors } from "#errors";
+import { type RecordedEvent, WatchRecorder } from "#fakes";
 import { type Cluster, readKey } from "./harness.ts";
 import { History } from "./linearizability.ts";
 import type { ClusterNode } from "./node.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EtcdError } from "../../src/errors/index.ts";
-import { emptyPutRequest } from "../../src/wire/index.ts";
+import type { EtcdError } from "#errors";
+import { emptyPutRequest } from "#wire";
 import { Cluster } from "./harness.ts";
 import type { ClusterMember } from "./node.ts";
 

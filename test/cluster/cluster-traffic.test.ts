@@ -1,7 +1,7 @@
 /** Each traffic profile on a fault-free cluster produces its intended load and no violations. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import { type Profile, PROFILES, profileNamed } from "../model/profiles.ts";
 import { ClusterTraffic } from "./cluster-traffic.ts";
 import { Cluster } from "./harness.ts";

@@ -5,14 +5,14 @@
  *   traffic.start();  ... faults ...  await traffic.stop();  await cluster.heal();
  *   await traffic.finish();  const problems = traffic.problems();
  */
-import type { Prng } from "../../src/base/index.ts";
+import type { Prng } from "#base";
 import { type Call, kv, type Problem } from "../model/history.ts";
 import type { Profile } from "../model/profiles.ts";
 import { Traffic } from "../model/traffic.ts";
 import { judge } from "../model/verdict.ts";
 import type { Cluster } from "./harness.ts";
-import { EtcdError } from "../../src/errors/index.ts";
-import { emptyRangeRequest } from "../../src/wire/index.ts";
+import { EtcdError } from "#errors";
+import { emptyRangeRequest } from "#wire";
 import type { StoreContent } from "../model/store-checks.ts";
 import { MemberEndpoint, pairOf } from "./member-endpoint.ts";
 import type { ClusterMember } from "./node.ts";

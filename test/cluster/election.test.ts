@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../../src/errors/index.ts";
+import { errors } from "#errors";
 import { Cluster } from "./harness.ts";
 
 test("election: three initial members → all agree on one leader and one member list (RA-01, RA-06)", async () => {

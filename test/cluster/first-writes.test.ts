@@ -1,7 +1,7 @@
 /** Requests right after startup: writes to a new cluster, and manually raised alarms. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AlarmAction, AlarmType } from "../../src/wire/index.ts";
+import { AlarmAction, AlarmType } from "#wire";
 import { Cluster } from "./harness.ts";
 
 test("new cluster: an immediate write while an initial member is missing → applied after the incarnation is set", async () => {

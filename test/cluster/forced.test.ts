@@ -1,7 +1,7 @@
 /** `--force-new-cluster` that is given again on a data directory where it has taken effect. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MembershipChange } from "../../src/member/index.ts";
+import type { MembershipChange } from "#member";
 import { Cluster } from "./harness.ts";
 
 const FORCED = { forceNewCluster: true };

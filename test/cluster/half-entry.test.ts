@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { emptyPutRequest, emptyRangeRequest } from "../../src/wire/index.ts";
+import { emptyPutRequest, emptyRangeRequest } from "#wire";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 

@@ -5,24 +5,24 @@
  *
  * Only `run`, `until` and `settled` advance time, from one scheduled event to the next.
  */
-import type { ApplyResponse } from "../../src/apply/index.ts";
-import { Prng } from "../../src/base/index.ts";
-import { deriveMemberId, formatId } from "../../src/datadir/index.ts";
-import { EtcdError, errors } from "../../src/errors/index.ts";
-import { systemDigests } from "../../src/host/index.ts";
-import type { MembershipChange, MemberSettings, Waiter } from "../../src/member/index.ts";
-import { type LinkConditions, ManualTime, SimulatedNetwork } from "../../src/testing/index.ts";
+import type { ApplyResponse } from "#apply";
+import { Prng } from "#base";
+import { deriveMemberId, formatId } from "#datadir";
+import { EtcdError, errors } from "#errors";
+import { systemDigests } from "#host";
+import type { MembershipChange, MemberSettings, Waiter } from "#member";
+import { type LinkConditions, ManualTime, SimulatedNetwork } from "#fakes";
 import {
   decodeKeyValue,
   emptyPutRequest,
   emptyRangeRequest,
   MessageType,
   type RaftOperation,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { Invariants } from "./invariants.ts";
 import { type ClusterMember, ClusterNode, ProcessGone } from "./node.ts";
 import { Trace } from "./trace.ts";
-import { systemCaller } from "../../src/member/auth/auth-service.ts";
+import { systemCaller } from "../../src/cluster/member/auth/auth-service.ts";
 
 export const SETTINGS: MemberSettings = {
   quotaBytes: 0,

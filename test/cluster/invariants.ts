@@ -1,13 +1,8 @@
 /** Invariants that must hold throughout a run, under any faults; a violation fails it at once. */
-import {
-  type AppliedPoint,
-  MemoryBackend,
-  type MemoryBackendOptions,
-  type Table,
-} from "../../src/backend/index.ts";
-import { crc32c } from "../../src/base/index.ts";
-import type { NetworkEvent } from "../../src/testing/index.ts";
-import { type Entry, keyValueKey, type Message, MessageType } from "../../src/wire/index.ts";
+import { type AppliedPoint, MemoryBackend, type MemoryBackendOptions, type Table } from "#backend";
+import { crc32c } from "#base";
+import type { NetworkEvent } from "#fakes";
+import { type Entry, keyValueKey, type Message, MessageType } from "#wire";
 import type { HistoryEvent } from "../model/history.ts";
 import { deletedPair } from "../model/replay.ts";
 import { pairOf } from "./member-endpoint.ts";

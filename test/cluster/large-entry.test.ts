@@ -1,7 +1,7 @@
 /** An entry that is applied in slices is whole or absent on disk, whatever happens between them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RaftOperation } from "../../src/wire/index.ts";
+import type { RaftOperation } from "#wire";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 

@@ -1,5 +1,5 @@
 /** Clients that hold leases during faults, and check that each lasts as long as promised. */
-import type { Prng } from "../../src/base/index.ts";
+import type { Prng } from "#base";
 import type { Follower } from "./clients.ts";
 import type { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { LeaseAnswer } from "../../src/io/index.ts";
+import type { LeaseAnswer } from "#io";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 

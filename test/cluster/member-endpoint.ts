@@ -1,7 +1,7 @@
 /** A simulated member as a traffic endpoint: turns requests into proposals and reads. */
-import { SlicedTask } from "../../src/base/index.ts";
-import { EtcdError, errors } from "../../src/errors/index.ts";
-import type { ApplyResponse } from "../../src/apply/index.ts";
+import { SlicedTask } from "#base";
+import { EtcdError, errors } from "#errors";
+import type { ApplyResponse } from "#apply";
 import {
   AlarmAction,
   AlarmType,
@@ -20,7 +20,7 @@ import {
   type ResponseOp,
   type TxnRequest,
   type TxnResponse,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import type { Endpoint, WatchHandle, WatchHandlers } from "../model/endpoint.ts";
 import type {
   Compare,
@@ -145,7 +145,7 @@ export class MemberEndpoint implements Endpoint {
     return responseOf(await this.#cluster.propose(this.#node, operation));
   }
 
-  /** As src/rpc/kv.ts does it. */
+  /** As src/api/rpc/kv.ts does it. */
   #kv(member: ClusterMember, request: KvRequest): Promise<Response | EtcdError> {
     const [first] = request.success;
     const isPlain = request.compares.length === 0 && request.success.length === 1;

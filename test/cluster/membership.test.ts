@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
-import { errors } from "../../src/errors/index.ts";
-import type { MembershipChange } from "../../src/member/index.ts";
-import { IndexCheckpointer } from "../../src/member/state/index-checkpointer.ts";
+import { Prng } from "#base";
+import { errors } from "#errors";
+import type { MembershipChange } from "#member";
+import { IndexCheckpointer } from "../../src/cluster/member/state/index-checkpointer.ts";
 import { Workload } from "./clients.ts";
 import { Cluster, type ClusterOptions } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";

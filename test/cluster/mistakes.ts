@@ -2,10 +2,10 @@
  * Injects apply faults from outside a member, by replacing what its state machine does with one
  * entry. Production code has no hooks for this.
  */
-import type { ApplyOutcome, Machine } from "../../src/apply/index.ts";
-import type { Backend } from "../../src/backend/index.ts";
-import { errors } from "../../src/errors/index.ts";
-import type { RaftOperation, RaftRequest, RequestOp } from "../../src/wire/index.ts";
+import type { ApplyOutcome, Machine } from "#apply";
+import type { Backend } from "#backend";
+import { errors } from "#errors";
+import type { RaftOperation, RaftRequest, RequestOp } from "#wire";
 
 /** A member's state machine and the backend that it writes to. */
 export interface Applying {

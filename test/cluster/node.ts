@@ -1,14 +1,9 @@
 /** One host of a simulated cluster: its disk, its persisted store and its process. */
-import { type Backend, MemoryMedium } from "../../src/backend/index.ts";
-import { Prng } from "../../src/base/index.ts";
-import { systemDigests } from "../../src/host/index.ts";
-import {
-  type Discovery,
-  type StartMode,
-  type MemberSettings,
-  openMember,
-} from "../../src/member/index.ts";
-import type { Disk, LogFields, Logger } from "../../src/io/index.ts";
+import { type Backend, MemoryMedium } from "#backend";
+import { Prng } from "#base";
+import { systemDigests } from "#host";
+import { type Discovery, type StartMode, type MemberSettings, openMember } from "#member";
+import type { Disk, LogFields, Logger } from "#io";
 import {
   plainHasher,
   DiskCrashed,
@@ -17,7 +12,7 @@ import {
   SimulatedDisk,
   type SimulatedNetwork,
   SimulatedProcess,
-} from "../../src/testing/index.ts";
+} from "#fakes";
 import { type Invariants, WatchedBackend } from "./invariants.ts";
 import { canGoWrong, type Mistake, MISTAKES } from "./mistakes.ts";
 import { startAfterWipe, survey } from "./start-after-wipe.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MembershipChange } from "../../src/member/index.ts";
+import type { MembershipChange } from "#member";
 import { Cluster } from "./harness.ts";
 import type { ClusterNode } from "./node.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../../src/errors/index.ts";
+import { errors } from "#errors";
 import { Cluster, refusalOf } from "./harness.ts";
 
 // Regression: requests that a follower had forwarded when it was removed got no response, because a

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EtcdError } from "../../src/errors/index.ts";
+import type { EtcdError } from "#errors";
 import { Cluster } from "./harness.ts";
 
 // Regression: a leader skips the ReadIndex round when there is one voter, but did not check that it

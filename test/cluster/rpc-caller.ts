@@ -1,8 +1,8 @@
 /** Unary gRPC calls to the members of a simulated cluster, through the shipped handlers. */
-import { Code } from "../../src/errors/index.ts";
-import { LocalCall, type MethodTable, wholeMessages } from "../../src/grpc/index.ts";
-import type { Logger } from "../../src/io/index.ts";
-import { openRpc } from "../../src/rpc/index.ts";
+import { Code } from "#errors";
+import { LocalCall, type MethodTable, wholeMessages } from "#grpc";
+import type { Logger } from "#io";
+import { openRpc } from "#rpc";
 import type { Cluster } from "./harness.ts";
 import type { ClusterMember, ClusterNode } from "./node.ts";
 

@@ -1,14 +1,9 @@
-/** How a simulated host with an empty disk starts, as in src/server/startup/start-mode.ts. */
-import { deriveClusterId, deriveMemberId, deriveTokenId } from "../../src/datadir/index.ts";
-import { systemDigests } from "../../src/host/index.ts";
-import {
-  decideEmptyStart,
-  discover,
-  type Discovery,
-  type StartMode,
-} from "../../src/member/index.ts";
-import type { PeerReport } from "../../src/io/index.ts";
-import type { SimulatedNetwork, SimulatedProcess } from "../../src/testing/index.ts";
+/** How a simulated host with an empty disk starts, as in server/startup/start-mode.ts. */
+import { deriveClusterId, deriveMemberId, deriveTokenId } from "#datadir";
+import { systemDigests } from "#host";
+import { decideEmptyStart, discover, type Discovery, type StartMode } from "#member";
+import type { PeerReport } from "#io";
+import type { SimulatedNetwork, SimulatedProcess } from "#fakes";
 
 /** `configured` is how it was first started. Rejects where the server would exit. */
 export async function startAfterWipe(

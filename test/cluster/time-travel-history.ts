@@ -1,6 +1,6 @@
 /** One random run with clients, faults and disk rollbacks. */
 import assert from "node:assert/strict";
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import { Workload } from "./clients.ts";
 import { Cluster } from "./harness.ts";
 

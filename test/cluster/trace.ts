@@ -1,7 +1,7 @@
 /** What happened in a simulated run, in order: a digest of it all, and the last lines to read. */
 import { closeSync, openSync, writeSync } from "node:fs";
-import type { NetworkEvent } from "../../src/testing/index.ts";
-import { MessageType } from "../../src/wire/index.ts";
+import type { NetworkEvent } from "#fakes";
+import { MessageType } from "#wire";
 
 /** How many recent lines are kept for `last`. */
 const KEPT_MAX = 1_024;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import { Follower, Workload } from "./clients.ts";
 import { Cluster } from "./harness.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../../src/errors/index.ts";
+import { errors } from "#errors";
 import { Workload } from "./clients.ts";
 import { Cluster, refusalOf } from "./harness.ts";
 import { ProcessGone } from "./node.ts";

@@ -1,5 +1,5 @@
 /** Seeded random requests over a few users, roles, keys and leases, so that they often collide. */
-import type { Prng } from "../../src/base/index.ts";
+import type { Prng } from "#base";
 import { authRequest, grant, request, type Request } from "../harness/auth.ts";
 import { METHODS } from "../harness/client.ts";
 

@@ -2,12 +2,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
-import {
-  AuthRoleGetResponseSchema,
-  decodeMessage,
-  HashKVResponseSchema,
-} from "../../src/wire/index.ts";
+import { Prng } from "#base";
+import { AuthRoleGetResponseSchema, decodeMessage, HashKVResponseSchema } from "#wire";
 import {
   AuthClient,
   authRequest,

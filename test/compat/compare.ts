@@ -1,5 +1,5 @@
 /** Drives two servers through the same seeded requests and reports where they differ. */
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import type { Server } from "../harness/process.ts";
 import { plain } from "./normalise.ts";
 import { Generator, type Operation } from "./operation.ts";

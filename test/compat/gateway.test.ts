@@ -1,7 +1,7 @@
 /** Seeded random JSON requests, locks and elections among them, to real etcd and to Holdfast. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { base64, fetchJson, gateway, type Json, openLines } from "../harness/http-api.ts";
 import { numberFromEnv, start } from "../harness/process.ts";

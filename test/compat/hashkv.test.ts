@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { request } from "node:http";
 import { setImmediate as yieldToLoop } from "node:timers/promises";
 import { test } from "node:test";
-import { MemoryBackend } from "../../src/backend/index.ts";
-import { Prng } from "../../src/base/index.ts";
-import { openStore } from "../../src/mvcc/index.ts";
+import { MemoryBackend } from "#backend";
+import { Prng } from "#base";
+import { openStore } from "#mvcc";
 import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
 import { type Server, start } from "../harness/process.ts";
 

@@ -8,9 +8,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { ByteReader } from "../../src/base/index.ts";
-import { hostDisk } from "../../src/host/index.ts";
-import { readWal } from "../../src/wal/index.ts";
+import { ByteReader } from "#base";
+import { hostDisk } from "#host";
+import { readWal } from "#wal";
 import {
   ConfChangeType,
   decodeConfChange,
@@ -24,7 +24,7 @@ import {
   marshalRaftRequest,
   readStamp,
   STAMP_BYTES,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { etcdBinaries, type EtcdSeries, NEWEST_SERIES } from "../harness/etcd-binaries.ts";
 import { type Kind, type Server, start } from "../harness/process.ts";

@@ -1,7 +1,7 @@
 /** An alarm that concerns one Holdfast member must not make etcd members drop writes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AlarmAction, AlarmType } from "../../src/wire/index.ts";
+import { AlarmAction, AlarmType } from "#wire";
 import { METHODS } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";

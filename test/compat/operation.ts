@@ -1,5 +1,5 @@
 /** The operations of the differential test, and a seeded generator of them. */
-import type { Prng } from "../../src/base/index.ts";
+import type { Prng } from "#base";
 import type * as m from "../harness/messages.ts";
 import type { Part } from "../harness/proto.ts";
 

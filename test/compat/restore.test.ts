@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { runUtl } from "../../src/utl/index.ts";
+import { runUtl } from "#utl";
 import { COMPARED_SERIES, etcdBinaries } from "../harness/etcd-binaries.ts";
 import { freePort } from "../harness/ports.ts";
 import {

@@ -1,7 +1,7 @@
 /** The v2 API and the v2 commands of ctl, compared with Debian's etcd 3.4 and its etcdctl. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { fetchJson, type Json, type JsonAnswer, openLines, v2 } from "../harness/http-api.ts";
 import { holdfastCommand, numberFromEnv, run, type Server, start } from "../harness/process.ts";

@@ -4,8 +4,8 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import axe from "axe-core";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { type Client, connect } from "../../src/client/index.ts";
-import { type ConsoleOptions, startConsole } from "../../src/console/index.ts";
+import { type Client, connect } from "#client";
+import { type ConsoleOptions, startConsole } from "#console";
 
 export const WAIT_MS = 60_000;
 export const WIDE = { width: 1200, height: 720 };

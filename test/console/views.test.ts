@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
-import { REGISTRY_PREFIX_DEFAULT, registryKeys } from "../../src/client/guard/index.ts";
-import { type Client, op } from "../../src/client/index.ts";
-import type { ConsoleOptions, RunningConsole } from "../../src/console/index.ts";
+import { REGISTRY_PREFIX_DEFAULT, registryKeys } from "#client/guard";
+import { type Client, op } from "#client";
+import type { ConsoleOptions, RunningConsole } from "#console";
 import { AuthClient, grant, READ } from "../harness/auth.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { poll } from "../harness/process.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import {
   type Backend,
   COMMIT_BYTES,
@@ -14,7 +14,7 @@ import {
   MemoryBackend,
   openLmdbBackend,
   type Table,
-} from "../../src/backend/index.ts";
+} from "#backend";
 
 interface Subject {
   backend: Backend;

@@ -4,9 +4,9 @@
  */
 import type { DescMessage, Registry } from "@bufbuild/protobuf";
 import { createRegistry } from "@bufbuild/protobuf";
-import type { Prng } from "../../src/base/index.ts";
-import * as schemas from "../../src/wire/cold-schemas.ts";
-import { decodeMessage, encodeMessage, type Fields, type Schema } from "../../src/wire/index.ts";
+import type { Prng } from "#base";
+import * as schemas from "../../src/foundation/wire/cold-schemas.ts";
+import { decodeMessage, encodeMessage, type Fields, type Schema } from "#wire";
 import { file_authpb_auth } from "./gen/authpb/auth_pb.ts";
 import { file_etcdserverpb_auth } from "./gen/etcdserverpb/auth_pb.ts";
 import { file_etcdserverpb_cluster } from "./gen/etcdserverpb/cluster_pb.ts";

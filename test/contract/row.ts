@@ -1,6 +1,6 @@
 /** One row of the codec contract: a hand-written codec paired with its message's schema. */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import { ByteWriter, type Prng } from "../../src/base/index.ts";
+import { ByteWriter, type Prng } from "#base";
 import type { Omits } from "./reference-decoder.ts";
 
 export interface Row {

@@ -3,13 +3,7 @@
  * decodes them, and converts the generated message to the hand-written codec's form.
  */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import {
-  type ByteWriter,
-  type Key,
-  latin1FromBytes,
-  MalformedError,
-  type Prng,
-} from "../../src/base/index.ts";
+import { type ByteWriter, type Key, latin1FromBytes, MalformedError, type Prng } from "#base";
 import {
   AlarmMemberSchema,
   AlarmRequestSchema,
@@ -27,7 +21,7 @@ import * as watchpb from "./gen/etcdserverpb/watch_pb.ts";
 import { LeaseSchema } from "./gen/leasepb/lease_pb.ts";
 import { type KeyValue as PbKeyValue, KeyValueSchema } from "./gen/mvccpb/kv_pb.ts";
 import * as raftpb from "./gen/raftpb/raft_pb.ts";
-import * as wire from "../../src/wire/index.ts";
+import * as wire from "#wire";
 import { type Row, row } from "./row.ts";
 import * as make from "./wire-values.ts";
 

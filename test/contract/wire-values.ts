@@ -1,5 +1,5 @@
 /** Random values of the hot-path messages, including the edge values of each type. */
-import { type Key, latin1FromBytes, type Prng } from "../../src/base/index.ts";
+import { type Key, latin1FromBytes, type Prng } from "#base";
 import {
   type Compare,
   type ConfState,
@@ -17,7 +17,7 @@ import {
   type TxnRequest,
   type TxnResponse,
   type WatchEvent,
-} from "../../src/wire/index.ts";
+} from "#wire";
 
 const SAFE_MAX = Number.MAX_SAFE_INTEGER;
 const UINTS = [0, 1, 127, 128, 16_383, 16_384, 2 ** 31, 2 ** 32 - 1, 2 ** 32, 2 ** 49, SAFE_MAX];

@@ -4,9 +4,9 @@ import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test, type TestContext } from "node:test";
-import { openLmdbBackend } from "../../src/backend/index.ts";
-import { Prng } from "../../src/base/index.ts";
-import { connect } from "../../src/client/index.ts";
+import { openLmdbBackend } from "#backend";
+import { Prng } from "#base";
+import { connect } from "#client";
 import {
   AuthClient,
   authRequest,

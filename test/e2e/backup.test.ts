@@ -8,8 +8,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { Prng } from "../../src/base/index.ts";
-import { runUtl } from "../../src/utl/index.ts";
+import { Prng } from "#base";
+import { runUtl } from "#utl";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { FrozenDisk } from "../harness/frozen-disk.ts";

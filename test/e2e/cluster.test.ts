@@ -1,8 +1,8 @@
 /** Black-box tests of process clusters: bootstrap, joining, removal and shutdown. */
 import assert from "node:assert/strict";
 import { after, describe, test } from "node:test";
-import { deriveClusterId, deriveMemberId } from "../../src/datadir/index.ts";
-import { systemDigests } from "../../src/host/index.ts";
+import { deriveClusterId, deriveMemberId } from "#datadir";
+import { systemDigests } from "#host";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { Pki } from "../harness/pki.ts";

@@ -6,8 +6,8 @@ import { type TestContext, test } from "node:test";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { advice, keysOf, page, put, untilVoters } from "../harness/diagnosis.ts";
 import { holdfastCommand, poll, run, temporaryDirectory } from "../harness/process.ts";
-import { writeCompat } from "../../src/datadir/index.ts";
-import { hostDisk } from "../../src/host/index.ts";
+import { writeCompat } from "#datadir";
+import { hostDisk } from "#host";
 
 type Three = readonly [ClusterMember, ClusterMember, ClusterMember];
 

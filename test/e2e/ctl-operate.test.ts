@@ -8,7 +8,7 @@ import { createServer, type Server as HttpServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { connect } from "../../src/client/index.ts";
+import { connect } from "#client";
 import { CaughtUpWatch } from "../harness/caught-up-watch.ts";
 import { Cluster, ClusterMember } from "../harness/cluster.ts";
 import { ctl, CtlRun } from "../harness/ctl.ts";

@@ -7,8 +7,8 @@ import { spawnSync } from "node:child_process";
 import { chmodSync, chownSync, cpSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { connect } from "../../src/client/index.ts";
-import { lockDirectory } from "../../src/host/index.ts";
+import { connect } from "#client";
+import { lockDirectory } from "#host";
 import { freePort } from "../harness/ports.ts";
 import {
   holdfastCommand,

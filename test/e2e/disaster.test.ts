@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { test, type TestContext } from "node:test";
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import { METHODS, TestClient } from "../harness/client.ts";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { http, numberFromEnv, poll, temporaryDirectory } from "../harness/process.ts";

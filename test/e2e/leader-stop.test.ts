@@ -6,7 +6,7 @@
  */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { connect } from "../../src/client/index.ts";
+import { connect } from "#client";
 import { Cluster, type ClusterMember } from "../harness/cluster.ts";
 import { hasEtcd, type Kind, poll } from "../harness/process.ts";
 

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ROUTES } from "../../src/gateway/routes.ts";
+import { ROUTES } from "../../src/api/gateway/routes.ts";
 import { Fleet, type Host } from "../fleet/harness.ts";
 import { AuthClient, request } from "../harness/auth.ts";
 import { METHODS } from "../harness/client.ts";

@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
-import { readBootEpoch, writeBootEpoch } from "../../src/datadir/index.ts";
-import { hostDisk } from "../../src/host/index.ts";
+import { readBootEpoch, writeBootEpoch } from "#datadir";
+import { hostDisk } from "#host";
 import { METHODS } from "../harness/client.ts";
 import { Cluster } from "../harness/cluster.ts";
 import { poll, start } from "../harness/process.ts";

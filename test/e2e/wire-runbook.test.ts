@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
-import { type Client, connect } from "../../src/client/index.ts";
+import { type Client, connect } from "#client";
 import { Pki } from "../harness/pki.ts";
 import { freePort } from "../harness/ports.ts";
 import { poll } from "../harness/process.ts";

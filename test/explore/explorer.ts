@@ -6,7 +6,7 @@
  * A message in flight may be delivered at any later time, or never. Messages that can no longer
  * have an effect, because the receiver's term or role has moved on, are dropped.
  */
-import { type Message, MessageType } from "../../src/wire/index.ts";
+import { type Message, MessageType } from "#wire";
 import {
   type Input,
   LocalNode,

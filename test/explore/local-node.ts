@@ -3,14 +3,8 @@
  * Equivalent states are merged, so that a cluster state is three small numbers plus the messages in
  * flight, and each transition of each node is computed only once.
  */
-import { Prng } from "../../src/base/index.ts";
-import {
-  decodeChange,
-  isStorageMessage,
-  MemoryStorage,
-  RawNode,
-  type StorageMessage,
-} from "../../src/raft/index.ts";
+import { Prng } from "#base";
+import { decodeChange, isStorageMessage, MemoryStorage, RawNode, type StorageMessage } from "#raft";
 import {
   type ConfChangeV2,
   type ConfState,
@@ -21,7 +15,7 @@ import {
   marshal,
   type Message,
   MessageType,
-} from "../../src/wire/index.ts";
+} from "#wire";
 
 export const VOTERS = [1n, 2n, 3n];
 

@@ -1,5 +1,5 @@
 /** Bounds of an exploration: small enough to be exhaustive, and large enough to expose bugs. */
-import { ConfChangeTransition } from "../../src/raft/index.ts";
+import { ConfChangeTransition } from "#raft";
 import type { ExploreOptions } from "./explorer.ts";
 
 export interface Scope {

@@ -2,7 +2,7 @@
  * One end of an in-memory byte stream. Written data is buffered until `deliver`, so a test controls
  * when bytes arrive, how they are split, and how much back-pressure builds up.
  */
-import type { Connection, ConnectionEvents, PeerInfo } from "../io/index.ts";
+import type { Connection, ConnectionEvents, PeerInfo } from "#io";
 
 export class PairedConnection implements Connection {
   readonly peer: PeerInfo = { address: "127.0.0.1:1", isTls: false };

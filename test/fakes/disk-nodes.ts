@@ -1,5 +1,5 @@
 /** The files and directories of a simulated disk, each with its durable and its unsynced state. */
-import type { Prng } from "../base/index.ts";
+import type { Prng } from "#base";
 
 export const SECTOR_BYTES = 512;
 /** File systems allocate space in blocks of 4 KiB. */

@@ -8,8 +8,8 @@
  * Call `disk.crash(prng)` and keep using the same disk. Inject faults with `failNext`,
  * `capacityBytes` and `flip`.
  */
-import type { Prng } from "../base/index.ts";
-import type { Disk, DiskSpaceFound, OpenFile } from "../io/index.ts";
+import type { Prng } from "#base";
+import type { Disk, DiskSpaceFound, OpenFile } from "#io";
 import { DirectoryNode, FileNode, type Node, SECTOR_BYTES } from "./disk-nodes.ts";
 
 export type DiskOperation =

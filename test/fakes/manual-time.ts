@@ -1,6 +1,6 @@
 /** A Clock and Timers whose time moves only when the test advances it. */
-import { Heap } from "../base/index.ts";
-import type { Clock, Timer, Timers } from "../io/index.ts";
+import { Heap } from "#base";
+import type { Clock, Timer, Timers } from "#io";
 
 /** This many timers at one instant mean that a timer keeps rescheduling itself. */
 const AT_ONCE_MAX = 1_000_000;

@@ -2,8 +2,8 @@
  * A slow but obviously correct MVCC store that keeps its entire history in arrays. It is the
  * reference for testing modules above the store, and matches mvcc's `Store` without importing it.
  */
-import type { Key } from "../base/index.ts";
-import { type EncodedKeyValue, marshalKeyValue } from "../wire/index.ts";
+import type { Key } from "#base";
+import { type EncodedKeyValue, marshalKeyValue } from "#wire";
 
 export interface ModelQuery {
   readonly key: Key;

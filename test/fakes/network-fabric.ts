@@ -1,6 +1,6 @@
 /** Links and endpoints of the simulated network, and what requests and snapshots need of it. */
-import type { Digests, PeerHandler } from "../io/index.ts";
-import type { Message } from "../wire/index.ts";
+import type { Digests, PeerHandler } from "#io";
+import type { Message } from "#wire";
 import type { ManualTime } from "./manual-time.ts";
 import type { SimulatedProcess } from "./simulated-process.ts";
 

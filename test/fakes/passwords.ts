@@ -1,5 +1,5 @@
 /** A password hasher without cryptography or threads, for deterministic tests. */
-import type { PasswordHasher } from "../io/index.ts";
+import type { PasswordHasher } from "#io";
 
 export function plainHasher(): PasswordHasher {
   let salts = 0;

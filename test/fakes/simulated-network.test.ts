@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng, TransferChecksum } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
-import { systemDigests as digests } from "../host/index.ts";
+import { Prng, TransferChecksum } from "#base";
+import { errors } from "#errors";
+import { systemDigests as digests } from "#host";
 import type {
   PeerCaller,
   PeerHandler,
@@ -11,8 +11,8 @@ import type {
   Receipt,
   SnapshotArrival,
   SnapshotImage,
-} from "../io/index.ts";
-import { emptyRaftMessage, type Message, MessageType } from "../wire/index.ts";
+} from "#io";
+import { emptyRaftMessage, type Message, MessageType } from "#wire";
 import { ManualTime } from "./manual-time.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
 import { SimulatedProcess } from "./simulated-process.ts";

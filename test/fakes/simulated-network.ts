@@ -5,7 +5,7 @@
  * arrival, so members share no objects. Links are keyed by host, so they outlive crashes. Snapshots
  * are sent in chunks and can break anywhere; the sender then resumes a few times.
  */
-import type { Prng } from "../base/index.ts";
+import type { Prng } from "#base";
 import {
   type Digests,
   PEER_FEATURES,
@@ -13,14 +13,8 @@ import {
   type PeerNetwork,
   type PeerRelease,
   type SnapshotImage,
-} from "../io/index.ts";
-import {
-  decodeRaftMessage,
-  encodeRaftMessage,
-  marshal,
-  type Message,
-  MessageType,
-} from "../wire/index.ts";
+} from "#io";
+import { decodeRaftMessage, encodeRaftMessage, marshal, type Message, MessageType } from "#wire";
 import type { ManualTime } from "./manual-time.ts";
 import {
   type Endpoint,

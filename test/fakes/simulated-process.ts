@@ -2,7 +2,7 @@
  * One run of a process on shared simulated time. Its timers can be paused (SIGSTOP) and end with
  * it. A restart is a new SimulatedProcess on the same ManualTime.
  */
-import type { Clock, Timer, Timers } from "../io/index.ts";
+import type { Clock, Timer, Timers } from "#io";
 import type { ManualTime } from "./manual-time.ts";
 
 export class SimulatedProcess implements Clock, Timers {

@@ -1,6 +1,6 @@
 /** Request and response between two members over simulated links. */
-import { EtcdError } from "../errors/index.ts";
-import type { PeerCaller, PeerHandler } from "../io/index.ts";
+import { EtcdError } from "#errors";
+import type { PeerCaller, PeerHandler } from "#io";
 import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
 
 /** Rejects as documented in `PeerNetwork`. The result is a copy. */

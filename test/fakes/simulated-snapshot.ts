@@ -1,7 +1,7 @@
 /** Sends a MsgSnap and its snapshot data to another member over simulated links. */
-import { TransferChecksum } from "../base/index.ts";
-import type { SnapshotArrival, SnapshotImage } from "../io/index.ts";
-import { decodeRaftMessage, encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
+import { TransferChecksum } from "#base";
+import type { SnapshotArrival, SnapshotImage } from "#io";
+import { decodeRaftMessage, encodeRaftMessage, marshal, type Message } from "#wire";
 import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
 import { callerOf, reach, settledIn } from "./simulated-question.ts";
 

@@ -2,8 +2,8 @@
  * A watch sink that records decoded responses in order. It matches watch's `WatchSink` without
  * importing it.
  */
-import type { Key } from "../base/index.ts";
-import { decodeKeyValue, decodeWatchResponse, type WatchId } from "../wire/index.ts";
+import type { Key } from "#base";
+import { decodeKeyValue, decodeWatchResponse, type WatchId } from "#wire";
 
 export interface RecordedEvent {
   readonly type: "put" | "delete";

@@ -1,30 +1,13 @@
 /** A cluster started with etcd's flags becomes a fleet, member by member and under load. */
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
-import { symlinkSync } from "node:fs";
-import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { ctl } from "../harness/ctl.ts";
-import { holdfastCommand, poll, ROOT, temporaryDirectory } from "../harness/process.ts";
+import { holdfastCommand, poll } from "../harness/process.ts";
+import { checkOutRelease, skipWithoutRelease } from "../harness/release.ts";
 import { Fleet, type Host, Load, withRole } from "./harness.ts";
 
-const RELEASE = "6ad8924";
-
 function skipRelease(): string | false {
-  if (process.env["LONG_SUITE"] !== "1") return "part of the long suite";
-  const { status } = spawnSync("git", ["cat-file", "-e", `${RELEASE}^{commit}`], { cwd: ROOT });
-  return status === 0 ? false : `this checkout does not have commit ${RELEASE}`;
-}
-
-function checkOutRelease(): string {
-  const directory = temporaryDirectory("release");
-  const archive = execFileSync("git", ["archive", RELEASE, "src", "package.json"], {
-    cwd: ROOT,
-    maxBuffer: 2 ** 28,
-  });
-  execFileSync("tar", ["-x", "-C", directory], { input: archive });
-  symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
-  return directory;
+  return process.env["LONG_SUITE"] === "1" ? skipWithoutRelease("0.1.0") : "part of the long suite";
 }
 
 function ready(host: Host): Promise<void> {
@@ -86,5 +69,5 @@ async function adopt(t: TestContext, checkout: string | undefined): Promise<void
 test("fleet: adopts a cluster that was started with etcd's flags", (t) => adopt(t, undefined));
 
 test("fleet: upgrades and adopts a cluster of the released version", { skip: skipRelease() }, (t) =>
-  adopt(t, checkOutRelease()),
+  adopt(t, checkOutRelease("0.1.0")),
 );

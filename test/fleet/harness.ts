@@ -5,8 +5,8 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import type { FleetStatus } from "../../src/agent/index.ts";
-import { type Client, connect } from "../../src/client/index.ts";
+import type { FleetStatus } from "#fleet";
+import { type Client, connect } from "#client";
 import { freePort } from "../harness/ports.ts";
 import {
   cleanEnv,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
-import type { FleetStatus } from "../../src/agent/index.ts";
+import type { FleetStatus } from "#fleet";
 import { ctl } from "../harness/ctl.ts";
 import { freePort } from "../harness/ports.ts";
 import { holdfastCommand, poll, run } from "../harness/process.ts";

@@ -6,11 +6,11 @@ import {
   type HostedMember,
   NothingToResume,
   type Start,
-} from "../../src/agent/index.ts";
-import { Prng } from "../../src/base/index.ts";
-import type { Disk, LogFields, Logger } from "../../src/io/index.ts";
-import { JoinAddresses } from "../../src/server/agent/join-addresses.ts";
-import { SimulatedProcess } from "../../src/testing/index.ts";
+} from "#fleet";
+import { Prng } from "#base";
+import type { Disk, LogFields, Logger } from "#io";
+import { JoinAddresses } from "../../src/programs/server/agent/join-addresses.ts";
+import { SimulatedProcess } from "#fakes";
 import type { Cluster } from "../cluster/harness.ts";
 import type { ClusterNode } from "../cluster/node.ts";
 

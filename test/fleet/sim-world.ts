@@ -5,8 +5,8 @@
  * can survive them; crashes and partitions come at any time.
  */
 import assert from "node:assert/strict";
-import type { FleetCommand, FleetStatus } from "../../src/agent/index.ts";
-import { quorumSize } from "../../src/base/index.ts";
+import type { FleetCommand, FleetStatus } from "#fleet";
+import { quorumSize } from "#base";
 import { Cluster } from "../cluster/harness.ts";
 import { SimulatedHost, type World } from "./sim-host.ts";
 

@@ -1,9 +1,9 @@
 /** The guard's decisions one by one, in virtual time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
-import type { SupervisorOptions } from "../../src/guard/supervisor.ts";
-import { Switcher, type SwitchOptions } from "../../src/guard/switchover.ts";
+import { Prng } from "#base";
+import type { SupervisorOptions } from "../../src/programs/guard/supervisor.ts";
+import { Switcher, type SwitchOptions } from "../../src/programs/guard/switchover.ts";
 import { KEY, REGISTRY, SimulatedGuard, startBeater } from "./simulated-guard.ts";
 import { SimulatedHost, SimulatedStore, SimulatedTime } from "./simulated-store.ts";
 

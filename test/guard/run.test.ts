@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { processIo } from "../../src/cli/index.ts";
-import { type Client, connect } from "../../src/client/index.ts";
-import { runGuard } from "../../src/guard/index.ts";
+import { processIo } from "#cli";
+import { type Client, connect } from "#client";
+import { runGuard } from "#guard";
 import { freePort } from "../harness/ports.ts";
 import { http, type Server, start, temporaryDirectory } from "../harness/process.ts";
 import {

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { connect } from "../../src/client/index.ts";
+import { connect } from "#client";
 import { listenAsSystemd, notifySocketMissing } from "../harness/notify-socket.ts";
 import { poll, ROOT, run, start, temporaryDirectory } from "../harness/process.ts";
 import { logged, PATIENCE_MS, printed, QUICK_ELECTION, startGuard } from "./support.ts";

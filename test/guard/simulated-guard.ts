@@ -1,13 +1,13 @@
 /** The shipped supervisor, stop timer and heartbeat writer on a simulated host. */
-import type { Permit } from "../../src/client/guard/index.ts";
-import { runBeater } from "../../src/guard/beater.ts";
-import { type Ladder, StopTimer } from "../../src/guard/ladder.ts";
+import type { Permit } from "#client/guard";
+import { runBeater } from "../../src/programs/guard/beater.ts";
+import { type Ladder, StopTimer } from "../../src/programs/guard/ladder.ts";
 import {
   type Outcome,
   type Runner,
   Supervisor,
   type SupervisorOptions,
-} from "../../src/guard/supervisor.ts";
+} from "../../src/programs/guard/supervisor.ts";
 import type { SimulatedHost, SimulatedTime } from "./simulated-store.ts";
 
 export const KEY = "/primary";

@@ -2,8 +2,8 @@
  * A model of a cluster for the guard's simulation: one history, members that lag behind it, leases,
  * and links that delay, lose and reorder requests and responses.
  */
-import type { Prng } from "../../src/base/index.ts";
-import type { GuardClient, GuardRuntime } from "../../src/client/guard/index.ts";
+import type { Prng } from "#base";
+import type { GuardClient, GuardRuntime } from "#client/guard";
 import {
   type CallOptions,
   ClientError,
@@ -14,10 +14,10 @@ import {
   type TxnResponse,
   type TxnResult,
   type WatchBatch,
-} from "../../src/client/index.ts";
-import { Code, errors } from "../../src/errors/index.ts";
-import type { Clock, Timer } from "../../src/io/index.ts";
-import { ManualTime } from "../../src/testing/index.ts";
+} from "#client";
+import { Code, errors } from "#errors";
+import type { Clock, Timer } from "#io";
+import { ManualTime } from "#fakes";
 
 interface Version {
   readonly atMs: number;

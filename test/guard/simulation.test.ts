@@ -4,8 +4,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
-import { SwitchError, Switcher } from "../../src/guard/switchover.ts";
+import { Prng } from "#base";
+import { SwitchError, Switcher } from "../../src/programs/guard/switchover.ts";
 import { numberFromEnv } from "../harness/process.ts";
 import { KEY, REGISTRY, SimulatedGuard, startBeater } from "./simulated-guard.ts";
 import { SimulatedHost, SimulatedStore, SimulatedTime } from "./simulated-store.ts";

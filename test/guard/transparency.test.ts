@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { after, before, describe, type TestContext, test } from "node:test";
-import { connect } from "../../src/client/index.ts";
+import { connect } from "#client";
 import { Background, ROOT, run, type Server, start } from "../harness/process.ts";
 import { PATIENCE_MS, QUICK_ELECTION } from "./support.ts";
 

@@ -8,7 +8,7 @@ import {
   decodeMessage,
   encodeAuthRequest,
   encodeMessage,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import type { Method } from "./client.ts";
 import { encode, type Part } from "./proto.ts";
 

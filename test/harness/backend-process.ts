@@ -1,6 +1,6 @@
 /** The child process of lmdb-backend.test.ts, which is killed or given a full or damaged disk. */
 import { createHash } from "node:crypto";
-import { openLmdbBackend, TABLES } from "../../src/backend/index.ts";
+import { openLmdbBackend, TABLES } from "#backend";
 
 const [mode, directory] = process.argv.slice(2) as [string, string];
 

@@ -2,12 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type IncomingHttpHeaders } from "node:http2";
-import {
-  emptyPutRequest,
-  encodeTxnRequest,
-  marshal,
-  type PutRequest,
-} from "../../src/wire/index.ts";
+import { emptyPutRequest, encodeTxnRequest, marshal, type PutRequest } from "#wire";
 
 /** The server needs `--max-txn-ops` of at least this. */
 export const BULK_TXN_PUTS = 5_000;

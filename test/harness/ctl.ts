@@ -1,7 +1,7 @@
 /** Runs `holdfast ctl` in this process, which avoids the startup time, and captures its output. */
-import { userLines } from "../../src/base/index.ts";
-import { type CliIo, startChild } from "../../src/cli/index.ts";
-import { runCtl } from "../../src/ctl/index.ts";
+import { userLines } from "#base";
+import { type CliIo, startChild } from "#cli";
+import { runCtl } from "#ctl";
 
 export interface CtlOptions {
   /** What stdin holds. */

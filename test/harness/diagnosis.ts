@@ -1,7 +1,7 @@
 /** What an operator sees of a cluster of processes: status pages, keys, and `holdfast health`. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { type Finding, findingText, type StateName } from "../../src/diagnosis/index.ts";
+import { type Finding, findingText, type StateName } from "#runbook";
 import { METHODS } from "./client.ts";
 import type { Cluster, ClusterMember } from "./cluster.ts";
 import { Background, type CommandResult, holdfastCommand, poll, run } from "./process.ts";

@@ -11,11 +11,11 @@
 import { readFileSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { verifyEnvironment, writeCommitRecord } from "../../src/backend/commit-record.ts";
-import { type Environment, openEnvironment } from "../../src/backend/lmdb-env.ts";
-import { readRecord, rowsOf } from "../../src/backend/lmdb-rows.ts";
-import { checkFile } from "../../src/backend/page-check.ts";
-import { TABLES, type Row, type Table, PAGE_BYTES } from "../../src/backend/index.ts";
+import { verifyEnvironment, writeCommitRecord } from "../../src/storage/backend/commit-record.ts";
+import { type Environment, openEnvironment } from "../../src/storage/backend/lmdb-env.ts";
+import { readRecord, rowsOf } from "../../src/storage/backend/lmdb-rows.ts";
+import { checkFile } from "../../src/storage/backend/page-check.ts";
+import { TABLES, type Row, type Table, PAGE_BYTES } from "#backend";
 
 const [source, directory] = process.argv.slice(2) as [string, string];
 const whole = readFileSync(source);

@@ -3,7 +3,7 @@
  * requests to both. Each server gets its own ports and data directory.
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -263,8 +263,14 @@ export class Server {
  */
 export function holdfastCommand(root?: string): { program: string; args: string[] } {
   const named = root === undefined ? process.env.HOLDFAST_UNDER_TEST : undefined;
-  const main = named ?? join(root ?? ROOT, "src", "server", "main.ts");
+  const main = named ?? mainIn(root ?? ROOT);
   return { program: process.execPath, args: [main] };
+}
+
+/** Releases up to 0.2.0 have it in src/server/. */
+function mainIn(root: string): string {
+  const main = join(root, "src", "main.ts");
+  return existsSync(main) ? main : join(root, "src", "server", "main.ts");
 }
 
 /** The program that starts a server of either kind. */

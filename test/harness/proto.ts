@@ -1,5 +1,5 @@
 /**
- * A table-driven protobuf codec for tests. It shares no code with src/wire, so that a bug there
+ * A table-driven protobuf codec for tests. It shares no code with `wire`, so that a bug there
  * cannot cancel itself out. It can also write invalid messages: unknown enum values, a oneof
  * without a member, or a field of the wrong kind.
  */

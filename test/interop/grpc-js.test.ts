@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { test, type TestContext } from "node:test";
 import grpc from "@grpc/grpc-js";
-import type { Method } from "../../src/grpc/index.ts";
+import type { Method } from "#grpc";
 import { callUnary, openClient, startServer } from "./support.ts";
 
 const asIs = (bytes: Buffer): Buffer => bytes;

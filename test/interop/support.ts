@@ -9,15 +9,9 @@ import {
   GrpcServer,
   type GrpcServerOptions,
   type Method,
-} from "../../src/grpc/index.ts";
-import {
-  connect,
-  ConnectionGate,
-  listen,
-  systemClock,
-  systemTimers,
-} from "../../src/host/index.ts";
-import type { HttpHandler, Logger } from "../../src/io/index.ts";
+} from "#grpc";
+import { connect, ConnectionGate, listen, systemClock, systemTimers } from "#host";
+import type { HttpHandler, Logger } from "#io";
 
 export const QUIET: Logger = {
   debug() {},

@@ -5,9 +5,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parseAllDocuments, stringify } from "yaml";
-import { withAgentDefaults } from "../../src/server/agent/agent-flags.ts";
-import { readCommandLine } from "../../src/server/config/command-line.ts";
-import { resolveConfig } from "../../src/server/config/server-config.ts";
+import { withAgentDefaults } from "../../src/programs/server/agent/agent-flags.ts";
+import { readCommandLine } from "../../src/programs/server/config/command-line.ts";
+import { resolveConfig } from "../../src/programs/server/config/server-config.ts";
 import { CHART, chartFiles, MANIFEST, renderManifest } from "../../tools/chart.ts";
 import { type CommandResult, ROOT, run, temporaryDirectory } from "../harness/process.ts";
 

@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parseAllDocuments } from "yaml";
-import { HOLDFAST_VERSION } from "../../src/server/config/versions.ts";
+import { HOLDFAST_VERSION } from "../../src/programs/server/config/versions.ts";
 import { type Host, hostNetwork } from "../harness/hosts.ts";
 import { commandsUnder } from "../harness/pages.ts";
 import { ROOT } from "../harness/process.ts";

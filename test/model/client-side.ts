@@ -1,5 +1,5 @@
 /** State shared by all clients of a run: endpoints, the latest known revision and the recorder. */
-import type { Prng } from "../../src/base/index.ts";
+import type { Prng } from "#base";
 import type { Endpoint, World } from "./endpoint.ts";
 import { type Outcome, Recorder, type Request } from "./history.ts";
 import type { Profile } from "./profiles.ts";

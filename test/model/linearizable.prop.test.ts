@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import { RunOfHand } from "./fixture.ts";
 import { type Call, kv, type KvRequest, type Operation, range, type Response } from "./history.ts";
 import { changedSomething, explain } from "./linearizable.ts";

@@ -2,7 +2,7 @@
  * Runs the clients of a profile, and records all their requests and responses. Used for both
  * simulated clusters and real processes.
  */
-import type { Prng } from "../../src/base/index.ts";
+import type { Prng } from "#base";
 import { ClientSide, LEASE_TTL_MAX_SECONDS } from "./client-side.ts";
 import { Controller } from "./controller.ts";
 import type { World } from "./endpoint.ts";

@@ -10,13 +10,13 @@ export const AUTH: readonly Mutant[] = [
       "Holdfast 0.2.0: any transaction entered the log, and its compares ran before it was authorized. A branch that nested too deep failed with another error, which told a stranger whether the compares held.",
     patches: [
       {
-        file: "src/rpc/propose-write.ts",
+        file: "src/api/rpc/propose-write.ts",
         search: "if (member.auth.authorizer.checkKeys(caller, write) === undefined) {",
         replace:
           'if (write.kind === "txn" || member.auth.authorizer.checkKeys(caller, write) === undefined) {',
       },
       {
-        file: "src/apply/machine.ts",
+        file: "src/state/apply/machine.ts",
         search: "    const denial = this.authorizer.checkTxn(caller, request);",
         replace: `    const taken: boolean[] = [];
     yield* decide(taken, viewOf(this.#store), request, this.#budget);
@@ -31,7 +31,7 @@ export const AUTH: readonly Mutant[] = [
     story: "A put with prev_kv returns the old value to a user who may only write the key.",
     patches: [
       {
-        file: "src/auth/authorizer.ts",
+        file: "src/state/auth/authorizer.ts",
         search: 'return denial ?? (prevKv ? this.checkRange(caller, "read", key, "") : undefined);',
         replace: "return denial;",
       },

@@ -1,7 +1,7 @@
 /** Mutants with typical bugs of Raft implementations. */
 import type { Mutant } from "./mutant.ts";
 
-const RAFT = "src/raft/raft.ts";
+const RAFT = "src/protocol/raft/raft.ts";
 
 export const CONSENSUS: readonly Mutant[] = [
   {
@@ -9,7 +9,7 @@ export const CONSENSUS: readonly Mutant[] = [
     story: "A member votes, crashes, has forgotten it and votes for another one in the same term.",
     patches: [
       {
-        file: "src/raft/raw-node.ts",
+        file: "src/protocol/raft/raw-node.ts",
         search: "        message.vote = hardState.vote;",
         replace: "        message.vote = NONE;",
       },
@@ -21,7 +21,7 @@ export const CONSENSUS: readonly Mutant[] = [
     story: "The same in whole clusters: the log does not write votes down.",
     patches: [
       {
-        file: "src/member/replication/storage-queue.ts",
+        file: "src/cluster/member/replication/storage-queue.ts",
         search: "vote: message.vote, commit",
         replace: "vote: 0n, commit",
       },
@@ -58,7 +58,7 @@ export const CONSENSUS: readonly Mutant[] = [
       "A leader counts copies of an earlier term's entry as a commit (thesis 3.6.2, figure 3.7).",
     patches: [
       {
-        file: "src/raft/log.ts",
+        file: "src/protocol/raft/log.ts",
         search: "if (index <= this.committed || !this.matchesTerm(index, term)) return false;",
         replace: "if (index <= this.committed) return false;",
       },
@@ -120,14 +120,14 @@ export const CONSENSUS: readonly Mutant[] = [
         replace: "    const isMember",
       },
     ],
-    trial: { kind: "test", file: "src/raft/safety.prop.test.ts" },
+    trial: { kind: "test", file: "src/protocol/raft/safety.prop.test.ts" },
   },
   {
     name: "learner-counts-as-voter",
     story: "What a learner has acknowledged is counted towards the majority.",
     patches: [
       {
-        file: "src/raft/tracker.ts",
+        file: "src/protocol/raft/tracker.ts",
         search: "    return jointCommitted(this.config, this);",
         replace: `    const all = new Set([...this.config.incoming, ...this.config.learners]);
     const most = [...all].map((id) => this.acknowledged(id) ?? 0).sort((a, b) => b - a);
@@ -147,7 +147,7 @@ export const CONSENSUS: readonly Mutant[] = [
     story: "While two configurations hold, a majority of the new one is enough.",
     patches: [
       {
-        file: "src/raft/quorum.ts",
+        file: "src/protocol/raft/quorum.ts",
         search: "return Math.min(incoming, majorityCommitted(voters.outgoing, by));",
         replace: "return incoming;",
       },
@@ -159,7 +159,7 @@ export const CONSENSUS: readonly Mutant[] = [
     story: "A follower takes entries without having what they follow.",
     patches: [
       {
-        file: "src/raft/log.ts",
+        file: "src/protocol/raft/log.ts",
         search: "if (!this.matchesTerm(prevIndex, prevTerm)) return undefined;",
         replace: "if (prevIndex > this.lastIndex()) return undefined;",
       },

@@ -1,7 +1,7 @@
 /** Locks and elections: a delayed call deletes the key of a later one. */
 import type { Mutant, Trial } from "./mutant.ts";
 
-const QUEUE = "src/rpc/wait-queue.ts";
+const QUEUE = "src/api/rpc/wait-queue.ts";
 const PAUSES: Trial = { kind: "simulate", hasLocks: true, members: 3, faults: ["pause"] };
 
 export const LOCKS: readonly Mutant[] = [
@@ -36,7 +36,7 @@ export const LOCKS: readonly Mutant[] = [
       "etcd 3.7, Holdfast 0.2: an Unlock that had timed out was applied after its client had taken the lock again.",
     patches: [
       {
-        file: "src/rpc/concurrency.ts",
+        file: "src/api/rpc/concurrency.ts",
         search: 'release(session.client, key.toString("latin1"))',
         replace: 'session.client.delete(key.toString("latin1"))',
       },

@@ -2,7 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const ACKNOWLEDGED_EARLY = {
-  file: "src/member/replication/storage-queue.ts",
+  file: "src/cluster/member/replication/storage-queue.ts",
   search: `      .then(() => this.#done(write))
       .catch(this.#broken);
   }`,
@@ -35,7 +35,7 @@ export const MEMBER: readonly Mutant[] = [
     story: "A linearizable read does not wait until what it must see is applied.",
     patches: [
       {
-        file: "src/member/replication/read-rounds.ts",
+        file: "src/cluster/member/replication/read-rounds.ts",
         search: "if (index <= this.#options.applied()) return this.#answer(round.reads);",
         replace: "if (index >= 0) return this.#answer(round.reads);",
       },
@@ -48,7 +48,7 @@ export const MEMBER: readonly Mutant[] = [
       "etcd: after a pause of the process, an answer to an earlier question confirmed a later read.",
     patches: [
       {
-        file: "src/member/replication/read-rounds.ts",
+        file: "src/cluster/member/replication/read-rounds.ts",
         search: "if (round === undefined || !round.context.equals(context)) return;",
         replace: "if (round === undefined) return;",
       },
@@ -65,7 +65,7 @@ export const MEMBER: readonly Mutant[] = [
       "What was handed to a leader of old is proposed once more under the new one: it may be done twice.",
     patches: [
       {
-        file: "src/member/replication/proposals.ts",
+        file: "src/cluster/member/replication/proposals.ts",
         search:
           "for (const proposal of this.#open.select(isAbandoned)) this.refuse(proposal, error);",
         replace: `for (const proposal of this.#open.select(isAbandoned)) {
@@ -83,7 +83,7 @@ export const MEMBER: readonly Mutant[] = [
       "etcd: a second snapshot arrived while the first was being taken over, and the member failed.",
     patches: [
       {
-        file: "src/member/snapshot/snapshots.ts",
+        file: "src/cluster/member/snapshot/snapshots.ts",
         search: 'if (this.#isTaken) throw new Error("another snapshot is being installed");',
         replace: "",
       },
@@ -107,7 +107,7 @@ export const MEMBER: readonly Mutant[] = [
       "etcd 3.5.0 to 3.5.2: the index that came with a snapshot was overwritten by the member's own older one.",
     patches: [
       {
-        file: "src/member/snapshot/snapshots.ts",
+        file: "src/cluster/member/snapshot/snapshots.ts",
         search: "storage.installSnapshot({ index, term });",
         replace: "storage.installSnapshot({ index: index - 1, term });",
       },
@@ -125,7 +125,7 @@ export const MEMBER: readonly Mutant[] = [
       "A new leader does not give leases their full time again: it does not know when they were renewed.",
     patches: [
       {
-        file: "src/lease/deadlines.ts",
+        file: "src/state/lease/deadlines.ts",
         search: "let expiryMs = nowMs + extendMs + seconds * 1_000;",
         replace: "let expiryMs = nowMs + (seconds * 1_000) / 4;",
       },
@@ -144,7 +144,7 @@ export const MEMBER: readonly Mutant[] = [
       "grants what the others deny (https://github.com/etcd-io/etcd/issues/14571).",
     patches: [
       {
-        file: "src/member/state/state-ref.ts",
+        file: "src/cluster/member/state/state-ref.ts",
         search: "this.#current = next;",
         replace: `this.#current = next;
     const { auth, authorizer } = previous.machine;
@@ -159,12 +159,12 @@ export const MEMBER: readonly Mutant[] = [
       "A leader of old goes on ending leases, of whose renewals under the new one it knows nothing.",
     patches: [
       {
-        file: "src/member/parts.ts",
+        file: "src/cluster/member/parts.ts",
         search: "if (!this.driver.isLeader && lessor.isPrimary) lessor.demote();",
         replace: "",
       },
       {
-        file: "src/member/replication/proposals.ts",
+        file: "src/cluster/member/replication/proposals.ts",
         search: "if (proposal.isLeaders && !isLeader) {",
         replace: "if (proposal.isLeaders && !isLeader && refusal === undefined) {",
       },
@@ -182,7 +182,7 @@ export const MEMBER: readonly Mutant[] = [
       "After a restart a lease does not know its keys: its end leaves them behind on that member.",
     patches: [
       {
-        file: "src/mvcc/restore.ts",
+        file: "src/state/mvcc/restore.ts",
         search: "lease: isTombstone ? 0n : pair.lease,",
         replace: "lease: 0n,",
       },
@@ -194,7 +194,7 @@ export const MEMBER: readonly Mutant[] = [
     story: "A new leader does not take over the deadlines of leases.",
     patches: [
       {
-        file: "src/lease/lessor.ts",
+        file: "src/state/lease/lessor.ts",
         search: "    this.#deadlines.startAll(this.#leases.values(), nowMs, extendMs);\n",
         replace: "",
       },

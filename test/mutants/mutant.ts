@@ -2,7 +2,7 @@
  * A mutant is a deliberate bug, patched into a copy of the sources. The simulator, the explorer or
  * a test must catch each of them.
  */
-import type { MemberSettings } from "../../src/member/index.ts";
+import type { MemberSettings } from "#member";
 import type { Patch } from "../harness/patched-copy.ts";
 import type { Profile } from "../model/profiles.ts";
 import type { FaultKind } from "../sim/faults/kinds.ts";

@@ -1,11 +1,11 @@
 /** Mutants in the store: commit order, applying entries, and compaction. */
 import type { Mutant } from "./mutant.ts";
 
-const MEDIUM = "src/backend/memory-backend.ts";
+const MEDIUM = "src/storage/backend/memory-backend.ts";
 const CRASHES = ["crash", "crashLeader", "blink", "crashAll", "kill"] as const;
 
 const DELETION_DROPPED = {
-  file: "src/mvcc/key-index.ts",
+  file: "src/state/mvcc/key-index.ts",
   search: "const isGone = slots.version(slot) === 0 && main < revision;",
   replace: "const isGone = slots.version(slot) === 0 && main <= revision;",
 };
@@ -46,7 +46,7 @@ export const STORE: readonly Mutant[] = [
       "etcd 3.5.3 and 3.5.4: entries about alarms did not move the applied index, and were applied again.",
     patches: [
       {
-        file: "src/apply/machine.ts",
+        file: "src/state/apply/machine.ts",
         search: `    this.#backend.setApplied({ index, term });
     return outcome;`,
         replace: `    if (request.operation.kind !== "alarm") this.#backend.setApplied({ index, term });
@@ -75,7 +75,7 @@ export const STORE: readonly Mutant[] = [
       "The member whose client waits does something that the others do not: applying is no pure function.",
     patches: [
       {
-        file: "src/apply/machine.ts",
+        file: "src/state/apply/machine.ts",
         search:
           "if (put.lease !== 0n && !this.#lessor.has(put.lease)) return errors.LeaseNotFound;",
         replace: `if (put.lease !== 0n && (!isWaited || !this.#lessor.has(put.lease))) {
@@ -92,7 +92,7 @@ export const STORE: readonly Mutant[] = [
     patches: [
       DELETION_DROPPED,
       {
-        file: "src/mvcc/restore.ts",
+        file: "src/state/mvcc/restore.ts",
         search: "currentRevision: Math.max(1, restored.lastRevision, compaction.revision),",
         replace: "currentRevision: Math.max(1, restored.lastRevision),",
       },
@@ -112,7 +112,7 @@ export const STORE: readonly Mutant[] = [
       "etcd 3.5.17: after a crash in the middle of a compaction the member knew no more what was compacted.",
     patches: [
       {
-        file: "src/mvcc/compaction.ts",
+        file: "src/state/mvcc/compaction.ts",
         search: `    this.revision = Math.max(scheduled, finished);
     this.scrubbedRevision = this.revision;
     this.isRunning = scheduled > finished;`,
@@ -143,7 +143,7 @@ export const STORE: readonly Mutant[] = [
     story: "A compaction is acknowledged, and older revisions are read all the same.",
     patches: [
       {
-        file: "src/mvcc/range.ts",
+        file: "src/state/mvcc/range.ts",
         search: '  if (query.revision < compactRevision) return "compacted";\n',
         replace: "",
       },
@@ -156,7 +156,7 @@ export const STORE: readonly Mutant[] = [
       "etcd: a transaction that read a compacted revision was refused by one member and applied by another.",
     patches: [
       {
-        file: "src/apply/txn.ts",
+        file: "src/state/apply/txn.ts",
         search: "return checkRange(this.#store, operation.range);",
         replace: "return this.#records && checkRange(this.#store, operation.range);",
       },

@@ -1,7 +1,7 @@
 /** Mutants in watches: which events are delivered, and in which order. */
 import type { Mutant } from "./mutant.ts";
 
-const HUB = "src/watch/hub.ts";
+const HUB = "src/state/watch/hub.ts";
 const SHORT_LOGS = { snapshotCount: 5, snapshotCatchUpEntries: 0 };
 const SNAPSHOTS = ["fallBehind", "isolate"] as const;
 
@@ -73,7 +73,7 @@ export const WATCH: readonly Mutant[] = [
       "etcd 3.5.12: a watch whose stream was full for a while went on behind events that it had not been sent.",
     patches: [
       {
-        file: "src/watch/live.ts",
+        file: "src/state/watch/live.ts",
         search:
           "      if (watch.nextRevision < list.firstRevision) watch.nextRevision = list.firstRevision;\n",
         replace: "      watch.nextRevision = revision + 1;\n",
@@ -86,7 +86,7 @@ export const WATCH: readonly Mutant[] = [
     story: "A watch that has caught up is shown the last events once more by the live queue.",
     patches: [
       {
-        file: "src/watch/delivery.ts",
+        file: "src/state/watch/delivery.ts",
         search: "    if (watch.nextRevision > list.firstRevision) {",
         replace: "    if (watch.nextRevision > list.firstRevision + 1_000_000) {",
       },
@@ -98,7 +98,7 @@ export const WATCH: readonly Mutant[] = [
     story: "History is read in slices that end in the middle of a transaction.",
     patches: [
       {
-        file: "src/mvcc/stored-changes.ts",
+        file: "src/state/mvcc/stored-changes.ts",
         search: `      if (next !== main) {
         if (count >= maxChanges || bytes >= CHANGES_BYTES_MAX) return found;`,
         replace: `      if (count >= maxChanges || bytes >= CHANGES_BYTES_MAX) return found;
@@ -116,7 +116,7 @@ export const WATCH: readonly Mutant[] = [
     story: "prev_kv is the pair as it is now, not as it was before.",
     patches: [
       {
-        file: "src/watch/events.ts",
+        file: "src/state/watch/events.ts",
         search: "    const before = this.revision - 1;\n",
         replace: "    const before = this.revision;\n",
       },

@@ -5,8 +5,8 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Prng } from "../../src/base/index.ts";
-import { type Client, CompactedError, compare, connect, op } from "../../src/client/index.ts";
+import type { Prng } from "#base";
+import { type Client, CompactedError, compare, connect, op } from "#client";
 
 const PREFIX = "/registry/";
 const END = "/registry0";

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, resolve } from "node:path";
-import { HOLDFAST_VERSION } from "../../src/server/config/versions.ts";
+import { HOLDFAST_VERSION } from "../../src/programs/server/config/versions.ts";
 import { flagsOf, misused, positive } from "../harness/arguments.ts";
 import { ROOT } from "../harness/process.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { join } from "node:path";
-import { connect } from "../../src/client/index.ts";
+import { connect } from "#client";
 import { freePort } from "../harness/ports.ts";
 import { cleanEnv, holdfastCommand, http, poll, Server } from "../harness/process.ts";
 

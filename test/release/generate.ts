@@ -13,7 +13,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { connect, op } from "../../src/client/index.ts";
+import { connect, op } from "#client";
 import { holdfastCommand, poll, temporaryDirectory } from "../harness/process.ts";
 import { NAMES, readContents, startMembers } from "./cluster.ts";
 

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { connect } from "../../src/client/index.ts";
+import { connect } from "#client";
 import { holdfastCommand, run, type Server, temporaryDirectory } from "../harness/process.ts";
 import { type Contents, identityFlags, NAMES, readContents, startMembers } from "./cluster.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { connect } from "../../src/client/index.ts";
+import { connect } from "#client";
 import { ClusterMember } from "../harness/cluster.ts";
 import { ctl } from "../harness/ctl.ts";
 import { fetchJson, v2 } from "../harness/http-api.ts";

@@ -18,10 +18,10 @@ export interface Failpoint {
   readonly way?: "defragment" | "updateMember" | "stayAway";
 }
 
-const STORAGE_QUEUE = "src/member/replication/storage-queue.ts";
-const SNAPSHOTS = "src/member/snapshot/snapshots.ts";
-const WRITER = "src/backend/lmdb-writer.ts";
-const COMPACTION = "src/mvcc/compaction.ts";
+const STORAGE_QUEUE = "src/cluster/member/replication/storage-queue.ts";
+const SNAPSHOTS = "src/cluster/member/snapshot/snapshots.ts";
+const WRITER = "src/storage/backend/lmdb-writer.ts";
+const COMPACTION = "src/state/mvcc/compaction.ts";
 
 export const FAILPOINTS: readonly Failpoint[] = [
   {
@@ -32,7 +32,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   { name: "raftAfterSave", file: STORAGE_QUEUE, before: "write.isDone = true;" },
   {
     name: "raftBeforeSend",
-    file: "src/member/replication/driver.ts",
+    file: "src/cluster/member/replication/driver.ts",
     before: "this.#send(ready.messages);",
   },
   {
@@ -67,12 +67,12 @@ export const FAILPOINTS: readonly Failpoint[] = [
   },
   {
     name: "raftBeforeWALRelease",
-    file: "src/member/log/log-releaser.ts",
+    file: "src/cluster/member/log/log-releaser.ts",
     before: "await wal.purge(settings.walsMax);",
   },
   {
     name: "beforeApplyOneConfChange",
-    file: "src/member/entry-applier.ts",
+    file: "src/cluster/member/entry-applier.ts",
     before: "this.#options.cluster.changes.apply(entry);",
     way: "updateMember",
   },
@@ -106,7 +106,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   },
   {
     name: "defragBeforeRemove",
-    file: "src/backend/lmdb-backend.ts",
+    file: "src/storage/backend/lmdb-backend.ts",
     before: "for (const name of [old.path, `${old.path}-lock`])",
     way: "defragment",
   },
@@ -127,7 +127,7 @@ export const FAILPOINTS: readonly Failpoint[] = [
   },
   {
     name: "beforeSendWatchResponse",
-    file: "src/watch/delivery.ts",
+    file: "src/state/watch/delivery.ts",
     before: "const { parts } = rest;",
   },
 ];

@@ -2,7 +2,7 @@
  * A cluster of real processes with traffic, a chronicler on each member, and checks on the recorded
  * history.
  */
-import type { Prng } from "../../src/base/index.ts";
+import type { Prng } from "#base";
 import { METHODS } from "../harness/client.ts";
 import type { Cluster, ClusterMember } from "../harness/cluster.ts";
 import { poll } from "../harness/process.ts";

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Prng } from "../../src/base/index.ts";
+import type { Prng } from "#base";
 import type { Cluster, ClusterMember } from "../harness/cluster.ts";
 import type { NamespaceNetwork } from "../harness/network.ts";
 import { METHODS } from "../harness/client.ts";

@@ -1,5 +1,5 @@
 /** Runs a traffic profile with faults on real members, with the same checks as the simulator. */
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import { Cluster } from "../harness/cluster.ts";
 import { NamespaceNetwork, namespacesMissing } from "../harness/network.ts";
 import type { Kind } from "../harness/process.ts";

@@ -1,7 +1,7 @@
 /** Shared by the single-fault suites: a cluster under load that is checked after each fault. */
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import { Cluster, type ClusterOptions } from "../harness/cluster.ts";
 import { numberFromEnv, poll, UNDER_TEST } from "../harness/process.ts";
 import type { Call } from "../model/history.ts";

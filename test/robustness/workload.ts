@@ -2,7 +2,7 @@
  * Clients that write to their own keys and remember the responses. After a crash, every key must
  * match either its last acknowledged write or the one request that was in flight.
  */
-import type { Prng } from "../../src/base/index.ts";
+import type { Prng } from "#base";
 import { type Duplex, METHODS, TestClient } from "../harness/client.ts";
 import type * as m from "../harness/messages.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type EtcdError, errors } from "../../src/errors/index.ts";
-import { PROPOSALS_MAX } from "../../src/member/limits.ts";
-import { emptyPutRequest } from "../../src/wire/index.ts";
+import { type EtcdError, errors } from "#errors";
+import { PROPOSALS_MAX } from "../../src/cluster/member/limits.ts";
+import { emptyPutRequest } from "#wire";
 import { Service } from "./harness.ts";
 
 test("service: a full proposal queue → too many requests; queued proposals complete, and new ones are then accepted (FR-10)", async () => {

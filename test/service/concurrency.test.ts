@@ -1,8 +1,8 @@
 /** The Lock and Election services of one member, with time under the test's control. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../../src/errors/index.ts";
-import { LocalCall, wholeMessages } from "../../src/grpc/index.ts";
+import { Code } from "#errors";
+import { LocalCall, wholeMessages } from "#grpc";
 import {
   CampaignRequestSchema,
   CampaignResponseSchema,
@@ -20,7 +20,7 @@ import {
   ProclaimRequestSchema,
   ResignRequestSchema,
   UnlockRequestSchema,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { range, Service, type StreamRecord } from "./harness.ts";
 
 const name = Buffer.from("n");

@@ -1,6 +1,6 @@
 /** A member with authentication on, and calls to it that carry a token. */
 import assert from "node:assert/strict";
-import { LocalCall, wholeMessages } from "../../src/grpc/index.ts";
+import { LocalCall, wholeMessages } from "#grpc";
 import {
   authRequest,
   grant,

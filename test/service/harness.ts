@@ -3,21 +3,21 @@
  * Holdfast's gRPC client on an in-memory connection. It runs production code from the bytes of a
  * request to the bytes of the log and back.
  */
-import { MemoryBackend, MemoryMedium } from "../../src/backend/index.ts";
-import { Prng } from "../../src/base/index.ts";
-import type { Code } from "../../src/errors/index.ts";
-import { ClientGroup, type ClientCall, type GrpcClient, GrpcServer } from "../../src/grpc/index.ts";
-import { systemDigests } from "../../src/host/index.ts";
-import { type MemberSettings, openMember, type RaftMember } from "../../src/member/index.ts";
-import { openRpc, type Rpc } from "../../src/rpc/index.ts";
-import type { Logger, PeerNetwork, Timers } from "../../src/io/index.ts";
+import { MemoryBackend, MemoryMedium } from "#backend";
+import { Prng } from "#base";
+import type { Code } from "#errors";
+import { ClientGroup, type ClientCall, type GrpcClient, GrpcServer } from "#grpc";
+import { systemDigests } from "#host";
+import { type MemberSettings, openMember, type RaftMember } from "#member";
+import { openRpc, type Rpc } from "#rpc";
+import type { Logger, PeerNetwork, Timers } from "#io";
 import {
   plainHasher,
   connectionPair,
   ManualTime,
   type PairedConnection,
   SimulatedDisk,
-} from "../../src/testing/index.ts";
+} from "#fakes";
 import {
   emptyDeleteRangeRequest,
   emptyPutRequest,
@@ -29,7 +29,7 @@ import {
   marshal,
   type PutRequest,
   type RangeRequest,
-} from "../../src/wire/index.ts";
+} from "#wire";
 
 const SILENT: Logger = {
   debug: () => undefined,

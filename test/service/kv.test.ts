@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code, errors } from "../../src/errors/index.ts";
+import { Code, errors } from "#errors";
 import {
   decodeDeleteRangeResponse,
   decodeHeaderOf,
@@ -18,7 +18,7 @@ import {
   type RangeRequest,
   type RequestOp,
   type TxnRequest,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { type Answer, put, range, Service } from "./harness.ts";
 
 const value = (text: string) => Buffer.from(text);

@@ -6,7 +6,7 @@ import {
   encodeTxnRequest,
   encodeWatchRequest,
   marshal,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { Service } from "./harness.ts";
 
 const CALLS = 40;

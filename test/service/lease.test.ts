@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../../src/errors/index.ts";
+import { Code } from "#errors";
 import {
   decodeHeaderOf,
   decodeLeaseGrantResponse,
@@ -16,7 +16,7 @@ import {
   LeaseTimeToLiveRequestSchema,
   LeaseTimeToLiveResponseSchema,
   marshal,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { Service, type StreamRecord } from "./harness.ts";
 
 const path = (name: string) => `/etcdserverpb.Lease/${name}`;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { Code } from "../../src/errors/index.ts";
+import { Code } from "#errors";
 import {
   AlarmResponseSchema,
   DefragmentRequestSchema,
@@ -24,7 +24,7 @@ import {
   SnapshotResponseSchema,
   StatusRequestSchema,
   StatusResponseSchema,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { Service } from "./harness.ts";
 
 const path = (name: string) => `/etcdserverpb.Maintenance/${name}`;

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../../src/errors/index.ts";
-import { counter, gauge, openGateway } from "../../src/monitoring/index.ts";
-import type { HttpResponse } from "../../src/io/index.ts";
+import { Code } from "#errors";
+import { counter, gauge, openGateway } from "#metrics-and-probes";
+import type { HttpResponse } from "#io";
 import {
   encodeAlarmRequest,
   encodeCompactionRequest,
   encodeLeaseGrantRequest,
   marshal,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { Service } from "./harness.ts";
 
 async function setUp(minorVersion = 7) {
@@ -175,7 +175,7 @@ test("gateway: /metrics has what tools and dashboards look for (HT-06)", async (
 });
 
 test("gateway: the exposition escapes labels and leaves out what has no sample (HT-06)", async () => {
-  const { exposition } = await import("../../src/monitoring/exposition.ts");
+  const { exposition } = await import("#prometheus");
   const text = exposition([
     {
       name: "b",

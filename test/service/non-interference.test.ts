@@ -5,14 +5,14 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../src/base/index.ts";
-import { SCHEMA_TABLE } from "../../src/gateway/schema-table.ts";
+import { Prng } from "#base";
+import { SCHEMA_TABLE } from "../../src/api/gateway/schema-table.ts";
 import {
   decodeMessage,
   encodeMessage,
   LeaseLeasesResponseSchema,
   StatusResponseSchema,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { authRequest, grant, READ, request, type Request } from "../harness/auth.ts";
 import { METHODS } from "../harness/client.ts";
 import { numberFromEnv } from "../harness/process.ts";

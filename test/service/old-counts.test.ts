@@ -6,7 +6,7 @@ import {
   encodeTxnRequest,
   marshal,
   type RequestOp,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { Service } from "./harness.ts";
 
 const OPS = 128;

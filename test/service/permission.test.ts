@@ -1,8 +1,8 @@
 /** Permission is checked first: unauthorized requests have no effect, and rejections are logged. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { LogFields, Logger } from "../../src/io/index.ts";
-import { decodeTxnResponse } from "../../src/wire/index.ts";
+import type { LogFields, Logger } from "#io";
+import { decodeTxnResponse } from "#wire";
 import {
   BAD_TOKEN,
   DENIED,

@@ -1,7 +1,7 @@
 /** Random requests for any gRPC method, built from its schema, with sizes at every limit. */
-import { ByteWriter, type Prng } from "../../src/base/index.ts";
-import { SCHEMA_TABLE } from "../../src/gateway/schema-table.ts";
-import type { FieldRow } from "../../src/gateway/schema-types.ts";
+import { ByteWriter, type Prng } from "#base";
+import { SCHEMA_TABLE } from "../../src/api/gateway/schema-table.ts";
+import type { FieldRow } from "../../src/api/gateway/schema-types.ts";
 
 export const REQUEST_BYTES_MAX = 16 * 1024;
 export const VALUES = ["left", "right"];

@@ -1,8 +1,8 @@
 /** The v2 API of one member, with time, crashes and the other members' features under control. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { HttpChannel, HttpResponse, Logger } from "../../src/io/index.ts";
-import { openV2Api, type V2Api } from "../../src/v2http/index.ts";
+import type { HttpChannel, HttpResponse, Logger } from "#io";
+import { openV2Api, type V2Api } from "#v2http";
 import { Service } from "./harness.ts";
 
 const QUIET: Logger = {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../../src/errors/index.ts";
+import { Code } from "#errors";
 import {
   decodeKeyValue,
   decodeWatchResponse,
@@ -10,7 +10,7 @@ import {
   type WatchCreateRequest,
   type WatchRequest,
   type WatchResponse,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import { Service, type StreamRecord } from "./harness.ts";
 
 const PATH = "/etcdserverpb.Watch/Watch";

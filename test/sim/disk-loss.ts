@@ -7,9 +7,9 @@
  * no member leaves an incarnation that it holds data of, or takes in keys of another, until an
  * operator says so; and the advice leads to one whole cluster with the data that was chosen.
  */
-import { Prng, quorumSize } from "../../src/base/index.ts";
-import { EtcdError } from "../../src/errors/index.ts";
-import { decodeKeyValue, emptyRangeRequest } from "../../src/wire/index.ts";
+import { Prng, quorumSize } from "#base";
+import { EtcdError } from "#errors";
+import { decodeKeyValue, emptyRangeRequest } from "#wire";
 import { Cluster } from "../cluster/harness.ts";
 import type { ClusterNode, StartOptions } from "../cluster/node.ts";
 import { CheckFailed, type Failure, failureOf } from "./outcome.ts";

@@ -2,8 +2,8 @@
  * Clients of the Lock and Election services. They time out, retry on other members with the same
  * lease, and sometimes give up, so calls from the past keep arriving at paused members.
  */
-import type { Prng } from "../../src/base/index.ts";
-import { errors } from "../../src/errors/index.ts";
+import type { Prng } from "#base";
+import { errors } from "#errors";
 import {
   CampaignRequestSchema,
   CampaignResponseSchema,
@@ -16,7 +16,7 @@ import {
   marshal,
   ResignRequestSchema,
   UnlockRequestSchema,
-} from "../../src/wire/index.ts";
+} from "#wire";
 import type { Cluster } from "../cluster/harness.ts";
 import { RpcCaller, type RpcOutcome } from "../cluster/rpc-caller.ts";
 import { type Hold, lockProblems } from "../model/lock-checks.ts";

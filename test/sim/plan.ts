@@ -1,6 +1,6 @@
 /** The plan of one run. All of it is derived from the seed before the run begins. */
-import { Prng } from "../../src/base/index.ts";
-import type { MemberSettings } from "../../src/member/index.ts";
+import { Prng } from "#base";
+import type { MemberSettings } from "#member";
 import { type Fault, type FaultKind, kindsFor } from "./faults/kinds.ts";
 import { planTraffic, type TrafficPlan } from "./traffic.ts";
 

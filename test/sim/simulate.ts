@@ -2,7 +2,7 @@
  * One run: a whole cluster, its clients and its faults, all from one seed, in this thread and on
  * simulated time. The same plan gives the same run, line by line of its trace.
  */
-import { Prng } from "../../src/base/index.ts";
+import { Prng } from "#base";
 import { Cluster } from "../cluster/harness.ts";
 import { Schedule } from "./faults/schedule.ts";
 import { LockTraffic } from "./lock-traffic.ts";

@@ -1,5 +1,5 @@
 /** The key-value clients of a run, their recorded history, and the final checks on it. */
-import type { Prng } from "../../src/base/index.ts";
+import type { Prng } from "#base";
 import { ClusterTraffic } from "../cluster/cluster-traffic.ts";
 import type { Cluster } from "../cluster/harness.ts";
 import { type Profile, PROFILES as ALL, profileNamed } from "../model/profiles.ts";

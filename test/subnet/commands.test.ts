@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { Flags, processIo } from "../../src/cli/index.ts";
-import { connect } from "../../src/client/index.ts";
+import { Flags, processIo } from "#cli";
+import { connect } from "#client";
 import {
   AGENT_FLAGS,
   agentOptions,
   rejectUnsupported,
-} from "../../src/subnet/commands/daemon-flags.ts";
-import { readNetwork, runSubnet } from "../../src/subnet/index.ts";
-import { commandOf } from "../../src/subnet/kernel/iproute.ts";
-import { findUnderlay, type UnderlayOptions } from "../../src/subnet/kernel/underlay.ts";
+} from "../../src/programs/subnet/commands/daemon-flags.ts";
+import { readNetwork, runSubnet } from "#subnet";
+import { commandOf } from "../../src/programs/subnet/kernel/iproute.ts";
+import { findUnderlay, type UnderlayOptions } from "../../src/programs/subnet/kernel/underlay.ts";
 import { ROOT, start, temporaryDirectory } from "../harness/process.ts";
 import { holdfast, labMissing, Namespace } from "./lab.ts";
 import { cidr, SimulatedKernel } from "./sim/kernel.ts";

@@ -6,8 +6,8 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { type Client, connect } from "../../src/client/index.ts";
-import { type LeaseReport, type NetworkReport, readNetwork } from "../../src/subnet/index.ts";
+import { type Client, connect } from "#client";
+import { type LeaseReport, type NetworkReport, readNetwork } from "#subnet";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { namespacesMissing } from "../harness/network.ts";
 import {

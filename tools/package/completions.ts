@@ -3,7 +3,7 @@
  * registrations for etcdctl and etcdutl are left out: etcd's own packages may provide those.
  */
 import { join } from "node:path";
-import { VERBS } from "../../src/server/config/command-line.ts";
+import { VERBS } from "../../src/programs/server/config/command-line.ts";
 import { output, ROOT } from "./command.ts";
 
 const VERB_LIST = [...VERBS].join(" ");

@@ -1,5 +1,5 @@
 /** --cors and --host-whitelist, for everything that is served over HTTP on the client URLs. */
-import type { HttpHandler, HttpRequest, HttpResponse } from "../io/index.ts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "#io";
 
 export interface AccessOptions {
   /** Origins that browsers may call from. Empty or with "*": all. */

@@ -1,11 +1,11 @@
 /** The gateway in front of scripted handlers: metadata, flow control, deadlines, access control. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../errors/index.ts";
-import type { Method, ServerStream } from "../grpc/index.ts";
-import type { HttpChannel, HttpRequest, HttpResponse } from "../io/index.ts";
-import { ManualTime } from "../testing/index.ts";
-import { encodeMessage, SnapshotResponseSchema } from "../wire/index.ts";
+import { Code } from "#errors";
+import type { Method, ServerStream } from "#grpc";
+import type { HttpChannel, HttpRequest, HttpResponse } from "#io";
+import { ManualTime } from "#fakes";
+import { encodeMessage, SnapshotResponseSchema } from "#wire";
 import { withAccessControl } from "./access-control.ts";
 import { JsonGateway } from "./gateway.ts";
 

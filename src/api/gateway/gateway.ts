@@ -2,9 +2,9 @@
  * etcd's JSON gateway: POST /v3/... over HTTP or WebSocket. Calls go to the same handlers as gRPC
  * calls, in process, so every service is served and checked the same way on both.
  */
-import { Code } from "../errors/index.ts";
-import { type MethodStats, type MethodTable, parseTimeout } from "../grpc/index.ts";
-import type { Clock, HttpChannel, HttpRequest, HttpResponse, Timers } from "../io/index.ts";
+import { Code } from "#errors";
+import { type MethodStats, type MethodTable, parseTimeout } from "#grpc";
+import type { Clock, HttpChannel, HttpRequest, HttpResponse, Timers } from "#io";
 import { JsonCall, type Target } from "./json-call.ts";
 import { metadataOf } from "./metadata.ts";
 import { ChannelOutput, HttpOutput, JSON_HEADERS, type Output } from "./outputs.ts";

@@ -3,15 +3,9 @@
  * as JSON. Both directions work in slices and with flow control, so that neither a large response
  * nor a body full of requests holds up the event loop or fills memory.
  */
-import { Code } from "../errors/index.ts";
-import {
-  type Caller,
-  LocalCall,
-  type LocalReceiver,
-  type Method,
-  type MethodStats,
-} from "../grpc/index.ts";
-import type { Timers } from "../io/index.ts";
+import { Code } from "#errors";
+import { type Caller, LocalCall, type LocalReceiver, type Method, type MethodStats } from "#grpc";
+import type { Timers } from "#io";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
 import { jsonToProto } from "./json-to-proto.ts";
 import type { Output } from "./outputs.ts";

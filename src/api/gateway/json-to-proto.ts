@@ -2,7 +2,7 @@
  * Encodes a parsed JSON object as a protobuf message, by the proto3 JSON mapping. As in etcd,
  * unknown fields, unknown enum names and nulls are ignored, and a field may be named only once.
  */
-import { ByteWriter } from "../base/index.ts";
+import { ByteWriter } from "#base";
 import { InvalidJson, REPEATED_NAME } from "./json-reader.ts";
 import type { Field, MessageType } from "./schema.ts";
 

@@ -1,6 +1,6 @@
 /** The gRPC metadata that an HTTP request stands for. */
-import type { Caller } from "../grpc/index.ts";
-import type { HttpRequest } from "../io/index.ts";
+import type { Caller } from "#grpc";
+import type { HttpRequest } from "#io";
 
 const METADATA_PREFIX = "grpc-metadata-";
 

@@ -1,6 +1,6 @@
 /** Where the JSON of a call goes: the body of an HTTP response, or a WebSocket. */
-import { Code } from "../errors/index.ts";
-import type { HttpChannel, HttpResponse } from "../io/index.ts";
+import { Code } from "#errors";
+import type { HttpChannel, HttpResponse } from "#io";
 import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";
 
 export const JSON_HEADERS = { "content-type": "application/json" };

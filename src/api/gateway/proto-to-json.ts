@@ -4,7 +4,7 @@
  *
  * The input comes from our own encoders, which write the elements of a repeated field together.
  */
-import { assert, ByteReader } from "../base/index.ts";
+import { assert, ByteReader } from "#base";
 import type { Field, MessageType } from "./schema.ts";
 
 const EMPTY = Buffer.alloc(0);

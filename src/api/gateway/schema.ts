@@ -1,5 +1,5 @@
 /** Message types indexed for transcoding, built from the generated table on first use. */
-import { assert } from "../base/index.ts";
+import { assert } from "#base";
 import { SCHEMA_TABLE } from "./schema-table.ts";
 import type { FieldRow } from "./schema-types.ts";
 

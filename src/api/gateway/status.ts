@@ -1,5 +1,5 @@
 /** gRPC statuses as HTTP statuses and JSON bodies. The bodies changed with etcd 3.6. */
-import type { Code } from "../errors/index.ts";
+import type { Code } from "#errors";
 
 /** By gRPC code. */
 const HTTP_STATUSES: readonly (readonly [number, string])[] = [

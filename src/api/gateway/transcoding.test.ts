@@ -12,8 +12,8 @@ import {
   toBinary,
   toJson,
 } from "@bufbuild/protobuf";
-import { SERVICES, schemaTable } from "../../tools/gateway-schema.ts";
-import { Prng } from "../base/index.ts";
+import { SERVICES, schemaTable } from "../../../tools/gateway-schema.ts";
+import { Prng } from "#base";
 import { InvalidJson, JsonReader } from "./json-reader.ts";
 import { jsonToProto } from "./json-to-proto.ts";
 import { ProtoToJson } from "./proto-to-json.ts";

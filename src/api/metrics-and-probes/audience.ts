@@ -1,8 +1,8 @@
 /** Identifies the caller of an endpoint whose content depends on the caller's privileges. */
-import { type Caller, parseBasicAuth } from "../auth/index.ts";
-import { errors } from "../errors/index.ts";
-import type { HttpRequest } from "../io/index.ts";
-import type { MemberAuth } from "../member/index.ts";
+import { type Caller, parseBasicAuth } from "#auth";
+import { errors } from "#errors";
+import type { HttpRequest } from "#io";
+import type { MemberAuth } from "#member";
 
 /** While authentication is off, everyone is root. */
 export type Audience = "stranger" | "user" | "root";

@@ -1,7 +1,7 @@
 /** GET /care: a member's state and repairs, for `holdfast health` and `holdfast ctl care log`. */
-import { type Finding, parseFindings } from "../diagnosis/index.ts";
-import { formatDigest } from "../integrity/index.ts";
-import type { Member } from "../member/index.ts";
+import { type Finding, parseFindings } from "#runbook";
+import { formatDigest } from "#integrity";
+import type { Member } from "#member";
 import type { Audience } from "./audience.ts";
 
 /**

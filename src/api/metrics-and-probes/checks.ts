@@ -1,8 +1,8 @@
 /** GET /livez and /readyz (HT-04, HT-05): named checks, alone or together, as plain text. */
-import type { HttpRequest, HttpResponse } from "../io/index.ts";
-import { AlarmType } from "../wire/index.ts";
+import type { HttpRequest, HttpResponse } from "#io";
+import { AlarmType } from "#wire";
 import { alarmsOf, linearizableRead, type Probe, serializableRead } from "./probe.ts";
-import { findingText, type StateName } from "../diagnosis/index.ts";
+import { findingText, type StateName } from "#runbook";
 
 /** Returns the reason for a failure, or undefined if the check passes. */
 type Check = (probe: Probe) => Promise<string | undefined> | string | undefined;

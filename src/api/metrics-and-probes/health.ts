@@ -1,6 +1,6 @@
 /** GET /health (HT-01 to HT-03): the health status and a reason, as JSON. */
-import type { HttpRequest, HttpResponse } from "../io/index.ts";
-import { alarmName } from "../wire/index.ts";
+import type { HttpRequest, HttpResponse } from "#io";
+import { alarmName } from "#wire";
 import { alarmsOf, linearizableRead, type Probe, serializableRead } from "./probe.ts";
 
 export interface HealthOptions extends Probe {

@@ -1,9 +1,9 @@
 /** The member's metrics under etcd's names. */
-import { type ErrorId, errors } from "../errors/index.ts";
-import type { Member, MemberMetrics } from "../member/index.ts";
-import { alarmName } from "../wire/index.ts";
+import { type ErrorId, errors } from "#errors";
+import type { Member, MemberMetrics } from "#member";
+import { alarmName } from "#wire";
 import type { CheckCounts } from "./checks.ts";
-import { counter, gauge, histogramOf, type MetricSource, type Sample } from "./exposition.ts";
+import { counter, gauge, histogramOf, type MetricSource, type Sample } from "#prometheus";
 
 export interface MemberMetricsOptions {
   readonly member: Member;

@@ -1,7 +1,7 @@
 /** Peer network metrics under etcd's names, with one series per peer. */
-import type { Histogram } from "../base/index.ts";
-import type { PeerMetrics } from "../io/index.ts";
-import type { Labels, MetricSource } from "./exposition.ts";
+import type { Histogram } from "#base";
+import type { PeerMetrics } from "#io";
+import type { Labels, MetricSource } from "#prometheus";
 
 type LabelsOf = (row: PeerMetrics) => Labels;
 

@@ -1,9 +1,9 @@
 /** The checks that the health endpoints run against a member, each with a time limit. */
-import { errorText } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
-import type { Member } from "../member/index.ts";
-import type { Timers } from "../io/index.ts";
-import { type AlarmMember, emptyRangeRequest } from "../wire/index.ts";
+import { errorText } from "#base";
+import { errors } from "#errors";
+import type { Member } from "#member";
+import type { Timers } from "#io";
+import { type AlarmMember, emptyRangeRequest } from "#wire";
 
 /** A read that hangs is reported as a timeout before the HTTP client gives up. */
 const READ_TIMEOUT_MS = 5_000;

@@ -2,14 +2,14 @@
  * Plain HTTP on the client port: health, checks, version, metrics, variables. List a new route in
  * docs/operating/auth.md, with what it gives to a client without credentials.
  */
-import type { Finding } from "../diagnosis/index.ts";
-import { EtcdError, errors } from "../errors/index.ts";
-import type { Member } from "../member/index.ts";
-import type { HttpHandler, HttpRequest, HttpResponse, Timers } from "../io/index.ts";
+import type { Finding } from "#runbook";
+import { EtcdError, errors } from "#errors";
+import type { Member } from "#member";
+import type { HttpHandler, HttpRequest, HttpResponse, Timers } from "#io";
 import { type Audience, audienceOf } from "./audience.ts";
 import { careOf } from "./care-page.ts";
 import { CheckCounts, type Checks, LIVE_CHECKS, READY_CHECKS, runChecks } from "./checks.ts";
-import { exposition, type MetricSource } from "./exposition.ts";
+import { exposition, type MetricSource } from "#prometheus";
 import { HealthPage } from "./health.ts";
 import { healthMetrics, memberMetrics } from "./member-metrics.ts";
 

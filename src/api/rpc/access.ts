@@ -2,18 +2,18 @@
  * Who is calling, and whether they may. Writes also carry the caller into the log, and are
  * authorized again when they are applied. Denials are thrown as EtcdErrors.
  */
-import { ANONYMOUS, type Caller } from "../auth/index.ts";
-import type { Key } from "../base/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { ServerCall } from "../grpc/index.ts";
-import type { MemberAuth } from "../member/index.ts";
+import { ANONYMOUS, type Caller } from "#auth";
+import type { Key } from "#base";
+import { type EtcdError, errors } from "#errors";
+import type { ServerCall } from "#grpc";
+import type { MemberAuth } from "#member";
 import {
   AlarmAction,
   decodeAlarmRequest,
   type RangeRequest,
   type RequestOp,
   type TxnRequest,
-} from "../wire/index.ts";
+} from "#wire";
 
 /** "handler": the method is public, or its handler or its apply checks the keys that it touches. */
 type Requirement = "handler" | "user" | "root";

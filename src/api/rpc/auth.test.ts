@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../errors/index.ts";
-import { AuthStatusResponseSchema } from "../wire/index.ts";
+import { errors } from "#errors";
+import { AuthStatusResponseSchema } from "#wire";
 import { Desk, seen } from "./fixture.test.ts";
 
 // Regression: clients with a password log in first, and continue without a token if authentication

@@ -1,8 +1,8 @@
 /** etcdserverpb.Auth (AU-01 to AU-16): logins, and the management of users and roles. */
-import { PermissionType, ROOT, wirePermissions } from "../auth/index.ts";
-import { errors } from "../errors/index.ts";
-import type { Method, ServerStream } from "../grpc/index.ts";
-import { promised } from "../member/index.ts";
+import { PermissionType, ROOT, wirePermissions } from "#auth";
+import { errors } from "#errors";
+import type { Method, ServerStream } from "#grpc";
+import { promised } from "#member";
 import {
   type AuthRequest,
   type AuthRequestType,
@@ -17,7 +17,7 @@ import {
   decodeAuthRequest,
   decodeMessage,
   encodeMessage,
-} from "../wire/index.ts";
+} from "#wire";
 import { deny } from "./access.ts";
 import { answering, attemptAsync, coldHeader, type RpcContext } from "./context.ts";
 

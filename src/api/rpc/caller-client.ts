@@ -3,15 +3,15 @@
  * those. They go through the method table with the client's metadata and peer, so they are
  * validated and authorized exactly as if the client had made them.
  */
-import { assert, type Key } from "../base/index.ts";
-import { Code, EtcdError } from "../errors/index.ts";
+import { assert, type Key } from "#base";
+import { Code, EtcdError } from "#errors";
 import {
   LocalCall,
   type LocalReceiver,
   type MethodTable,
   type ServerStream,
   wholeMessages,
-} from "../grpc/index.ts";
+} from "#grpc";
 import {
   decodeDeleteRangeResponse,
   decodeLeaseGrantResponse,
@@ -30,7 +30,7 @@ import {
   type TxnRequest,
   type TxnResponse,
   type WatchEvent,
-} from "../wire/index.ts";
+} from "#wire";
 
 export interface WatchedRange {
   readonly key: Key;

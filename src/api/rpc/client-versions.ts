@@ -2,9 +2,9 @@
  * Counts calls by their `client-api-version` metadata, for etcd_server_client_requests_total
  * (FR-22). A missing version counts as "unknown"; one that is not UTF-8 is refused.
  */
-import { Counter } from "../base/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { ServerCall } from "../grpc/index.ts";
+import { Counter } from "#base";
+import { type EtcdError, errors } from "#errors";
+import type { ServerCall } from "#grpc";
 
 /** Limit on distinct versions, since clients can send anything. Beyond: counted as "other". */
 const VERSIONS_MAX = 64;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../errors/index.ts";
+import { errors } from "#errors";
 import {
   encodeMessage,
   MemberAddRequestSchema,
@@ -13,7 +13,7 @@ import {
   MemberRemoveResponseSchema,
   MemberUpdateRequestSchema,
   MemberUpdateResponseSchema,
-} from "../wire/index.ts";
+} from "#wire";
 import { Desk, memberRow, seen } from "./fixture.test.ts";
 
 const URLS = ["http://new:2380"];

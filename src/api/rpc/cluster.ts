@@ -1,7 +1,7 @@
 /** etcdserverpb.Cluster: lists and changes the membership. */
-import { errors } from "../errors/index.ts";
-import type { Method, ServerStream } from "../grpc/index.ts";
-import { checkPeerUrls, type ClusterMember, type MembershipChange } from "../member/index.ts";
+import { errors } from "#errors";
+import type { Method, ServerStream } from "#grpc";
+import { checkPeerUrls, type ClusterMember, type MembershipChange } from "#member";
 import {
   decodeMessage,
   encodeMessage,
@@ -15,7 +15,7 @@ import {
   MemberRemoveResponseSchema,
   MemberUpdateRequestSchema,
   MemberUpdateResponseSchema,
-} from "../wire/index.ts";
+} from "#wire";
 import { tokenOf } from "./access.ts";
 import { answering, failCall, type RpcContext } from "./context.ts";
 

@@ -1,8 +1,8 @@
 /** v3lockpb.Lock and v3electionpb.Election, built from KV, Lease and Watch calls as the caller. */
-import { bytesFromLatin1, type Key } from "../base/index.ts";
-import { Code, EtcdError, errors } from "../errors/index.ts";
-import type { Method, MethodTable, ServerStream } from "../grpc/index.ts";
-import { systemCaller } from "../member/index.ts";
+import { bytesFromLatin1, type Key } from "#base";
+import { Code, EtcdError, errors } from "#errors";
+import type { Method, MethodTable, ServerStream } from "#grpc";
+import { systemCaller } from "#member";
 import {
   CampaignRequestSchema,
   CampaignResponseSchema,
@@ -21,7 +21,7 @@ import {
   type TxnRequest,
   UnlockRequestSchema,
   UnlockResponseSchema,
-} from "../wire/index.ts";
+} from "#wire";
 import { CallerClient, failedWith } from "./caller-client.ts";
 import { attemptAsync, coldHeader, type RpcContext } from "./context.ts";
 import {

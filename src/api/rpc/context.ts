@@ -2,13 +2,13 @@
  * What all services share: the member, a scratch writer, the limits and the reported version.
  * Encoding and `call.respond` happen in one synchronous step, so one writer serves all calls.
  */
-import { type ByteWriter, MalformedError, toError } from "../base/index.ts";
-import { Code, EtcdError, errors } from "../errors/index.ts";
-import type { MethodTable, ServerCall } from "../grpc/index.ts";
-import { isDamage } from "../integrity/index.ts";
-import type { Member, Waiter } from "../member/index.ts";
-import type { Logger, Timers } from "../io/index.ts";
-import { type AlarmMember, AlarmType, type ResponseHeader } from "../wire/index.ts";
+import { type ByteWriter, MalformedError, toError } from "#base";
+import { Code, EtcdError, errors } from "#errors";
+import type { MethodTable, ServerCall } from "#grpc";
+import { isDamage } from "#integrity";
+import type { Member, Waiter } from "#member";
+import type { Logger, Timers } from "#io";
+import { type AlarmMember, AlarmType, type ResponseHeader } from "#wire";
 import type { Access } from "./access.ts";
 import type { RangePieces } from "./range-pieces.ts";
 

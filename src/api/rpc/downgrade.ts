@@ -1,13 +1,13 @@
 /** Maintenance.Downgrade (MA-09): validates, enables or cancels a minor version downgrade. */
-import { EtcdError, errors } from "../errors/index.ts";
-import type { ServerStream } from "../grpc/index.ts";
-import { checkDowngrade, parseDowngradeTarget } from "../member/index.ts";
+import { EtcdError, errors } from "#errors";
+import type { ServerStream } from "#grpc";
+import { checkDowngrade, parseDowngradeTarget } from "#member";
 import {
   decodeMessage,
   DowngradeRequestSchema,
   DowngradeResponseSchema,
   encodeMessage,
-} from "../wire/index.ts";
+} from "#wire";
 import { answering, attempt, coldHeader, failCall, type RpcContext } from "./context.ts";
 
 const VALIDATE = 0;

@@ -1,18 +1,12 @@
 /** Test fixture: all services on a fake member, with a gRPC client connected to them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import { type ClientCall, ClientGroup, type GrpcClient, GrpcServer } from "../grpc/index.ts";
-import type {
-  ClusterMember,
-  Member,
-  MembershipChange,
-  MemberStatus,
-  Waiter,
-} from "../member/index.ts";
-import type { LeaseAnswer, Logger } from "../io/index.ts";
-import { connectionPair, ManualTime, type PairedConnection } from "../testing/index.ts";
+import type { ApplyResponse, DowngradeInfo } from "#apply";
+import { type EtcdError, errors } from "#errors";
+import { type ClientCall, ClientGroup, type GrpcClient, GrpcServer } from "#grpc";
+import type { ClusterMember, Member, MembershipChange, MemberStatus, Waiter } from "#member";
+import type { LeaseAnswer, Logger } from "#io";
+import { connectionPair, ManualTime, type PairedConnection } from "#fakes";
 import {
   type AlarmMember,
   decodeMessage,
@@ -21,11 +15,11 @@ import {
   type Schema,
   type RaftOperation,
   type RangeResponse,
-} from "../wire/index.ts";
-import type { WatchStream } from "../watch/index.ts";
+} from "#wire";
+import type { WatchStream } from "#watch";
 import { openRpc, type Rpc } from "./services.ts";
-import { Authorizer, AuthStore } from "../auth/index.ts";
-import { MemoryBackend } from "../backend/index.ts";
+import { Authorizer, AuthStore } from "#auth";
+import { MemoryBackend } from "#backend";
 
 const SILENT: Logger = {
   debug: () => undefined,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../errors/index.ts";
-import { encodeRangeRequest, emptyRangeRequest, marshal } from "../wire/index.ts";
+import { errors } from "#errors";
+import { encodeRangeRequest, emptyRangeRequest, marshal } from "#wire";
 import { Desk } from "./fixture.test.ts";
 
 const EMPTY = Buffer.alloc(0);

@@ -3,11 +3,11 @@
  * none (FR-21), calls that a learner may not serve (FR-25), and calls that use the state of a
  * quarantined member (integrity/).
  */
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { ServerCall, ServerStream } from "../grpc/index.ts";
-import type { Member } from "../member/index.ts";
-import type { Timer, Timers } from "../io/index.ts";
-import { decodeRangeRequest } from "../wire/index.ts";
+import { type EtcdError, errors } from "#errors";
+import type { ServerCall, ServerStream } from "#grpc";
+import type { Member } from "#member";
+import type { Timer, Timers } from "#io";
+import { decodeRangeRequest } from "#wire";
 import { quarantineErrorOf, failCall } from "./context.ts";
 
 /** Election timeouts without a leader before streams end. Long, since reopening is costly. */

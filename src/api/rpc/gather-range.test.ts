@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_APPLY_SETTINGS, executeRange, startReadTxn } from "../apply/index.ts";
-import { MemoryBackend } from "../backend/index.ts";
-import { Prng, SlicedTask } from "../base/index.ts";
-import { Code, errors } from "../errors/index.ts";
-import { openStore, type RangeQuery } from "../mvcc/index.ts";
+import { DEFAULT_APPLY_SETTINGS, executeRange, startReadTxn } from "#apply";
+import { MemoryBackend } from "#backend";
+import { Prng, SlicedTask } from "#base";
+import { Code, errors } from "#errors";
+import { openStore, type RangeQuery } from "#mvcc";
 import {
   decodeRangeResponse,
   decodeTxnResponse,
@@ -16,7 +16,7 @@ import {
   SortTarget,
   type TxnRequest,
   type TxnResponse,
-} from "../wire/index.ts";
+} from "#wire";
 import { Desk, seen } from "./fixture.test.ts";
 
 const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };

@@ -3,17 +3,17 @@
  * They are read at one revision, in slices that yield to the event loop, keeping only the records
  * that the response will hold. The results equal those of apply's `executeRange`.
  */
-import { hasRevisionFilter, isWanted, Ranking, withoutValue } from "../apply/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { ServerStream } from "../grpc/index.ts";
-import type { RangeCursor } from "../mvcc/index.ts";
+import { hasRevisionFilter, isWanted, Ranking, withoutValue } from "#apply";
+import { type EtcdError, errors } from "#errors";
+import type { ServerStream } from "#grpc";
+import type { RangeCursor } from "#mvcc";
 import {
   type EncodedKeyValue,
   type RangeRequest,
   type RangeResponse,
   SortOrder,
   SortTarget,
-} from "../wire/index.ts";
+} from "#wire";
 import { attemptNext, failCall, refuseCall, type RpcContext } from "./context.ts";
 
 /** One slice takes about 0.5 ms, so that many such ranges at once do not starve other calls. */

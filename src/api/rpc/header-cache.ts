@@ -1,7 +1,7 @@
 /** The header field of a watch response, encoded once for all watchers of a revision. */
-import { ByteWriter } from "../base/index.ts";
-import type { Member } from "../member/index.ts";
-import { encodeHeaderField } from "../wire/index.ts";
+import { ByteWriter } from "#base";
+import type { Member } from "#member";
+import { encodeHeaderField } from "#wire";
 import { headerOf } from "./context.ts";
 
 export class HeaderCache {

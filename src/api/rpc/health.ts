@@ -1,6 +1,6 @@
 /** grpc.health.v1 (HE-01): the service "" is the whole server. */
-import { Code } from "../errors/index.ts";
-import type { Method, ServerStream } from "../grpc/index.ts";
+import { Code } from "#errors";
+import type { Method, ServerStream } from "#grpc";
 import {
   decodeMessage,
   encodeMessage,
@@ -8,7 +8,7 @@ import {
   HealthCheckResponseSchema,
   HealthListResponseSchema,
   ServingStatus,
-} from "../wire/index.ts";
+} from "#wire";
 
 export class HealthService {
   readonly #isSound: () => boolean;

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ApplyResponse } from "../apply/index.ts";
-import { Code } from "../errors/index.ts";
-import type { Waiter } from "../member/index.ts";
+import type { ApplyResponse } from "#apply";
+import { Code } from "#errors";
+import type { Waiter } from "#member";
 import {
   emptyPutRequest,
   encodeTxnRequest,
   marshal,
   type RangeResponse,
   type ResponseOp,
-} from "../wire/index.ts";
+} from "#wire";
 import { Desk } from "./fixture.test.ts";
 
 const TXN = marshal(encodeTxnRequest, {

@@ -2,11 +2,11 @@
  * etcdserverpb.KV: decode, validate, propose or read, encode. A write and a point read make one
  * small object each and nothing else; a large range is streamed (large-range.ts).
  */
-import { type EtcdError, errors } from "../errors/index.ts";
-import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome } from "../apply/index.ts";
-import { SlicedTask } from "../base/index.ts";
-import type { Method, ServerStream } from "../grpc/index.ts";
-import type { Waiter } from "../member/index.ts";
+import { type EtcdError, errors } from "#errors";
+import { type ApplyResponse, isReadOnlyTxn, type ReadTxnOutcome } from "#apply";
+import { SlicedTask } from "#base";
+import type { Method, ServerStream } from "#grpc";
+import type { Waiter } from "#member";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -25,7 +25,7 @@ import {
   sizeTxnResponseBody,
   type TxnRequest,
   type TxnResponse,
-} from "../wire/index.ts";
+} from "#wire";
 import {
   answering,
   attempt,

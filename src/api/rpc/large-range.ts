@@ -5,11 +5,11 @@
  * slices between which the event loop runs, so neither memory nor other requests' latency grows
  * with the response.
  */
-import { hasRevisionFilter } from "../apply/index.ts";
-import { assert, type ByteWriter } from "../base/index.ts";
-import type { ServerStream } from "../grpc/index.ts";
-import type { RangeCursor } from "../mvcc/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
+import { hasRevisionFilter } from "#apply";
+import { assert, type ByteWriter } from "#base";
+import type { ServerStream } from "#grpc";
+import type { RangeCursor } from "#mvcc";
+import { type EtcdError, errors } from "#errors";
 import {
   encodeRangeHead,
   encodeRangeTail,
@@ -18,7 +18,7 @@ import {
   SortOrder,
   SortTarget,
   sizeFramedPair,
-} from "../wire/index.ts";
+} from "#wire";
 import { attemptNext, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
 import { ListCursor } from "./list-cursor.ts";
 import { PIECE_BYTES } from "./range-pieces.ts";

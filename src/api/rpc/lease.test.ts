@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
-import type { ServerStream } from "../grpc/index.ts";
+import { ByteWriter } from "#base";
+import { errors } from "#errors";
+import type { ServerStream } from "#grpc";
 import {
   decodeLeaseKeepAliveResponse,
   encodeLeaseKeepAliveRequest,
@@ -10,7 +10,7 @@ import {
   LeaseTimeToLiveRequestSchema,
   LeaseTimeToLiveResponseSchema,
   marshal,
-} from "../wire/index.ts";
+} from "#wire";
 import type { RpcContext } from "./context.ts";
 import { Desk, FakeMember, seen } from "./fixture.test.ts";
 import { leaseMethods } from "./lease.ts";

@@ -1,9 +1,9 @@
 /** etcdserverpb.Lease. */
-import { LEASE_TTL_SECONDS_MAX } from "../base/index.ts";
-import { bytesFromLatin1 } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
-import type { Method, ServerStream } from "../grpc/index.ts";
-import type { LeaseAnswer } from "../io/index.ts";
+import { LEASE_TTL_SECONDS_MAX } from "#base";
+import { bytesFromLatin1 } from "#base";
+import { errors } from "#errors";
+import type { Method, ServerStream } from "#grpc";
+import type { LeaseAnswer } from "#io";
 import {
   decodeLeaseGrantRequest,
   decodeLeaseKeepAliveRequest,
@@ -16,7 +16,7 @@ import {
   LeaseLeasesResponseSchema,
   LeaseTimeToLiveRequestSchema,
   LeaseTimeToLiveResponseSchema,
-} from "../wire/index.ts";
+} from "#wire";
 import {
   answering,
   attempt,

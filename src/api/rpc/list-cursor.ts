@@ -1,6 +1,6 @@
-import type { ByteWriter } from "../base/index.ts";
-import type { RangeCursor } from "../mvcc/index.ts";
-import { type EncodedKeyValue, encodePairs, type RangeResponse } from "../wire/index.ts";
+import type { ByteWriter } from "#base";
+import type { RangeCursor } from "#mvcc";
+import { type EncodedKeyValue, encodePairs, type RangeResponse } from "#wire";
 
 /** A RangeCursor over records that are already in memory. */
 export class ListCursor implements RangeCursor {

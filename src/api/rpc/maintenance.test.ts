@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../errors/index.ts";
+import { errors } from "#errors";
 import {
   DowngradeRequestSchema,
   DowngradeResponseSchema,
@@ -8,7 +8,7 @@ import {
   HashKVResponseSchema,
   MoveLeaderRequestSchema,
   StatusResponseSchema,
-} from "../wire/index.ts";
+} from "#wire";
 import { Desk, memberRow, seen } from "./fixture.test.ts";
 
 const moveTo = (targetID: bigint) => encodeMessage(MoveLeaderRequestSchema, { targetID });

@@ -1,7 +1,7 @@
 /** etcdserverpb.Maintenance: alarms, status, hashes, snapshots and other member operations. */
-import { errors } from "../errors/index.ts";
-import type { Method, ServerStream } from "../grpc/index.ts";
-import type { SnapshotStream } from "../member/index.ts";
+import { errors } from "#errors";
+import type { Method, ServerStream } from "#grpc";
+import type { SnapshotStream } from "#member";
 import {
   type AlarmMember,
   alarmName,
@@ -18,7 +18,7 @@ import {
   MoveLeaderResponseSchema,
   SnapshotResponseSchema,
   StatusResponseSchema,
-} from "../wire/index.ts";
+} from "#wire";
 import {
   answering,
   attempt,

@@ -1,6 +1,6 @@
 /** Nested transactions that pass validation, and still must not enter the log. */
-import { TXN_OPS_MAX } from "../base/index.ts";
-import type { RequestOp, TxnRequest, TxnResponse } from "../wire/index.ts";
+import { TXN_OPS_MAX } from "#base";
+import type { RequestOp, TxnRequest, TxnResponse } from "#wire";
 import type { RpcContext } from "./context.ts";
 
 /** These releases refuse, in the apply, a transaction that goes deeper than `OLD_DEPTH_MAX`. */

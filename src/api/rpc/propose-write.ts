@@ -2,10 +2,10 @@
  * Proposes a client's write only if the caller may touch its keys. The apply makes the final
  * decision; this check keeps an unauthorized caller from growing the log or probing the quota.
  */
-import type { ApplyResponse } from "../apply/index.ts";
-import type { ServerCall } from "../grpc/index.ts";
-import type { Waiter } from "../member/index.ts";
-import type { RequestOp } from "../wire/index.ts";
+import type { ApplyResponse } from "#apply";
+import type { ServerCall } from "#grpc";
+import type { Waiter } from "#member";
+import type { RequestOp } from "#wire";
 import { answering, type RpcContext } from "./context.ts";
 
 type Write = Extract<RequestOp, { kind: "put" | "deleteRange" | "txn" }>;

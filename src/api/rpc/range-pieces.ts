@@ -2,7 +2,7 @@
  * The buffers that hold encoded range responses until they are sent. They are reused: with a new
  * buffer for each piece, major GCs take a third of a list's CPU time.
  */
-import { assert, ByteWriter } from "../base/index.ts";
+import { assert, ByteWriter } from "#base";
 
 /** A piece is full from this size on. The record that fills it may end beyond. */
 export const PIECE_BYTES = 256 * 1024;

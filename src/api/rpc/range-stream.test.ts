@@ -6,7 +6,7 @@ import {
   encodeRangeRequest,
   marshal,
   type RangeRequest,
-} from "../wire/index.ts";
+} from "#wire";
 import { Desk } from "./fixture.test.ts";
 
 test("RangeStream: sees a write that is applied during its ReadIndex round (RS-07)", async () => {

@@ -2,10 +2,10 @@
  * KV.RangeStream: one range in many messages, each sent as it is read. Merging all
  * messages gives the answer that a unary Range would have given.
  */
-import { hasRevisionFilter } from "../apply/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { ServerStream } from "../grpc/index.ts";
-import type { RangeCursor } from "../mvcc/index.ts";
+import { hasRevisionFilter } from "#apply";
+import { type EtcdError, errors } from "#errors";
+import type { ServerStream } from "#grpc";
+import type { RangeCursor } from "#mvcc";
 import {
   decodeRangeRequest,
   type EncodedKeyValue,
@@ -15,7 +15,7 @@ import {
   SortOrder,
   SortTarget,
   sizeFramedPair,
-} from "../wire/index.ts";
+} from "#wire";
 import {
   answering,
   attemptNext,

@@ -3,14 +3,9 @@
  * cannot be decoded is refused, a record that fails its checksum is DataLoss, and neither ends more
  * than its own call.
  */
-import { ByteWriter } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
-import {
-  INCARNATION_FIELD,
-  type Method,
-  type MethodTable,
-  type ServerStream,
-} from "../grpc/index.ts";
+import { ByteWriter } from "#base";
+import { errors } from "#errors";
+import { INCARNATION_FIELD, type Method, type MethodTable, type ServerStream } from "#grpc";
 import { Access } from "./access.ts";
 import { authMethods } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";

@@ -2,7 +2,7 @@
  * A RangeStream with a sort target but no sort order, which etcd accepts. It cannot be streamed in
  * key order, so the unary Range serves it, and its response becomes the stream's only message.
  */
-import type { ServerStream } from "../grpc/index.ts";
+import type { ServerStream } from "#grpc";
 
 /** Field 1 of RangeStreamResponse, length-delimited. */
 const RANGE_RESPONSE_TAG = 0x0a;

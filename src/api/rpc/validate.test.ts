@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../errors/index.ts";
+import { errors } from "#errors";
 import {
   AlarmAction,
   AlarmType,
@@ -10,7 +10,7 @@ import {
   emptyRangeRequest,
   type RequestOp,
   type TxnRequest,
-} from "../wire/index.ts";
+} from "#wire";
 import { checkAlarm, checkDeleteRange, checkPut, checkRange, checkTxn } from "./validate.ts";
 
 const range = (key: string): RequestOp => ({

@@ -2,8 +2,8 @@
  * Validates requests before they are proposed or read, with the same checks for a standalone
  * request and for one inside a transaction. Pure; each check returns an error or undefined.
  */
-import type { Key } from "../base/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
+import type { Key } from "#base";
+import { type EtcdError, errors } from "#errors";
 import {
   AlarmAction,
   type AlarmRequest,
@@ -15,7 +15,7 @@ import {
   SortOrder,
   SortTarget,
   type TxnRequest,
-} from "../wire/index.ts";
+} from "#wire";
 
 export type Refusal = EtcdError | undefined;
 

@@ -8,10 +8,10 @@
  * 1. A call that finds the key in place writes it again before it waits. This is adoption.
  * 2. Every delete compares the key's mod revision, so it fails after a later adoption.
  *
- * src/client/contender.ts follows the same rules.
+ * src/clients/client/contender.ts follows the same rules.
  */
-import type { Key } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
+import type { Key } from "#base";
+import { errors } from "#errors";
 import {
   CompareResult,
   CompareTarget,
@@ -28,7 +28,7 @@ import {
   SortTarget,
   type TxnRequest,
   type TxnResponse,
-} from "../wire/index.ts";
+} from "#wire";
 import { type CallerClient, failedWith } from "./caller-client.ts";
 
 /** The TTL of the lease granted to a caller that brings none. Nobody renews it. */

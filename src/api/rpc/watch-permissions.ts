@@ -1,7 +1,7 @@
 /** Remembers who opened each watch of a stream, to find those that a permission change ends. */
-import type { AuthReader } from "../auth/index.ts";
-import type { Key } from "../base/index.ts";
-import type { WatchId } from "../wire/index.ts";
+import type { AuthReader } from "#auth";
+import type { Key } from "#base";
+import type { WatchId } from "#wire";
 
 export interface WatchedKeys {
   /** Empty for a watch that was opened while authentication was off. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WatchSink } from "../watch/index.ts";
+import type { WatchSink } from "#watch";
 import { Desk } from "./fixture.test.ts";
 
 /** Regression: an 8 MB delete sent to 200 clients with `prev_kv` took 2.6 GB. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../errors/index.ts";
+import { Code } from "#errors";
 import { Desk } from "./fixture.test.ts";
 
 // Regression: only a client's cancel closed the watches. A stream that the server had failed kept

@@ -2,16 +2,16 @@
  * etcdserverpb.Watch: one hub stream per gRPC stream. The hub decides what is sent and when. This
  * file encodes the WatchResponse messages, and calls `ready` when the connection drains.
  */
-import { EtcdError, errors, statusText } from "../errors/index.ts";
-import type { Method, ServerStream } from "../grpc/index.ts";
-import type { WatchSink, WatchStream } from "../watch/index.ts";
+import { EtcdError, errors, statusText } from "#errors";
+import type { Method, ServerStream } from "#grpc";
+import type { WatchSink, WatchStream } from "#watch";
 import {
   decodeWatchRequest,
   encodeWatchResponse,
   encodeWatchResponseHead,
   type WatchCreateRequest,
   type WatchId,
-} from "../wire/index.ts";
+} from "#wire";
 import { headerOf, type RpcContext } from "./context.ts";
 import { HeaderCache } from "./header-cache.ts";
 import { type WatchedKeys, WatchPermissions } from "./watch-permissions.ts";

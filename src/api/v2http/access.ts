@@ -1,8 +1,8 @@
 /** Who is calling the v2 API. It has no users of its own: they are those of the v3 API. */
-import { ANONYMOUS, type Caller, parseBasicAuth } from "../auth/index.ts";
-import { EtcdError, errors } from "../errors/index.ts";
-import type { HttpRequest } from "../io/index.ts";
-import type { MemberAuth } from "../member/index.ts";
+import { ANONYMOUS, type Caller, parseBasicAuth } from "#auth";
+import { EtcdError, errors } from "#errors";
+import type { HttpRequest } from "#io";
+import type { MemberAuth } from "#member";
 
 const DENIALS: ReadonlySet<EtcdError> = new Set([
   errors.AuthFailed,

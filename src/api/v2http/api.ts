@@ -1,5 +1,5 @@
 /** etcd's v2 HTTP API: routes requests below /v2/. */
-import type { HttpRequest, HttpResponse } from "../io/index.ts";
+import type { HttpRequest, HttpResponse } from "#io";
 import { V2Access } from "./access.ts";
 import { KEYS_PATH } from "./key-request.ts";
 import { KeysApi } from "./keys.ts";

@@ -1,7 +1,7 @@
 /** Parses and validates a request for /v2/keys, with etcd's error codes in etcd's order. */
-import { type Key, latin1FromText, quote } from "../base/index.ts";
-import type { HttpRequest } from "../io/index.ts";
-import { V2Code, V2Failure } from "../v2store/index.ts";
+import { type Key, latin1FromText, quote } from "#base";
+import type { HttpRequest } from "#io";
+import { V2Code, V2Failure } from "#v2store";
 
 export const KEYS_PATH = "/v2/keys";
 /** Every level is a node that holds its whole path. Beyond: "Invalid field". */

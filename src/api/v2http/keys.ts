@@ -1,17 +1,10 @@
 /** /v2/keys: reads, writes and waits. */
-import type { Caller } from "../auth/index.ts";
-import { latin1FromText, SlicedTask } from "../base/index.ts";
-import { EtcdError, errors } from "../errors/index.ts";
-import type { HttpChannel, HttpRequest, HttpResponse, Timer, Timers } from "../io/index.ts";
-import {
-  actionOf,
-  V2Code,
-  type V2Event,
-  V2Failure,
-  V2Permissions,
-  type V2Reader,
-} from "../v2store/index.ts";
-import type { V2Request } from "../wire/index.ts";
+import type { Caller } from "#auth";
+import { latin1FromText, SlicedTask } from "#base";
+import { EtcdError, errors } from "#errors";
+import type { HttpChannel, HttpRequest, HttpResponse, Timer, Timers } from "#io";
+import { actionOf, V2Code, type V2Event, V2Failure, V2Permissions, type V2Reader } from "#v2store";
+import type { V2Request } from "#wire";
 import { isDenial, type V2Access } from "./access.ts";
 import { type KeyRequest, parseKeyRequest } from "./key-request.ts";
 import { eventJson, failureResponse, listingJson, methodNotAllowed } from "./render.ts";

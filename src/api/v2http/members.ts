@@ -1,13 +1,13 @@
 /** /v2/members and /v2/machines. */
-import { EtcdError, errors } from "../errors/index.ts";
-import type { HttpRequest, HttpResponse } from "../io/index.ts";
+import { EtcdError, errors } from "#errors";
+import type { HttpRequest, HttpResponse } from "#io";
 import {
   type ClusterMember,
   checkPeerUrls,
   type Member,
   type MembershipChange,
   type Waiter,
-} from "../member/index.ts";
+} from "#member";
 import { isDenial, type V2Access } from "./access.ts";
 import { jsonResponse, methodNotAllowed, textResponse } from "./render.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { V2Code, V2Failure } from "../v2store/index.ts";
-import { parseBasicAuth } from "../auth/index.ts";
+import { Prng } from "#base";
+import { V2Code, V2Failure } from "#v2store";
+import { parseBasicAuth } from "#auth";
 import { parseKeyRequest } from "./key-request.ts";
 import { failureResponse } from "./render.ts";
 

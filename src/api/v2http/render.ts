@@ -1,7 +1,7 @@
 /** The JSON of the v2 API's nodes, events and errors. */
-import type { Key } from "../base/index.ts";
-import type { HttpResponse } from "../io/index.ts";
-import type { V2Code, V2Event, V2Failure, V2Node } from "../v2store/index.ts";
+import type { Key } from "#base";
+import type { HttpResponse } from "#io";
+import type { V2Code, V2Event, V2Failure, V2Node } from "#v2store";
 
 /** A listing is rendered in pieces of about this many characters: a few milliseconds each. */
 const PIECE_LENGTH = 256 * 1024;

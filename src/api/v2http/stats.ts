@@ -1,5 +1,5 @@
 /** /v2/stats: counts of this member since it started. */
-import type { HttpResponse } from "../io/index.ts";
+import type { HttpResponse } from "#io";
 import { jsonResponse } from "./render.ts";
 import type { V2Options } from "./types.ts";
 

@@ -1,5 +1,5 @@
-import type { Clock, Logger, PeerTraffic, Timers } from "../io/index.ts";
-import type { Member } from "../member/index.ts";
+import type { Clock, Logger, PeerTraffic, Timers } from "#io";
+import type { Member } from "#member";
 
 export interface V2Options {
   readonly member: Member;

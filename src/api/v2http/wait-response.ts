@@ -1,5 +1,5 @@
 /** The body of a `?wait=true` response: one event, or with `stream=true` one on each line. */
-import type { HttpChannel } from "../io/index.ts";
+import type { HttpChannel } from "#io";
 import { eventJson } from "./render.ts";
 import type { TimedEvent } from "./watch-hub.ts";
 

@@ -2,8 +2,8 @@
  * Watchers of v2 keys (`?wait=true`) and the recent events that `waitIndex` can reach. Both are in
  * this member's memory: the history starts when the hub does.
  */
-import type { Key } from "../base/index.ts";
-import { V2Code, type V2Event, V2Failure, type V2Node } from "../v2store/index.ts";
+import type { Key } from "#base";
+import { V2Code, type V2Event, V2Failure, type V2Node } from "#v2store";
 
 /** As etcd's. Older events are dropped, and a watch from before them fails with code 401. */
 const HISTORY_EVENTS = 1_000;

@@ -2,11 +2,11 @@
  * Proposes v2 log entries, but only to a cluster in which every member applies them. etcd 3.6 and
  * later would crash on one, and Holdfast 0.1.0 would skip it and diverge.
  */
-import type { Caller } from "../auth/index.ts";
-import { Code, EtcdError } from "../errors/index.ts";
-import type { Timer } from "../io/index.ts";
-import type { V2Outcome } from "../v2store/index.ts";
-import { emptyV2Request, type V2Request } from "../wire/index.ts";
+import type { Caller } from "#auth";
+import { Code, EtcdError } from "#errors";
+import type { Timer } from "#io";
+import type { V2Outcome } from "#v2store";
+import { emptyV2Request, type V2Request } from "#wire";
 import type { V2Options } from "./types.ts";
 
 /** How often the leader looks for expired keys, as in etcd. */

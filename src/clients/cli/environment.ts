@@ -1,5 +1,5 @@
 /** Flags set through environment variables. */
-import { quote } from "../base/index.ts";
+import { quote } from "#base";
 import type { FlagSpec } from "./flag-spec.ts";
 import { FlagError, type Flags } from "./flags.ts";
 

@@ -1,5 +1,5 @@
 /** Numbers, switches and durations as Go's library reads and writes them, errors included. */
-import { quote } from "../base/index.ts";
+import { quote } from "#base";
 
 const TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
 const FALSE = new Set(["0", "f", "F", "FALSE", "false", "False"]);

@@ -2,7 +2,7 @@
  * The syntax of Go's flag package: one dash or two, `-name value` or `-name=value`, a boolean's
  * value only after `=`, and no flags after the first argument. The error texts are Go's.
  */
-import { quote } from "../base/index.ts";
+import { quote } from "#base";
 import type { FlagSpec } from "./flag-spec.ts";
 import { FlagError, type Flags, type ParsedLine } from "./flags.ts";
 

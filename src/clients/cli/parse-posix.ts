@@ -3,7 +3,7 @@
  * `--name value` or `--name=value`, booleans alone or with `=true`, joined letters (`-iw json`),
  * and no flags after `--`. The error texts are pflag's.
  */
-import { quote } from "../base/index.ts";
+import { quote } from "#base";
 import { type FlagSpec, HELP_FLAG } from "./flag-spec.ts";
 import { FlagError, type Flags, type ParsedLine } from "./flags.ts";
 

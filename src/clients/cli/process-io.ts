@@ -2,7 +2,7 @@
 import { readSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";
 import { constants } from "node:os";
-import { userLines, UserTextDecoder } from "../base/index.ts";
+import { userLines, UserTextDecoder } from "#base";
 import type { Child, ChildEnd, CliIo } from "./io.ts";
 
 const STDOUT = 1;

@@ -1,5 +1,5 @@
 /** Runs a program: selects the command, parses its flags, and turns errors into exit codes. */
-import { errorText } from "../base/index.ts";
+import { errorText } from "#base";
 import { applyEnvironment } from "./environment.ts";
 import { CliError, CliExit, Exit } from "./exit.ts";
 import { argumentsOf, findCommand, type Found } from "./find-command.ts";

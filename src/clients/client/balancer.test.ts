@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../errors/index.ts";
+import { errors } from "#errors";
 import { headerAnswer, rangeAnswer, World } from "./fixture.test.ts";
 import { EXTRA_ENDPOINTS_MAX } from "./limits.ts";
 

@@ -2,8 +2,8 @@
  * Picks an endpoint for each call: round-robin over the connected ones, with those that failed
  * recently last. Calls wait here while none is connected.
  */
-import { Code } from "../errors/index.ts";
-import type { Clock } from "../io/index.ts";
+import { Code } from "#errors";
+import type { Clock } from "#io";
 import { ClientError, closing } from "./error.ts";
 import { EXTRA_ENDPOINTS_MAX, SUSPECT_MS, WAITING_CALLS_MAX } from "./limits.ts";
 import { Link, type LinkEvents, type LinkOptions } from "./link.ts";

@@ -1,6 +1,6 @@
 /** The client state that a call depends on. */
-import type { HeaderList } from "../http2/index.ts";
-import type { Clock, Timers } from "../io/index.ts";
+import type { HeaderList } from "#http2";
+import type { Clock, Timers } from "#io";
 import type { Balancer } from "./balancer.ts";
 import type { ClientError } from "./error.ts";
 import type { CallOptions } from "./types.ts";

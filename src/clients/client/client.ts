@@ -1,6 +1,6 @@
-import { latin1FromText, type Key, Prng } from "../base/index.ts";
-import { ClientGroup } from "../grpc/index.ts";
-import type { Clock, Entropy, Timers } from "../io/index.ts";
+import { latin1FromText, type Key, Prng } from "#base";
+import { ClientGroup } from "#grpc";
+import type { Clock, Entropy, Timers } from "#io";
 import { Balancer } from "./balancer.ts";
 import { Cluster } from "./cluster.ts";
 import { Core } from "./core.ts";

@@ -3,10 +3,10 @@
  * the key `<name>/<lease in hex>`, and the oldest key wins.
  *
  * Calls with the same lease share a key, and a request that timed out may still be applied later.
- * So, as in src/rpc/wait-queue.ts, a call that finds the key in place writes it again (adoption),
+ * So, as in rpc/wait-queue.ts, a call that finds the key in place writes it again (adoption),
  * and every delete compares the key's mod revision.
  */
-import { Code, errors } from "../errors/index.ts";
+import { Code, errors } from "#errors";
 import { cancelled, ClientError, isRefusal } from "./error.ts";
 import { valueOf } from "./kv-messages.ts";
 import type { Kv } from "./kv.ts";

@@ -1,7 +1,7 @@
 /** What all calls of a client share: endpoints, time, the token and the limits. */
-import { Code } from "../errors/index.ts";
-import type { HeaderList } from "../http2/index.ts";
-import type { Clock, Timers } from "../io/index.ts";
+import { Code } from "#errors";
+import type { HeaderList } from "#http2";
+import type { Clock, Timers } from "#io";
 import type { Balancer } from "./balancer.ts";
 import type { CallContext, CoreOptions } from "./call-context.ts";
 import { ClientError, closing, isRefusal } from "./error.ts";

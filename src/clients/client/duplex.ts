@@ -1,7 +1,7 @@
 /** Streaming calls as async iterators. A full receive queue applies backpressure. */
-import { Code } from "../errors/index.ts";
-import { type ClientCall, type GrpcClient, INCARNATION_FIELD } from "../grpc/index.ts";
-import type { Timer } from "../io/index.ts";
+import { Code } from "#errors";
+import { type ClientCall, type GrpcClient, INCARNATION_FIELD } from "#grpc";
+import type { Timer } from "#io";
 import type { Waiter } from "./balancer.ts";
 import type { CallContext } from "./call-context.ts";
 import { cancelled, ClientError, deadlineExceeded } from "./error.ts";

@@ -1,4 +1,4 @@
-import { Code, codeName, type ErrorId, errors } from "../errors/index.ts";
+import { Code, codeName, type ErrorId, errors } from "#errors";
 
 const idByText: ReadonlyMap<string, ErrorId> = new Map(
   Object.entries(errors).map(([id, row]) => [row.message, id as ErrorId]),

@@ -1,16 +1,11 @@
 /** A client and fake servers in one process. Tests control time and network delivery. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Code } from "../errors/index.ts";
-import {
-  GrpcServer,
-  type GrpcServerOptions,
-  type Method,
-  type ServerStream,
-} from "../grpc/index.ts";
-import type { Logger } from "../io/index.ts";
-import { connectionPair, ManualTime, type PairedConnection } from "../testing/index.ts";
-import type { ByteWriter } from "../base/index.ts";
+import type { Code } from "#errors";
+import { GrpcServer, type GrpcServerOptions, type Method, type ServerStream } from "#grpc";
+import type { Logger } from "#io";
+import { connectionPair, ManualTime, type PairedConnection } from "#fakes";
+import type { ByteWriter } from "#base";
 import {
   decodeWatchRequest,
   encodeHeaderField,
@@ -26,7 +21,7 @@ import {
   type WatchId,
   type WatchRequest,
   type WatchResponse,
-} from "../wire/index.ts";
+} from "#wire";
 import { Client, type ClientOptions } from "./client.ts";
 import type { Opened } from "./link.ts";
 

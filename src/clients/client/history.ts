@@ -2,7 +2,7 @@
  * Detects that a cluster no longer has the history that a client has seen, because it was wiped or
  * restored from a backup.
  */
-import { Code } from "../errors/index.ts";
+import { Code } from "#errors";
 import { ClientError } from "./error.ts";
 import type { ResponseHeader } from "./types.ts";
 

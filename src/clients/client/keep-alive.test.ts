@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../errors/index.ts";
-import type { ServerStream } from "../grpc/index.ts";
+import { errors } from "#errors";
+import type { ServerStream } from "#grpc";
 import { ClientError, isRefusal } from "./error.ts";
 import { grantAnswer, renewal, World } from "./fixture.test.ts";
 

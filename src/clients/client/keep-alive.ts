@@ -5,8 +5,8 @@
  * The TTL counts from when the grant or renewal was sent. The server starts counting later, so
  * `lost` fires before another client can acquire a lock that depends on the lease.
  */
-import { errors } from "../errors/index.ts";
-import type { Timer } from "../io/index.ts";
+import { errors } from "#errors";
+import type { Timer } from "#io";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing } from "./error.ts";

@@ -1,5 +1,5 @@
 /** Converts KV arguments to wire messages, and wire responses to the public types. */
-import { latin1FromBytes, latin1FromText, type Key } from "../base/index.ts";
+import { latin1FromBytes, latin1FromText, type Key } from "#base";
 import {
   decodeDeleteRangeResponse,
   decodeHeaderOf,
@@ -18,7 +18,7 @@ import {
   SortOrder,
   SortTarget,
   type TxnResponse as WireTxnResponse,
-} from "../wire/index.ts";
+} from "#wire";
 import type {
   Bytes,
   DeleteRequest,

@@ -1,4 +1,4 @@
-import { type Key } from "../base/index.ts";
+import { type Key } from "#base";
 import type { Core } from "./core.ts";
 import {
   decodeDelete,

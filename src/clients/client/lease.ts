@@ -1,5 +1,5 @@
-import { bytesFromLatin1, type Key } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
+import { bytesFromLatin1, type Key } from "#base";
+import { errors } from "#errors";
 import type { Core } from "./core.ts";
 import { ClientError } from "./error.ts";
 import { KeepAliveHub, type KeepAliveOptions, type LeaseKeeper } from "./keep-alive.ts";

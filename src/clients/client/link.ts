@@ -3,9 +3,9 @@
  * ready only once the server's HTTP/2 settings arrive, so a host that accepts a connection but
  * never responds counts as failed.
  */
-import { errorText } from "../base/index.ts";
-import type { ClientGroup, GrpcClient } from "../grpc/index.ts";
-import type { Clock, Connection, Timer, Timers } from "../io/index.ts";
+import { errorText } from "#base";
+import type { ClientGroup, GrpcClient } from "#grpc";
+import type { Clock, Connection, Timer, Timers } from "#io";
 import {
   CLIENT_API_VERSION,
   RECONNECT_MS_MAX,

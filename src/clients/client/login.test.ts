@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../errors/index.ts";
+import { errors } from "#errors";
 import type { ClientOptions } from "./client.ts";
 import { type Fate, World } from "./fixture.test.ts";
 import { STREAMS } from "./methods.ts";

@@ -1,4 +1,4 @@
-import { AlarmAction } from "../wire/index.ts";
+import { AlarmAction } from "#wire";
 import type { Core } from "./core.ts";
 import { ALARM_NUMBERS, METHODS, STREAMS } from "./methods.ts";
 import type {

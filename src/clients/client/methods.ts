@@ -1,5 +1,5 @@
 /** The etcd API methods that this library calls, with their retry policies (FR-34). */
-import { ByteReader } from "../base/index.ts";
+import { ByteReader } from "#base";
 import {
   type AlarmRequest,
   AlarmType,
@@ -54,7 +54,7 @@ import {
   type TxnRequest,
   type WatchRequest,
   type WatchResponse,
-} from "../wire/index.ts";
+} from "#wire";
 import {
   decodeDelete,
   decodeHeaderAlone,

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
-import { GrpcServer, type Method } from "../grpc/index.ts";
-import { ConnectionGate, listen, systemClock, systemTimers } from "../host/index.ts";
-import type { Logger } from "../io/index.ts";
+import { GrpcServer, type Method } from "#grpc";
+import { ConnectionGate, listen, systemClock, systemTimers } from "#host";
+import type { Logger } from "#io";
 import { rangeAnswer } from "./fixture.test.ts";
 import { ClientError, connect } from "./index.ts";
 

@@ -1,5 +1,5 @@
 /** The client library on Node's sockets, clocks and randomness. */
-import { userPem } from "../base/index.ts";
+import { userPem } from "#base";
 import {
   bootClock,
   connect as openConnection,
@@ -8,7 +8,7 @@ import {
   systemClock,
   systemEntropy,
   systemTimers,
-} from "../host/outbound.ts";
+} from "#host/outbound";
 import { Client, type ClientOptions, type ClientSeams, type TlsOptions } from "./client.ts";
 
 /**

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from "../io/index.ts";
+import type { Timer, Timers } from "#io";
 import { RETRY_MS_MAX, RETRY_MS_MIN } from "./limits.ts";
 
 /** Exponential backoff between attempts. */

@@ -1,12 +1,12 @@
 /** Transactions: compares and operations as plain values, put together by a builder. */
-import type { Key } from "../base/index.ts";
+import type { Key } from "#base";
 import {
   type Compare as WireCompare,
   CompareResult,
   CompareTarget,
   type RequestOp,
   type TxnRequest,
-} from "../wire/index.ts";
+} from "#wire";
 import { deleteRequestOf, putRequestOf, rangeRequestOf, spanOf, valueOf } from "./kv-messages.ts";
 import type {
   Bytes,

@@ -3,7 +3,7 @@
  * member and cluster IDs are bigint (0n = none); revisions, terms, indexes and counts are numbers.
  * Names of durations include their unit.
  */
-import type { ResponseHeader } from "../wire/index.ts";
+import type { ResponseHeader } from "#wire";
 
 export type { ResponseHeader };
 

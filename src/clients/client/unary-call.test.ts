@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code, errors } from "../errors/index.ts";
-import { GRPC_LIMITS_DEFAULT } from "../grpc/index.ts";
+import { Code, errors } from "#errors";
+import { GRPC_LIMITS_DEFAULT } from "#grpc";
 import { ClientError } from "./error.ts";
 import { type Fate, headerAnswer, rangeAnswer, World } from "./fixture.test.ts";
 

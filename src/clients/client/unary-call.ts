@@ -3,9 +3,9 @@
  * if the server certainly did not process it. Retries go to the other endpoints first, then back
  * off, all within the deadline. DATA_LOSS concerns one member only, so a read tries each once.
  */
-import { Code, errors } from "../errors/index.ts";
-import { type ClientCall, INCARNATION_FIELD } from "../grpc/index.ts";
-import type { Timer } from "../io/index.ts";
+import { Code, errors } from "#errors";
+import { type ClientCall, INCARNATION_FIELD } from "#grpc";
+import type { Timer } from "#io";
 import type { Waiter } from "./balancer.ts";
 import type { CallContext } from "./call-context.ts";
 import { cancelled, ClientError, deadlineExceeded } from "./error.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../errors/index.ts";
+import { errors } from "#errors";
 import { ClientError } from "./error.ts";
 import { HEADER, type WatchEnd, World } from "./fixture.test.ts";
 import { CompactedError, type Watch, type WatchBatch } from "./watch.ts";

@@ -2,16 +2,16 @@
  * Multiplexes watches on one stream. If the stream is lost, each watch resumes from its own next
  * revision, on another endpoint if possible, unless the cluster was wiped or restored meanwhile.
  */
-import { Code } from "../errors/index.ts";
-import type { Timer } from "../io/index.ts";
-import type { WatchId, WatchResponse } from "../wire/index.ts";
+import { Code } from "#errors";
+import type { Timer } from "#io";
+import type { WatchId, WatchResponse } from "#wire";
 import type { Core } from "./core.ts";
 import type { DuplexCall } from "./duplex.ts";
 import { ClientError, closing, isRefusal } from "./error.ts";
 import { Rest } from "./rest.ts";
 import { INCARNATION_POLL_MS, INCARNATION_POLLS_MAX } from "./limits.ts";
 import { METHODS, STREAMS } from "./methods.ts";
-import type { WatchRequest } from "../wire/index.ts";
+import type { WatchRequest } from "#wire";
 import { CompactedError, type Subscription, type WatchHost } from "./watch.ts";
 
 /** What all watches of a stream have in common. */

@@ -1,7 +1,7 @@
 /** The client side of one watch: its queue of unread events and the revision to resume from. */
-import type { Key } from "../base/index.ts";
-import { Code, errors } from "../errors/index.ts";
-import type { RangeRequest, WatchCreateRequest, WatchId, WatchResponse } from "../wire/index.ts";
+import type { Key } from "#base";
+import { Code, errors } from "#errors";
+import type { RangeRequest, WatchCreateRequest, WatchId, WatchResponse } from "#wire";
 import { ClientError } from "./error.ts";
 import { SeenHistory } from "./history.ts";
 import { keyValueOf, rangeRequestOf, spanOf } from "./kv-messages.ts";

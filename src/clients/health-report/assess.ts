@@ -1,6 +1,6 @@
 /** Interprets the status collected from a cluster: one row per member, and a list of findings. */
-import { quorumSize } from "../base/index.ts";
-import { type Finding, findingText } from "../diagnosis/index.ts";
+import { quorumSize } from "#base";
+import { type Finding, findingText } from "#runbook";
 import { clusterFindings, memberFindings } from "./findings.ts";
 import type { Look, MemberLook } from "./look.ts";
 import { clusterVerdict } from "./member-check.ts";

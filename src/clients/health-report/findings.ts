@@ -1,5 +1,5 @@
 /** Selects the states defined in diagnosis/ that apply to the status collected from a cluster. */
-import { diagnose, type Finding } from "../diagnosis/index.ts";
+import { diagnose, type Finding } from "#runbook";
 import type { Look, MemberLook } from "./look.ts";
 import type { MetricsPage } from "./metrics-page.ts";
 import { CLOCK_METRIC, type MemberRow, secondsText } from "./member-row.ts";

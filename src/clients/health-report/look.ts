@@ -9,8 +9,8 @@ import {
   type MemberAlarm,
   type MemberListResponse,
   type StatusResponse,
-} from "../client/index.ts";
-import { findingText } from "../diagnosis/index.ts";
+} from "#client";
+import { findingText } from "#runbook";
 import { checkMember, healthByStatus, type MemberHealth } from "./member-check.ts";
 import { MetricsPage } from "./metrics-page.ts";
 import { parseSelfReport, type SelfReport } from "./self-report.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterMember } from "../client/index.ts";
+import type { ClusterMember } from "#client";
 import { checkMember, clusterVerdict, type Verdict } from "./member-check.ts";
 
 const MEMBER: ClusterMember = {

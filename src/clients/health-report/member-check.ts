@@ -3,7 +3,7 @@
  * the first URL that responds decides. Callers check all members concurrently, each with its own
  * timeout, so that a frozen member delays no other.
  */
-import type { ClusterMember, StatusResponse } from "../client/index.ts";
+import type { ClusterMember, StatusResponse } from "#client";
 
 export type Verdict = "healthy" | "unhealthy" | "unreachable" | "unpublished";
 

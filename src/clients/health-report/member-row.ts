@@ -1,5 +1,5 @@
 /** One member's line in the table that `holdfast health` prints. */
-import { humanBytes } from "../base/index.ts";
+import { humanBytes } from "#base";
 import type { Look, MemberLook } from "./look.ts";
 
 export type Role =

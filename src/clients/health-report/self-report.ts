@@ -1,6 +1,6 @@
 /** Parses the state that a member reports on /care, which it serves even without a leader. */
-import type { ClusterMember } from "../client/index.ts";
-import { type Finding, parseFindings } from "../diagnosis/index.ts";
+import type { ClusterMember } from "#client";
+import { type Finding, parseFindings } from "#runbook";
 
 type Address = Pick<ClusterMember, "name" | "peerUrls" | "clientUrls">;
 

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hashRows } from "../mvcc/index.ts";
-import { BboltFile } from "../snapshot/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
-import { emptyPutRequest } from "../wire/index.ts";
+import { hashRows } from "#mvcc";
+import { BboltFile } from "#snapshot";
+import { SimulatedDisk } from "#fakes";
+import { emptyPutRequest } from "#wire";
 import { readMeta } from "./image-reader.ts";
-import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "./fixture.test.ts";
+import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
 
 /** The long suite runs more seeds. */
 const IS_LONG = process.env["LONG_SUITE"] === "1";

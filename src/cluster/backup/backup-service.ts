@@ -6,9 +6,9 @@
  * Backups only read from the member, which never waits for them. A failed backup is logged, counted
  * in the metrics and retried; it does not affect the member.
  */
-import { errorText } from "../base/index.ts";
-import { parentOf } from "../datadir/index.ts";
-import type { SnapshotImage, Timer } from "../io/index.ts";
+import { errorText } from "#base";
+import { parentOf } from "#datadir";
+import type { SnapshotImage, Timer } from "#io";
 import { readChain } from "./chain.ts";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { warnOfForeignBackups } from "./foreign-backups.ts";

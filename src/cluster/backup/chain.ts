@@ -4,7 +4,7 @@
  * Snapshots (images) and archived WAL files (pieces) form a chain: a snapshot covers the log up to
  * its index, and the WAL files continue from there. A chain is never followed past a gap.
  */
-import type { Disk } from "../io/index.ts";
+import type { Disk } from "#io";
 import { BackupRefused } from "./errors.ts";
 import { type ImageName, type PieceName, readCompressedName, readName } from "./names.ts";
 

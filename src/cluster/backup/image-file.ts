@@ -8,9 +8,9 @@
  * other tables (leases, users, members) were checked against their own checksums when the snapshot
  * was made, and are covered by the SHA-256 from then on.
  */
-import type { AppliedPoint } from "../backend/index.ts";
-import type { HashOutcome } from "../mvcc/index.ts";
-import type { Digests, Disk, SnapshotImage } from "../io/index.ts";
+import type { AppliedPoint } from "#backend";
+import type { HashOutcome } from "#mvcc";
+import type { Digests, Disk, SnapshotImage } from "#io";
 import type { ImageReader } from "./image-reader.ts";
 import type { Pace } from "./pace.ts";
 

@@ -4,15 +4,10 @@
  * A member runs this in a worker thread (thread-reader.ts): a large store takes seconds, and needs
  * a key index if it has been compacted.
  */
-import type { AppliedPoint } from "../backend/index.ts";
-import { hashRows } from "../mvcc/index.ts";
-import type { Digest, OpenFile } from "../io/index.ts";
-import {
-  BboltFile,
-  type BucketRow,
-  SnapshotCorrupt,
-  verifySnapshotFile,
-} from "../snapshot/index.ts";
+import type { AppliedPoint } from "#backend";
+import { hashRows } from "#mvcc";
+import type { Digest, OpenFile } from "#io";
+import { BboltFile, type BucketRow, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
 
 export interface ImageFacts {
   readonly applied: AppliedPoint;

@@ -5,8 +5,8 @@
  * A cluster that lost its data and bootstrapped again starts at revision 1. So an incarnation
  * continues another one if it began later and with such a jump; any other pair is unrelated.
  */
-import type { Disk } from "../io/index.ts";
-import { snapshotStatus } from "../snapshot/index.ts";
+import type { Disk } from "#io";
+import { snapshotStatus } from "#snapshot";
 import type { Chain } from "./chain.ts";
 import { SAFE_BUMP } from "./limits.ts";
 

@@ -2,8 +2,8 @@
  * Selects the backups that a restore uses. A location holds one directory for each member and
  * cluster incarnation. Between unrelated incarnations only the operator chooses.
  */
-import { LOST_AND_FOUND } from "../datadir/index.ts";
-import type { Disk } from "../io/index.ts";
+import { LOST_AND_FOUND } from "#datadir";
+import type { Disk } from "#io";
 import {
   type Chain,
   endOf,

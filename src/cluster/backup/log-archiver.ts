@@ -8,10 +8,10 @@
  * A file is written under a temporary name that restores ignore, and is renamed once it has been
  * synced and read back.
  */
-import type { AppliedPoint } from "../backend/index.ts";
-import type { Clock, Disk, Logger, OpenFile } from "../io/index.ts";
-import { type LogPoint, PieceReader, PieceWriter } from "../wal/index.ts";
-import type { Entry } from "../wire/index.ts";
+import type { AppliedPoint } from "#backend";
+import type { Clock, Disk, Logger, OpenFile } from "#io";
+import { type LogPoint, PieceReader, PieceWriter } from "#wal";
+import type { Entry } from "#wire";
 import { type Chain, endOf, reachOf } from "./chain.ts";
 import { COLLECT_BYTES, PIECE_BYTES_MAX, PIECES_MAX } from "./limits.ts";
 import { namePiece, PART_SUFFIX, type PieceName } from "./names.ts";

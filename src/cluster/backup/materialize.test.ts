@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "./fixture.test.ts";
-import { type PieceHead, PieceReader, PieceWriter } from "../wal/index.ts";
-import type { Entry } from "../wire/index.ts";
+import { Prng } from "#base";
+import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
+import { type PieceHead, PieceReader, PieceWriter } from "#wal";
+import type { Entry } from "#wire";
 import type { PieceName } from "./names.ts";
 
 async function backedUp(member?: FakeMember): Promise<Fixture> {

@@ -9,14 +9,14 @@
  * Log entries also carry the state digests that members compare with each other. The rebuilt state
  * is checked against each of them.
  */
-import { CLUSTER_INCARNATION } from "../apply/index.ts";
-import type { Backend } from "../backend/index.ts";
-import { DigestingBackend } from "../integrity/index.ts";
-import { importStore, openImage, Replay, requestOf } from "../datadir/index.ts";
-import type { Digests, Disk, OpenFile, Timers } from "../io/index.ts";
-import { verifySnapshotFile } from "../snapshot/index.ts";
-import { type LogPoint, PieceReader } from "../wal/index.ts";
-import { type Entry, EntryType, readStamp } from "../wire/index.ts";
+import { CLUSTER_INCARNATION } from "#apply";
+import type { Backend } from "#backend";
+import { DigestingBackend } from "#integrity";
+import { importStore, openImage, Replay, requestOf } from "#datadir";
+import type { Digests, Disk, OpenFile, Timers } from "#io";
+import { verifySnapshotFile } from "#snapshot";
+import { type LogPoint, PieceReader } from "#wal";
+import { type Entry, EntryType, readStamp } from "#wire";
 import type { RestorePlan, RestoreTarget } from "./chain.ts";
 import { BackupRefused } from "./errors.ts";
 import { writeImage } from "./image-file.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedDisk } from "../testing/index.ts";
-import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "./fixture.test.ts";
+import { SimulatedDisk } from "#fakes";
+import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
 import { locatePlan } from "./locate.ts";
 import { nameImage, namePiece } from "./names.ts";
 import { ownDirectory } from "./own-directory.ts";

@@ -5,10 +5,10 @@
  * histories must never form one chain, so it continues in `<incarnation>.2-<member>` (then `.3`,
  * and so on), which a restore treats as a separate, later history.
  */
-import { formatId } from "../datadir/index.ts";
-import type { Disk } from "../io/index.ts";
-import { PieceReader, WalCorrupt } from "../wal/index.ts";
-import type { Entry } from "../wire/index.ts";
+import { formatId } from "#datadir";
+import type { Disk } from "#io";
+import { PieceReader, WalCorrupt } from "#wal";
+import type { Entry } from "#wire";
 import { type Chain, endOf, readChain } from "./chain.ts";
 import type { BackupSource } from "./types.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualTime } from "../testing/index.ts";
+import { ManualTime } from "#fakes";
 import { BackupStopped } from "./errors.ts";
 import { Pace } from "./pace.ts";
 

@@ -1,5 +1,5 @@
 /** Limits long-running I/O to a byte rate, and cancels it when the member shuts down. */
-import type { Clock, Timers } from "../io/index.ts";
+import type { Clock, Timers } from "#io";
 import { BackupStopped } from "./errors.ts";
 import { BYTES_PER_SECOND_MAX } from "./limits.ts";
 

@@ -2,8 +2,8 @@
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
-import { errorText } from "../base/index.ts";
-import type { OpenFile } from "../io/index.ts";
+import { errorText } from "#base";
+import type { OpenFile } from "#io";
 import { FileImageReader, type ImageFacts } from "./image-reader.ts";
 import { BYTES_PER_SECOND_MAX } from "./limits.ts";
 

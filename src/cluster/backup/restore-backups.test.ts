@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, MemoryMedium } from "../backend/index.ts";
-import { systemDigests, systemTimers } from "../host/index.ts";
-import { openStore } from "../mvcc/index.ts";
-import { Fixture } from "./fixture.test.ts";
+import { MemoryBackend, MemoryMedium } from "#backend";
+import { systemDigests, systemTimers } from "#host";
+import { openStore } from "#mvcc";
+import { Fixture } from "../../../test/fixtures/backup.ts";
 import type { RestoreTarget } from "./chain.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { restoreBackups } from "./restore-backups.ts";

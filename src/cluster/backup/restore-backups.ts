@@ -5,8 +5,8 @@
  * cluster starts at a much higher revision and marks all earlier ones as compacted: a resumed watch
  * gets a compaction error instead of silently missing changes.
  */
-import type { RestoredMember, RestoreOptions } from "../datadir/index.ts";
-import { checkRestorePlace, RESTORE_SCRATCH, restoreSnapshot } from "../datadir/index.ts";
+import type { RestoredMember, RestoreOptions } from "#datadir";
+import { checkRestorePlace, RESTORE_SCRATCH, restoreSnapshot } from "#datadir";
 import type { RestorePlan, RestoreTarget } from "./chain.ts";
 import { SAFE_BUMP } from "./limits.ts";
 import { locatePlan } from "./locate.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { FakeMember } from "./fixture.test.ts";
+import { FakeMember } from "../../../test/fixtures/backup.ts";
 import { ThreadImageReader } from "./thread-reader.ts";
 
 async function imageOf(member: FakeMember): Promise<Buffer> {

@@ -1,9 +1,9 @@
 /** The inputs, settings and metrics of the backup service. */
-import type { AppliedPoint } from "../backend/index.ts";
-import type { EtcdError } from "../errors/index.ts";
-import type { HashOutcome } from "../mvcc/index.ts";
-import type { Clock, Digests, Disk, Logger, SnapshotImage, Timers } from "../io/index.ts";
-import type { Entry } from "../wire/index.ts";
+import type { AppliedPoint } from "#backend";
+import type { EtcdError } from "#errors";
+import type { HashOutcome } from "#mvcc";
+import type { Clock, Digests, Disk, Logger, SnapshotImage, Timers } from "#io";
+import type { Entry } from "#wire";
 import type { ImageReader } from "./image-reader.ts";
 
 /** A member, as backups see it; RaftMember is one. */

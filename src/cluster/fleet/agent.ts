@@ -2,9 +2,9 @@
  * One host of a fleet. It polls the other hosts, starts and stops its own member as host/decide.ts
  * says, and manages the cluster while that member leads. All I/O is injected.
  */
-import { assert, errorText, toError } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
-import type { Timer } from "../io/index.ts";
+import { assert, errorText, toError } from "#base";
+import { errors } from "#errors";
+import type { Timer } from "#io";
 import { DuplicateLog } from "./duplicate-ids.ts";
 import { decideHost, type HostDecision } from "./host/decide.ts";
 import { Neighbors } from "./host/neighbors.ts";

@@ -1,9 +1,9 @@
 /** What an agent adds to the client and metrics URLs: pages, one gRPC method and metrics. */
-import { errorText } from "../base/index.ts";
-import { Code } from "../errors/index.ts";
-import type { MethodTable } from "../grpc/index.ts";
-import type { HttpHandler, HttpResponse } from "../io/index.ts";
-import { gauge, type Metric } from "../monitoring/exposition.ts";
+import { errorText } from "#base";
+import { Code } from "#errors";
+import type { MethodTable } from "#grpc";
+import type { HttpHandler, HttpResponse } from "#io";
+import { gauge, type Metric } from "#prometheus";
 import type { Agent } from "./agent.ts";
 import { duplicatesAmong } from "./duplicate-ids.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";

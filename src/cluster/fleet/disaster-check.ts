@@ -1,5 +1,5 @@
 /** What `holdfast disaster` shows on a host whose agent is running, before anything changes. */
-import { quorumSize } from "../base/index.ts";
+import { quorumSize } from "#base";
 import { isSameCluster } from "./record.ts";
 import { type HostReport, leaderAmong, type MemberReport, namesOf } from "./report.ts";
 

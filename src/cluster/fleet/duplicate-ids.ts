@@ -1,5 +1,5 @@
 /** Hosts that share a host id, as cloned machines do. */
-import type { Logger } from "../io/index.ts";
+import type { Logger } from "#io";
 
 interface Identified {
   readonly id: string;

@@ -1,8 +1,8 @@
 /** The running member, as far as the agent reads and changes it. Ids are in hex on this side. */
-import { formatId } from "../datadir/index.ts";
-import { promised } from "../member/index.ts";
-import { NONE } from "../raft/index.ts";
-import { AlarmType } from "../wire/index.ts";
+import { formatId } from "#datadir";
+import { promised } from "#member";
+import { NONE } from "#raft";
+import { AlarmType } from "#wire";
 import type { Action } from "./plan/step.ts";
 import type { ManagedMember } from "./ports.ts";
 import { type ClusterRef, type FleetRecord, isSameCluster, readRecord } from "./record.ts";

@@ -1,7 +1,7 @@
 /** Carries out the plan while this host's member leads, one step at a time. */
-import { assert, AssertionError, errorText } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
-import type { Clock, Logger } from "../io/index.ts";
+import { assert, AssertionError, errorText } from "#base";
+import { errors } from "#errors";
+import type { Clock, Logger } from "#io";
 import type { LocalMember } from "./local-member.ts";
 import { type FleetCommand, planCommand } from "./plan/commands.ts";
 import { assertSafe } from "./plan/invariants.ts";

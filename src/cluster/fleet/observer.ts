@@ -2,7 +2,7 @@
  * Adds time to the reports: for how long a member has been down, and whether it keeps up. Every
  * member observes, so that a new leader does not start --dead-after from zero.
  */
-import type { Clock } from "../io/index.ts";
+import type { Clock } from "#io";
 import type { LocalMember } from "./local-member.ts";
 import { type FleetView, type Progress, viewOf } from "./plan/view.ts";
 import { isSameCluster, readRecord } from "./record.ts";

@@ -1,7 +1,7 @@
 /** The agents' calls to each other, on the peer URLs and therefore under peer TLS. */
-import { errorText } from "../base/index.ts";
-import type { HttpClient, HttpStreamHandler, HttpStreamRequest } from "../io/index.ts";
-import { readAll } from "../peer/index.ts";
+import { errorText } from "#base";
+import type { HttpClient, HttpStreamHandler, HttpStreamRequest } from "#io";
+import { readAll } from "#peer";
 import type { Agent } from "./agent.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { type AgentSettings, type FleetTransport, NotAnAgent } from "./ports.ts";

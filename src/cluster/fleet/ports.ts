@@ -1,6 +1,6 @@
-/** What an agent needs from its process. src/server/agent/ and the simulator implement it. */
-import type { Clock, Disk, Entropy, Logger, Timers } from "../io/index.ts";
-import type { RaftMember, StartMode } from "../member/index.ts";
+/** What an agent needs from its process. server/agent/ and the simulator implement it. */
+import type { Clock, Disk, Entropy, Logger, Timers } from "#io";
+import type { RaftMember, StartMode } from "#member";
 import type { FleetCommand } from "./plan/commands.ts";
 import type { HostReport } from "./report.ts";
 import type { FleetStatus } from "./status.ts";

@@ -1,6 +1,6 @@
 /** The client and metrics URLs of a host without a member. It is alive, and not ready. */
-import type { HttpHandler, HttpRequest, HttpResponse } from "../io/index.ts";
-import { exposition } from "../monitoring/exposition.ts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "#io";
+import { exposition } from "#prometheus";
 import type { Agent } from "./agent.ts";
 import { clientRoutes, fleetMetrics, plain, respond } from "./client-api.ts";
 import type { PublicId } from "./public-status.ts";

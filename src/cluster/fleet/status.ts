@@ -1,5 +1,5 @@
 /** The fleet as operators and orchestrators see it: the JSON of `GET /fleet/status`. Pure. */
-import { quorumSize } from "../base/index.ts";
+import { quorumSize } from "#base";
 import { duplicatesAmong, duplicateText } from "./duplicate-ids.ts";
 import { blocked, type Plan, type Rule } from "./plan/step.ts";
 import { type FleetView, hostsWithId, isHealthy, type MemberView, votersOf } from "./plan/view.ts";

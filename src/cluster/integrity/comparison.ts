@@ -2,7 +2,7 @@
  * The leader's record of the state digests that other members report, compared with its own.
  * `verdictOf` decides from it which members have diverged.
  */
-import type { StateDigest } from "../wire/index.ts";
+import type { StateDigest } from "#wire";
 import type { DivergenceRange } from "./divergence.ts";
 import type { StateChain } from "./state-chain.ts";
 import type { Standing } from "./verdict.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, MemoryMedium } from "../backend/index.ts";
-import { MessageType, stampEntry } from "../wire/index.ts";
+import { MemoryBackend, MemoryMedium } from "#backend";
+import { MessageType, stampEntry } from "#wire";
 import { Consistency, REPORT_ENTRIES, RESYNC_RETRY_MS, UNDECIDED_MS_MAX } from "./consistency.ts";
 import { UnresolvedMismatches } from "./unresolved-mismatches.ts";
 import { StateChain } from "./state-chain.ts";

@@ -8,8 +8,8 @@
  *
  * See docs/design/integrity.md.
  */
-import { quorumSize } from "../base/index.ts";
-import { MessageType, readStamp, type StateDigest } from "../wire/index.ts";
+import { quorumSize } from "#base";
+import { MessageType, readStamp, type StateDigest } from "#wire";
 import { Comparison } from "./comparison.ts";
 import type { DivergenceRange } from "./divergence.ts";
 import { type UnresolvedMismatches, SOME_LEADER } from "./unresolved-mismatches.ts";

@@ -1,6 +1,6 @@
 /** Tells store corruption apart from I/O errors, a full disk and bugs. */
-import { isStoreDamage } from "../backend/index.ts";
-import { LostRecord, RecordsMissing } from "../mvcc/index.ts";
+import { isStoreDamage } from "#backend";
+import { LostRecord, RecordsMissing } from "#mvcc";
 
 /** Whether `error` means that stored data is corrupt or missing, which a peer's store can fix. */
 export function isDamage(error: unknown): error is Error {

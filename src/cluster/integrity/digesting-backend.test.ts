@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Backend, MemoryBackend, MemoryMedium } from "../backend/index.ts";
+import { type Backend, MemoryBackend, MemoryMedium } from "#backend";
 import { sameDigest } from "./state-chain.ts";
 import { DigestingBackend } from "./digesting-backend.ts";
 

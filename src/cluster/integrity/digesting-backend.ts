@@ -23,9 +23,9 @@ import {
   type Table,
   TABLES,
   type VerifiedSlice,
-} from "../backend/index.ts";
-import { xxh32 } from "../base/index.ts";
-import { decodeStateDigest, encodeStateDigest } from "../wire/index.ts";
+} from "#backend";
+import { xxh32 } from "#base";
+import { decodeStateDigest, encodeStateDigest } from "#wire";
 import { EffectLog } from "./effect-log.ts";
 import { StateChain } from "./state-chain.ts";
 

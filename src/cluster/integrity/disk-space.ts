@@ -3,7 +3,7 @@
  * changes. Below the reserve the owner raises NOSPACE, which rejects writes that need space before
  * a WAL or store write can fail. The alarm is cleared when space is available again (QU-02).
  */
-import type { Disk, Timer, Timers } from "../io/index.ts";
+import type { Disk, Timer, Timers } from "#io";
 
 const CHECK_INTERVAL_MS = 1_000;
 const RESERVE_BYTES_MIN = 32 * 1024 * 1024;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedDisk } from "../testing/index.ts";
-import { emptyPutRequest, EntryType, marshalRaftRequest } from "../wire/index.ts";
+import { SimulatedDisk } from "#fakes";
+import { emptyPutRequest, EntryType, marshalRaftRequest } from "#wire";
 import { writeDivergence } from "./divergence.ts";
 
 const HEADER = { memberPrefix: 1, sequence: 2, username: "", authRevision: 0 };

@@ -3,9 +3,9 @@
  * that they wrote on this member. The leader and the divergent member each write a file. The first
  * row in which the two differ points to the cause.
  */
-import { writeWhole } from "../datadir/index.ts";
-import type { Disk } from "../io/index.ts";
-import { decodeRaftRequest, type Entry, EntryType } from "../wire/index.ts";
+import { writeWhole } from "#datadir";
+import type { Disk } from "#io";
+import { decodeRaftRequest, type Entry, EntryType } from "#wire";
 import type { Effect } from "./effect-log.ts";
 
 /** The digests matched at index `after` and differed at `upTo`. */

@@ -2,8 +2,8 @@
  * The most recent rows written or deleted by applied entries, with their checksums, for divergence
  * reports. Every write passes through here, so it is a plain ring buffer that computes nothing.
  */
-import type { Table } from "../backend/index.ts";
-import { copyShort } from "../base/index.ts";
+import type { Table } from "#backend";
+import { copyShort } from "#base";
 
 export interface Effect {
   readonly index: number;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Logger } from "../io/index.ts";
-import { ManualTime, SimulatedDisk } from "../testing/index.ts";
+import type { Logger } from "#io";
+import { ManualTime, SimulatedDisk } from "#fakes";
 import { type RepairEventKind, EventLog, EVENT_LOG_ROWS_MAX } from "./event-log.ts";
 
 const PATH = "/data/care.jsonl";

@@ -3,9 +3,9 @@
  * that survives restarts: `care.jsonl`, one JSON object per line, oldest first. The file is
  * rewritten when it has grown to twice the rows that are kept.
  */
-import { errorText } from "../base/index.ts";
-import { readWhole, writeWhole } from "../datadir/index.ts";
-import type { Clock, Disk, Logger } from "../io/index.ts";
+import { errorText } from "#base";
+import { readWhole, writeWhole } from "#datadir";
+import type { Clock, Disk, Logger } from "#io";
 
 export type RepairEventKind =
   /** Another member's state differs from the majority's. */

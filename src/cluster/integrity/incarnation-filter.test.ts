@@ -7,7 +7,7 @@ import {
   marshalRaftRequest,
   type Message,
   MessageType,
-} from "../wire/index.ts";
+} from "#wire";
 import { IncarnationFilter } from "./incarnation-filter.ts";
 
 const { APP, APP_RESP, HEARTBEAT, HELLO, PROP, READ_INDEX, VOTE } = MessageType;

@@ -12,8 +12,8 @@
  * Other messages are judged by their sender's last claim. A peer that makes no claim (etcd, or the
  * first release) is always admitted.
  */
-import { requestOf } from "../datadir/index.ts";
-import { type Entry, type Message, MessageType } from "../wire/index.ts";
+import { requestOf } from "#datadir";
+import { type Entry, type Message, MessageType } from "#wire";
 import { MEMBERS_MAX } from "./watermarks.ts";
 
 const { APP, HEARTBEAT, HELLO, HELLO_RESP, PRE_VOTE, PRE_VOTE_RESP } = MessageType;

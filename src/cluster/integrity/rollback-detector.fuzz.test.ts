@@ -4,9 +4,9 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { ETCD_RAFT_OPTIONS, MemoryStorage, NONE, RawNode } from "../raft/index.ts";
-import { emptyConfState, type Watermark, type Message, MessageType } from "../wire/index.ts";
+import { Prng } from "#base";
+import { ETCD_RAFT_OPTIONS, MemoryStorage, NONE, RawNode } from "#raft";
+import { emptyConfState, type Watermark, type Message, MessageType } from "#wire";
 import { RollbackDetector, type RollbackProtection } from "./rollback-detector.ts";
 
 const SCHEDULES = Number(process.env["LIVES_SCHEDULES"] ?? 300);

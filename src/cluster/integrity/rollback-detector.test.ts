@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { emptyRaftMessage, type Message, MessageType } from "../wire/index.ts";
+import { emptyRaftMessage, type Message, MessageType } from "#wire";
 import { MEMBERS_MAX } from "./watermarks.ts";
 import { RollbackDetector, type RollbackDetectorView } from "./rollback-detector.ts";
 

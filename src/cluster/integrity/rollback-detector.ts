@@ -14,8 +14,8 @@
  *
  * Peers that never send a boot epoch are etcd members, and need no handshake.
  */
-import { compareShort, quorumSize } from "../base/index.ts";
-import type { Loss, StoredBootEpoch } from "../datadir/index.ts";
+import { compareShort, quorumSize } from "#base";
+import type { Loss, StoredBootEpoch } from "#datadir";
 import {
   decodePeerNote,
   emptyRaftMessage,
@@ -24,7 +24,7 @@ import {
   type Message,
   MessageType,
   type PeerNote,
-} from "../wire/index.ts";
+} from "#wire";
 import { earlierLossOf, Watermarks, lossOf, MEMBERS_MAX, type Sighting } from "./watermarks.ts";
 
 /** `detect` waits for unreachable peers only for `waitMs`. `strict` has no timeout. */

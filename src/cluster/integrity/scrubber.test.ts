@@ -1,13 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  type Backend,
-  CorruptRecord,
-  MemoryBackend,
-  type VerifiedSlice,
-} from "../backend/index.ts";
-import { ManualTime, SimulatedDisk } from "../testing/index.ts";
-import { createWal } from "../wal/index.ts";
+import { type Backend, CorruptRecord, MemoryBackend, type VerifiedSlice } from "#backend";
+import { ManualTime, SimulatedDisk } from "#fakes";
+import { createWal } from "#wal";
 import { Scrubber } from "./scrubber.ts";
 
 const HOUR_MS = 3_600_000;

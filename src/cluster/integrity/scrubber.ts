@@ -4,10 +4,10 @@
  *
  * The first pass starts shortly after startup, and later ones hourly. A small store takes seconds.
  */
-import type { Backend } from "../backend/index.ts";
-import { toError } from "../base/index.ts";
-import type { Clock, Disk, Timer, Timers } from "../io/index.ts";
-import { type GrowingLog, verifyLog } from "../wal/index.ts";
+import type { Backend } from "#backend";
+import { toError } from "#base";
+import type { Clock, Disk, Timer, Timers } from "#io";
+import { type GrowingLog, verifyLog } from "#wal";
 import { isDamage } from "./damage.ts";
 
 /** Each slice (or single larger value) is followed by a pause, to use at most 1.5% of a core. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { CHAIN_ENTRIES, formatDigest, sameDigest, StateChain } from "./state-chain.ts";
 
 function step(chain: StateChain, index: number, rows: readonly number[], term = 1): void {

@@ -13,8 +13,8 @@
  *
  * See docs/design/integrity.md.
  */
-import { assert } from "../base/index.ts";
-import type { StateDigest } from "../wire/index.ts";
+import { assert } from "#base";
+import type { StateDigest } from "#wire";
 
 /** Number of recent entries whose digests are kept: about a quarter of a second under load. */
 export const CHAIN_ENTRIES = 16_384;

@@ -7,7 +7,7 @@
  * takes 16 bytes, big-endian: the member ID and the first index that differed. A crash before the
  * row is durable is equivalent to a crash before the report arrived.
  */
-import type { Backend } from "../backend/index.ts";
+import type { Backend } from "#backend";
 
 /** Stands for the unidentified leader whose digest on a log entry did not match. */
 export const SOME_LEADER = 0n;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { StateDigest } from "../wire/index.ts";
+import type { StateDigest } from "#wire";
 import { type Standing, verdictOf } from "./verdict.ts";
 
 const RIGHT = { index: 64, a: 1, b: 1 };

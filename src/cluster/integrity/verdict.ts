@@ -4,8 +4,8 @@
  * Digests that differ once differ forever, so one comparison tells whether a member agrees with the
  * leader. Members that disagree with it are compared with each other at an index they all reported.
  */
-import { quorumSize } from "../base/index.ts";
-import type { StateDigest } from "../wire/index.ts";
+import { quorumSize } from "#base";
+import type { StateDigest } from "#wire";
 import { sameDigest } from "./state-chain.ts";
 
 /** What is known of one other member. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Watermark } from "../wire/index.ts";
+import type { Watermark } from "#wire";
 import { Watermarks, type Holdings, lossOf, MEMBERS_MAX } from "./watermarks.ts";
 
 const BOOT_EPOCH = { epoch: 3, nonce: 30, base: 0 };

@@ -6,8 +6,8 @@
  * acknowledgement counts only within its term, since a later leader may overwrite the entries. A
  * committed one counts forever.
  */
-import type { BootRecord } from "../datadir/index.ts";
-import type { Watermark, BootEpoch, MemberEpoch } from "../wire/index.ts";
+import type { BootRecord } from "#datadir";
+import type { Watermark, BootEpoch, MemberEpoch } from "#wire";
 
 /** What one message shows its sender to have made durable. */
 export interface Promised {

@@ -1,12 +1,12 @@
 /** Applies committed entries to the state machine, then triggers what follows from them locally. */
-import type { Applying, ApplyOutcome } from "../apply/index.ts";
-import { exponentialBounds, Histogram, type Sliced, SlicedTask } from "../base/index.ts";
-import { EtcdError, errors } from "../errors/index.ts";
-import type { Consistency } from "../integrity/index.ts";
-import type { Clock, Logger, Timers } from "../io/index.ts";
-import type { RevisionChanges } from "../mvcc/index.ts";
-import { NONE } from "../raft/index.ts";
-import type { Entry, RaftRequest } from "../wire/index.ts";
+import type { Applying, ApplyOutcome } from "#apply";
+import { exponentialBounds, Histogram, type Sliced, SlicedTask } from "#base";
+import { EtcdError, errors } from "#errors";
+import type { Consistency } from "#integrity";
+import type { Clock, Logger, Timers } from "#io";
+import type { RevisionChanges } from "#mvcc";
+import { NONE } from "#raft";
+import type { Entry, RaftRequest } from "#wire";
 import type { AuthService } from "./auth/auth-service.ts";
 import type { Features } from "./cluster/features.ts";
 import type { ClusterService } from "./cluster/cluster-service.ts";

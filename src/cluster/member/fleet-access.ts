@@ -1,6 +1,6 @@
 /** What the fleet agent reads and changes in its member, beyond the client-facing `Member`. */
-import type { ApplyResponse } from "../apply/index.ts";
-import { AlarmAction, AlarmType, type MemberAttributes } from "../wire/index.ts";
+import type { ApplyResponse } from "#apply";
+import { AlarmAction, AlarmType, type MemberAttributes } from "#wire";
 import type { MemberParts } from "./parts.ts";
 import type { Waiter } from "./types.ts";
 

@@ -5,16 +5,10 @@
  * other direction are events: the callbacks below, and `attach` on the driver and the peer handler,
  * which are built first because everything else sends through them.
  */
-import type { Backend } from "../backend/index.ts";
-import { GRPC_OVERHEAD_BYTES } from "../base/index.ts";
-import {
-  type DataDirectory,
-  formatId,
-  parentOf,
-  type SnapshotInbox,
-  writePeers,
-} from "../datadir/index.ts";
-import { type EventLog, IncarnationFilter } from "../integrity/index.ts";
+import type { Backend } from "#backend";
+import { GRPC_OVERHEAD_BYTES } from "#base";
+import { type DataDirectory, formatId, parentOf, type SnapshotInbox, writePeers } from "#datadir";
+import { type EventLog, IncarnationFilter } from "#integrity";
 import type {
   Clock,
   ClusterOrigin,
@@ -26,10 +20,10 @@ import type {
   PeerMember,
   PeerNetwork,
   Timers,
-} from "../io/index.ts";
-import type { Evidence } from "../raft/index.ts";
-import { RangeReader, type Wal } from "../wal/index.ts";
-import type { Message, Snapshot } from "../wire/index.ts";
+} from "#io";
+import type { Evidence } from "#raft";
+import { RangeReader, type Wal } from "#wal";
+import type { Message, Snapshot } from "#wire";
 import { AuthService, type AuthSettings } from "./auth/auth-service.ts";
 import { ClusterService } from "./cluster/cluster-service.ts";
 import { Features } from "./cluster/features.ts";

@@ -1,6 +1,6 @@
 /** Handles requests from peers (io/peers.ts) by routing each to the component that serves it. */
-import { assert } from "../base/index.ts";
-import { EtcdError, errors } from "../errors/index.ts";
+import { assert } from "#base";
+import { EtcdError, errors } from "#errors";
 import type {
   ClusterOrigin,
   LeaseAnswer,
@@ -14,8 +14,8 @@ import type {
   Receipt,
   SnapshotArrival,
   SnapshotFormat,
-} from "../io/index.ts";
-import { AlarmType, type Message, MessageType } from "../wire/index.ts";
+} from "#io";
+import { AlarmType, type Message, MessageType } from "#wire";
 import type { ClusterService } from "./cluster/cluster-service.ts";
 import type { LeaseService } from "./leases/lease-service.ts";
 import type { Replacements } from "./repair/replacements.ts";
@@ -25,7 +25,7 @@ import type { Snapshots } from "./snapshot/snapshots.ts";
 import type { CurrentState } from "./state/state-ref.ts";
 import type { MembershipChange } from "./types.ts";
 import { promised } from "./waiter.ts";
-import type { IncarnationFilter } from "../integrity/index.ts";
+import type { IncarnationFilter } from "#integrity";
 import type { IncarnationMonitor } from "./repair/incarnation-monitor.ts";
 
 export interface PeerSideOptions {

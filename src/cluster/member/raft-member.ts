@@ -2,14 +2,14 @@
  * A running member: the `Member` interface over its components (parts.ts), their timers, and the
  * order in which they start and stop. startup/open-member.ts creates one.
  */
-import type { ApplyResponse, DowngradeInfo } from "../apply/index.ts";
-import type { Caller } from "../auth/index.ts";
-import type { AppliedPoint } from "../backend/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { RepairEventRow } from "../integrity/index.ts";
-import type { Timer } from "../io/index.ts";
-import { NONE } from "../raft/index.ts";
-import type { AlarmMember, MemberAttributes, RaftOperation, StateDigest } from "../wire/index.ts";
+import type { ApplyResponse, DowngradeInfo } from "#apply";
+import type { Caller } from "#auth";
+import type { AppliedPoint } from "#backend";
+import { type EtcdError, errors } from "#errors";
+import type { RepairEventRow } from "#integrity";
+import type { Timer } from "#io";
+import { NONE } from "#raft";
+import type { AlarmMember, MemberAttributes, RaftOperation, StateDigest } from "#wire";
 import { type FleetAccess, fleetAccessOf } from "./fleet-access.ts";
 import { CLOSE_WAIT_MS, TICK_INTERVAL_MS } from "./limits.ts";
 import type { AppliedLog } from "./log/applied-log.ts";

@@ -1,5 +1,5 @@
-import type { CommitInterval } from "../backend/index.ts";
-import type { RollbackProtection } from "../integrity/index.ts";
+import type { CommitInterval } from "#backend";
+import type { RollbackProtection } from "#integrity";
 
 /** How much history automatic compaction keeps. */
 export type Retention =

@@ -2,15 +2,15 @@
  * A member as the API layer (rpc/, monitoring/) sees it. Results arrive through callbacks rather
  * than promises, which keeps the write path free of per-request allocations.
  */
-import type { ApplyResponse, DowngradeInfo, ReadTxnOutcome } from "../apply/index.ts";
-import type { Authorizer, AuthReader, Caller } from "../auth/index.ts";
-import type { Counter, Histogram, SlicedTask } from "../base/index.ts";
-import type { RepairEventKind, RepairEventRow } from "../integrity/index.ts";
-import type { EtcdError } from "../errors/index.ts";
-import type { HashOutcome, RangeCursor, RangeQuery, Store } from "../mvcc/index.ts";
-import type { LeaseAnswer, PeerFeature, PeerRelease } from "../io/index.ts";
-import type { V2Reader } from "../v2store/index.ts";
-import type { WatchSink, WatchStats, WatchStream } from "../watch/index.ts";
+import type { ApplyResponse, DowngradeInfo, ReadTxnOutcome } from "#apply";
+import type { Authorizer, AuthReader, Caller } from "#auth";
+import type { Counter, Histogram, SlicedTask } from "#base";
+import type { RepairEventKind, RepairEventRow } from "#integrity";
+import type { EtcdError } from "#errors";
+import type { HashOutcome, RangeCursor, RangeQuery, Store } from "#mvcc";
+import type { LeaseAnswer, PeerFeature, PeerRelease } from "#io";
+import type { V2Reader } from "#v2store";
+import type { WatchSink, WatchStats, WatchStream } from "#watch";
 import type {
   AlarmMember,
   AuthRequest,
@@ -19,8 +19,8 @@ import type {
   RaftOperation,
   StateDigest,
   TxnRequest,
-} from "../wire/index.ts";
-import type { Finding } from "../diagnosis/index.ts";
+} from "#wire";
+import type { Finding } from "#runbook";
 
 /** Exactly one of the two is called, once. */
 export interface Waiter<T> {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { HttpBody, HttpBodyEvents } from "../io/index.ts";
+import type { HttpBody, HttpBodyEvents } from "#io";
 import { BodyStream } from "./body-stream.ts";
 
 /** Regression: receiving a 1 GB snapshot in 64 KiB chunks caused forty major GCs. */

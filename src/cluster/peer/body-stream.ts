@@ -1,5 +1,5 @@
 /** Pull-based reading of an HTTP body, with bounded read-ahead. */
-import type { HttpBody, HttpHeaders } from "../io/index.ts";
+import type { HttpBody, HttpHeaders } from "#io";
 
 /** Read-ahead limit. Above it, the connection is paused until half has been consumed. */
 const AHEAD_BYTES_MAX = 1024 * 1024;

@@ -1,5 +1,5 @@
 /** Reads a small HTTP body into one buffer. */
-import type { HttpBody, HttpBodyEvents } from "../io/index.ts";
+import type { HttpBody, HttpBodyEvents } from "#io";
 
 /**
  * Rejects if the body exceeds `bytesMax`, fails, or is idle for `silenceMs`. An oversized body is

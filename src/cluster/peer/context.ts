@@ -1,6 +1,6 @@
 /** State shared across the peer transport: options with their defaults, and common headers. */
-import { formatId } from "../datadir/index.ts";
-import { type HttpHeaders, PEER_FEATURES } from "../io/index.ts";
+import { formatId } from "#datadir";
+import { type HttpHeaders, PEER_FEATURES } from "#io";
 import { DIAL_TIMEOUT_MS, QUESTION_MS, READ_TIMEOUT_MS, WRITE_TIMEOUT_MS } from "./limits.ts";
 import type { PeerOptions } from "./types.ts";
 import { HEADER, MIN_CLUSTER_VERSION, STORE_FORMAT } from "./versions.ts";

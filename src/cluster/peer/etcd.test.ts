@@ -10,11 +10,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { promisify } from "node:util";
-import { deriveClusterId, deriveMemberId } from "../datadir/index.ts";
-import { openHttpClient, systemDigests } from "../host/index.ts";
-import type { Receipt, SnapshotArrival } from "../io/index.ts";
-import { type Message, MessageType } from "../wire/index.ts";
-import { messageOf, startTestMember, type TestMember } from "./fixture.test.ts";
+import { deriveClusterId, deriveMemberId } from "#datadir";
+import { openHttpClient, systemDigests } from "#host";
+import type { Receipt, SnapshotArrival } from "#io";
+import { type Message, MessageType } from "#wire";
+import { messageOf, startTestMember, type TestMember } from "../../../test/fixtures/peer.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
 
 const ETCD = "/usr/bin/etcd";

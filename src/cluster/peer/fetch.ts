@@ -1,5 +1,5 @@
 /** Requests that a process sends to a cluster before it is a member (PV-04, PV-05). */
-import type { HttpClient, HttpHeaders, PeerMember, PeerVersions } from "../io/index.ts";
+import type { HttpClient, HttpHeaders, PeerMember, PeerVersions } from "#io";
 import { readAll } from "./body.ts";
 import { decodeMembers } from "./members-json.ts";
 import { HEADER, parseId } from "./versions.ts";

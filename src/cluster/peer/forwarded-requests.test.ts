@@ -1,11 +1,11 @@
 /** Peer RPCs other than Raft messages: client, server and error mapping. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { LostMember, PeerMember } from "../io/index.ts";
-import { openHttpClient, systemClock, systemTimers } from "../host/index.ts";
+import { type EtcdError, errors } from "#errors";
+import type { LostMember, PeerMember } from "#io";
+import { openHttpClient, systemClock, systemTimers } from "#host";
 import { readAll } from "./body.ts";
-import { CLUSTER_ID, startTestMember, type TestMember } from "./fixture.test.ts";
+import { CLUSTER_ID, startTestMember, type TestMember } from "../../../test/fixtures/peer.ts";
 import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
 import { FORWARDED_CONCURRENCY } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";

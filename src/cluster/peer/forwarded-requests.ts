@@ -1,5 +1,5 @@
 /** Client side of the peer RPCs other than Raft messages (PE-06 to PE-12). */
-import { type EtcdError, errors } from "../errors/index.ts";
+import { type EtcdError, errors } from "#errors";
 import {
   type LeaseAnswer,
   type LostMember,
@@ -7,7 +7,7 @@ import {
   type PeerMember,
   type PeerVersions,
   RUNS_ELSEWHERE,
-} from "../io/index.ts";
+} from "#io";
 import {
   decodeLeaseKeepAliveResponse,
   decodeMessage,
@@ -16,7 +16,7 @@ import {
   LeaseInternalRequestSchema,
   LeaseInternalResponseSchema,
   marshal,
-} from "../wire/index.ts";
+} from "#wire";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import { decodeVersions } from "./fetch.ts";

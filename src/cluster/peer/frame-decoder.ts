@@ -7,7 +7,7 @@
  * Owns:   the chunks; messages and their entries are views into them.
  * Errors: `push` throws MalformedError; the stream is to be closed then.
  */
-import { fromHalves, MalformedError } from "../base/index.ts";
+import { fromHalves, MalformedError } from "#base";
 import {
   decodeEntry,
   decodeRaftMessage,
@@ -15,7 +15,7 @@ import {
   type Entry,
   type Message,
   MessageType,
-} from "../wire/index.ts";
+} from "#wire";
 import {
   FRAME_APPEND,
   FRAME_LINK_HEARTBEAT,

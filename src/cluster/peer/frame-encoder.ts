@@ -1,5 +1,5 @@
 /** Frame encoders for both stream types, writing into a reused buffer (PE-31 to PE-33). */
-import type { ByteWriter } from "../base/index.ts";
+import type { ByteWriter } from "#base";
 import {
   emptyRaftMessage,
   encodeEntry,
@@ -8,7 +8,7 @@ import {
   type Message,
   MessageType,
   sizeEntry,
-} from "../wire/index.ts";
+} from "#wire";
 
 export type StreamKind = "msgapp" | "message";
 

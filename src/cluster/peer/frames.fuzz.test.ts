@@ -1,9 +1,9 @@
 /** Fuzzes FrameDecoder: any input is decoded or rejected, with no crash and bounded memory. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter, MalformedError, Prng } from "../base/index.ts";
-import { type Message, MessageType } from "../wire/index.ts";
-import { entryOf, messageOf } from "./fixture.test.ts";
+import { ByteWriter, MalformedError, Prng } from "#base";
+import { type Message, MessageType } from "#wire";
+import { entryOf, messageOf } from "../../../test/fixtures/peer.ts";
 import { FrameDecoder } from "./frame-decoder.ts";
 import { frameEncoder, type StreamKind } from "./frame-encoder.ts";
 

@@ -1,9 +1,9 @@
 /** The exact bytes of frames, and round trips through the encoder and decoder. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter, MalformedError } from "../base/index.ts";
-import { encodeRaftMessage, marshal, type Message, MessageType } from "../wire/index.ts";
-import { entryOf, messageOf } from "./fixture.test.ts";
+import { ByteWriter, MalformedError } from "#base";
+import { encodeRaftMessage, marshal, type Message, MessageType } from "#wire";
+import { entryOf, messageOf } from "../../../test/fixtures/peer.ts";
 import { FrameDecoder } from "./frame-decoder.ts";
 import { frameEncoder, type StreamKind } from "./frame-encoder.ts";
 

@@ -1,16 +1,16 @@
 /** A slow or dead peer fills only its own bounded queue and does not affect other peers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Counter } from "../base/index.ts";
-import type { HttpStreamResponse } from "../io/index.ts";
-import { MessageType } from "../wire/index.ts";
+import { Counter } from "#base";
+import type { HttpStreamResponse } from "#io";
+import { MessageType } from "#wire";
 import {
   connected,
   entryOf,
   messageOf,
   startConnectedPair,
   startTestMember,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/peer.ts";
 import { STREAM_QUEUE_BYTES_MAX, STREAM_QUEUE_MESSAGES_MAX } from "./limits.ts";
 import { StreamWriter } from "./stream-writer.ts";
 

@@ -2,7 +2,7 @@
  * The members of a cluster as JSON. Ids are bare numbers of up to 64 bits, which
  * JSON.parse would round, so they are taken from the text.
  */
-import type { PeerMember } from "../io/index.ts";
+import type { PeerMember } from "#io";
 
 export function encodeMembers(members: readonly PeerMember[]): string {
   return `[${members.map(encodeMember).join(",")}]`;

@@ -1,6 +1,6 @@
 /** Transport metrics for one peer. */
-import { Counter, exponentialBounds, Histogram } from "../base/index.ts";
-import type { PeerMetrics, PeerTraffic } from "../io/index.ts";
+import { Counter, exponentialBounds, Histogram } from "#base";
+import type { PeerMetrics, PeerTraffic } from "#io";
 
 /** etcd's buckets. */
 const ROUND_TRIP_BOUNDS = exponentialBounds(0.0001, 2, 16);

@@ -5,9 +5,9 @@
  * Without a stream they are POSTed (PE-36). A message that cannot be queued is dropped and the peer
  * is reported unreachable; Raft retransmits.
  */
-import { formatId } from "../datadir/index.ts";
-import type { HttpHeaders, HttpStreamResponse, PeerRelease, SnapshotImage } from "../io/index.ts";
-import { type Message, MessageType } from "../wire/index.ts";
+import { formatId } from "#datadir";
+import type { HttpHeaders, HttpStreamResponse, PeerRelease, SnapshotImage } from "#io";
+import { type Message, MessageType } from "#wire";
 import type { Context } from "./context.ts";
 import type { StreamKind } from "./frame-encoder.ts";
 import { Measures } from "./metrics.ts";

@@ -1,6 +1,6 @@
 /** The peer transport, compatible with etcd's rafthttp. */
-import { afterCallback } from "../base/index.ts";
-import { formatId } from "../datadir/index.ts";
+import { afterCallback } from "#base";
+import { formatId } from "#datadir";
 import {
   type LeaseAnswer,
   type LostMember,
@@ -14,8 +14,8 @@ import {
   type PeerVersions,
   type SnapshotImage,
   type Timer,
-} from "../io/index.ts";
-import type { Message } from "../wire/index.ts";
+} from "#io";
+import type { Message } from "#wire";
 import { type Context, makeContext } from "./context.ts";
 import { CLOSE_MS, PROBE_PERIOD_MS, REMOTES_MAX } from "./limits.ts";
 import { Peer, type PeerEvents } from "./peer.ts";

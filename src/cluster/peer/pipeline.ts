@@ -1,7 +1,7 @@
 /** Sends messages as single POSTs (PE-03) when there is no stream to the peer (PE-36). */
-import { formatId } from "../datadir/index.ts";
-import type { Counter } from "../base/index.ts";
-import { encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
+import { formatId } from "#datadir";
+import type { Counter } from "#base";
+import { encodeRaftMessage, marshal, type Message } from "#wire";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import {

@@ -1,5 +1,5 @@
 /** Periodically measures a peer's round-trip time and clock skew, on reused connections (PE-05). */
-import { formatId } from "../datadir/index.ts";
+import { formatId } from "#datadir";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import { CLOCK_DIFFERENCE_SECONDS_MAX, FORWARDED_BYTES_MAX } from "./limits.ts";

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MessageType } from "../wire/index.ts";
-import { connected, messageOf, startConnectedPair, startTestMember } from "./fixture.test.ts";
+import { MessageType } from "#wire";
+import {
+  connected,
+  messageOf,
+  startConnectedPair,
+  startTestMember,
+} from "../../../test/fixtures/peer.ts";
 
 test("ProcessCheck: a clone of a running member is rejected and notified before any message", async (t) => {
   const [peer, original] = await startConnectedPair(t);

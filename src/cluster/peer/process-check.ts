@@ -5,8 +5,8 @@
  * responds at its peer URL. A clone must be refused before its first message, because its higher
  * boot epoch would make the original look rolled back.
  */
-import { formatId } from "../datadir/index.ts";
-import type { HttpHeaders } from "../io/index.ts";
+import { formatId } from "#datadir";
+import type { HttpHeaders } from "#io";
 import type { Context } from "./context.ts";
 import { fetchHeaders } from "./fetch.ts";
 import { HEADER } from "./versions.ts";

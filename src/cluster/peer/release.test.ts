@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startConnectedPair, startTestMember, streamsOf } from "./fixture.test.ts";
+import { startConnectedPair, startTestMember, streamsOf } from "../../../test/fixtures/peer.ts";
 import { releaseOf, skewError } from "./release.ts";
 import { HEADER } from "./versions.ts";
 

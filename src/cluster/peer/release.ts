@@ -1,5 +1,5 @@
 /** Which release a peer runs, and the limit on version skew between members. */
-import type { HttpHeaders, PeerRelease } from "../io/index.ts";
+import type { HttpHeaders, PeerRelease } from "#io";
 import { HEADER, parseVersion } from "./versions.ts";
 
 /** Members of one cluster may be this many minor releases apart. */

@@ -1,6 +1,6 @@
 /** `PeerReport` on the wire: etcd's `GET /members`, with what Holdfast adds in response headers. */
-import { formatId } from "../datadir/index.ts";
-import { type HttpHeaders, parseOrigin, type PeerCaller, type PeerReport } from "../io/index.ts";
+import { formatId } from "#datadir";
+import { type HttpHeaders, parseOrigin, type PeerCaller, type PeerReport } from "#io";
 import { fetchCluster, fetchIsLeader, type FetchOptions } from "./fetch.ts";
 import { HEADER, parseId } from "./versions.ts";
 

@@ -1,12 +1,12 @@
 /** Routes requests on the peer URLs, and maps errors to HTTP responses. */
-import { errors, EtcdError } from "../errors/index.ts";
+import { errors, EtcdError } from "#errors";
 import type {
   HttpHeaders,
   HttpStreamHandler,
   HttpStreamRequest,
   HttpStreamResponse,
   PeerMember,
-} from "../io/index.ts";
+} from "#io";
 import {
   decodeLeaseKeepAliveRequest,
   decodeMessage,
@@ -16,7 +16,7 @@ import {
   LeaseInternalResponseSchema,
   LeaseKeepAliveResponseSchema,
   type Message,
-} from "../wire/index.ts";
+} from "#wire";
 import { readAll } from "./body.ts";
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
 import type { StreamKind } from "./frame-encoder.ts";

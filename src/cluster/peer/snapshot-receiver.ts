@@ -1,13 +1,8 @@
 /** Receives snapshots, one at a time per member. A new transfer aborts the previous one (PE-04). */
-import { MalformedError } from "../base/index.ts";
-import { formatId } from "../datadir/index.ts";
-import type {
-  HttpBody,
-  HttpStreamRequest,
-  HttpStreamResponse,
-  SnapshotFormat,
-} from "../io/index.ts";
-import { decodeRaftMessage, type Message, MessageType } from "../wire/index.ts";
+import { MalformedError } from "#base";
+import { formatId } from "#datadir";
+import type { HttpBody, HttpStreamRequest, HttpStreamResponse, SnapshotFormat } from "#io";
+import { decodeRaftMessage, type Message, MessageType } from "#wire";
 import { BodyStream } from "./body-stream.ts";
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
 import { SNAPSHOT_MESSAGE_BYTES_MAX, SNAPSHOT_SILENCE_MS } from "./limits.ts";

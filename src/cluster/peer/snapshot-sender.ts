@@ -5,10 +5,10 @@
  * Transfers to Holdfast peers resume after an interruption. A trailer carries the checksum of the
  * whole file; etcd ignores it.
  */
-import { type Counter, TransferChecksum } from "../base/index.ts";
-import { formatId } from "../datadir/index.ts";
-import type { HttpClientResponse, HttpHeaders, SnapshotImage, Timer } from "../io/index.ts";
-import { encodeRaftMessage, marshal, type Message } from "../wire/index.ts";
+import { type Counter, TransferChecksum } from "#base";
+import { formatId } from "#datadir";
+import type { HttpClientResponse, HttpHeaders, SnapshotImage, Timer } from "#io";
+import { encodeRaftMessage, marshal, type Message } from "#wire";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import {

@@ -1,17 +1,17 @@
 /** Snapshot transfers between members: complete, resumed and rejected. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng, TransferChecksum } from "../base/index.ts";
-import { openHttpClient, systemDigests as digests } from "../host/index.ts";
-import type { SnapshotArrival, SnapshotFormat, SnapshotImage } from "../io/index.ts";
-import { emptyConfState, encodeRaftMessage, marshal, MessageType } from "../wire/index.ts";
+import { Prng, TransferChecksum } from "#base";
+import { openHttpClient, systemDigests as digests } from "#host";
+import type { SnapshotArrival, SnapshotFormat, SnapshotImage } from "#io";
+import { emptyConfState, encodeRaftMessage, marshal, MessageType } from "#wire";
 import {
   CLUSTER_ID,
   messageOf,
   startConnectedPair,
   startTestMember,
   type TestMember,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/peer.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 

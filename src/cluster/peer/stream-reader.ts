@@ -5,10 +5,10 @@
  * between attempts (PE-35). Rejections are only logged, unless they say that this member was
  * removed (PE-20) or is a duplicate process.
  */
-import { MalformedError } from "../base/index.ts";
-import { formatId } from "../datadir/index.ts";
-import type { HttpBody, HttpClientResponse, HttpHeaders, Timer } from "../io/index.ts";
-import type { Message } from "../wire/index.ts";
+import { MalformedError } from "#base";
+import { formatId } from "#datadir";
+import type { HttpBody, HttpClientResponse, HttpHeaders, Timer } from "#io";
+import type { Message } from "#wire";
 import { readAll } from "./body.ts";
 import { type Context, isRefused, reasonOf, requestHeaders } from "./context.ts";
 import { FrameDecoder } from "./frame-decoder.ts";

@@ -5,9 +5,9 @@
  * the connection is blocked they wait in a queue that is bounded in messages and bytes, so a slow
  * peer uses bounded memory and does not delay other peers.
  */
-import { ByteWriter, type Counter } from "../base/index.ts";
-import type { HttpStreamResponse } from "../io/index.ts";
-import type { Message } from "../wire/index.ts";
+import { ByteWriter, type Counter } from "#base";
+import type { HttpStreamResponse } from "#io";
+import type { Message } from "#wire";
 import { type FrameEncoder, frameEncoder, type StreamKind } from "./frame-encoder.ts";
 import {
   FLUSH_BYTES,

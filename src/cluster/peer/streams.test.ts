@@ -1,9 +1,9 @@
 /** Two members on real sockets: how messages are routed, and how failures are handled. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openHttpClient, systemClock } from "../host/index.ts";
-import type { HttpBody } from "../io/index.ts";
-import { type Message, MessageType } from "../wire/index.ts";
+import { openHttpClient, systemClock } from "#host";
+import type { HttpBody } from "#io";
+import { type Message, MessageType } from "#wire";
 import {
   Arrivals,
   CLUSTER_ID,
@@ -15,7 +15,7 @@ import {
   startTestMember,
   streamsOf,
   type TestMember,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/peer.ts";
 
 function appendOf(from: TestMember, to: TestMember, parts: Partial<Message>): Message {
   return messageOf({ type: MessageType.APP, from: from.id, to: to.id, ...parts });

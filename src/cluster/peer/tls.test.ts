@@ -8,8 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
 import { createServer } from "node:tls";
-import { makeSelfSigned, TlsMaterial, type TlsOptions } from "../host/index.ts";
-import { emptyConfState, MessageType } from "../wire/index.ts";
+import { makeSelfSigned, TlsMaterial, type TlsOptions } from "#host";
+import { emptyConfState, MessageType } from "#wire";
 import {
   connected,
   messageOf,
@@ -17,7 +17,7 @@ import {
   startTestMember,
   streamsOf,
   type TestMember,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/peer.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-peer-tls-"));
 after(() => rmSync(directory, { recursive: true }));

@@ -11,7 +11,7 @@ import type {
   PeerTraffic,
   PeerNetwork,
   Timers,
-} from "../io/index.ts";
+} from "#io";
 
 export interface PeerOptions {
   readonly handler: PeerHandler;

@@ -1,5 +1,5 @@
 /** Peer header names and version compatibility checks (PE-39). */
-import type { HttpHeaders } from "../io/index.ts";
+import type { HttpHeaders } from "#io";
 
 /** The oldest etcd version that this member can talk to. */
 export const MIN_CLUSTER_VERSION = "3.0.0";

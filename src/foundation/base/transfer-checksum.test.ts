@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemDigests } from "../host/index.ts";
+import { systemDigests } from "#host";
 import { Prng } from "./prng.ts";
 import { TransferChecksum } from "./transfer-checksum.ts";
 

@@ -6,7 +6,7 @@ import { EtcdError } from "./error.ts";
 import { codeName, statusText } from "./status-text.ts";
 import { errors } from "./table.ts";
 
-const page = new URL("../../docs/reference/errors.md", import.meta.url);
+const page = new URL("../../../docs/reference/errors.md", import.meta.url);
 
 test("errors: docs/reference/errors.md has each row of the table, and no other", () => {
   const documented = readFileSync(page, "utf8")
@@ -24,8 +24,8 @@ test("errors: docs/reference/errors.md has each row of the table, and no other",
 test("errors: the page also names each error that is defined outside the table", () => {
   // These reach no client.
   const internal = new Set(["AlreadyApplied", "MemberRunsElsewhere"]);
-  const sources = globSync(`${import.meta.dirname}/../**/*.ts`).filter(
-    (path) => !/\.test\.ts$|\/testing\//.test(path),
+  const sources = globSync(`${import.meta.dirname}/../../**/*.ts`).filter(
+    (path) => !/\.test\.ts$/.test(path),
   );
   const ids = sources.flatMap((path) =>
     [...readFileSync(path, "utf8").matchAll(/new EtcdError\(\s*"(\w+)"/g)].map(([, id = ""]) => id),

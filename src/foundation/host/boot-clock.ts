@@ -1,6 +1,6 @@
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
-import type { Clock } from "../io/index.ts";
+import type { Clock } from "#io";
 
 let offsetMs = Number.NEGATIVE_INFINITY;
 

@@ -1,6 +1,6 @@
 /** When to warn that a certificate is about to expire. */
 import type { X509Certificate } from "node:crypto";
-import type { Logger } from "../io/index.ts";
+import type { Logger } from "#io";
 
 const WARNING_PERIOD_MS_MAX = 30 * 24 * 3_600_000;
 /** Short-lived certificates are renewed late by design, so warn only in their last tenth. */

@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import type { Clock } from "../io/index.ts";
+import type { Clock } from "#io";
 
 /** The machine's clocks. */
 export const systemClock: Clock = {

@@ -1,6 +1,6 @@
 import { connect as connectSocket, type Socket } from "node:net";
 import type { ConnectionOptions, SecureContext } from "node:tls";
-import type { Connection } from "../io/index.ts";
+import type { Connection } from "#io";
 import { failureOf, HostError } from "./host-error.ts";
 import { parseListenUrl, serverNameOf } from "./listen-url.ts";
 import { NameLookup } from "./name-lookup.ts";

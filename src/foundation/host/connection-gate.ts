@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
-import type { Logger } from "../io/index.ts";
+import type { Logger } from "#io";
 import { IS_LINUX } from "./platform.ts";
 
 /** Descriptors for files, threads, listeners and connections to other members. */

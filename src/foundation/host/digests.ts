@@ -1,6 +1,6 @@
 /** Implements `Digests` with node:crypto. */
 import { createCipheriv, createHash } from "node:crypto";
-import type { Digest, Digests } from "../io/index.ts";
+import type { Digest, Digests } from "#io";
 
 const GMAC_KEY = Buffer.alloc(16);
 const GMAC_NONCE = Buffer.alloc(12);

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { alignedBuffer } from "../base/index.ts";
+import { alignedBuffer } from "#base";
 import { hostDisk, withoutSync } from "./disk.ts";
 
 function temporary(): { path: string; [Symbol.dispose](): void } {

@@ -9,7 +9,7 @@
  */
 import * as fs from "node:fs";
 import { dirname } from "node:path";
-import type { Disk, OpenFile } from "../io/index.ts";
+import type { Disk, OpenFile } from "#io";
 import { IS_LINUX } from "./platform.ts";
 
 const DURABLE = fs.constants.O_WRONLY | fs.constants.O_DSYNC;

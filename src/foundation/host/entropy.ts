@@ -1,4 +1,4 @@
-import type { Entropy } from "../io/index.ts";
+import type { Entropy } from "#io";
 
 /** The kernel's generator, through OpenSSL. */
 export const systemEntropy: Entropy = {

@@ -1,7 +1,7 @@
 /** Turns a file system error into one line for an operator: the path, the cause and the remedy. */
 import { accessSync, constants, existsSync, statfsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { humanBytes } from "../base/index.ts";
+import { humanBytes } from "#base";
 import { HostError } from "./host-error.ts";
 import { mountPointOf } from "./mounts.ts";
 

@@ -1,7 +1,7 @@
 /** Implements `HttpBody` on a node:http message. */
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Readable } from "node:stream";
-import type { HttpBody, HttpBodyEvents } from "../io/index.ts";
+import type { HttpBody, HttpBodyEvents } from "#io";
 import { readDirectly } from "./direct-socket.ts";
 
 export class IncomingBody implements HttpBody {

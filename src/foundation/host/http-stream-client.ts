@@ -3,7 +3,7 @@ import type { ClientRequest, ClientRequestArgs, IncomingMessage } from "node:htt
 import { connect as connectSocket, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect as connectTls, type TLSSocket } from "node:tls";
-import type { HttpClient, HttpClientRequest, HttpClientResponse } from "../io/index.ts";
+import type { HttpClient, HttpClientRequest, HttpClientResponse } from "#io";
 import { isValidForHost } from "./certificate-names.ts";
 import { HostError } from "./host-error.ts";
 import { failed, IncomingBody, joinHeaders } from "./http-body.ts";

@@ -7,7 +7,7 @@ import type {
   HttpStreamRequest,
   HttpStreamResponse,
   Logger,
-} from "../io/index.ts";
+} from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
 import { DirectWriter } from "./direct-socket.ts";
 import { IncomingBody, joinHeaders } from "./http-body.ts";

@@ -14,7 +14,7 @@ import type {
   HttpStreamHandler,
   HttpStreamRequest,
   Logger,
-} from "../io/index.ts";
+} from "#io";
 import { ConnectionGate, listen, openHttpClient } from "./index.ts";
 
 const logger: Logger = {

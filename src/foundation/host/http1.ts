@@ -1,15 +1,8 @@
 /** HTTP/1.1 by node:http, for connections that the listener accepted and sniffed. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX } from "../base/index.ts";
-import type {
-  HttpChannel,
-  HttpHandler,
-  HttpRequest,
-  HttpResponse,
-  Logger,
-  PeerInfo,
-} from "../io/index.ts";
+import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX } from "#base";
+import type { HttpChannel, HttpHandler, HttpRequest, HttpResponse, Logger, PeerInfo } from "#io";
 import { AcceptedServer } from "./accepted-server.ts";
 import { joinHeaders } from "./http-body.ts";
 import { peerOf } from "./socket-connection.ts";

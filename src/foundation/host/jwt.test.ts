@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { JWT_METHODS, openJwtSigner } from "./jwt.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-jwt-"));

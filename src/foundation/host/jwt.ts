@@ -1,8 +1,8 @@
 /** JSON Web Tokens with etcd's claims and signing methods (AR-02). */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import { errorText, userPem } from "../base/index.ts";
-import type { TokenClaims, TokenRejection, TokenSigner } from "../io/index.ts";
+import { errorText, userPem } from "#base";
+import type { TokenClaims, TokenRejection, TokenSigner } from "#io";
 import { HostError } from "./host-error.ts";
 import { refuseEncryptedKey } from "./trust-store.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { HostError } from "./host-error.ts";
 import { parseListenUrl } from "./listen-url.ts";
 

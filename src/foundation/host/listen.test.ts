@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { mock, test, type TestContext } from "node:test";
 import { promisify } from "node:util";
-import type { Connection, HttpHandler, LogFields, Logger } from "../io/index.ts";
+import type { Connection, HttpHandler, LogFields, Logger } from "#io";
 import {
   connect,
   ConnectionGate,

@@ -6,7 +6,7 @@
  */
 import { rmSync } from "node:fs";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
-import type { Connection, HttpHandler, HttpStreamHandler, Listener, Logger } from "../io/index.ts";
+import type { Connection, HttpHandler, HttpStreamHandler, Listener, Logger } from "#io";
 import { type ConnectionGate } from "./connection-gate.ts";
 import { failureOf, HostError } from "./host-error.ts";
 import type { AcceptedServer } from "./accepted-server.ts";

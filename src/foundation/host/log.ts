@@ -4,7 +4,7 @@
  */
 import { createRequire } from "node:module";
 import type { pino } from "pino";
-import type { LogFields, Logger, LogLevel } from "../io/index.ts";
+import type { LogFields, Logger, LogLevel } from "#io";
 import { LineWriter } from "./line-writer.ts";
 import { type LogRotation, RotatingFile } from "./rotating-file.ts";
 

@@ -2,7 +2,7 @@
  * Periodic timers that share wake-ups. A member has about ten. With independent phases they woke an
  * idle member over 50 times a second, and a wake-up costs more than their work.
  */
-import type { Timer } from "../io/index.ts";
+import type { Timer } from "#io";
 
 /** Timers whose period is a multiple of this fire at multiples of it. */
 export const GRID_MS = 50;

@@ -5,7 +5,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, statSync } from "node:fs"
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { temporaryDirectory } from "../../test/harness/process.ts";
+import { temporaryDirectory } from "../../../test/harness/process.ts";
 import { hostDisk } from "./disk.ts";
 import { isMountPoint, mountPointOf } from "./mounts.ts";
 import { IS_LINUX } from "./platform.ts";

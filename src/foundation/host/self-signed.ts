@@ -6,7 +6,7 @@ import { generateKeyPairSync, randomBytes, sign, X509Certificate } from "node:cr
 import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import type { Logger } from "../io/index.ts";
+import type { Logger } from "#io";
 import { der, derOid, derPositive, derSequence, derTime, DerTag, writePem } from "./der.ts";
 
 const OID = {

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { Connection, ConnectionEvents, PeerInfo } from "../io/index.ts";
+import type { Connection, ConnectionEvents, PeerInfo } from "#io";
 import { DirectWriter, isTlsSocket, readDirectly } from "./direct-socket.ts";
 import { systemTimers } from "./timers.ts";
 

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from "../io/index.ts";
+import type { Timer, Timers } from "#io";
 import { GRID_MS, PeriodicTimers } from "./periodic-timers.ts";
 
 /** About 24 days. Node treats a longer delay as 1 ms. */

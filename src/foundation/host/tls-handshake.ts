@@ -7,7 +7,7 @@
 import { reverse } from "node:dns/promises";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import type { Logger } from "../io/index.ts";
+import type { Logger } from "#io";
 import { addressMismatch, type NameResolver } from "./certificate-names.ts";
 import { NameLookup } from "./name-lookup.ts";
 import { presentedChain, type TlsMaterial } from "./tls-material.ts";

@@ -14,8 +14,8 @@ import {
   type SecureContextOptions,
   type TLSSocket,
 } from "node:tls";
-import { LogBudget, userPem } from "../base/index.ts";
-import type { Logger } from "../io/index.ts";
+import { LogBudget, userPem } from "#base";
+import type { Logger } from "#io";
 import { warnOfExpiry } from "./certificate-expiry.ts";
 import { commonNameOf, isValidForHost } from "./certificate-names.ts";
 import { readPem } from "./der.ts";

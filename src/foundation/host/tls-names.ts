@@ -1,6 +1,6 @@
 /** Go's names of cipher suites and protocol versions, which etcd's flags use, for OpenSSL. */
 import { DEFAULT_CIPHERS, type SecureContextOptions, type SecureVersion } from "node:tls";
-import type { Logger } from "../io/index.ts";
+import type { Logger } from "#io";
 import { HostError } from "./host-error.ts";
 
 const OPENSSL_BY_GO_NAME: Readonly<Record<string, string>> = {

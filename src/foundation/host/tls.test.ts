@@ -17,7 +17,7 @@ import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { promisify } from "node:util";
-import type { Connection, Logger } from "../io/index.ts";
+import type { Connection, Logger } from "#io";
 import { addressMismatch, type NameResolver } from "./certificate-names.ts";
 import {
   connect,

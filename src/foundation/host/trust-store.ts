@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
-import { userText } from "../base/index.ts";
+import { userText } from "#base";
 import { HostError } from "./host-error.ts";
 
 /** Where Linux distributions keep their CA bundle. The first one that exists counts. */

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import type { HttpChannel } from "../io/index.ts";
+import type { HttpChannel } from "#io";
 
 /** Bytes that may wait for a client before `write` asks the sender to stop. */
 const BUFFERED_BYTES_HIGH = 64 * 1024;

@@ -2,9 +2,9 @@
  * Interfaces between a member and its peers. The member calls `PeerNetwork` (implemented over
  * rafthttp in peer/, and by the simulator), and the network calls the member's `PeerHandler`.
  */
-import type { Counter, Histogram } from "../base/index.ts";
-import { Code, EtcdError } from "../errors/index.ts";
-import type { Message } from "../wire/index.ts";
+import type { Counter, Histogram } from "#base";
+import { Code, EtcdError } from "#errors";
+import type { Message } from "#wire";
 
 /**
  * A snapshot's transfer format: a bbolt file, which every member accepts, or the raw store file

@@ -1,5 +1,5 @@
 /** The Prometheus text format, version 0.0.4, from plain fields that are read at scrape time. */
-import type { Histogram } from "../base/index.ts";
+import type { Histogram } from "#base";
 
 export type Labels = Readonly<Record<string, string>>;
 

@@ -1,5 +1,5 @@
 /** Maintenance.Alarm, and the alarm as it is stored (the key in table `alarm`). */
-import { ByteReader, type ByteWriter } from "../base/index.ts";
+import { ByteReader, type ByteWriter } from "#base";
 import { fieldBig, fieldInt } from "./fields.ts";
 import { encodeHeaderField } from "./header.ts";
 import { type AlarmMember, type AlarmRequest, AlarmType, type ResponseHeader } from "./messages.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MalformedError, Prng } from "../base/index.ts";
+import { MalformedError, Prng } from "#base";
 import { decodeAlarmResponse, encodeAlarmResponse } from "./alarm.ts";
 import { decodeMessage, encodeMessage } from "./cold.ts";
 import * as schemas from "./cold-schemas.ts";

@@ -2,7 +2,7 @@
  * Schema-driven codec for messages off the hot path: `encodeMessage(StatusResponseSchema, {...})`.
  * 64-bit fields are bigint here, and absent fields of `init` are zero.
  */
-import { ByteReader, ByteWriter } from "../base/index.ts";
+import { ByteReader, ByteWriter } from "#base";
 import { EMPTY } from "./fields.ts";
 import type { Field, Fields, MessageInit, MessageShape, Scalar, Schema } from "./schema.ts";
 

@@ -4,7 +4,7 @@
  * A tag is `field number << 3 | wire type`; the codecs write it as one number, with the field's
  * number and name beside it, as in proto/.
  */
-import { type ByteWriter, sizeOfBig, sizeOfBytes, sizeOfInt, sizeOfUint } from "../base/index.ts";
+import { type ByteWriter, sizeOfBig, sizeOfBytes, sizeOfInt, sizeOfUint } from "#base";
 
 export const EMPTY: Buffer = Buffer.alloc(0);
 

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MalformedError } from "../base/index.ts";
+import { MalformedError } from "#base";
 import { decodeRaftRequest, encodeRaftRequest, marshalRaftRequest } from "./internal-raft.ts";
 import { marshal } from "./marshal.ts";
 import type { RaftOperation } from "./messages.ts";

@@ -4,7 +4,7 @@
  * A top-level response carries the full header, supplied by rpc/. A response inside a transaction
  * carries only the revision (FR-30).
  */
-import { ByteReader, type ByteWriter } from "../base/index.ts";
+import { ByteReader, type ByteWriter } from "#base";
 import {
   fieldBig,
   fieldInt,

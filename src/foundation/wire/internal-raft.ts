@@ -8,7 +8,7 @@
  * An operation that this version does not know decodes as "unknown", which stops the member.
  * Fields beside a known operation are ignored, so they can carry additions.
  */
-import { assert, ByteReader, type ByteWriter, MalformedError } from "../base/index.ts";
+import { assert, ByteReader, type ByteWriter, MalformedError } from "#base";
 import { encodeAlarmRequest, isHiddenFromEtcd, readAlarmRequest } from "./alarm.ts";
 import {
   authRequestField,

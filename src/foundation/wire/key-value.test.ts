@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MalformedError } from "../base/index.ts";
+import { MalformedError } from "#base";
 import {
   decodeKeyValue,
   keyValueCreateRevision,

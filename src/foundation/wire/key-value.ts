@@ -2,7 +2,7 @@
  * mvccpb.KeyValue, byte for byte as Go marshals it: fields in order of their numbers, zeros left
  * out. HashKV covers these bytes (MA-06), so no other encoding of the same pair is ever stored.
  */
-import { ByteReader, type ByteWriter, type Key } from "../base/index.ts";
+import { ByteReader, type ByteWriter, type Key } from "#base";
 import {
   EMPTY,
   fieldBig,

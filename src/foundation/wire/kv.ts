@@ -4,7 +4,7 @@
  * `encodeXResponse` writes a top-level response with the full header. `encodeInnerX` writes one
  * inside a transaction, with only the revision (FR-30). Key-values are copied as stored.
  */
-import { ByteReader, type ByteWriter } from "../base/index.ts";
+import { ByteReader, type ByteWriter } from "#base";
 import {
   EMPTY,
   fieldBig,

@@ -1,5 +1,5 @@
 /** The Lease service's messages, the stored lease (leasepb) and lease checkpoints. */
-import { ByteReader, type ByteWriter } from "../base/index.ts";
+import { ByteReader, type ByteWriter } from "#base";
 import { fieldBig, fieldInt } from "./fields.ts";
 import { encodeHeaderField } from "./header.ts";
 import type {

@@ -1,4 +1,4 @@
-import { ByteWriter } from "../base/index.ts";
+import { ByteWriter } from "#base";
 
 const shared = new ByteWriter(64 * 1024);
 

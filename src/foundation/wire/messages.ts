@@ -9,7 +9,7 @@
  * written; reads, watch events and snapshots pass the bytes on as they are.
  */
 import type { AuthRequest } from "./auth-operations.ts";
-import type { Key } from "../base/index.ts";
+import type { Key } from "#base";
 import type { StateDigest } from "./state-digest.ts";
 
 export type EncodedKeyValue = Buffer;

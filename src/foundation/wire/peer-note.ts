@@ -9,7 +9,7 @@
  * Layout, little-endian: the sender's epoch, nonce and base (u32 each), a watermark count (u8), the
  * watermarks (60 bytes each), then member epochs (12 bytes each) to the end.
  */
-import { readUint64Le, writeUint64Le } from "../base/index.ts";
+import { readUint64Le, writeUint64Le } from "#base";
 
 export interface BootEpoch {
   /** Starts at 1 and increases at each start; 0 = unknown. */

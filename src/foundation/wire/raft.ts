@@ -4,7 +4,7 @@
  * etcd writes every scalar of these proto2 messages, even zeros (RA-09). So does this encoder, so
  * that log records match etcd's byte for byte. Absent fields decode as zero.
  */
-import { ByteReader, type ByteWriter, sizeOfBytes, sizeOfInt, sizeOfUint } from "../base/index.ts";
+import { ByteReader, type ByteWriter, sizeOfBytes, sizeOfInt, sizeOfUint } from "#base";
 import { EMPTY, fieldBytes } from "./fields.ts";
 import type {
   ConfChange,

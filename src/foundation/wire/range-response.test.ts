@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter, Prng } from "../base/index.ts";
+import { ByteWriter, Prng } from "#base";
 import { decodeHeaderOf, sizeHeaderField } from "./header.ts";
 import { marshalKeyValue } from "./key-value.ts";
 import {

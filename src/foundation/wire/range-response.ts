@@ -5,7 +5,7 @@
  * it. Compute `sizeRangeResponse` from the sum of `sizeFramedPair`, then write the head, each
  * framed key-value, and the tail.
  */
-import { ByteReader, type ByteWriter, sizeOfBytes } from "../base/index.ts";
+import { ByteReader, type ByteWriter, sizeOfBytes } from "#base";
 import { fieldBool, fieldInt, sizeFieldBool, sizeFieldInt } from "./fields.ts";
 import {
   encodeHeaderField,

@@ -3,7 +3,7 @@
  * to the data of some log entries as a "stamp"; etcd ignores both fields. The store keeps the same
  * 16 bytes in a row that etcd also ignores.
  */
-import { ByteReader, type ByteWriter, copyShort, MalformedError } from "../base/index.ts";
+import { ByteReader, type ByteWriter, copyShort, MalformedError } from "#base";
 
 /** Members that applied the same entries with the same effects have equal `a` and `b`. */
 export interface StateDigest {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteReader, ByteWriter, MalformedError } from "../base/index.ts";
+import { ByteReader, ByteWriter, MalformedError } from "#base";
 import { decodeHeaderOf } from "./header.ts";
 import { emptyPutRequest, emptyRangeRequest } from "./kv.ts";
 import { marshal } from "./marshal.ts";

@@ -5,7 +5,7 @@
  * and TXN_ITEMS_MAX limits the compares and operations allocated per request. Log entries have no
  * item limit: the proposer has validated them, and etcd with default limits accepts more.
  */
-import { ByteReader, type ByteWriter, MalformedError, sizeOfUint } from "../base/index.ts";
+import { ByteReader, type ByteWriter, MalformedError, sizeOfUint } from "#base";
 import { fieldBool, fieldInt, fieldLatin1, sizeFieldInt } from "./fields.ts";
 import {
   encodeHeaderField,

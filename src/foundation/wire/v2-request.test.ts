@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter, MalformedError } from "../base/index.ts";
+import { ByteWriter, MalformedError } from "#base";
 import {
   decodeRaftRequest,
   emptyV2Request,

@@ -5,7 +5,7 @@
  * Holdfast appends the header of an InternalRaftRequest (field 100), which etcd ignores. It names
  * the user, and tells our entries from those that an etcd member wrote.
  */
-import { type ByteReader, type ByteWriter, type Key, MalformedError } from "../base/index.ts";
+import { type ByteReader, type ByteWriter, type Key, MalformedError } from "#base";
 import type { RaftOperation, V2Request } from "./messages.ts";
 
 const VERSION_PATH = "/0/version";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter } from "../base/index.ts";
+import { ByteWriter } from "#base";
 import { marshalKeyValue } from "./key-value.ts";
 import { marshal } from "./marshal.ts";
 import type { WatchEvent } from "./messages.ts";

@@ -9,7 +9,7 @@
  *   encodeWatchResponseHead(writer, header, watchId, false);  // per watcher, header made once,
  *   writer.raw(events);                                       // then the shared bytes
  */
-import { ByteReader, type ByteWriter, MalformedError, sizeOfUint } from "../base/index.ts";
+import { ByteReader, type ByteWriter, MalformedError, sizeOfUint } from "#base";
 import {
   EMPTY,
   fieldBig,

@@ -1,10 +1,15 @@
 /** The files that the browser loads, as tools/setup.mjs bundles them from browser/. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { Refusal } from "./request.ts";
 
-/** The same path from src/console/, dist/console/ and dist/program/. */
-const DIRECTORY = join(import.meta.dirname, "..", "..", "dist", "console-assets");
+const DIRECTORY = join(
+  fileURLToPath(import.meta.resolve("holdfast/package.json")),
+  "..",
+  "dist",
+  "console-assets",
+);
 
 const FILES: ReadonlyMap<string, string> = new Map([
   ["/main.js", "text/javascript; charset=utf-8"],

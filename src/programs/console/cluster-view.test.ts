@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MetricsPage } from "../health/index.ts";
+import { MetricsPage } from "#health-report";
 import { clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
 
 /** One member for each metrics page. */

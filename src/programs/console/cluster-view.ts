@@ -1,5 +1,5 @@
 /** Turns the assessment that `holdfast health` makes into the cluster page. Pure. */
-import type { Assessment, Look, MemberLook, MetricsPage } from "../health/index.ts";
+import type { Assessment, Look, MemberLook, MetricsPage } from "#health-report";
 import type { ClusterView, FleetView, Sample } from "./api.ts";
 
 export interface Observation {

@@ -1,12 +1,6 @@
 /** The command line of `holdfast console`. */
 import { randomBytes } from "node:crypto";
-import {
-  endpointsOf,
-  openClient,
-  readPem,
-  readTextFile,
-  tlsOf,
-} from "../cli/connection/open-client.ts";
+import { endpointsOf, openClient, readPem, readTextFile, tlsOf } from "#cli/open-client";
 import {
   applyEnvironment,
   CliError,
@@ -18,7 +12,7 @@ import {
   runCommand,
   switchFlag,
   textFlag,
-} from "../cli/index.ts";
+} from "#cli";
 import { isLoopback } from "./origin.ts";
 import { type ConsoleOptions, isExposed, startConsole } from "./server.ts";
 import type { Auth } from "./sessions.ts";

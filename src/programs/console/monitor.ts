@@ -1,7 +1,7 @@
 /** Observes the cluster in the background, so that charts and events have a past. */
-import { type Client, isRefusal, type TlsOptions } from "../client/index.ts";
-import { httpGet } from "../ctl/inspect.ts";
-import { type Asker, assess, listByFirst, lookAt, tlsHintOf } from "../health/index.ts";
+import { type Client, isRefusal, type TlsOptions } from "#client";
+import { httpGet } from "#ctl/inspect";
+import { type Asker, assess, listByFirst, lookAt, tlsHintOf } from "#health-report";
 import type { ClusterView, FleetView, Sample } from "./api.ts";
 import { type ClusterState, clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
 import { isDenied, Refusal, refusalOf } from "./request.ts";

@@ -1,5 +1,5 @@
 /** Validates the fields of a request, and turns errors into what the browser shows. */
-import { ClientError, isRefusal } from "../client/index.ts";
+import { ClientError, isRefusal } from "#client";
 import type { Failure } from "./api.ts";
 
 const STATUS_OF: Readonly<Record<Failure["kind"], number>> = {

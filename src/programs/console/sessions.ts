@@ -1,6 +1,6 @@
 /** Who may use the console, and with which connection to the cluster. */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
-import { type Client, isRefusal, METHODS, type TlsOptions } from "../client/index.ts";
+import { type Client, isRefusal, METHODS, type TlsOptions } from "#client";
 import { Monitor } from "./monitor.ts";
 import { Refusal } from "./request.ts";
 

@@ -1,5 +1,5 @@
 /** Reads leases and locks, guards, and subnets. */
-import type { Client } from "../client/index.ts";
+import type { Client } from "#client";
 import type { GuardsView, LeasesView, SubnetsView } from "./api.ts";
 import { type Fields, isDenied } from "./request.ts";
 
@@ -22,7 +22,7 @@ export async function readLeases(client: Client, fields: Fields): Promise<Leases
     return { id, ttlSeconds, grantedSeconds: grantedTtlSeconds, ...shown };
   });
   const leases = (await Promise.all(rows)).filter(({ ttlSeconds }) => ttlSeconds >= 0);
-  const { REGISTRY_PREFIX_DEFAULT } = await import("../client/guard/index.ts");
+  const { REGISTRY_PREFIX_DEFAULT } = await import("#client/guard");
   const names = [...lockNames].filter((name) => !name.startsWith(REGISTRY_PREFIX_DEFAULT));
   const locks = await Promise.all(names.sort().map((name) => readLock(client, name)));
   return { total: ids.length, pageSize: PAGE_LEASES, leases, locks: locks.flat() };
@@ -53,7 +53,7 @@ async function readLock(client: Client, name: string): Promise<LeasesView["locks
 }
 
 export async function readGuards(client: Client, fields: Fields): Promise<GuardsView> {
-  const { isBehind, readRegistry } = await import("../guard/index.ts");
+  const { isBehind, readRegistry } = await import("#guard");
   const registryPrefix = fields.text("prefix") || undefined;
   const { guards, switchover } = await readRegistry(client, { registryPrefix });
   const rows = guards.map((guard) => {
@@ -77,7 +77,7 @@ export async function readGuards(client: Client, fields: Fields): Promise<Guards
 }
 
 export async function readSubnets(client: Client, fields: Fields): Promise<SubnetsView> {
-  const { DEFAULT_PREFIX, readNetwork } = await import("../subnet/index.ts");
+  const { DEFAULT_PREFIX, readNetwork } = await import("#subnet");
   const prefix = fields.text("prefix") || DEFAULT_PREFIX;
   return { prefix, ...(await readNetwork(client, prefix)) };
 }

@@ -1,6 +1,6 @@
 /** Collects events: those that members and agents record, and changes between two observations. */
-import { careRows } from "../ctl/inspect.ts";
-import type { MemberRow } from "../health/index.ts";
+import { careRows } from "#ctl/inspect";
+import type { MemberRow } from "#health-report";
 import type { FleetView, TimelineEvent } from "./api.ts";
 import type { Observation } from "./cluster-view.ts";
 

@@ -1,5 +1,5 @@
 /** The changes that `--allow-writes` permits. Each fails if what the user saw has changed since. */
-import { type Client, compare, type Compare, op, type Op } from "../client/index.ts";
+import { type Client, compare, type Compare, op, type Op } from "#client";
 import { type Fields, Refusal } from "./request.ts";
 
 export async function putKey(client: Client, fields: Fields): Promise<void> {

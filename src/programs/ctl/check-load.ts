@@ -1,10 +1,10 @@
 /** Shared by `check perf` and `check datascale`: load sizes, connections, keys and cleanup. */
 import { randomBytes } from "node:crypto";
-import type { Client } from "../client/index.ts";
-import { CliError, Exit, type Flags, switchFlag, textFlag } from "../cli/index.ts";
+import type { Client } from "#client";
+import { CliError, Exit, type Flags, switchFlag, textFlag } from "#cli";
 import type { Context } from "./context.ts";
-import { openClient } from "../cli/connection/open-client.ts";
-import { quote } from "../base/index.ts";
+import { openClient } from "#cli/open-client";
+import { quote } from "#base";
 
 export const LOAD_FLAGS = [
   textFlag("load", "s", "size of the load: s, m, l or xl", ["s", "m", "l", "xl"]),

@@ -1,5 +1,5 @@
 /** The command-line kit's declarations, bound to ctl's context. */
-import type { Command as KitCommand, Entry as KitEntry } from "../cli/index.ts";
+import type { Command as KitCommand, Entry as KitEntry } from "#cli";
 import type { Context } from "./context.ts";
 
 export type Command = KitCommand<Context>;

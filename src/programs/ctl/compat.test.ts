@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readCompat } from "./compat.ts";
-import type { CliIo } from "../cli/index.ts";
+import type { CliIo } from "#cli";
 
 function read(line: string, env: Record<string, string> = {}): string {
   const io = { env, stderr: () => undefined } as unknown as CliIo;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { processIo } from "../cli/index.ts";
+import { processIo } from "#cli";
 import { CTL } from "./registry.ts";
 import { runCtl } from "./run.ts";
 

@@ -1,7 +1,7 @@
 /** What a running command works with: settings, the client, and where to write. */
-import type { Client } from "../client/index.ts";
+import type { Client } from "#client";
 import { NEWEST_MINOR } from "./compat.ts";
-import { CliError, type CliIo, Exit, type Flags, type Program } from "../cli/index.ts";
+import { CliError, type CliIo, Exit, type Flags, type Program } from "#cli";
 import { envNameOf, FORMATS, GLOBAL_FLAGS, readEnvironment } from "./globals.ts";
 
 export type Format = (typeof FORMATS)[number] | "pretty";
@@ -112,7 +112,7 @@ export class Context {
     this.settle();
     // Reject an unknown format before anything is sent, as etcdctl does.
     void this.format;
-    const { openClient } = await import("../cli/connection/open-client.ts");
+    const { openClient } = await import("#cli/open-client");
     return await openClient(this.flags, this.io);
   }
 

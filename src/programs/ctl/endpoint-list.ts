@@ -1,5 +1,5 @@
 /** The endpoints for commands that contact each member separately. */
-import { CliError, type Flags, switchFlag } from "../cli/index.ts";
+import { CliError, type Flags, switchFlag } from "#cli";
 import type { Context } from "./context.ts";
 
 export const CLUSTER_FLAG = switchFlag(

@@ -12,7 +12,7 @@ import {
   type FlagSpec,
   switchFlag,
   textFlag,
-} from "../cli/index.ts";
+} from "#cli";
 import { goJson } from "./print/json.ts";
 
 export const FORMATS = ["fields", "json", "protobuf", "simple", "table"] as const;

@@ -1,6 +1,6 @@
 /** One HTTP/1.1 request, a GET by default, with a time limit and Go's error messages. */
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
-import type { TlsOptions } from "../client/index.ts";
+import type { TlsOptions } from "#client";
 
 /** The default response limit. A member's status pages are far smaller. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;

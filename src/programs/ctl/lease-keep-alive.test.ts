@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Client, KeepAliveOptions } from "../client/index.ts";
+import type { Client, KeepAliveOptions } from "#client";
 import { Context } from "./context.ts";
-import { type CliIo, Flags, parseFlags } from "../cli/index.ts";
+import { type CliIo, Flags, parseFlags } from "#cli";
 import { GLOBAL_FLAGS } from "./globals.ts";
 import { leaseKeepAlive } from "./commands/lease.ts";
 import { CTL } from "./registry.ts";

@@ -1,5 +1,5 @@
 /** Peer URLs as they are typed, checked as etcd's client checks them before it sends them. */
-import { CliError } from "../cli/index.ts";
+import { CliError } from "#cli";
 
 /** Throws CliError with etcd's messages. */
 export function peerUrlList(text: string): string[] {

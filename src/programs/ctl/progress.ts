@@ -2,8 +2,8 @@
  * A progress line, redrawn in place on a terminal and erased at the end. Without a terminal nothing
  * is written, so that scripts see only results.
  */
-import { humanBytes } from "../base/index.ts";
-import type { CliIo } from "../cli/index.ts";
+import { humanBytes } from "#base";
+import type { CliIo } from "#cli";
 
 /** The minimum interval between redraws. */
 const DRAW_MS = 100;

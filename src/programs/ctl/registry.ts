@@ -2,7 +2,7 @@
  * Every command's name and summary. Its code is loaded when it runs. To add a command, export a
  * Command from a file in commands/ and add a row here.
  */
-import { completionCommands, type Program } from "../cli/index.ts";
+import { completionCommands, type Program } from "#cli";
 import { type Command, type Entry, type Group, GROUPS } from "./command.ts";
 import type { Context } from "./context.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type CliIo, Flags, parseFlags } from "../cli/index.ts";
+import { type CliIo, Flags, parseFlags } from "#cli";
 import { GLOBAL_FLAGS } from "./globals.ts";
 import { COMMANDS, COMMANDS_V2 } from "./registry.ts";
 import { runCtl } from "./run.ts";

@@ -8,8 +8,8 @@ import {
   groupHelp,
   resolveCommand,
   UnknownCommandError,
-} from "../cli/index.ts";
-import { errors } from "../errors/index.ts";
+} from "#cli";
+import { errors } from "#errors";
 import { readCompat } from "./compat.ts";
 import { Context } from "./context.ts";
 import { COMMANDS_V2, CTL } from "./registry.ts";

@@ -1,7 +1,7 @@
 /** `holdfast dev`: a cluster of child processes on this machine, until it is told to stop. */
 import { rmSync } from "node:fs";
 import { createServer } from "node:net";
-import { processIo } from "../cli/index.ts";
+import { processIo } from "#cli";
 import { ChildMember } from "./child-member.ts";
 import { startDevConsole } from "./dev-console.ts";
 import { KEYS_HELP, KeyReader, type Command } from "./keys.ts";
@@ -9,7 +9,7 @@ import { type MemberStatus, StatusClient } from "./member-status.ts";
 import { readDevOptions } from "./options.ts";
 import { keepPlan, makePlan, type Plan, PlanError } from "./plan.ts";
 import { leaderOf, type Row, Screen } from "./screen.ts";
-import type { FleetStatus } from "../agent/index.ts";
+import type { FleetStatus } from "#fleet";
 import { askFleet, isSettled, newDecisions } from "./fleet-status.ts";
 
 const POLL_PERIOD_MS = 500;

@@ -1,6 +1,6 @@
 /** The console of `holdfast dev`, which runs in its process. */
-import { connect } from "../client/index.ts";
-import { type RunningConsole, startConsole } from "../console/index.ts";
+import { connect } from "#client";
+import { type RunningConsole, startConsole } from "#console";
 import type { Plan } from "./plan.ts";
 
 const DEFAULT_BASE_PORT = 2379;

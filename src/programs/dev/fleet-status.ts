@@ -1,5 +1,5 @@
 /** What `holdfast dev --hosts` reads from its agents. */
-import type { FleetStatus } from "../agent/index.ts";
+import type { FleetStatus } from "#fleet";
 
 const ANSWER_MS_MAX = 800;
 

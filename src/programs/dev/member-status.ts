@@ -1,6 +1,6 @@
 /** Fetches a member's status with the gRPC call Maintenance.Status. */
 import { type ClientHttp2Session, connect, constants } from "node:http2";
-import { decodeMessage, StatusResponseSchema } from "../wire/index.ts";
+import { decodeMessage, StatusResponseSchema } from "#wire";
 
 export interface MemberStatus {
   readonly id: bigint;

@@ -1,12 +1,5 @@
 /** The command line of `holdfast dev`. */
-import {
-  type CliOutput,
-  FlagError,
-  type Flags,
-  pathFlag,
-  runCommand,
-  textFlag,
-} from "../cli/index.ts";
+import { type CliOutput, FlagError, type Flags, pathFlag, runCommand, textFlag } from "#cli";
 
 export interface DevOptions {
   /** Defaults to the number stored in the data directory, or 3. */

@@ -1,5 +1,5 @@
 /** What `holdfast dev` shows: a table that is redrawn on a terminal, lines of events elsewhere. */
-import { columns } from "../cli/index.ts";
+import { columns } from "#cli";
 import type { ChildState } from "./child-member.ts";
 import type { MemberStatus } from "./member-status.ts";
 

@@ -5,9 +5,9 @@
 import { chmodSync, existsSync, rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
-import type { DisasterCheck } from "../agent/index.ts";
-import { errorText } from "../base/index.ts";
-import { withSocketPath } from "../host/index.ts";
+import type { DisasterCheck } from "#fleet";
+import { errorText } from "#base";
+import { withSocketPath } from "#host";
 
 /** The agent's default --data-dir. */
 export const AGENT_DATA_DIRECTORY = "/var/lib/holdfast";

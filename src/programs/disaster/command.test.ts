@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { hostDisk, lockDirectory } from "../host/index.ts";
+import { hostDisk, lockDirectory } from "#host";
 import { runDisaster } from "./command.ts";
-import { makeMember, temporary } from "./fixture.test.ts";
+import { makeMember, temporary } from "../../../test/fixtures/disaster.ts";
 import { readSurvivor } from "./survivor.ts";
 
 async function disaster(...args: string[]) {

@@ -4,7 +4,7 @@
  * and holds the directory locks while it works.
  */
 import { resolve } from "node:path";
-import { userLines } from "../base/index.ts";
+import { userLines } from "#base";
 import {
   CliExit,
   type CliOutput,
@@ -16,8 +16,8 @@ import {
   type Program,
   runProgram,
   switchFlag,
-} from "../cli/index.ts";
-import { type DirectoryLock, explainFileError, hostDisk } from "../host/index.ts";
+} from "#cli";
+import { type DirectoryLock, explainFileError, hostDisk } from "#host";
 import { compareHashes } from "./compare-hashes.ts";
 import { finishRecovery, recover } from "./recover.ts";
 import { quote, rejoinText } from "./rejoin.ts";

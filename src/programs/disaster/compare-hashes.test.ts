@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { emptyPutRequest, type RaftOperation } from "../wire/index.ts";
+import { emptyPutRequest, type RaftOperation } from "#wire";
 import { compareHashes, hashAt } from "./compare-hashes.ts";
-import { makeMember, temporary } from "./fixture.test.ts";
+import { makeMember, temporary } from "../../../test/fixtures/disaster.ts";
 import { readSurvivor, type Survivor } from "./survivor.ts";
 
 function put(value: string): RaftOperation {

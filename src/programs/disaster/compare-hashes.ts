@@ -1,6 +1,6 @@
 /** Checks that the survivors have the same data at the highest revision that they all have. */
-import { type Backend, openStoreReadOnly } from "../backend/index.ts";
-import { hashRows } from "../mvcc/index.ts";
+import { type Backend, openStoreReadOnly } from "#backend";
+import { hashRows } from "#mvcc";
 import { type Survivor, turn } from "./survivor.ts";
 import { accusedIn, type HashDisagreement, isIntact } from "./verdict.ts";
 

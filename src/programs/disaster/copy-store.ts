@@ -4,9 +4,9 @@
  */
 import { constants, copyFileSync, mkdirSync, readdirSync, statfsSync, statSync } from "node:fs";
 import { chmod } from "node:fs/promises";
-import { newestSequence, storeFileOf } from "../backend/index.ts";
-import { failureOf, hostDisk } from "../host/index.ts";
-import type { OpenFile } from "../io/index.ts";
+import { newestSequence, storeFileOf } from "#backend";
+import { failureOf, hostDisk } from "#host";
+import type { OpenFile } from "#io";
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 const MODE = 0o600;

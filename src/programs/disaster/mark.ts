@@ -3,8 +3,8 @@
  * where its data is kept. It is valid until the next entry is applied, so that running the recovery
  * twice performs it only once.
  */
-import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "../apply/index.ts";
-import type { Backend } from "../backend/index.ts";
+import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "#apply";
+import type { Backend } from "#backend";
 
 const KEY = Buffer.from("disaster", "latin1");
 

@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
 import { chownSync, cpSync, existsSync, readdirSync, renameSync, statSync } from "node:fs";
 import { test } from "node:test";
+import { openDataDirectory, pathsOf, REJOIN_NOTE, resumeRejoin, writeRejoin } from "#datadir";
+import { hostDisk } from "#host";
+import type { Disk } from "#io";
 import {
-  openDataDirectory,
-  pathsOf,
-  REJOIN_NOTE,
-  resumeRejoin,
-  writeRejoin,
-} from "../datadir/index.ts";
-import { hostDisk } from "../host/index.ts";
-import type { Disk } from "../io/index.ts";
-import { makeMember, type MemberOptions, recordsOf, temporary } from "./fixture.test.ts";
+  makeMember,
+  type MemberOptions,
+  recordsOf,
+  temporary,
+} from "../../../test/fixtures/disaster.ts";
 import { finishRecovery, recover, REVISION_BUMP } from "./recover.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, judge } from "./verdict.ts";

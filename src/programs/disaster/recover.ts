@@ -16,20 +16,20 @@
  */
 import { readFileSync } from "node:fs";
 import { dirname, relative } from "node:path";
-import { recordAfterDisaster } from "../agent/index.ts";
+import { recordAfterDisaster } from "#fleet";
 import {
   CLUSTER_INCARNATION,
   encodeConfStateRow,
   encodeMemberRecord,
   META_CONF_STATE,
-} from "../apply/index.ts";
+} from "#apply";
 import {
   type Backend,
   CLUSTER_FLEET,
   META_DIGEST,
   openLmdbBackend,
   openStoreReadOnly,
-} from "../backend/index.ts";
+} from "#backend";
 import {
   bumpRevision,
   copyCompat,
@@ -44,18 +44,12 @@ import {
   RECOVERY_READY,
   REJOIN_NOTE,
   Replay,
-} from "../datadir/index.ts";
-import {
-  giveOwner,
-  isMountPoint,
-  systemClock,
-  systemDigests,
-  systemEntropy,
-} from "../host/index.ts";
-import { CHECKPOINT_KEY } from "../mvcc/index.ts";
-import type { Disk } from "../io/index.ts";
-import { createWal, readWal, SEGMENT_BYTES } from "../wal/index.ts";
-import { emptyConfState, encodeStateDigest } from "../wire/index.ts";
+} from "#datadir";
+import { giveOwner, isMountPoint, systemClock, systemDigests, systemEntropy } from "#host";
+import { CHECKPOINT_KEY } from "#mvcc";
+import type { Disk } from "#io";
+import { createWal, readWal, SEGMENT_BYTES } from "#wal";
+import { emptyConfState, encodeStateDigest } from "#wire";
 import { copyStore } from "./copy-store.ts";
 import { putMark } from "./mark.ts";
 import { type Place, turn } from "./survivor.ts";

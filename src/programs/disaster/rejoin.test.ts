@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MemberRecord } from "../apply/index.ts";
+import type { MemberRecord } from "#apply";
 import { quote, rejoinText } from "./rejoin.ts";
 
 function member(id: bigint, name = `m${id}`): MemberRecord {

@@ -3,7 +3,7 @@
  * cluster's names and URLs. No I/O.
  */
 import { isIP } from "node:net";
-import type { MemberRecord } from "../apply/index.ts";
+import type { MemberRecord } from "#apply";
 import { nameOf } from "./verdict.ts";
 
 export interface RejoinFacts {

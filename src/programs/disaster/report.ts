@@ -1,6 +1,6 @@
 /** Formats the reports of `holdfast disaster` for the operator. No I/O. */
-import { quorumSize } from "../base/index.ts";
-import { formatId } from "../datadir/index.ts";
+import { quorumSize } from "#base";
+import { formatId } from "#datadir";
 import type { Survivor } from "./survivor.ts";
 import { type IntactSurvivor, isIntact, nameOf, type Verdict } from "./verdict.ts";
 

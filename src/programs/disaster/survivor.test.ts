@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { bootEpochPaths, pathsOf, writeWatermarks, writeBootEpoch } from "../datadir/index.ts";
-import { hostDisk, lockDirectory } from "../host/index.ts";
-import { AlarmAction, AlarmType, type RaftOperation } from "../wire/index.ts";
-import { CLUSTER_ID, makeMember, temporary } from "./fixture.test.ts";
+import { bootEpochPaths, pathsOf, writeWatermarks, writeBootEpoch } from "#datadir";
+import { hostDisk, lockDirectory } from "#host";
+import { AlarmAction, AlarmType, type RaftOperation } from "#wire";
+import { CLUSTER_ID, makeMember, temporary } from "../../../test/fixtures/disaster.ts";
 import { inspectSurvivor, type Survivor } from "./survivor.ts";
 
 function inspect(directory: string, walDirectory?: string): Promise<Survivor> {

@@ -5,9 +5,9 @@
  * verdict.ts compares the results of several directories.
  */
 import { statSync } from "node:fs";
-import { openAlarms } from "../alarm/index.ts";
-import { CLUSTER_INCARNATION, decodeMemberRecord, type MemberRecord } from "../apply/index.ts";
-import { type AppliedPoint, type Backend, openStoreReadOnly } from "../backend/index.ts";
+import { openAlarms } from "#alarm";
+import { CLUSTER_INCARNATION, decodeMemberRecord, type MemberRecord } from "#apply";
+import { type AppliedPoint, type Backend, openStoreReadOnly } from "#backend";
 import {
   changeMembers,
   type DataDirectory,
@@ -18,7 +18,7 @@ import {
   RECOVERY_READY,
   REJOIN_NOTE,
   requestOf,
-} from "../datadir/index.ts";
+} from "#datadir";
 import {
   DirectoryInUse,
   type DirectoryLock,
@@ -27,10 +27,10 @@ import {
   hostDisk,
   lockMemberDirectories,
   systemTimers,
-} from "../host/index.ts";
-import { openStore } from "../mvcc/index.ts";
-import { listSegments, readWal, walExists, WalReader } from "../wal/index.ts";
-import { AlarmAction, type AlarmRequest, AlarmType, type Entry } from "../wire/index.ts";
+} from "#host";
+import { openStore } from "#mvcc";
+import { listSegments, readWal, walExists, WalReader } from "#wal";
+import { AlarmAction, type AlarmRequest, AlarmType, type Entry } from "#wire";
 import { readMark, type RecoveryMark } from "./mark.ts";
 
 export interface Place {

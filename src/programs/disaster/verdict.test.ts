@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MemberRecord } from "../apply/index.ts";
+import type { MemberRecord } from "#apply";
 import { verdictText } from "./report.ts";
 import type { Survivor } from "./survivor.ts";
 import { judge, type Missing, type Verdict } from "./verdict.ts";

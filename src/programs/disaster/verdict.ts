@@ -8,9 +8,9 @@
  * An acknowledged write is on a majority of the voters. So if fewer than a majority are lost, some
  * survivor has it, and the most advanced survivor has all such writes.
  */
-import type { MemberRecord } from "../apply/index.ts";
-import { quorumSize } from "../base/index.ts";
-import { formatId } from "../datadir/index.ts";
+import type { MemberRecord } from "#apply";
+import { quorumSize } from "#base";
+import { formatId } from "#datadir";
 import type { LogFacts, StoreFacts, Survivor } from "./survivor.ts";
 
 export interface IntactSurvivor extends Survivor {

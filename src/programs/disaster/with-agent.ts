@@ -1,5 +1,5 @@
 /** `holdfast disaster` on a host whose agent is running: the command's side and the agent's. */
-import { hostDisk } from "../host/index.ts";
+import { hostDisk } from "#host";
 import { askAgent } from "./agent-socket.ts";
 import { recover } from "./recover.ts";
 import { recoveredText } from "./report.ts";

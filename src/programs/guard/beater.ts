@@ -9,8 +9,8 @@ import {
   parseBeat,
   rangesOf,
   registryKeys,
-} from "../client/guard/index.ts";
-import { ClientError, compare, op, type TxnParts } from "../client/index.ts";
+} from "#client/guard";
+import { ClientError, compare, op, type TxnParts } from "#client";
 import { sleepUntil } from "./sleep.ts";
 
 /** A standby takes over after this many periods without a beat. */

@@ -1,8 +1,8 @@
 /** How the command receives its configuration: environment variables and a JSON file. */
 import { isUtf8 } from "node:buffer";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
-import type { Permit } from "../client/guard/index.ts";
-import type { Clock } from "../io/index.ts";
+import type { Permit } from "#client/guard";
+import type { Clock } from "#io";
 
 const PREFIX = "HOLDFAST_GUARD_";
 /** Linux limits one variable to 128 KiB, and all of them to a quarter of the stack. */

@@ -1,5 +1,5 @@
 /** The signals that stop a command, and when each is sent. */
-import type { Clock, Timer, Timers } from "../io/index.ts";
+import type { Clock, Timer, Timers } from "#io";
 
 export interface LadderStep {
   readonly signal: NodeJS.Signals;

@@ -1,8 +1,8 @@
 /** A guard's Prometheus metrics. */
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
-import type { Clock } from "../io/index.ts";
-import { counter, exposition, gauge, type Metric } from "../monitoring/exposition.ts";
+import type { Clock } from "#io";
+import { counter, exposition, gauge, type Metric } from "#prometheus";
 import type { StopReason, Supervisor, SupervisorOptions } from "./supervisor.ts";
 
 const CONNECTIONS_MAX = 16;

@@ -1,4 +1,4 @@
-import { type CliIo, runProgram } from "../cli/index.ts";
+import { type CliIo, runProgram } from "#cli";
 import { GuardExit } from "./supervisor.ts";
 
 const NAME = "holdfast guard";

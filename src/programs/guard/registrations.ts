@@ -9,8 +9,8 @@ import {
   REGISTRY_PREFIX_DEFAULT,
   registryKeys,
   settledMsOf,
-} from "../client/guard/index.ts";
-import { type CallOptions, type Op, op, type ResponseHeader } from "../client/index.ts";
+} from "#client/guard";
+import { type CallOptions, type Op, op, type ResponseHeader } from "#client";
 
 export interface RegisteredGuard {
   /** The guard's lease in hexadecimal. */

@@ -1,4 +1,4 @@
-import type { GuardRuntime } from "../client/guard/index.ts";
+import type { GuardRuntime } from "#client/guard";
 
 /** Never returns early by the clock, as a timer may. Returns at once when `signal` is aborted. */
 export async function sleepUntil(

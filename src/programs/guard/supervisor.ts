@@ -1,5 +1,5 @@
 /** Decides when `holdfast guard run` starts, signals and stops its command. It does no I/O. */
-import { assert } from "../base/index.ts";
+import { assert } from "#base";
 import {
   type Denial,
   GuardMonitor,
@@ -11,7 +11,7 @@ import {
   type Permit,
   sameValues,
   type Verdict,
-} from "../client/guard/index.ts";
+} from "#client/guard";
 import type { SignalEffect } from "./signal-rules.ts";
 
 /** As in sysexits.h, where one fits. */

@@ -8,9 +8,9 @@ import {
   registryKeys,
   SeenHistory,
   type Settled,
-} from "../client/guard/index.ts";
-import { type CallOptions, ClientError, compare, op, type TxnResponse } from "../client/index.ts";
-import { Code } from "../errors/index.ts";
+} from "#client/guard";
+import { type CallOptions, ClientError, compare, op, type TxnResponse } from "#client";
+import { Code } from "#errors";
 import {
   isBehind,
   readRegistry,

@@ -1,4 +1,4 @@
-import type { Logger } from "../io/index.ts";
+import type { Logger } from "#io";
 import { isValue, type Settings } from "./config/command-line.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { FLAG_BY_NAME } from "./config/flag-table.ts";

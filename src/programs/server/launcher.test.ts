@@ -14,7 +14,7 @@ import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
-const LAUNCHER = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "bin", "holdfast");
+const LAUNCHER = fileURLToPath(new URL("../../../bin/holdfast", import.meta.url));
 const PROGRAM = "console.log(process.pid, process.argv.slice(2).join('|'), process.cwd());\n";
 
 /** Creates a package with the real launcher and a stub program that prints how it was called. */

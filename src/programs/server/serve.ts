@@ -4,9 +4,9 @@
  * that cannot be parsed prints the usage and exits with 2.
  */
 import { readFileSync } from "node:fs";
-import { errorText, userText } from "../base/index.ts";
-import { failureOf, type HostLogger, openLog, systemTimers } from "../host/index.ts";
-import type { Logger } from "../io/index.ts";
+import { errorText, userText } from "#base";
+import { failureOf, type HostLogger, openLog, systemTimers } from "#host";
+import type { Logger } from "#io";
 import { readCommandLine, readEnvironment, type Settings } from "./config/command-line.ts";
 import { ConfigError, UsageError } from "./config/config-error.ts";
 import type { ServerConfig } from "./config/config.ts";
@@ -17,7 +17,7 @@ import { keepWatchdogQuiet, notifySystemd } from "./process/notify-systemd.ts";
 import { letThreadsLimitTheirHeaps, tuneRuntime } from "./process/runtime-flags.ts";
 import { resolveConfig } from "./config/server-config.ts";
 import type { RunningMember } from "./startup/start-member.ts";
-import { print, STDERR, STDOUT } from "./process/print.ts";
+import { print, STDERR, STDOUT } from "#host/print";
 import { endAtSignal, ignoreUserSignals, stopAtSignal } from "./process/stop-signals.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "./config/versions.ts";
 import { AGENT_FLAGS } from "./config/flags/agent.ts";

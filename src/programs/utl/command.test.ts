@@ -15,11 +15,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { constants, gzipSync, zstdCompressSync } from "node:zlib";
-import { imageOfView, MemoryBackend, openLmdbBackend } from "../backend/index.ts";
-import { formatId, settleCompat } from "../datadir/index.ts";
-import { hostDisk } from "../host/index.ts";
-import { readWal } from "../wal/index.ts";
-import { AlarmType, encodeAlarmMember, marshal, marshalKeyValue } from "../wire/index.ts";
+import { imageOfView, MemoryBackend, openLmdbBackend } from "#backend";
+import { formatId, settleCompat } from "#datadir";
+import { hostDisk } from "#host";
+import { readWal } from "#wal";
+import { AlarmType, encodeAlarmMember, marshal, marshalKeyValue } from "#wire";
 import { runUtl } from "./registry.ts";
 
 async function utl(...args: string[]) {

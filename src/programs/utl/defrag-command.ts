@@ -1,6 +1,6 @@
 /** `defrag`: rewrites the store of a stopped member without its free pages (UT-01). */
-import { CliError, type CliOutput } from "../cli/index.ts";
-import { explainFileError } from "../host/index.ts";
+import { CliError, type CliOutput } from "#cli";
+import { explainFileError } from "#host";
 import { lineWriter } from "./log-lines.ts";
 import { withStore } from "./offline.ts";
 import type { UtlCommand } from "./types.ts";

@@ -1,6 +1,6 @@
 /** `export-to-etcd`: converts a stopped member's data directory into etcd's format. */
-import { openLmdbBackend, openStoreReadOnly } from "../backend/index.ts";
-import { CliError, type CliOutput, pathFlag } from "../cli/index.ts";
+import { openLmdbBackend, openStoreReadOnly } from "#backend";
+import { CliError, type CliOutput, pathFlag } from "#cli";
 import {
   type ConversionPlace,
   exportEtcd,
@@ -8,14 +8,8 @@ import {
   isEtcdDirectory,
   pathsOf,
   resumeConversion,
-} from "../datadir/index.ts";
-import {
-  giveOwner,
-  hostDisk,
-  lockMemberDirectories,
-  systemClock,
-  systemTimers,
-} from "../host/index.ts";
+} from "#datadir";
+import { giveOwner, hostDisk, lockMemberDirectories, systemClock, systemTimers } from "#host";
 import type { UtlCommand } from "./types.ts";
 import { DATA_DIR_FLAG } from "./values.ts";
 

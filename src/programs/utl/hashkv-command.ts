@@ -3,11 +3,11 @@
  * the data directory of a stopped member.
  */
 import { statSync } from "node:fs";
-import { readMeta } from "../backup/index.ts";
-import { hostDisk, systemDigests } from "../host/index.ts";
-import { type HashOutcome, hashRows, openStore } from "../mvcc/index.ts";
-import { BboltFile, verifySnapshotFile } from "../snapshot/index.ts";
-import { Exit, CliError, type CliOutput } from "../cli/index.ts";
+import { readMeta } from "#backup";
+import { hostDisk, systemDigests } from "#host";
+import { type HashOutcome, hashRows, openStore } from "#mvcc";
+import { BboltFile, verifySnapshotFile } from "#snapshot";
+import { Exit, CliError, type CliOutput } from "#cli";
 import { withStore } from "./offline.ts";
 import { type Field, printerOf } from "./print.ts";
 import type { UtlCommand } from "./types.ts";

@@ -1,6 +1,6 @@
 /** Checks the restored member against `--initial-cluster`, with etcd's error texts. */
-import { CliError, formatInitialCluster } from "../cli/index.ts";
-import type { RestoreMember } from "../datadir/index.ts";
+import { CliError, formatInitialCluster } from "#cli";
+import type { RestoreMember } from "#datadir";
 
 /** Throws CliError unless `name` is a member with exactly the advertised URLs. */
 export function checkMembers(

@@ -1,6 +1,6 @@
 /** Lines of JSON on stderr, as etcd's logger writes them. */
-import { systemClock } from "../host/index.ts";
-import type { CliOutput } from "../cli/index.ts";
+import { systemClock } from "#host";
+import type { CliOutput } from "#cli";
 
 export type LogLine = (msg: string, fields: Record<string, unknown>) => void;
 

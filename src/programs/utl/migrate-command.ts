@@ -3,7 +3,7 @@
  * the same for every etcd version, and its storage version is the cluster version, which must not
  * be changed on one member alone. So this only checks the version and says how to change it.
  */
-import { Exit, CliError, type CliOutput, switchFlag, textFlag } from "../cli/index.ts";
+import { Exit, CliError, type CliOutput, switchFlag, textFlag } from "#cli";
 import { lineWriter } from "./log-lines.ts";
 import { withStore } from "./offline.ts";
 import type { UtlCommand } from "./types.ts";

@@ -1,6 +1,6 @@
 /** Opens the store of a stopped member, holding its directory lock. */
-import { type Backend, openLmdbBackend, openStoreReadOnly } from "../backend/index.ts";
-import { type DataDirectory, findDataDirectory } from "../datadir/index.ts";
+import { type Backend, openLmdbBackend, openStoreReadOnly } from "#backend";
+import { type DataDirectory, findDataDirectory } from "#datadir";
 import {
   DirectoryInUse,
   type DirectoryLock,
@@ -8,8 +8,8 @@ import {
   hostDisk,
   lockDirectory,
   systemClock,
-} from "../host/index.ts";
-import { CliError, type CliOutput } from "../cli/index.ts";
+} from "#host";
+import { CliError, type CliOutput } from "#cli";
 
 const POLL_MS = 100;
 const NOTICE_AFTER_MS = 1_000;

@@ -1,5 +1,5 @@
 /** Prints one result in etcdutl's output formats (UT-00). */
-import { CliError, table } from "../cli/index.ts";
+import { CliError, table } from "#cli";
 
 /** The exit code for an output format that is not supported. */
 const BAD_FORMAT_EXIT = 3;

@@ -10,7 +10,7 @@ import {
   Exit,
   runProgram,
   textFlag,
-} from "../cli/index.ts";
+} from "#cli";
 import { BBOLT_COMMANDS } from "./bbolt/registry.ts";
 import type { UtlCommand, UtlEntry } from "./types.ts";
 
@@ -107,6 +107,6 @@ async function rethrowExplained(error: NodeJS.ErrnoException): Promise<never> {
   if (code === "ENOENT" && syscall !== "mkdir" && path !== undefined) {
     throw new CliError(`${syscall ?? "open"} ${path}: no such file or directory`);
   }
-  const { explainFileError } = await import("../host/index.ts");
+  const { explainFileError } = await import("#host");
   throw explainFileError(error);
 }

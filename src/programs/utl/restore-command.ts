@@ -1,6 +1,6 @@
 /** `snapshot restore`: creates the data directory of a member of a new cluster (UT-03, UT-04). */
-import { openLmdbBackend } from "../backend/index.ts";
-import { restoreBackups } from "../backup/index.ts";
+import { openLmdbBackend } from "#backend";
+import { restoreBackups } from "#backup";
 import {
   CliError,
   Exit,
@@ -10,10 +10,10 @@ import {
   pathFlag,
   switchFlag,
   textFlag,
-} from "../cli/index.ts";
-import { formatId, pathsOf, type RestoredMember, restoreSnapshot } from "../datadir/index.ts";
-import { hostDisk, systemClock, systemDigests, systemTimers } from "../host/index.ts";
-import { checksumIn } from "../snapshot/index.ts";
+} from "#cli";
+import { formatId, pathsOf, type RestoredMember, restoreSnapshot } from "#datadir";
+import { hostDisk, systemClock, systemDigests, systemTimers } from "#host";
+import { checksumIn } from "#snapshot";
 import { BACKUP_FLAGS, type BackupTarget, readTarget } from "./backup-target.ts";
 import { checkMembers } from "./initial-cluster.ts";
 import { type LogLine, lineWriter } from "./log-lines.ts";

@@ -3,11 +3,11 @@ import { createReadStream, createWriteStream, statSync, type WriteStream } from 
 import { writeFile } from "node:fs/promises";
 import { pipeline } from "node:stream/promises";
 import { createGunzip, createZstdDecompress } from "node:zlib";
-import { hasBackups } from "../backup/index.ts";
-import { CliError } from "../cli/index.ts";
-import { RESTORE_SCRATCH } from "../datadir/index.ts";
-import { hostDisk } from "../host/index.ts";
-import { otherFormatOf, SnapshotCorrupt } from "../snapshot/index.ts";
+import { hasBackups } from "#backup";
+import { CliError } from "#cli";
+import { RESTORE_SCRATCH } from "#datadir";
+import { hostDisk } from "#host";
+import { otherFormatOf, SnapshotCorrupt } from "#snapshot";
 import { zstdFrames } from "./zstd-frames.ts";
 
 type Decompress = (from: string, to: string) => Promise<void>;

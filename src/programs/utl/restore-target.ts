@@ -1,7 +1,7 @@
 /** The directories that a restore fills: checked, locked, and handed to the service's user. */
 import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { checkRestorePlace } from "../datadir/index.ts";
+import { checkRestorePlace } from "#datadir";
 import {
   explainFileError,
   giveOwner,
@@ -10,7 +10,7 @@ import {
   lockMemberDirectories,
   makeMemberDirectories,
   type MemberDirectories,
-} from "../host/index.ts";
+} from "#host";
 
 /** Runs `restore` while no member can start there. A failure leaves no new directory behind. */
 export async function withRestoreTarget<T>(

@@ -1,13 +1,8 @@
 /** `snapshot status`: what is in a snapshot file (UT-02). */
-import { humanBytes } from "../base/index.ts";
-import { hostDisk, systemDigests } from "../host/index.ts";
-import {
-  BboltFile,
-  type SnapshotStatus,
-  snapshotStatus,
-  verifySnapshotFile,
-} from "../snapshot/index.ts";
-import { Exit, CliError, type CliOutput } from "../cli/index.ts";
+import { humanBytes } from "#base";
+import { hostDisk, systemDigests } from "#host";
+import { BboltFile, type SnapshotStatus, snapshotStatus, verifySnapshotFile } from "#snapshot";
+import { Exit, CliError, type CliOutput } from "#cli";
 import { type Field, printerOf } from "./print.ts";
 import { refuseDirectory } from "./restore-input.ts";
 import type { UtlCommand } from "./types.ts";

@@ -4,10 +4,10 @@ import { chownSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { imageOfView, openLmdbBackend } from "../backend/index.ts";
-import { openDataDirectory } from "../datadir/index.ts";
-import { hostDisk, lockDirectory } from "../host/index.ts";
-import { openStore } from "../mvcc/index.ts";
+import { imageOfView, openLmdbBackend } from "#backend";
+import { openDataDirectory } from "#datadir";
+import { hostDisk, lockDirectory } from "#host";
+import { openStore } from "#mvcc";
 import { runUtl } from "./registry.ts";
 
 async function utl(...args: string[]) {

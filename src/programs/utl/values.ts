@@ -1,5 +1,5 @@
 /** Flag types that cli/ does not provide. Each reader throws FlagError for an invalid value. */
-import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "../cli/index.ts";
+import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
 
 export const DATA_DIR_FLAG: FlagSpec = {
   ...pathFlag("data-dir", "", "data directory of a stopped member"),

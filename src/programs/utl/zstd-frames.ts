@@ -2,7 +2,7 @@
  * Finds the frames of a zstd file (RFC 8878 section 3.1). Node.js decompresses only one frame, and
  * pzstd and concatenated files have many.
  */
-import type { OpenFile } from "../io/index.ts";
+import type { OpenFile } from "#io";
 
 const FRAME_MAGIC = 0xfd2fb528;
 /** Without its last four bits, which may have any value. */

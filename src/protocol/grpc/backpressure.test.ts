@@ -1,8 +1,8 @@
 /** Backpressure: per-connection buffers are bounded, and slow readers pause their senders. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../errors/index.ts";
-import { PreparedHeaders } from "../http2/index.ts";
+import { Code } from "#errors";
+import { PreparedHeaders } from "#http2";
 import {
   literalBlock,
   type PairedConnection,
@@ -10,7 +10,7 @@ import {
   readFrames,
   settings,
   uint32,
-} from "../testing/index.ts";
+} from "#fakes";
 import { echo, World } from "./fixture.test.ts";
 import { GRPC_LIMITS_DEFAULT } from "./limits.ts";
 import type { Method, ServerStream } from "./types.ts";

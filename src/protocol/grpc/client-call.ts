@@ -1,6 +1,6 @@
 /** One call of a client, unary or streaming. */
-import { assert } from "../base/index.ts";
-import { Code } from "../errors/index.ts";
+import { assert } from "#base";
+import { Code } from "#errors";
 import {
   ErrorCode,
   type HeaderBlock,
@@ -8,7 +8,7 @@ import {
   type Http2Connection,
   type PreparedHeaders,
   type Stream,
-} from "../http2/index.ts";
+} from "#http2";
 import { type GrpcLimits, MESSAGE_PREFIX_BYTES } from "./limits.ts";
 import { type BufferBudget, compact, MessageReader } from "./message-reader.ts";
 import { ResponseHead } from "./response-head.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../errors/index.ts";
+import { Code } from "#errors";
 import { World, kept } from "./fixture.test.ts";
 import { CLIENT_WAITING_CALLS_MAX, GRPC_LIMITS_DEFAULT } from "./limits.ts";
 

@@ -1,5 +1,5 @@
 /** A gRPC client over an existing connection. Resolving, balancing and retries are in client/. */
-import { Code } from "../errors/index.ts";
+import { Code } from "#errors";
 import {
   type HeaderBlock,
   type HeaderList,
@@ -7,8 +7,8 @@ import {
   type Http2Events,
   PreparedHeaders,
   type Stream,
-} from "../http2/index.ts";
-import type { Clock, Connection, Timer, Timers } from "../io/index.ts";
+} from "#http2";
+import type { Clock, Connection, Timer, Timers } from "#io";
 import { ClientCall, type ClientHost, type UnaryDone } from "./client-call.ts";
 import { type ByteCounts, Driver } from "./driver.ts";
 import { FlushQueue } from "./flush-queue.ts";

@@ -2,8 +2,8 @@
  * Connects an Http2Connection to its socket, for servers and clients. Input is processed as it
  * arrives, output is flushed in batches, and backpressure is applied in both directions.
  */
-import type { Http2Connection } from "../http2/index.ts";
-import type { Clock, Connection, ConnectionEvents } from "../io/index.ts";
+import type { Http2Connection } from "#http2";
+import type { Clock, Connection, ConnectionEvents } from "#io";
 import type { Flushable, FlushQueue } from "./flush-queue.ts";
 import { CLOSE_GRACE_MS } from "./limits.ts";
 

@@ -1,8 +1,8 @@
 /** A server and a client of gRPC in one thread, for the tests of both. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Logger } from "../io/index.ts";
-import { connectionPair, ManualTime, type PairedConnection, rawFrame } from "../testing/index.ts";
+import type { Logger } from "#io";
+import { connectionPair, ManualTime, type PairedConnection, rawFrame } from "#fakes";
 import { type CallOptions, ClientGroup, type ClientOptions, type GrpcClient } from "./client.ts";
 import type { ClientCall } from "./client-call.ts";
 import { FlushQueue } from "./flush-queue.ts";

@@ -3,7 +3,7 @@
  * callback, such as a socket read or a batch of applied entries. The flush runs right after that
  * callback, because waiting for the next event-loop iteration would cost as much as the response.
  */
-import { afterCallback } from "../base/index.ts";
+import { afterCallback } from "#base";
 
 export interface Flushable {
   flush(): void;

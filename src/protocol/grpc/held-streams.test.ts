@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HTTP2_LIMITS_DEFAULT, PreparedHeaders } from "../http2/index.ts";
-import type { Logger } from "../io/index.ts";
-import { connectionPair, ManualTime, uint32 } from "../testing/index.ts";
+import { HTTP2_LIMITS_DEFAULT, PreparedHeaders } from "#http2";
+import type { Logger } from "#io";
+import { connectionPair, ManualTime, uint32 } from "#fakes";
 import { ClientGroup } from "./client.ts";
 import { FlushQueue } from "./flush-queue.ts";
 import { GrpcServer } from "./server.ts";

@@ -3,7 +3,7 @@
  * message get no more window until memory is freed. One stream is always allowed to continue, to
  * avoid deadlock.
  */
-import type { Http2Connection, Stream } from "../http2/index.ts";
+import type { Http2Connection, Stream } from "#http2";
 import type { Exchange } from "./exchange.ts";
 import type { BufferBudget } from "./message-reader.ts";
 

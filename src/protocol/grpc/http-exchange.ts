@@ -1,13 +1,6 @@
 /** A plain HTTP request over HTTP/2: /health, /version, /metrics, the JSON gateway, the v2 API. */
-import { ErrorCode, type HeaderBlock, type Http2Connection, type Stream } from "../http2/index.ts";
-import type {
-  HttpChannel,
-  HttpHandler,
-  HttpRequest,
-  HttpResponse,
-  Logger,
-  PeerInfo,
-} from "../io/index.ts";
+import { ErrorCode, type HeaderBlock, type Http2Connection, type Stream } from "#http2";
+import type { HttpChannel, HttpHandler, HttpRequest, HttpResponse, Logger, PeerInfo } from "#io";
 import type { Exchange } from "./exchange.ts";
 import { KEPT_MESSAGE_BYTES } from "./limits.ts";
 import { type BufferBudget, compact } from "./message-reader.ts";

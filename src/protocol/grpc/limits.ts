@@ -1,6 +1,6 @@
 /** Limits of the gRPC layer, each with what happens when it is reached. */
-import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX } from "../base/index.ts";
-import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from "../http2/index.ts";
+import { GRPC_OVERHEAD_BYTES, REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX } from "#base";
+import { HTTP2_LIMITS_DEFAULT, type Http2Limits } from "#http2";
 
 export interface GrpcLimits {
   /** Largest message received (FR-01). Beyond: RESOURCE_EXHAUSTED, before it is buffered. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../errors/index.ts";
+import { Code } from "#errors";
 import { LocalCall, wholeMessages } from "./local-call.ts";
 import { MethodStats } from "./method-stats.ts";
 import type { Method } from "./types.ts";

@@ -2,8 +2,8 @@
  * A call to a method's handler from inside the process, with the metadata and peer of a client.
  * The handler cannot tell it from a call over HTTP/2, so the same checks apply to both.
  */
-import { Code } from "../errors/index.ts";
-import type { PeerInfo } from "../io/index.ts";
+import { Code } from "#errors";
+import type { PeerInfo } from "#io";
 import { decodeBinary } from "./metadata.ts";
 import type { MethodStats } from "./method-stats.ts";
 import type { Method, ServerStream } from "./types.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { Code } from "../errors/index.ts";
+import { Prng } from "#base";
+import { Code } from "#errors";
 import { BufferBudget, compact, MessageReader } from "./message-reader.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2_000);

@@ -5,8 +5,8 @@
  * A message within one chunk is returned as a view of it. Otherwise it is assembled in a buffer
  * that grows as bytes arrive, so a large length prefix alone cannot force a large allocation.
  */
-import { errorText } from "../base/index.ts";
-import { Code } from "../errors/index.ts";
+import { errorText } from "#base";
+import { Code } from "#errors";
 import {
   BUDGET_LOW_SHARE,
   KEPT_CHUNK_RATIO,

@@ -2,8 +2,8 @@
  * The parsed headers of a request. Cached in the block's `context`, so that repeated requests with
  * the same header block are parsed only once.
  */
-import { Code } from "../errors/index.ts";
-import type { HeaderBlock } from "../http2/index.ts";
+import { Code } from "#errors";
+import type { HeaderBlock } from "#http2";
 import { type MessageFault, noDecompressor } from "./message-reader.ts";
 import type { MethodStats } from "./method-stats.ts";
 import { parseTimeout } from "./status.ts";

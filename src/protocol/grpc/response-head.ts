@@ -1,6 +1,6 @@
 /** The parsed headers or trailers of a response, cached per distinct header block. */
-import { Code } from "../errors/index.ts";
-import type { HeaderBlock } from "../http2/index.ts";
+import { Code } from "#errors";
+import type { HeaderBlock } from "#http2";
 import { codeOfHttpStatus, decodeStatusMessage } from "./status.ts";
 
 export class ResponseHead {

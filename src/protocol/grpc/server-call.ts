@@ -3,16 +3,16 @@
  *
  * Invariant: once `isOver` is set, nothing is sent and no event fires.
  */
-import { assert } from "../base/index.ts";
-import { Code } from "../errors/index.ts";
+import { assert } from "#base";
+import { Code } from "#errors";
 import {
   ErrorCode,
   type HeaderBlock,
   type Http2Connection,
   PreparedHeaders,
   type Stream,
-} from "../http2/index.ts";
-import type { PeerInfo } from "../io/index.ts";
+} from "#http2";
+import type { PeerInfo } from "#io";
 import type { Exchange } from "./exchange.ts";
 import { type GrpcLimits, KEPT_MESSAGE_BYTES, MESSAGE_PREFIX_BYTES } from "./limits.ts";
 import type { HeldStreams } from "./held-streams.ts";

@@ -6,8 +6,8 @@ import {
   type Http2Events,
   PreparedHeaders,
   type Stream,
-} from "../http2/index.ts";
-import type { Connection, HttpHandler, Logger, PeerInfo } from "../io/index.ts";
+} from "#http2";
+import type { Connection, HttpHandler, Logger, PeerInfo } from "#io";
 import { Driver } from "./driver.ts";
 import type { Exchange } from "./exchange.ts";
 import { HttpExchange } from "./http-exchange.ts";

@@ -1,6 +1,6 @@
 /** Options of a gRPC server, and the state that its connections share. */
-import type { Code } from "../errors/index.ts";
-import type { Clock, HttpHandler, Logger, Timers } from "../io/index.ts";
+import type { Code } from "#errors";
+import type { Clock, HttpHandler, Logger, Timers } from "#io";
 import type { FlushQueue } from "./flush-queue.ts";
 import type { KeepaliveOptions } from "./keepalive.ts";
 import type { GrpcLimits } from "./limits.ts";

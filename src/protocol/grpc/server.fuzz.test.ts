@@ -1,9 +1,9 @@
 /** Fuzzes the server with valid and corrupt HTTP/2. Every call must end once and leak nothing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import type { Code } from "../errors/index.ts";
-import type { Logger } from "../io/index.ts";
+import { Prng } from "#base";
+import type { Code } from "#errors";
+import type { Logger } from "#io";
 import {
   connectionPair,
   literalBlock,
@@ -12,7 +12,7 @@ import {
   readFrames,
   settings,
   uint32,
-} from "../testing/index.ts";
+} from "#fakes";
 import { GRPC_LIMITS_DEFAULT } from "./limits.ts";
 import { GrpcServer } from "./server.ts";
 import type { Method, ServerStream } from "./types.ts";

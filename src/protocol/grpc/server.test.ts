@@ -1,15 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../errors/index.ts";
+import { Code } from "#errors";
 import { HpackDecoder } from "../http2/hpack-decoder.ts";
-import type { HttpHandler } from "../io/index.ts";
-import {
-  literalBlock,
-  type PairedConnection,
-  rawFrame,
-  readFrames,
-  settings,
-} from "../testing/index.ts";
+import type { HttpHandler } from "#io";
+import { literalBlock, type PairedConnection, rawFrame, readFrames, settings } from "#fakes";
 import { echo, kept, World } from "./fixture.test.ts";
 import { GRPC_LIMITS_DEFAULT } from "./limits.ts";
 import { encodeBinary } from "./metadata.ts";

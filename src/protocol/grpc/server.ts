@@ -1,5 +1,5 @@
 /** A gRPC server: its methods, and the connections that were given to it. */
-import type { Connection, Timer } from "../io/index.ts";
+import type { Connection, Timer } from "#io";
 import { FlushQueue } from "./flush-queue.ts";
 import { KEEPALIVE_DEFAULT } from "./keepalive.ts";
 import { GRPC_LIMITS_DEFAULT, TICK_MS } from "./limits.ts";

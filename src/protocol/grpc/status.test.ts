@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { Code } from "../errors/index.ts";
-import { ErrorCode } from "../http2/index.ts";
+import { Code } from "#errors";
+import { ErrorCode } from "#http2";
 import { decodeBinary, encodeBinary } from "./metadata.ts";
 import {
   codeOfHttpStatus,

@@ -3,8 +3,8 @@
  *
  * Source: grpc/doc/PROTOCOL-HTTP2.md, grpc/doc/http-grpc-status-mapping.md.
  */
-import { Code } from "../errors/index.ts";
-import { ErrorCode } from "../http2/index.ts";
+import { Code } from "#errors";
+import { ErrorCode } from "#http2";
 import { STATUS_MESSAGE_BYTES_MAX } from "./limits.ts";
 
 const NEEDS_ENCODING = /[^ -$&-~]/;

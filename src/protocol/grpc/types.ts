@@ -5,8 +5,8 @@
  * and answers, now or later, with `respond` or `fail`. A `ServerCall` is valid until `isOver`;
  * answering one that is over is allowed and does nothing.
  */
-import type { Code } from "../errors/index.ts";
-import type { PeerInfo } from "../io/index.ts";
+import type { Code } from "#errors";
+import type { PeerInfo } from "#io";
 
 export interface ServerCall {
   /** "/etcdserverpb.KV/Put". */

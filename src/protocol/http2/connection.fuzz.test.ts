@@ -1,15 +1,8 @@
 /** Fuzzes the connection: on any input it responds or closes, and its counters stay consistent. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import {
-  Http2Recorder,
-  literalBlock,
-  rawFrame,
-  readFrames,
-  settings,
-  uint32,
-} from "../testing/index.ts";
+import { Prng } from "#base";
+import { Http2Recorder, literalBlock, rawFrame, readFrames, settings, uint32 } from "#fakes";
 import { Http2Connection } from "./connection.ts";
 import { ConnectionError, ErrorCode } from "./error-code.ts";
 import { PREFACE } from "./frame.ts";

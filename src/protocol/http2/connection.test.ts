@@ -8,7 +8,7 @@ import {
   readFrames,
   settings,
   uint32,
-} from "../testing/index.ts";
+} from "#fakes";
 import { Http2Connection } from "./connection.ts";
 import { ErrorCode } from "./error-code.ts";
 import { Flag, FrameType, PREFACE, Setting } from "./frame.ts";

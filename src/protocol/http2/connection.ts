@@ -11,7 +11,7 @@
  * Invariant: each stream in `#streams` has `isClosed` false; all others have it true.
  * Invariant: `#queuedBytes` is the sum of the streams' `queuedBytes`.
  */
-import { assert, IdTable } from "../base/index.ts";
+import { assert, IdTable } from "#base";
 import { ConnectionError, ErrorCode } from "./error-code.ts";
 import { FloodGuard } from "./flood-guard.ts";
 import {

@@ -1,14 +1,7 @@
 /** Known HTTP/2 resource-exhaustion attacks, and the limit that stops each. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  Http2Recorder,
-  literalBlock,
-  rawFrame,
-  readFrames,
-  settings,
-  uint32,
-} from "../testing/index.ts";
+import { Http2Recorder, literalBlock, rawFrame, readFrames, settings, uint32 } from "#fakes";
 import { Http2Connection } from "./connection.ts";
 import { ErrorCode } from "./error-code.ts";
 import { FloodGuard } from "./flood-guard.ts";

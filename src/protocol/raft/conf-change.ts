@@ -5,12 +5,7 @@
  * Larger changes go through a joint configuration that needs both majorities (thesis 4.3). Learners
  * get the log but do not count toward quorum. The idempotency rules are etcd's.
  */
-import {
-  type ConfChange,
-  ConfChangeType,
-  type ConfChangeV2,
-  type ConfState,
-} from "../wire/index.ts";
+import { type ConfChange, ConfChangeType, type ConfChangeV2, type ConfState } from "#wire";
 import { NONE } from "./types.ts";
 
 /** raftpb.ConfChangeTransition: whether a change uses a joint configuration. */

@@ -1,5 +1,5 @@
 /** Tracks and limits the unacknowledged append messages to one follower. */
-import { assert } from "../base/index.ts";
+import { assert } from "#base";
 
 /**
  * A ring of (last index of a message, its payload bytes), oldest first.

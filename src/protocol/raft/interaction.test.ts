@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import {
   type ConfState,
   emptyRaftMessage,
@@ -14,7 +14,7 @@ import {
   type Message,
   MessageType,
   type Snapshot,
-} from "../wire/index.ts";
+} from "#wire";
 import { ConfChangeTransition } from "./conf-change.ts";
 import { emptySnapshot, MemoryStorage } from "./memory-storage.ts";
 import { decodeChange } from "./raft.ts";
@@ -26,7 +26,7 @@ import {
   progressText,
   readyLines,
   roleText,
-} from "./scenario-text.test.ts";
+} from "../../../test/fixtures/raft-scenario-text.ts";
 import {
   type Directive,
   etcdScenarioFiles,
@@ -34,7 +34,7 @@ import {
   readScenario,
   scenarioFiles,
   SKIP_ETCD_SCENARIOS,
-} from "./testdata.test.ts";
+} from "../../../test/fixtures/raft-testdata.ts";
 import { isStorageMessage, type StepResult, type StorageMessage } from "./types.ts";
 
 const LOG_LINE = /^ *(DEBUG|INFO|WARN|ERROR|FATAL) /;

@@ -5,8 +5,8 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MessageType } from "../wire/index.ts";
-import { newLeader } from "./small-cluster.test.ts";
+import { MessageType } from "#wire";
+import { newLeader } from "../../../test/fixtures/raft-small-cluster.ts";
 
 test("Raft: the response to a delayed message from an earlier term does not trigger a snapshot", () => {
   const cluster = newLeader({ checkQuorum: true, preVote: true });

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Entry, sizeEntry } from "../wire/index.ts";
+import { type Entry, sizeEntry } from "#wire";
 import { RaftLog } from "./log.ts";
 import { MemoryStorage } from "./memory-storage.ts";
-import { confState, entry } from "./small-cluster.test.ts";
+import { confState, entry } from "../../../test/fixtures/raft-small-cluster.ts";
 import { Unstable } from "./unstable.ts";
 
 const ALL = Number.POSITIVE_INFINITY;

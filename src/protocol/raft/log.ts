@@ -1,6 +1,6 @@
 /** A node's log: the durable entries (storage), followed by those not yet durable (unstable). */
-import { assert } from "../base/index.ts";
-import { type Entry, sizeEntry, type Snapshot } from "../wire/index.ts";
+import { assert } from "#base";
+import { type Entry, sizeEntry, type Snapshot } from "#wire";
 import type { Storage } from "./storage.ts";
 import { Unstable } from "./unstable.ts";
 

@@ -1,5 +1,5 @@
 /** An in-memory Storage for tests. */
-import { assert } from "../base/index.ts";
+import { assert } from "#base";
 import {
   type ConfState,
   emptyConfState,
@@ -7,7 +7,7 @@ import {
   type HardState,
   sizeEntry,
   type Snapshot,
-} from "../wire/index.ts";
+} from "#wire";
 import type { Storage } from "./storage.ts";
 
 export function emptySnapshot(): Snapshot {

@@ -1,5 +1,5 @@
 /** What a leader knows of one member's log, and how it sends to it. */
-import { assert } from "../base/index.ts";
+import { assert } from "#base";
 import { Inflights } from "./inflights.ts";
 
 /**

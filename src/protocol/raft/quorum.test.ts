@@ -9,7 +9,11 @@ import {
   majorityCommitted,
   majorityVote,
 } from "./quorum.ts";
-import { type Directive, readScenario, scenarioFiles } from "./testdata.test.ts";
+import {
+  type Directive,
+  readScenario,
+  scenarioFiles,
+} from "../../../test/fixtures/raft-testdata.ts";
 
 const NOBODY: ReadonlySet<bigint> = new Set();
 

@@ -1,8 +1,8 @@
 /** Input that no correct member sends is rejected or reported, and never throws. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { type Message, MessageType } from "../wire/index.ts";
+import { Prng } from "#base";
+import { type Message, MessageType } from "#wire";
 import { MemoryStorage } from "./memory-storage.ts";
 import { RawNode } from "./raw-node.ts";
 import {
@@ -13,7 +13,7 @@ import {
   newLeader,
   newNode,
   TRIO,
-} from "./small-cluster.test.ts";
+} from "../../../test/fixtures/raft-small-cluster.ts";
 import { APPEND_THREAD, ETCD_RAFT_OPTIONS } from "./types.ts";
 
 test("Raft: a commit index beyond the log is reported as evidence and not adopted (§3.8)", () => {

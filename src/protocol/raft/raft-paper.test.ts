@@ -1,7 +1,7 @@
 /** One test for each rule of the Raft thesis that the node relies on, with its section. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import {
   ConfChangeType,
   encodeConfChange,
@@ -9,7 +9,7 @@ import {
   marshal,
   type Message,
   MessageType,
-} from "../wire/index.ts";
+} from "#wire";
 import { MemoryStorage } from "./memory-storage.ts";
 import { withoutCoveredAcks } from "./ready.ts";
 import {
@@ -22,7 +22,7 @@ import {
   newNode,
   SmallCluster,
   TRIO,
-} from "./small-cluster.test.ts";
+} from "../../../test/fixtures/raft-small-cluster.ts";
 import { APPEND_THREAD, ETCD_RAFT_OPTIONS, isStorageMessage } from "./types.ts";
 
 const CHANGE = { id: 0n, context: EMPTY };

@@ -1,7 +1,7 @@
 /** What a linearizable read needs (thesis 6.4). */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MessageType } from "../wire/index.ts";
+import { MessageType } from "#wire";
 import { readRequestContext, readRequestSequence } from "./read-only.ts";
 import {
   EMPTY,
@@ -11,7 +11,7 @@ import {
   newNode,
   SmallCluster,
   TRIO,
-} from "./small-cluster.test.ts";
+} from "../../../test/fixtures/raft-small-cluster.ts";
 
 test("readIndex: a read is answered only after a quorum confirms the leader (§6.4, RA-02)", () => {
   const cluster = newLeader();

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import {
   decodeRaftMessage,
   emptyRaftMessage,
@@ -13,7 +13,7 @@ import {
   marshal,
   type Message,
   type Snapshot,
-} from "../wire/index.ts";
+} from "#wire";
 import { MemoryStorage } from "./memory-storage.ts";
 import { decodeChange } from "./raft.ts";
 import { RawNode } from "./raw-node.ts";

@@ -8,7 +8,7 @@
  * Bad input from a peer is rejected or reported as Evidence; asserts only guard against our own
  * bugs. "thesis" refers to sections of Ongaro's dissertation.
  */
-import { assert, type Prng } from "../base/index.ts";
+import { assert, type Prng } from "#base";
 import {
   type ConfChangeV2,
   type ConfState,
@@ -22,7 +22,7 @@ import {
   MessageType,
   sizeEntry,
   type Snapshot,
-} from "../wire/index.ts";
+} from "#wire";
 import {
   applyConfChange,
   asConfChangeV2,

@@ -5,7 +5,7 @@
  * reports either with `advance()` after each Ready or, with asyncStorageWrites, by passing the
  * storage threads' responses to `deliver`, which lets several writes be in flight.
  */
-import { assert } from "../base/index.ts";
+import { assert } from "#base";
 import {
   type ConfChange,
   type ConfChangeV2,
@@ -19,7 +19,7 @@ import {
   marshal,
   type Message,
   MessageType,
-} from "../wire/index.ts";
+} from "#wire";
 import { asConfChangeV2 } from "./conf-change.ts";
 import { encodedBytes } from "./log.ts";
 import type { Progress } from "./progress.ts";

@@ -1,6 +1,6 @@
 /** Reads that wait until a quorum confirms that the leader still leads (thesis 6.4). */
-import { readUint64Be, writeUint64Be } from "../base/index.ts";
-import type { Message } from "../wire/index.ts";
+import { readUint64Be, writeUint64Be } from "#base";
+import type { Message } from "#wire";
 import { type Acknowledged, jointCommitted, type JointVoters } from "./quorum.ts";
 
 /** `request` is the ReadIndex message, and `index` must be applied before it is served. */

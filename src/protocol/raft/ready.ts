@@ -1,11 +1,5 @@
 /** What a node hands to its driver: to write, to send, to apply, to answer. */
-import {
-  type Entry,
-  type HardState,
-  type Message,
-  MessageType,
-  type Snapshot,
-} from "../wire/index.ts";
+import { type Entry, type HardState, type Message, MessageType, type Snapshot } from "#wire";
 import type { Evidence, ReadState, Role } from "./types.ts";
 
 export interface SoftState {

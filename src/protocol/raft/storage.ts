@@ -1,5 +1,5 @@
 /** What a node needs of the log that is already durable. */
-import type { ConfState, Entry, HardState, Snapshot } from "../wire/index.ts";
+import type { ConfState, Entry, HardState, Snapshot } from "#wire";
 
 /**
  * Read access to the durable log. It is synchronous, because steps must not interleave.

@@ -1,9 +1,9 @@
 /** Tracks the progress, votes and activity of the members in the current configuration. */
-import { quorumSize } from "../base/index.ts";
+import { quorumSize } from "#base";
 import { type Config, confStateOf, EMPTY_CONFIG, isVoter, memberIds } from "./conf-change.ts";
 import { Progress } from "./progress.ts";
 import { type Acknowledged, jointCommitted, jointVote, type VoteResult } from "./quorum.ts";
-import type { ConfState } from "../wire/index.ts";
+import type { ConfState } from "#wire";
 
 export interface TrackerOptions {
   readonly inflightMessagesMax: number;

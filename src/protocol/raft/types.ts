@@ -4,8 +4,8 @@
  * Messages, entries, hard state and configuration are the types of wire/. Read ready.ts next for
  * what a node hands out, and raw-node.ts for how it is driven.
  */
-import type { Prng } from "../base/index.ts";
-import { type Message, MessageType } from "../wire/index.ts";
+import type { Prng } from "#base";
+import { type Message, MessageType } from "#wire";
 import type { Storage } from "./storage.ts";
 
 /** No member: nobody leads, or nobody got the vote. */

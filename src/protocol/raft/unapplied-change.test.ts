@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Entry } from "../wire/index.ts";
+import type { Entry } from "#wire";
 import { MemoryStorage } from "./memory-storage.ts";
-import { confState, EMPTY, entry, newNode } from "./small-cluster.test.ts";
+import { confState, EMPTY, entry, newNode } from "../../../test/fixtures/raft-small-cluster.ts";
 
 /** A storage whose entries are evicted from memory until `isInMemory` is set. */
 class PagedStorage extends MemoryStorage {

@@ -1,6 +1,6 @@
 /** The end of the log that is not yet known to be durable. */
-import { assert } from "../base/index.ts";
-import type { Entry, Snapshot } from "../wire/index.ts";
+import { assert } from "#base";
+import type { Entry, Snapshot } from "#wire";
 
 /**
  * Entries, and at most one snapshot, that are waiting to become durable.

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { EtcdError } from "../errors/index.ts";
-import { AlarmAction, type AlarmMember, AlarmType } from "../wire/index.ts";
+import { MemoryBackend } from "#backend";
+import { EtcdError } from "#errors";
+import { AlarmAction, type AlarmMember, AlarmType } from "#wire";
 import { ALARMS_MAX, openAlarms } from "./alarm-set.ts";
 import type { AlarmSet } from "./types.ts";
 

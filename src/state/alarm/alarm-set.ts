@@ -7,9 +7,9 @@
  *
  * Covers MA-01 and MA-02. Bucket `alarm`: marshalled AlarmMember -> empty.
  */
-import type { Backend, Row } from "../backend/index.ts";
-import { MalformedError } from "../base/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
+import type { Backend, Row } from "#backend";
+import { MalformedError } from "#base";
+import { type EtcdError, errors } from "#errors";
 import {
   AlarmAction,
   type AlarmMember,
@@ -19,7 +19,7 @@ import {
   encodeAlarmMember,
   isHiddenFromEtcd,
   marshal,
-} from "../wire/index.ts";
+} from "#wire";
 import type { AlarmSet } from "./types.ts";
 
 /** Maximum number of alarms. Activating more fails with `too many requests`. */

@@ -1,5 +1,5 @@
-import type { EtcdError } from "../errors/index.ts";
-import type { AlarmMember, AlarmRequest } from "../wire/index.ts";
+import type { EtcdError } from "#errors";
+import type { AlarmMember, AlarmRequest } from "#wire";
 
 /** The cluster's alarms, the same on every member since only committed entries change them. */
 export interface AlarmSet {

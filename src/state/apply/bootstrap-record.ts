@@ -2,8 +2,8 @@
  * How the cluster began, and which --initial-cluster-token values its members were started with.
  * A member without data reads both from its peers to tell its own cluster from another one.
  */
-import { type Backend, CLUSTER_ORIGIN, CLUSTER_TOKENS } from "../backend/index.ts";
-import { type ClusterOrigin, parseOrigin } from "../io/index.ts";
+import { type Backend, CLUSTER_ORIGIN, CLUSTER_TOKENS } from "#backend";
+import { type ClusterOrigin, parseOrigin } from "#io";
 
 /** Beyond: the token that was published longest ago is forgotten. */
 const TOKENS_MAX = 16;

@@ -2,7 +2,7 @@
  * Evaluates a transaction's comparisons (TX-05 to TX-08). As in etcd, unknown targets compare as
  * equal and unknown results hold (DV-12), although no client sends them.
  */
-import type { Sliced, WorkBudget } from "../base/index.ts";
+import type { Sliced, WorkBudget } from "#base";
 import {
   type Compare,
   CompareResult,
@@ -13,7 +13,7 @@ import {
   keyValueModRevision,
   keyValueValue,
   keyValueVersion,
-} from "../wire/index.ts";
+} from "#wire";
 import { type PagedView, RangePages, unitsToRead } from "./range-pages.ts";
 
 const EMPTY = Buffer.alloc(0);

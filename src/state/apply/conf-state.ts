@@ -2,7 +2,7 @@
  * The row `confState` of table `meta`: raftpb.ConfState as JSON, under etcd's names.
  * Its ids are bare numbers up to 2^64 - 1, which JSON.parse alone would round (DV-10).
  */
-import type { ConfState } from "../wire/index.ts";
+import type { ConfState } from "#wire";
 
 export const META_CONF_STATE = Buffer.from("confState");
 

@@ -2,7 +2,7 @@
  * Estimates the bytes that a request may add to the store, for the quota check and the NOSPACE
  * alarm (QU-03, MA-02), and whether it may be slow to apply. Pure, so all members agree.
  */
-import type { PutRequest, RaftOperation, RequestOp, TxnRequest, V2Request } from "../wire/index.ts";
+import type { PutRequest, RaftOperation, RequestOp, TxnRequest, V2Request } from "#wire";
 
 /** Bytes that a key-value pair takes beside key and value. */
 const PUT_OVERHEAD_BYTES = 256;

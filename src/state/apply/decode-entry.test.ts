@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EntryType, marshalRaftRequest, type RaftOperation } from "../wire/index.ts";
+import { EntryType, marshalRaftRequest, type RaftOperation } from "#wire";
 import { decodeEntry } from "./decode-entry.ts";
 
 const header = { memberPrefix: 1, sequence: 2, username: "", authRevision: 0 };

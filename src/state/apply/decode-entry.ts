@@ -1,6 +1,6 @@
 /** Decodes the request of a committed entry. An entry that cannot be decoded stops the member. */
-import { MalformedError } from "../base/index.ts";
-import { decodeRaftRequest, type Entry, type RaftRequest } from "../wire/index.ts";
+import { MalformedError } from "#base";
+import { decodeRaftRequest, type Entry, type RaftRequest } from "#wire";
 
 /** An operation of etcd's own downgrade tests, which has no effect there either. */
 const DOWNGRADE_VERSION_TEST = 9_900;

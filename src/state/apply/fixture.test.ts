@@ -1,11 +1,11 @@
 /** A state machine on an in-memory backend, for this module's tests. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type AlarmSet, openAlarms } from "../alarm/index.ts";
-import { MemoryBackend, type Table, TABLES } from "../backend/index.ts";
-import { EtcdError } from "../errors/index.ts";
-import { type Lessor, openLessor } from "../lease/index.ts";
-import { openStore, type RevisionChanges, type Store } from "../mvcc/index.ts";
+import { type AlarmSet, openAlarms } from "#alarm";
+import { MemoryBackend, type Table, TABLES } from "#backend";
+import { EtcdError } from "#errors";
+import { type Lessor, openLessor } from "#lease";
+import { openStore, type RevisionChanges, type Store } from "#mvcc";
 import {
   type Compare,
   decodeKeyValue,
@@ -15,7 +15,7 @@ import {
   type RangeRequest,
   type RequestOp,
   type TxnRequest,
-} from "../wire/index.ts";
+} from "#wire";
 import { createMachine } from "./machine.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
 import type { ApplyOutcome, ApplyResponse, Machine } from "./types.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { EtcdError } from "../errors/index.ts";
+import { Prng } from "#base";
+import { EtcdError } from "#errors";
 import type {
   Compare,
   DeleteRangeRequest,
@@ -10,7 +10,7 @@ import type {
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from "../wire/index.ts";
+} from "#wire";
 import { dump, type Fixture, openFixture, putRequest, rangeRequest } from "./fixture.test.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2_000);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code, EtcdError } from "../errors/index.ts";
-import { AlarmAction, AlarmType, decodeKeyValue, type RaftOperation } from "../wire/index.ts";
+import { Code, EtcdError } from "#errors";
+import { AlarmAction, AlarmType, decodeKeyValue, type RaftOperation } from "#wire";
 import {
   deleteOp,
   dump,

@@ -8,14 +8,14 @@
  *
  * Covers AP-01 to AP-08.
  */
-import type { AlarmSet } from "../alarm/index.ts";
-import { applyAuthRequest, Authorizer, AuthStore, type Caller, needsRoot } from "../auth/index.ts";
-import { type Backend, CLUSTER_FEATURES, CLUSTER_FLEET } from "../backend/index.ts";
-import { type Sliced, SlicedTask, WorkBudget } from "../base/index.ts";
-import { Code, EtcdError, errors } from "../errors/index.ts";
-import type { Lessor } from "../lease/index.ts";
-import type { RevisionChanges, Store, WriteTransaction } from "../mvcc/index.ts";
-import { V2Permissions, V2Store } from "../v2store/index.ts";
+import type { AlarmSet } from "#alarm";
+import { applyAuthRequest, Authorizer, AuthStore, type Caller, needsRoot } from "#auth";
+import { type Backend, CLUSTER_FEATURES, CLUSTER_FLEET } from "#backend";
+import { type Sliced, SlicedTask, WorkBudget } from "#base";
+import { Code, EtcdError, errors } from "#errors";
+import type { Lessor } from "#lease";
+import type { RevisionChanges, Store, WriteTransaction } from "#mvcc";
+import { V2Permissions, V2Store } from "#v2store";
 import type {
   AlarmRequest,
   AuthRequest,
@@ -29,7 +29,7 @@ import type {
   RangeRequest,
   TxnRequest,
   V2Request,
-} from "../wire/index.ts";
+} from "#wire";
 import { BootstrapRecord } from "./bootstrap-record.ts";
 import { decodeConfStateRow, encodeConfStateRow, META_CONF_STATE } from "./conf-state.ts";
 import { costOfTxn, costOfV2 } from "./cost.ts";

@@ -2,7 +2,7 @@
  * Rows of the tables `members` and `members_removed`: id in hex -> JSON. The id
  * in the JSON is a bare number up to 2^64 - 1, which JSON.parse alone would round (DV-10).
  */
-import type { Backend, Row } from "../backend/index.ts";
+import type { Backend, Row } from "#backend";
 import type { MemberRecord } from "./types.ts";
 
 const SCAN_ROWS = 1_000;

@@ -1,5 +1,5 @@
 /** Walks a range of any size a page at a time, without reading or counting its records. */
-import type { RangeQuery, RecordRef } from "../mvcc/index.ts";
+import type { RangeQuery, RecordRef } from "#mvcc";
 
 /** The store at one revision, or a write transaction with its own writes. */
 export interface PagedView {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EtcdError } from "../errors/index.ts";
-import { decodeKeyValue, type RangeRequest, SortOrder, SortTarget } from "../wire/index.ts";
+import { EtcdError } from "#errors";
+import { decodeKeyValue, type RangeRequest, SortOrder, SortTarget } from "#wire";
 import { type Fixture, openFixture, pairs, rangeRequest } from "./fixture.test.ts";
 import { executeRange, hasKnownSort } from "./range.ts";
 

@@ -6,9 +6,9 @@
  *
  * Covers KV-02, KV-04, KV-06 to KV-09.
  */
-import type { Key } from "../base/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { RangeOutcome, RangeQuery } from "../mvcc/index.ts";
+import type { Key } from "#base";
+import { type EtcdError, errors } from "#errors";
+import type { RangeOutcome, RangeQuery } from "#mvcc";
 import {
   decodeKeyValue,
   type EncodedKeyValue,
@@ -21,7 +21,7 @@ import {
   type RangeResponse,
   SortOrder,
   SortTarget,
-} from "../wire/index.ts";
+} from "#wire";
 
 /** What can be ranged over: the store, or a transaction on it. */
 export interface RangeView {

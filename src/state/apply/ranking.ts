@@ -3,7 +3,7 @@
  * the last record on top, so adding or taking a record costs only a few comparisons, and the work
  * can be split into slices anywhere.
  */
-import { Heap } from "../base/index.ts";
+import { Heap } from "#base";
 import {
   type EncodedKeyValue,
   keyValueCreateRevision,
@@ -11,7 +11,7 @@ import {
   keyValueValue,
   keyValueVersion,
   SortTarget,
-} from "../wire/index.ts";
+} from "#wire";
 
 interface Ranked<T> {
   readonly item: T;

@@ -1,8 +1,8 @@
 /** Read-only transactions: outside the log, in slices, all at the revision at which they began. */
-import { type Sliced, SlicedTask, WorkBudget } from "../base/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { Store } from "../mvcc/index.ts";
-import type { RangeRequest, RequestOp, TxnRequest, TxnResponse } from "../wire/index.ts";
+import { type Sliced, SlicedTask, WorkBudget } from "#base";
+import { type EtcdError, errors } from "#errors";
+import type { Store } from "#mvcc";
+import type { RangeRequest, RequestOp, TxnRequest, TxnResponse } from "#wire";
 import { holdAll } from "./compare.ts";
 import { ResponseRecords } from "./response-records.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";

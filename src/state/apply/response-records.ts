@@ -5,9 +5,9 @@
  * only if the whole response is within its limits, so an oversized one is never built. Nothing here
  * changes the state: a write is done whether or not its response can be sent.
  */
-import type { Key, Sliced, WorkBudget } from "../base/index.ts";
-import { Code, EtcdError } from "../errors/index.ts";
-import { LoadedRecord, type RangeQuery, type RecordRef } from "../mvcc/index.ts";
+import type { Key, Sliced, WorkBudget } from "#base";
+import { Code, EtcdError } from "#errors";
+import { LoadedRecord, type RangeQuery, type RecordRef } from "#mvcc";
 import {
   type EncodedKeyValue,
   type RangeRequest,
@@ -15,7 +15,7 @@ import {
   SortOrder,
   SortTarget,
   sizeFramedPair,
-} from "../wire/index.ts";
+} from "#wire";
 import { type PagedView, RangePages, unitsToRead } from "./range-pages.ts";
 import { hasRevisionFilter, isWanted, pointQuery, withoutValue } from "./range.ts";
 import { Ranking } from "./ranking.ts";

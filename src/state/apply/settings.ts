@@ -1,4 +1,4 @@
-import { RESPONSE_BYTES_MAX } from "../base/index.ts";
+import { RESPONSE_BYTES_MAX } from "#base";
 import type { ResponseSettings } from "./response-records.ts";
 
 /** These shape responses and the size of slices. They never change the state. */

@@ -1,10 +1,10 @@
 /** Large entries: the work in each slice is bounded, and slicing changes nothing else. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { Prng, SlicedTask } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
-import { CompareResult, CompareTarget, type RaftOperation } from "../wire/index.ts";
+import { MemoryBackend } from "#backend";
+import { Prng, SlicedTask } from "#base";
+import { errors } from "#errors";
+import { CompareResult, CompareTarget, type RaftOperation } from "#wire";
 import {
   compareOf,
   deleteOp,

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AuthStore } from "../auth/index.ts";
-import { SlicedTask } from "../base/index.ts";
-import { EtcdError } from "../errors/index.ts";
-import { AlarmAction, AlarmType, CompareResult, CompareTarget } from "../wire/index.ts";
+import type { AuthStore } from "#auth";
+import { SlicedTask } from "#base";
+import { EtcdError } from "#errors";
+import { AlarmAction, AlarmType, CompareResult, CompareTarget } from "#wire";
 import {
   compareOf,
   deleteOp,

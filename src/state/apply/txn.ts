@@ -6,10 +6,10 @@
  * then is the first byte written, so nothing is ever half done. Comparisons, deletes and reads
  * cover ranges of any size, so they run in slices.
  */
-import type { Sliced, WorkBudget } from "../base/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { LeaseTable } from "../lease/index.ts";
-import type { Store, WriteTransaction } from "../mvcc/index.ts";
+import type { Sliced, WorkBudget } from "#base";
+import { type EtcdError, errors } from "#errors";
+import type { LeaseTable } from "#lease";
+import type { Store, WriteTransaction } from "#mvcc";
 import {
   type DeleteRangeRequest,
   type DeleteRangeResponse,
@@ -23,7 +23,7 @@ import {
   type ResponseOp,
   type TxnRequest,
   type TxnResponse,
-} from "../wire/index.ts";
+} from "#wire";
 import { holdAll } from "./compare.ts";
 import type { PagedView } from "./range-pages.ts";
 import { hasKnownSort, pointQuery } from "./range.ts";

@@ -2,10 +2,10 @@
  * Committed entry -> effects and result. Pure: no clock, randomness, flag, file size or leadership
  * may change the result.
  */
-import type { SlicedTask } from "../base/index.ts";
-import type { Authorizer, AuthReader } from "../auth/index.ts";
-import type { EtcdError } from "../errors/index.ts";
-import type { RevisionChanges } from "../mvcc/index.ts";
+import type { SlicedTask } from "#base";
+import type { Authorizer, AuthReader } from "#auth";
+import type { EtcdError } from "#errors";
+import type { RevisionChanges } from "#mvcc";
 import type {
   AlarmMember,
   ConfState,
@@ -14,9 +14,9 @@ import type {
   RaftRequest,
   RangeResponse,
   TxnResponse,
-} from "../wire/index.ts";
+} from "#wire";
 import type { BootstrapRecord } from "./bootstrap-record.ts";
-import type { V2Outcome, V2Reader } from "../v2store/index.ts";
+import type { V2Outcome, V2Reader } from "#v2store";
 
 export type ApplyResponse =
   | { readonly kind: "put"; readonly put: PutResponse }
@@ -102,9 +102,9 @@ export interface Machine {
   /** A key, lease, user or role is stored, or a key once was. */
   readonly holdsData: boolean;
   readonly bootstrap: Pick<BootstrapRecord, "origin" | "tokenIds">;
-  /** The JSON that the agents last wrote (src/agent/record.ts); undefined if none has. */
+  /** The JSON that the agents last wrote (src/cluster/fleet/record.ts); undefined if none has. */
   readonly fleetRecord: string | undefined;
-  /** The JSON that a leader last wrote (src/member/cluster/feature-record.ts), if any has. */
+  /** The JSON that a leader last wrote (member/cluster/feature-record.ts), if any has. */
   readonly featureRecord: string | undefined;
   /** The members as of the applied index, sorted by id. */
   members(): readonly MemberRecord[];

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, META_DIGEST } from "../backend/index.ts";
-import { errors } from "../errors/index.ts";
-import { type AuthRequest, emptyPutRequest, encodeStateDigest } from "../wire/index.ts";
+import { MemoryBackend, META_DIGEST } from "#backend";
+import { errors } from "#errors";
+import { type AuthRequest, emptyPutRequest, encodeStateDigest } from "#wire";
 import { Authorizer } from "./authorizer.ts";
 import { bcryptHasher } from "./bcrypt.ts";
 import { applyAuthRequest } from "./changes.ts";

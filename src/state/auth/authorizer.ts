@@ -2,9 +2,9 @@
  * Decides whether a caller may run a request, with etcd's errors in etcd's order (AR-03 to AR-06).
  * Every method returns undefined when the request is allowed, which it is while auth is off.
  */
-import type { Key } from "../base/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../wire/index.ts";
+import type { Key } from "#base";
+import { type EtcdError, errors } from "#errors";
+import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "#wire";
 import type { AuthReader } from "./store.ts";
 import type { Access, Caller } from "./types.ts";
 

@@ -1,7 +1,7 @@
 /** Password hashes in the form that etcd stores. */
 import bcrypt from "bcrypt";
-import { xxh32 } from "../base/index.ts";
-import type { PasswordHasher } from "../io/index.ts";
+import { xxh32 } from "#base";
+import type { PasswordHasher } from "#io";
 
 /** bcrypt ignores the rest of a longer password. */
 export const PASSWORD_BYTES_MAX = 72;

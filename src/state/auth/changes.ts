@@ -2,8 +2,8 @@
  * Applies the requests of the Auth service (AU-01 to AU-16). Results, their order of precedence and
  * the revision follow etcd exactly, because members of both kinds apply the same log.
  */
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { AuthRequest } from "../wire/index.ts";
+import { type EtcdError, errors } from "#errors";
+import type { AuthRequest } from "#wire";
 import { hashInApply } from "./bcrypt.ts";
 import { type AuthStore, sortedNames } from "./store.ts";
 import { ROOT } from "./types.ts";

@@ -6,8 +6,8 @@
  * clients after an upgrade. A second row, which etcd ignores, therefore records whether
  * `authEnabled` is enforced or suspended.
  */
-import { type Backend, META_DIGEST } from "../backend/index.ts";
-import { decodeStateDigest } from "../wire/index.ts";
+import { type Backend, META_DIGEST } from "#backend";
+import { decodeStateDigest } from "#wire";
 
 export type AuthMode = "off" | "on" | "suspended";
 

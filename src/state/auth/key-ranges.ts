@@ -1,5 +1,5 @@
 /** A set of keys, built from permissions, that answers whether it contains a whole range. */
-import type { Key } from "../base/index.ts";
+import type { Key } from "#base";
 import { type Interval, PermissionTree } from "./permission-tree.ts";
 
 /** As in etcd's API: `rangeEnd` "" means the one key, and "\0" every key from `key` on. */

@@ -6,7 +6,7 @@
  * one that has the key, and its search skips subtrees when the range is inverted. The result
  * depends on the shape of the tree, so the same tree is built here, by textbook insertion.
  */
-import type { Key } from "../base/index.ts";
+import type { Key } from "#base";
 
 /** Half-open. */
 export interface Interval {

@@ -2,14 +2,9 @@
  * Users, roles and the auth revision: etcd's tables `auth`, `authUsers` and `authRoles`, held in
  * memory and written through. changes.ts has the rules for changing them.
  */
-import type { Backend, Table } from "../backend/index.ts";
-import { bytesFromLatin1, type Key } from "../base/index.ts";
-import {
-  AuthRoleRowSchema,
-  AuthUserRowSchema,
-  decodeMessage,
-  encodeMessage,
-} from "../wire/index.ts";
+import type { Backend, Table } from "#backend";
+import { bytesFromLatin1, type Key } from "#base";
+import { AuthRoleRowSchema, AuthUserRowSchema, decodeMessage, encodeMessage } from "#wire";
 import { type AuthMode, readAuthMode, writeAuthMode } from "./enforcement.ts";
 import { KeyRanges } from "./key-ranges.ts";
 import { type Access, PermissionType, type Role, ROOT, type User } from "./types.ts";

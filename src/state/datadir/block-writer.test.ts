@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { BlockWriter } from "./block-writer.ts";
 
 const WHOLE = new Prng(1).bytes(24_000 * 1024);

@@ -2,7 +2,7 @@
  * Collects small network chunks into large blocks, and writes one block while the next is filled.
  * Writing each chunk separately would wait for a free I/O thread every time.
  */
-import { alignedBuffer } from "../base/index.ts";
+import { alignedBuffer } from "#base";
 
 /** The size of every block but the last. */
 const BLOCK_BYTES = 1024 * 1024;

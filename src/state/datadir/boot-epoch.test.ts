@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sealed } from "./sealed-file.ts";
-import { SimulatedDisk } from "../testing/index.ts";
+import { SimulatedDisk } from "#fakes";
 import { nextBootEpoch, writeBootEpoch } from "./boot-epoch.ts";
 
 async function newDisk(): Promise<SimulatedDisk> {

@@ -2,8 +2,8 @@
  * <data>/member/epoch (docs/design/integrity.md): the current boot epoch, the recent starts, and
  * the loss for which the member is quarantined. Sealed JSON (sealed-file.ts).
  */
-import type { Disk } from "../io/index.ts";
-import type { BootEpoch } from "../wire/index.ts";
+import type { Disk } from "#io";
+import type { BootEpoch } from "#wire";
 import type { DataDirectory } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { openStore } from "../mvcc/index.ts";
+import { MemoryBackend } from "#backend";
+import { openStore } from "#mvcc";
 import { bumpRevision } from "./bump-revision.ts";
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

@@ -1,5 +1,5 @@
 /** Raises a store's revision beyond any that clients may have seen (UT-04). */
-import type { Backend } from "../backend/index.ts";
+import type { Backend } from "#backend";
 
 /**
  * Writes an empty record at `revision` and schedules a compaction up to it, which runs when the

@@ -4,11 +4,11 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { openLmdbBackend, STORE_FILE_NAME } from "../backend/index.ts";
-import { Prng } from "../base/index.ts";
-import { hostDisk as disk, systemDigests as digests } from "../host/index.ts";
-import { CHECKPOINT_KEY, checkpointName } from "../mvcc/index.ts";
-import { revisionKey } from "./fixture.test.ts";
+import { openLmdbBackend, STORE_FILE_NAME } from "#backend";
+import { Prng } from "#base";
+import { hostDisk as disk, systemDigests as digests } from "#host";
+import { CHECKPOINT_KEY, checkpointName } from "#mvcc";
+import { revisionKey } from "../../../test/fixtures/datadir.ts";
 import { SnapshotInbox } from "./snapshot-inbox.ts";
 import { FOOTER_BYTES, openStoreImage } from "./store-image.ts";
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, mkdirSync, readFileSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { hostDisk } from "../host/index.ts";
+import { hostDisk } from "#host";
 import {
   DataDirectoryError,
   findDataDirectory,

@@ -18,7 +18,7 @@
  *   <data>/restore.scratch/         working directory of a restore (backup/)
  *   <data>/disaster.ready/          an interrupted recovery, to be finished first (disaster/)
  */
-import type { Disk } from "../io/index.ts";
+import type { Disk } from "#io";
 import { sealed, unsealed, writeSealed } from "./sealed-file.ts";
 import { parentOf, readWhole } from "./whole-file.ts";
 

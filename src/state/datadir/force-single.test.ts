@@ -8,7 +8,7 @@ import {
   type Entry,
   EntryType,
   marshal,
-} from "../wire/index.ts";
+} from "#wire";
 import { forceSingle, type ForceSingleOptions } from "./force-single.ts";
 
 const THREE = { ...emptyConfState(), voters: [1n, 2n, 3n] };

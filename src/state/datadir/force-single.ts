@@ -6,8 +6,8 @@
  * change. Then changes that make this member the only one are appended and marked as committed.
  * They are ordinary removals, so a member that comes back is told that it was removed.
  */
-import { encodeMemberRecord } from "../apply/index.ts";
-import { MalformedError } from "../base/index.ts";
+import { encodeMemberRecord } from "#apply";
+import { MalformedError } from "#base";
 import {
   type ConfChange,
   ConfChangeType,
@@ -19,7 +19,7 @@ import {
   EntryType,
   type HardState,
   marshal,
-} from "../wire/index.ts";
+} from "#wire";
 
 export interface ForceSingleOptions {
   /** This member. */

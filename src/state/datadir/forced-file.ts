@@ -3,7 +3,7 @@
  * flag that was left in a unit file would otherwise split the regrown cluster at the first start at
  * which the peers cannot be reached.
  */
-import type { Disk } from "../io/index.ts";
+import type { Disk } from "#io";
 import type { DataDirectory } from "./data-directory.ts";
 import { readPeers } from "./peers-file.ts";
 import { parentOf, writeWhole } from "./whole-file.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { systemDigests as digests } from "../host/index.ts";
+import { systemDigests as digests } from "#host";
 import { deriveClusterId, deriveMemberId, formatId } from "./ids.ts";
 
 test("deriveMemberId and deriveClusterId: match the IDs that etcd printed (ID-01, ID-02, ID-03)", () => {

@@ -1,7 +1,7 @@
 /**
  * Member and cluster ids, as etcd derives them, so that the same flags give the same ids.
  */
-import type { Digests } from "../io/index.ts";
+import type { Digests } from "#io";
 
 /** First 8 bytes of SHA-1 over the sorted peer URLs and the cluster token (ID-01). */
 export function deriveMemberId(

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
-import { type Backend, MemoryBackend, openLmdbBackend } from "../backend/index.ts";
-import { fill, timers } from "./fixture.test.ts";
+import { type Backend, MemoryBackend, openLmdbBackend } from "#backend";
+import { fill, timers } from "../../../test/fixtures/datadir.ts";
 import { openImage } from "./image.ts";
 
 test("openImage: includes applied but uncommitted writes, with either backend (MA-07, PE-04)", async (t) => {

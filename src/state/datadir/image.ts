@@ -1,7 +1,7 @@
 /** Opens the whole store as a snapshot for a follower or a backup (PE-04, MA-07). */
-import { isHiddenAlarmRow } from "../alarm/index.ts";
-import { type AppliedPoint, type Backend, imageOfView, type ReadView } from "../backend/index.ts";
-import type { SnapshotImage, Timers } from "../io/index.ts";
+import { isHiddenAlarmRow } from "#alarm";
+import { type AppliedPoint, type Backend, imageOfView, type ReadView } from "#backend";
+import type { SnapshotImage, Timers } from "#io";
 
 export interface ImageOptions {
   readonly backend: Backend;

@@ -4,11 +4,19 @@ import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { type Backend, MemoryBackend, openLmdbBackend } from "../backend/index.ts";
-import { Prng } from "../base/index.ts";
-import { SnapshotCorrupt } from "../snapshot/index.ts";
+import { type Backend, MemoryBackend, openLmdbBackend } from "#backend";
+import { Prng } from "#base";
+import { SnapshotCorrupt } from "#snapshot";
 import { SnapshotRefused } from "./errors.ts";
-import { disk, fill, imageBytes, pair, revisionKey, rowsOf, timers } from "./fixture.test.ts";
+import {
+  disk,
+  fill,
+  imageBytes,
+  pair,
+  revisionKey,
+  rowsOf,
+  timers,
+} from "../../../test/fixtures/datadir.ts";
 import { importedPoint, importStore, type ImportOptions } from "./import-store.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2_000) / 10;

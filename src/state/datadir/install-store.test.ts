@@ -1,15 +1,21 @@
 /** A power loss at any step of an install leaves one complete store, which matches the WAL. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { Prng } from "../base/index.ts";
-import { systemClock as clock, systemTimers } from "../host/index.ts";
-import type { Disk, SnapshotFormat } from "../io/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
-import { createWal, readSnapshots, readWal, resumeWal } from "../wal/index.ts";
-import { emptyConfState, EntryType } from "../wire/index.ts";
+import { MemoryBackend } from "#backend";
+import { Prng } from "#base";
+import { systemClock as clock, systemTimers } from "#host";
+import type { Disk, SnapshotFormat } from "#io";
+import { SimulatedDisk } from "#fakes";
+import { createWal, readSnapshots, readWal, resumeWal } from "#wal";
+import { emptyConfState, EntryType } from "#wire";
 import { openDataDirectory, pathsOf } from "./data-directory.ts";
-import { fill, imageBytes, openDiskBackend, rowsOf, storeImageBytes } from "./fixture.test.ts";
+import {
+  fill,
+  imageBytes,
+  openDiskBackend,
+  rowsOf,
+  storeImageBytes,
+} from "../../../test/fixtures/datadir.ts";
 import { importStore } from "./import-store.ts";
 import { finishInstall, installStore } from "./install-store.ts";
 import { takeStore } from "./take-store.ts";

@@ -8,9 +8,9 @@
  *
  * Invariant: after a crash at any step, `finishInstall` leaves one complete store and says which.
  */
-import { type AppliedPoint, type Backend, isStoreDamage } from "../backend/index.ts";
-import type { Disk } from "../io/index.ts";
-import { readSnapshots, walExists } from "../wal/index.ts";
+import { type AppliedPoint, type Backend, isStoreDamage } from "#backend";
+import type { Disk } from "#io";
+import { readSnapshots, walExists } from "#wal";
 import { type DataDirectory, parentOf } from "./data-directory.ts";
 import { importedPoint } from "./import-store.ts";
 import { keepStore } from "./set-aside.ts";

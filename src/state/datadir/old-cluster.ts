@@ -1,7 +1,7 @@
 /** What a snapshot says about the cluster that it came from, in rows that a restore drops. */
-import { type EtcdTable, META_DIGEST } from "../backend/index.ts";
-import { MalformedError } from "../base/index.ts";
-import { AlarmType, decodeAlarmMember } from "../wire/index.ts";
+import { type EtcdTable, META_DIGEST } from "#backend";
+import { MalformedError } from "#base";
+import { AlarmType, decodeAlarmMember } from "#wire";
 
 export class OldCluster {
   readonly #alarms = new Set<string>();

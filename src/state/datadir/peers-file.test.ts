@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedDisk } from "../testing/index.ts";
+import { SimulatedDisk } from "#fakes";
 import { openDataDirectory } from "./data-directory.ts";
 import { readPeers, writePeers } from "./peers-file.ts";
 

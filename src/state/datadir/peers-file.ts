@@ -2,7 +2,7 @@
  * This member's identity and its last known member list, kept outside the store and the WAL so that
  * it can find its peers if either is lost. Only a hint, never authoritative.
  */
-import { type ClusterOrigin, type Disk, parseOrigin, type PeerMember } from "../io/index.ts";
+import { type ClusterOrigin, type Disk, parseOrigin, type PeerMember } from "#io";
 import type { DataDirectory } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { readWhole } from "./whole-file.ts";

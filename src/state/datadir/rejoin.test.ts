@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
+import { Prng } from "#base";
+import { SimulatedDisk } from "#fakes";
 import { asideLabel, type Rejoin, removeRejoin, resumeRejoin, writeRejoin } from "./rejoin.ts";
 
 function rejoin(label: string): Rejoin {

@@ -10,7 +10,7 @@
  * Every rename stays within an existing directory, which may be a mount point. The note is durable
  * before anything is moved, so the next start can resume after a crash.
  */
-import type { ClusterOrigin, Disk, PeerMember } from "../io/index.ts";
+import type { ClusterOrigin, Disk, PeerMember } from "#io";
 import { DataDirectoryError } from "./data-directory.ts";
 import { unsealed, writeSealed } from "./sealed-file.ts";
 import { isOutsideWal } from "./vacancy.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeMemberRecord } from "../apply/index.ts";
-import { MemoryBackend, MemoryMedium } from "../backend/index.ts";
+import { encodeMemberRecord } from "#apply";
+import { MemoryBackend, MemoryMedium } from "#backend";
 import {
   ConfChangeType,
   emptyPutRequest,
@@ -11,7 +11,7 @@ import {
   marshal,
   marshalRaftRequest,
   type RaftOperation,
-} from "../wire/index.ts";
+} from "#wire";
 import { Replay } from "./replay.ts";
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

@@ -5,19 +5,19 @@
  * Needs exclusive use of the backend. Each commit includes the applied point, so an interrupted
  * replay can be resumed.
  */
-import { openAlarms } from "../alarm/index.ts";
+import { openAlarms } from "#alarm";
 import {
   createMachine,
   decodeEntry,
   decodeMemberRecord,
   type Machine,
   type MemberRecord,
-} from "../apply/index.ts";
-import { migrateAuthMode } from "../auth/index.ts";
-import { type Backend, shouldCommit } from "../backend/index.ts";
-import { MalformedError } from "../base/index.ts";
-import { openLessor } from "../lease/index.ts";
-import { openStore, type Store } from "../mvcc/index.ts";
+} from "#apply";
+import { migrateAuthMode } from "#auth";
+import { type Backend, shouldCommit } from "#backend";
+import { MalformedError } from "#base";
+import { openLessor } from "#lease";
+import { openStore, type Store } from "#mvcc";
 import {
   type ConfChange,
   ConfChangeType,
@@ -26,7 +26,7 @@ import {
   type Entry,
   EntryType,
   type RaftRequest,
-} from "../wire/index.ts";
+} from "#wire";
 
 /** Entries to apply before yielding to the event loop. */
 const SLICE_ENTRIES = 512;

@@ -1,16 +1,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { Prng } from "../base/index.ts";
-import { systemClock as clock, systemDigests as digests } from "../host/index.ts";
-import { openStore } from "../mvcc/index.ts";
-import type { Disk } from "../io/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
-import { walExists } from "../wal/index.ts";
+import { MemoryBackend } from "#backend";
+import { Prng } from "#base";
+import { systemClock as clock, systemDigests as digests } from "#host";
+import { openStore } from "#mvcc";
+import type { Disk } from "#io";
+import { SimulatedDisk } from "#fakes";
+import { walExists } from "#wal";
 import { findDataDirectory, openDataDirectory, RESTORE_UNFINISHED } from "./data-directory.ts";
-import { fill, imageBytes, openDiskBackend, pair, revisionKey, timers } from "./fixture.test.ts";
+import {
+  fill,
+  imageBytes,
+  openDiskBackend,
+  pair,
+  revisionKey,
+  timers,
+} from "../../../test/fixtures/datadir.ts";
 import { restoreSnapshot, type RestoreOptions } from "./restore.ts";
-import { migrateAuthMode, readAuthMode } from "../auth/index.ts";
+import { migrateAuthMode, readAuthMode } from "#auth";
 
 const IMAGE = "/s.db";
 

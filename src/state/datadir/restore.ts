@@ -11,15 +11,15 @@
  *
  * The WAL is created last and atomically: a data directory without one is not a member.
  */
-import { encodeConfStateRow, encodeMemberRecord, META_CONF_STATE } from "../apply/index.ts";
-import { readAuthMode, writeAuthMode } from "../auth/index.ts";
-import { type Backend, META_DIGEST } from "../backend/index.ts";
-import type { Clock, Digests, Disk, Timers } from "../io/index.ts";
-import { openStore } from "../mvcc/index.ts";
-import { CHECKSUM_BYTES, SnapshotCorrupt, verifySnapshotFile } from "../snapshot/index.ts";
-import { isV2Row } from "../v2store/index.ts";
-import { createWal } from "../wal/index.ts";
-import { emptyConfState, encodeStateDigest } from "../wire/index.ts";
+import { encodeConfStateRow, encodeMemberRecord, META_CONF_STATE } from "#apply";
+import { readAuthMode, writeAuthMode } from "#auth";
+import { type Backend, META_DIGEST } from "#backend";
+import type { Clock, Digests, Disk, Timers } from "#io";
+import { openStore } from "#mvcc";
+import { CHECKSUM_BYTES, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
+import { isV2Row } from "#v2store";
+import { createWal } from "#wal";
+import { emptyConfState, encodeStateDigest } from "#wire";
 import { bumpRevision } from "./bump-revision.ts";
 import {
   DataDirectoryError,

@@ -2,17 +2,17 @@
  * Validates the rows of a snapshot. Whatever a store decodes when it opens must be well formed;
  * opaque values are not checked.
  */
-import { decodeMemberRecord } from "../apply/index.ts";
+import { decodeMemberRecord } from "#apply";
 import {
   type AppliedPoint,
   type EtcdTable,
   KEY_BYTES_MAX,
   META_CONSISTENT_INDEX,
   META_TERM,
-} from "../backend/index.ts";
-import { MalformedError } from "../base/index.ts";
-import type { BucketRow } from "../snapshot/index.ts";
-import { decodeLeaseRecord, keyValueKey } from "../wire/index.ts";
+} from "#backend";
+import { MalformedError } from "#base";
+import type { BucketRow } from "#snapshot";
+import { decodeLeaseRecord, keyValueKey } from "#wire";
 import { SnapshotRefused } from "./errors.ts";
 
 const UNDERSCORE = 0x5f;

@@ -4,8 +4,8 @@
  *
  * Format: `<text> #<CRC-32C of the text, 8 hex digits>\n`, twice.
  */
-import { crc32c } from "../base/index.ts";
-import type { Disk } from "../io/index.ts";
+import { crc32c } from "#base";
+import type { Disk } from "#io";
 import { writeWhole } from "./whole-file.ts";
 
 /** The length of " #", eight digits and the newline. */

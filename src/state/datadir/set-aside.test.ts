@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedDisk } from "../testing/index.ts";
+import { SimulatedDisk } from "#fakes";
 import { openDataDirectory, parentOf } from "./data-directory.ts";
 import { setLogAside, setStoreAside, STORES_ASIDE_MAX } from "./set-aside.ts";
 

@@ -1,5 +1,5 @@
 /** Moves an unusable store or WAL out of the way, and keeps it for investigation. */
-import type { Disk } from "../io/index.ts";
+import type { Disk } from "#io";
 import { type DataDirectory, parentOf } from "./data-directory.ts";
 import { isOutsideWal } from "./vacancy.ts";
 

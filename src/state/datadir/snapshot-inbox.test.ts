@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TransferChecksum } from "../base/index.ts";
-import { systemDigests as digests } from "../host/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
+import { TransferChecksum } from "#base";
+import { systemDigests as digests } from "#host";
+import { SimulatedDisk } from "#fakes";
 import { ArrivalRefused, SnapshotInbox } from "./snapshot-inbox.ts";
 
 const DIRECTORY = "/data/member/snap";

@@ -8,8 +8,8 @@
  * it. So startup removes all leftovers. After a broken connection the partial file is kept, and the
  * sender can resume from `offset`.
  */
-import { TransferChecksum } from "../base/index.ts";
-import type { Digests, Disk, OpenFile, SnapshotFormat } from "../io/index.ts";
+import { TransferChecksum } from "#base";
+import type { Digests, Disk, OpenFile, SnapshotFormat } from "#io";
 import { BlockWriter } from "./block-writer.ts";
 
 /** The limit on concurrent transfers: one from the leader and one from the previous leader. */

@@ -5,10 +5,10 @@
  * Format: the store's file | the key index checkpoint, if any | a footer of FOOTER_BYTES with
  * `HFSTORE1`, the store's size, the index's size and the index's file number (8 bytes LE each).
  */
-import type { AppliedPoint, Backend, StoreFile } from "../backend/index.ts";
-import { alignedBuffer, Prng } from "../base/index.ts";
-import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "../mvcc/index.ts";
-import type { Disk, OpenFile, SnapshotImage } from "../io/index.ts";
+import type { AppliedPoint, Backend, StoreFile } from "#backend";
+import { alignedBuffer, Prng } from "#base";
+import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
+import type { Disk, OpenFile, SnapshotImage } from "#io";
 
 const MAGIC = Buffer.from("HFSTORE1", "latin1");
 export const FOOTER_BYTES = 32;

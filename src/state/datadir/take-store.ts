@@ -7,12 +7,12 @@
  * when read, as in any store. A store is complete only if its import marker matches its applied
  * point, so a stale marker from the sender does not count.
  */
-import type { AppliedPoint, Backend } from "../backend/index.ts";
-import { META_DIGEST, STORE_FILE_NAME, TABLES } from "../backend/index.ts";
-import { errorText } from "../base/index.ts";
-import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "../mvcc/index.ts";
-import type { Disk, OpenFile } from "../io/index.ts";
-import { decodeStateDigest, type StateDigest } from "../wire/index.ts";
+import type { AppliedPoint, Backend } from "#backend";
+import { META_DIGEST, STORE_FILE_NAME, TABLES } from "#backend";
+import { errorText } from "#base";
+import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
+import type { Disk, OpenFile } from "#io";
+import { decodeStateDigest, type StateDigest } from "#wire";
 import { parentOf } from "./data-directory.ts";
 import { SnapshotRefused } from "./errors.ts";
 import { markImported } from "./import-store.ts";

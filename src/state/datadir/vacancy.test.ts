@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedDisk } from "../testing/index.ts";
+import { SimulatedDisk } from "#fakes";
 import { pathsOf } from "./data-directory.ts";
 import { resumeRejoin, writeRejoin } from "./rejoin.ts";
 import { setLogAside } from "./set-aside.ts";

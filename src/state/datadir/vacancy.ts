@@ -2,7 +2,7 @@
  * Which directories count as empty. A data or WAL directory is often a mount point, so it cannot be
  * removed or renamed, and it may hold the file system's `lost+found`.
  */
-import type { Disk } from "../io/index.ts";
+import type { Disk } from "#io";
 import { LOST_AND_FOUND } from "./data-directory.ts";
 
 /** Entries that are not a member's data and always stay in place: the lock, and `lost+found`. */

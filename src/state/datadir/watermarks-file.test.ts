@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedDisk } from "../testing/index.ts";
+import { SimulatedDisk } from "#fakes";
 import { readWatermarks, writeWatermarks } from "./watermarks-file.ts";
 
 const WATERMARK = {

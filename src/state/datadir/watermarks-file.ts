@@ -3,9 +3,9 @@
  * two slots with the same content, each with its length and CRC-32C. They are overwritten in place,
  * one after the other, so a crash or a corrupt byte destroys at most one, and a full disk neither.
  */
-import { assert, crc32c } from "../base/index.ts";
-import type { Disk } from "../io/index.ts";
-import { decodePeerNote, encodePeerNote, type Watermark } from "../wire/index.ts";
+import { assert, crc32c } from "#base";
+import type { Disk } from "#io";
+import { decodePeerNote, encodePeerNote, type Watermark } from "#wire";
 import { NO_BOOT_EPOCH } from "./boot-epoch.ts";
 import { readWhole, writeWhole } from "./whole-file.ts";
 

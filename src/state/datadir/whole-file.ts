@@ -1,5 +1,5 @@
 /** Small files that are replaced atomically: a crash leaves either the old or the new content. */
-import type { Disk } from "../io/index.ts";
+import type { Disk } from "#io";
 
 /** Resolves when the file is durable. */
 export async function writeWhole(disk: Disk, path: string, bytes: Buffer): Promise<void> {

@@ -5,8 +5,8 @@
  * the old wake-up time, so a keep-alive costs no heap operation and a lease costs one per period.
  * All times are milliseconds of the caller's monotonic clock.
  */
-import { Heap } from "../base/index.ts";
-import type { LeaseCheckpoint } from "../wire/index.ts";
+import { Heap } from "#base";
+import type { LeaseCheckpoint } from "#wire";
 import type { Lease } from "./lease.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;

@@ -8,9 +8,9 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { Prng } from "../base/index.ts";
-import type { LeaseCheckpoint } from "../wire/index.ts";
+import { MemoryBackend } from "#backend";
+import { Prng } from "#base";
+import type { LeaseCheckpoint } from "#wire";
 import { checkpointIntervalMs, REVOKE_RETRY_MS } from "./deadlines.ts";
 import { openLessor } from "./lessor.ts";
 import type { Lessor } from "./types.ts";

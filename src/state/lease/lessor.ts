@@ -4,10 +4,10 @@
  *
  * Bucket `lease`: 8 bytes big-endian id -> leasepb.Lease.
  */
-import type { Backend } from "../backend/index.ts";
-import { assert, LEASE_TTL_SECONDS_MAX, MalformedError } from "../base/index.ts";
-import { type EtcdError, errors } from "../errors/index.ts";
-import type { LeaseCheckpoint } from "../wire/index.ts";
+import type { Backend } from "#backend";
+import { assert, LEASE_TTL_SECONDS_MAX, MalformedError } from "#base";
+import { type EtcdError, errors } from "#errors";
+import type { LeaseCheckpoint } from "#wire";
 import { LeaseDeadlines } from "./deadlines.ts";
 import { idOrder, type Lease, newLease } from "./lease.ts";
 import { decodeLeaseRow, encodeLeaseRow, leaseRowKey } from "./row.ts";

@@ -1,5 +1,5 @@
 /** Rows of the table `lease`: 8 bytes big-endian id -> leasepb.Lease (ID, TTL, RemainingTTL). */
-import { ByteReader, ByteWriter } from "../base/index.ts";
+import { ByteReader, ByteWriter } from "#base";
 import { type Lease, newLease } from "./lease.ts";
 
 const writer = new ByteWriter(64);

@@ -3,8 +3,8 @@
  * apply. Deadlines exist only in the leader's memory, in milliseconds of a monotonic clock that the
  * caller supplies.
  */
-import type { EtcdError } from "../errors/index.ts";
-import type { LeaseCheckpoint } from "../wire/index.ts";
+import type { EtcdError } from "#errors";
+import type { LeaseCheckpoint } from "#wire";
 
 export interface LeaseTimeToLive {
   /** Whole seconds left, rounded down and never negative. The granted TTL if it has no deadline. */

@@ -1,10 +1,10 @@
 /** A start from a checkpoint and the records after it must equal a start from all records. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { Prng } from "../base/index.ts";
-import type { LogFields, Logger } from "../io/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
+import { MemoryBackend } from "#backend";
+import { Prng } from "#base";
+import type { LogFields, Logger } from "#io";
+import { SimulatedDisk } from "#fakes";
 import type { KeyIndex } from "./key-index.ts";
 import { openStore } from "./restore.ts";
 import type { MvccStore } from "./store.ts";

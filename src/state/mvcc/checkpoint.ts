@@ -11,9 +11,9 @@
  *   u32 LE | CRC-32C u32 LE | bytes (index-codec.ts). Table `local` names the one valid file.
  * Invariant: the entry in `local` becomes durable with, or after, all revisions in the file.
  */
-import type { Backend } from "../backend/index.ts";
-import { ByteWriter, crc32c, errorText } from "../base/index.ts";
-import type { Disk, OpenFile } from "../io/index.ts";
+import type { Backend } from "#backend";
+import { ByteWriter, crc32c, errorText } from "#base";
+import type { Disk, OpenFile } from "#io";
 import { IndexDecoder, IndexEncoder } from "./index-codec.ts";
 import { KeyIndex } from "./key-index.ts";
 import {

@@ -2,7 +2,7 @@
  * etcd hashes the history while it compacts, and afterwards answers HashKV for that revision with
  * this hash and the previous compact revision. This does the same, and keeps as many hashes.
  */
-import { type Backend, isStoreDamage } from "../backend/index.ts";
+import { type Backend, isStoreDamage } from "#backend";
 import { RecordHash } from "./hash-kv.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { lowestKey } from "./revision.ts";

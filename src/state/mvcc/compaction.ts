@@ -5,8 +5,8 @@
  * Invariant: `scheduledCompactRev` is in table `meta` before the first record is deleted, and
  *   `finishedCompactRev` after the last. They reach the disk in that order too (CP-04, DB-04).
  */
-import type { Backend } from "../backend/index.ts";
-import type { Key } from "../base/index.ts";
+import type { Backend } from "#backend";
+import type { Key } from "#base";
 import { CompactionHashes } from "./compaction-hashes.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { READERS_STEPS_MAX, SLICE_KEYS, STEPS_PER_RECORD } from "./limits.ts";

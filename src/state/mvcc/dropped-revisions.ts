@@ -9,7 +9,7 @@
  * Invariant: lower buckets are released first, and a bucket's puts before its tombstones. So a
  *   tombstone outlasts the puts that it hides, and a crash in between cannot resurrect a key.
  */
-import { assert } from "../base/index.ts";
+import { assert } from "#base";
 import type { RevisionHistory } from "./revision-history.ts";
 
 /** log2 of the main revisions per bucket. */

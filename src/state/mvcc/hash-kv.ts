@@ -4,9 +4,9 @@
  * at the hash revision would keep them, so members agree whether or not they have removed the
  * compacted records yet.
  */
-import type { ReadView } from "../backend/index.ts";
-import { crc32c } from "../base/index.ts";
-import { keyValueKey } from "../wire/index.ts";
+import type { ReadView } from "#backend";
+import { crc32c } from "#base";
+import { keyValueKey } from "#wire";
 import type { KeyIndex } from "./key-index.ts";
 import { SLICE_ROWS } from "./limits.ts";
 import { lowestKey, mainOf, subOf } from "./revision.ts";

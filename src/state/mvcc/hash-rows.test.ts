@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { Prng } from "../base/index.ts";
+import { MemoryBackend } from "#backend";
+import { Prng } from "#base";
 import { hashRows } from "./hash-rows.ts";
 import { openStore } from "./restore.ts";
 import type { MvccStore } from "./store.ts";

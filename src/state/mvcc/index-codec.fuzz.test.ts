@@ -1,7 +1,7 @@
 /** Checkpoint blocks have a checksum, but the decoder must still handle arbitrary input. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter, MalformedError, Prng } from "../base/index.ts";
+import { ByteWriter, MalformedError, Prng } from "#base";
 import { IndexDecoder, IndexEncoder } from "./index-codec.ts";
 import { KeyIndex } from "./key-index.ts";
 

@@ -7,13 +7,7 @@
  *   older revisions, newest first: 1 + decrease of main | sub * 2 + 1 for a tombstone; 0 ends them.
  *   Numbers are varints. A slice may end between any two revisions.
  */
-import {
-  ByteReader,
-  type ByteWriter,
-  compareShort,
-  type Key,
-  MalformedError,
-} from "../base/index.ts";
+import { ByteReader, type ByteWriter, compareShort, type Key, MalformedError } from "#base";
 import type { KeyIndex } from "./key-index.ts";
 import type { KeyTreeLoader } from "./key-tree.ts";
 

@@ -1,7 +1,7 @@
 /** The index alone, with enough keys for a tree of several levels, against plain arrays. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter, Prng } from "../base/index.ts";
+import { ByteWriter, Prng } from "#base";
 import { IndexDecoder, IndexEncoder } from "./index-codec.ts";
 import { KeyIndex } from "./key-index.ts";
 

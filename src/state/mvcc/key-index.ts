@@ -6,7 +6,7 @@
  *
  * See docs/design/storage.md.
  */
-import { assert, type Key } from "../base/index.ts";
+import { assert, type Key } from "#base";
 import { DroppedRevisions } from "./dropped-revisions.ts";
 import { KeySlots } from "./key-slots.ts";
 import type { Leaf } from "./key-nodes.ts";

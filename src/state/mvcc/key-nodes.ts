@@ -9,7 +9,7 @@
  * Invariant: the separators on both sides of a node share their first `skip` bytes. If either is
  *   missing, `skip` is 0.
  */
-import { assert, type Key } from "../base/index.ts";
+import { assert, type Key } from "#base";
 import { fourBytesOf, type KeySlots } from "./key-slots.ts";
 
 /** Maximum entries in a leaf. */

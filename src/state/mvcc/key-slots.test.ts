@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { getHeapStatistics } from "node:v8";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { KeySlots } from "./key-slots.ts";
 
 const ALL_BYTES = String.fromCharCode(...Array.from({ length: 256 }, (_, at) => at));

@@ -13,7 +13,7 @@
  * Limits: a released run is reused only for the same size. A long key is stored in LongKeys, and
  *   its run holds the handle (f64) instead of the key.
  */
-import { assert, type ByteWriter, compareShort, type Key, NumberList } from "../base/index.ts";
+import { assert, type ByteWriter, compareShort, type Key, NumberList } from "#base";
 import { LeaseLists } from "./lease-lists.ts";
 import { LongKeys } from "./long-keys.ts";
 

@@ -12,7 +12,7 @@
  * Invariant: separators[i] <= every key of children[i + 1], and greater than every key of
  * children[i].
  */
-import { assert, type Key } from "../base/index.ts";
+import { assert, type Key } from "#base";
 import {
   appendSlot,
   Branch,

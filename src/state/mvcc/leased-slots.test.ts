@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { Prng, SlicedTask, WorkBudget } from "../base/index.ts";
+import { Prng, SlicedTask, WorkBudget } from "#base";
 import { KeyIndex } from "./key-index.ts";
 import { sortedSlotsOf } from "./leased-slots.ts";
 

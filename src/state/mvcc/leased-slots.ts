@@ -1,5 +1,5 @@
 /** The keys of a lease in key order, which is the order in which a revocation deletes them. */
-import type { Sliced, WorkBudget } from "../base/index.ts";
+import type { Sliced, WorkBudget } from "#base";
 import type { KeySlots } from "./key-slots.ts";
 
 /** Visiting or comparing a key costs about this share of deleting one. */

@@ -1,5 +1,5 @@
-import type { Key } from "../base/index.ts";
-import { type EncodedKeyValue, type KeyValue, marshalKeyValue } from "../wire/index.ts";
+import type { Key } from "#base";
+import { type EncodedKeyValue, type KeyValue, marshalKeyValue } from "#wire";
 import type { Change } from "./types.ts";
 
 /** A put as watchers see it. The record is encoded lazily, since most puts have no watcher. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { keyValueValue } from "../wire/index.ts";
+import { MemoryBackend } from "#backend";
+import { keyValueValue } from "#wire";
 import { READERS_STEPS_MAX } from "./limits.ts";
 import { openStore } from "./restore.ts";
 import type { RangeCursor, Store } from "./types.ts";

@@ -1,5 +1,5 @@
-import type { ByteWriter, Key } from "../base/index.ts";
-import { type EncodedKeyValue, encodePair } from "../wire/index.ts";
+import type { ByteWriter, Key } from "#base";
+import { type EncodedKeyValue, encodePair } from "#wire";
 import type { Compaction } from "./compaction.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { isEmptySpan, spanOf } from "./range.ts";

@@ -1,4 +1,4 @@
-import type { Key } from "../base/index.ts";
+import type { Key } from "#base";
 import type { RangeQuery } from "./types.ts";
 
 /** [lo, hi), hi undefined = no end; `isPoint` = only `lo`. */

@@ -1,12 +1,7 @@
 /** Reads and builds the records of table `key`. */
-import type { Backend } from "../backend/index.ts";
-import type { Key } from "../base/index.ts";
-import {
-  decodeKeyValue,
-  type EncodedKeyValue,
-  keyValueKey,
-  marshalKeyValue,
-} from "../wire/index.ts";
+import type { Backend } from "#backend";
+import type { Key } from "#base";
+import { decodeKeyValue, type EncodedKeyValue, keyValueKey, marshalKeyValue } from "#wire";
 import type { KeyIndex } from "./key-index.ts";
 import { isTombstoneKey, revisionKey } from "./revision.ts";
 import type { Change, RecordRef } from "./types.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, MemoryMedium } from "../backend/index.ts";
-import type { LogFields, Logger } from "../io/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
+import { MemoryBackend, MemoryMedium } from "#backend";
+import type { LogFields, Logger } from "#io";
+import { SimulatedDisk } from "#fakes";
 import { recordsUntilCheckpoint } from "./checkpoint.ts";
 import { CHECKPOINT_RECORDS } from "./limits.ts";
 import { LostRecord } from "./records.ts";

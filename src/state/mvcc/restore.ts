@@ -1,7 +1,7 @@
 /** Opening a store: revision counters and index from what the backend holds (DB-01, DB-04). */
-import type { Backend } from "../backend/index.ts";
-import { decodeKeyValue } from "../wire/index.ts";
-import type { Logger } from "../io/index.ts";
+import type { Backend } from "#backend";
+import { decodeKeyValue } from "#wire";
+import type { Logger } from "#io";
 import { CheckpointFile, type CheckpointPlace, type LoadedIndex } from "./checkpoint.ts";
 import { Compaction } from "./compaction.ts";
 import { KeyIndex } from "./key-index.ts";

@@ -2,7 +2,7 @@
  * Keys of table `key`: 8 bytes big-endian main | `_` | 8 bytes big-endian sub, followed by `t` for
  * a tombstone (DB-03).
  */
-import { fromHalves } from "../base/index.ts";
+import { fromHalves } from "#base";
 
 export const REVISION_BYTES = 17;
 export const TOMBSTONE_BYTES = 18;

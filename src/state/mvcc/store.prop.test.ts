@@ -1,9 +1,9 @@
 /** Compares the store with a naive model: a list of changes, replayed for every query. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { Prng } from "../base/index.ts";
-import { decodeKeyValue } from "../wire/index.ts";
+import { MemoryBackend } from "#backend";
+import { Prng } from "#base";
+import { decodeKeyValue } from "#wire";
 import { openStore } from "./restore.ts";
 import { isTombstoneKey, lowestKey, mainOf, subOf } from "./revision.ts";
 import type { MvccStore } from "./store.ts";

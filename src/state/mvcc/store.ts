@@ -4,9 +4,9 @@
  * Reads go from the index to the record; the write path is synchronous and touches neither clocks
  * nor promises. Read next: key-index.ts, write-transaction.ts, compaction.ts, restore.ts.
  */
-import { type Backend, BackendFailed } from "../backend/index.ts";
-import { assert, type Key } from "../base/index.ts";
-import type { EncodedKeyValue } from "../wire/index.ts";
+import { type Backend, BackendFailed } from "#backend";
+import { assert, type Key } from "#base";
+import type { EncodedKeyValue } from "#wire";
 import { type CheckpointFile, recordsUntilCheckpoint } from "./checkpoint.ts";
 import type { Compaction } from "./compaction.ts";
 import { hashRecords } from "./hash-kv.ts";

@@ -1,5 +1,5 @@
 /** Changes read back from table `key`, for watchers. Rows of an open transaction are never seen. */
-import type { Backend } from "../backend/index.ts";
+import type { Backend } from "#backend";
 import { CHANGES_BYTES_MAX, LISTED_CHANGES_MAX } from "./limits.ts";
 import { changeOf } from "./records.ts";
 import { lowestKey, mainOf, revisionKey, subOf } from "./revision.ts";

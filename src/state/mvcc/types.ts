@@ -5,8 +5,8 @@
  * through a `RangeCursor`, which is pinned to a revision and taken in slices by its caller. A write
  * transaction may stay open while the event loop runs: readers see nothing of it until it ends.
  */
-import type { ByteWriter, Key, Sliced, WorkBudget } from "../base/index.ts";
-import type { EncodedKeyValue } from "../wire/index.ts";
+import type { ByteWriter, Key, Sliced, WorkBudget } from "#base";
+import type { EncodedKeyValue } from "#wire";
 
 export interface RangeQuery {
   readonly key: Key;

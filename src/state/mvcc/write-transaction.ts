@@ -1,6 +1,6 @@
-import type { Backend } from "../backend/index.ts";
-import { assert, type Key, type Sliced, type WorkBudget } from "../base/index.ts";
-import { borrowKeyValue } from "../wire/index.ts";
+import type { Backend } from "#backend";
+import { assert, type Key, type Sliced, type WorkBudget } from "#base";
+import { borrowKeyValue } from "#wire";
 import { sortedSlotsOf } from "./leased-slots.ts";
 import { LISTED_CHANGES_MAX } from "./limits.ts";
 import { PutChange } from "./put-change.ts";

@@ -1,5 +1,5 @@
 /** The v2 store as the JSON that etcd up to 3.6 keeps in the data of a Raft snapshot. */
-import { type Key, SlicedTask, WorkBudget } from "../base/index.ts";
+import { type Key, SlicedTask, WorkBudget } from "#base";
 import { type RowSource, readIndex } from "./rows.ts";
 import { type Entry, Tree } from "./tree.ts";
 import { EVERYTHING, walk } from "./walk.ts";

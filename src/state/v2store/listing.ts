@@ -2,7 +2,7 @@
  * Lists a directory in slices, as it was at one index. Writes go on between the slices, so the
  * store tells each open listing what it replaces or removes.
  */
-import type { Sliced, WorkBudget } from "../base/index.ts";
+import type { Sliced, WorkBudget } from "#base";
 import type { Entry } from "./tree.ts";
 import type { V2Node } from "./types.ts";
 import { currentChildren, walk } from "./walk.ts";

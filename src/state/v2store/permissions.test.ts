@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ANONYMOUS } from "../auth/index.ts";
-import { errors } from "../errors/index.ts";
-import { emptyV2Request, type V2Request } from "../wire/index.ts";
+import { ANONYMOUS } from "#auth";
+import { errors } from "#errors";
+import { emptyV2Request, type V2Request } from "#wire";
 import { V2Permissions } from "./permissions.ts";
 
 /** "/f" is a file and "/d" a directory. `granted` lists "read /key" and "write /prefix/". */

@@ -2,10 +2,10 @@
  * The v3 permissions that a v2 request needs. A file "/a" counts as the key "/a", and a directory
  * "/a" as the prefix "/a/", because reading or deleting it reaches what is inside.
  */
-import type { Authorizer, Caller } from "../auth/index.ts";
-import type { Key } from "../base/index.ts";
-import type { EtcdError } from "../errors/index.ts";
-import type { V2Request } from "../wire/index.ts";
+import type { Authorizer, Caller } from "#auth";
+import type { Key } from "#base";
+import type { EtcdError } from "#errors";
+import type { V2Request } from "#wire";
 import type { V2Reader } from "./types.ts";
 
 export class V2Permissions {

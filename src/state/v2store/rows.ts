@@ -9,8 +9,8 @@
  * A path can be longer than a row's key may be, so a node is known by (createdIndex, depth): one
  * write creates at most one node on each level. In that order, parents come before their children.
  */
-import type { Backend, ReadView, Row } from "../backend/index.ts";
-import { ByteReader, ByteWriter, type Key } from "../base/index.ts";
+import type { Backend, ReadView, Row } from "#backend";
+import { ByteReader, ByteWriter, type Key } from "#base";
 import type { V2Node } from "./types.ts";
 
 const PREFIX = Buffer.from("v2/");

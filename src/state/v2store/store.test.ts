@@ -1,9 +1,9 @@
 /** What the comparison with etcd cannot see: rows, reloading, expiry order and the JSON export. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { Prng, SlicedTask, WorkBudget } from "../base/index.ts";
-import { emptyV2Request, type V2Request } from "../wire/index.ts";
+import { MemoryBackend } from "#backend";
+import { Prng, SlicedTask, WorkBudget } from "#base";
+import { emptyV2Request, type V2Request } from "#wire";
 import { v2StoreAsEtcdJson } from "./etcd-json.ts";
 import { isV2Row } from "./rows.ts";
 import { type V2Outcome, V2Store } from "./store.ts";

@@ -2,9 +2,9 @@
  * The state machine of the v2 API: what each request does to the tree, as in etcd. Deterministic:
  * time comes from the entries alone. Every change goes to the backend at once.
  */
-import type { Backend } from "../backend/index.ts";
-import { type Key, type Sliced, SlicedTask, WorkBudget } from "../base/index.ts";
-import type { V2Request } from "../wire/index.ts";
+import type { Backend } from "#backend";
+import { type Key, type Sliced, SlicedTask, WorkBudget } from "#base";
+import type { V2Request } from "#wire";
 import { Listing } from "./listing.ts";
 import { deleteNode, readIndex, writeIndex, writeNode } from "./rows.ts";
 import { childKey, type Entry, Tree } from "./tree.ts";

@@ -1,5 +1,5 @@
 /** The v2 tree in memory, with its nodes ordered by expiry. */
-import { Heap, type Key, MalformedError } from "../base/index.ts";
+import { Heap, type Key, MalformedError } from "#base";
 import { type RowSource, readNodes } from "./rows.ts";
 import type { V2Node } from "./types.ts";
 

@@ -1,5 +1,5 @@
 /** The v2 API's tree of keys. Keys and values are one-byte strings (base/latin1). */
-import type { Key, SlicedTask } from "../base/index.ts";
+import type { Key, SlicedTask } from "#base";
 
 /** A file or directory at one moment. Never changed: a write makes a new one. */
 export interface V2Node {

@@ -1,5 +1,5 @@
 /** Visits a subtree of any size in slices. Nothing here recurses. */
-import type { Sliced, WorkBudget } from "../base/index.ts";
+import type { Sliced, WorkBudget } from "#base";
 import type { Entry } from "./tree.ts";
 
 /** Work units for looking at one node; one unit is the cost of deleting one. */

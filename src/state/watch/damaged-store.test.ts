@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ModelStore, WatchRecorder } from "../testing/index.ts";
+import { ModelStore, WatchRecorder } from "#fakes";
 import { createWatchHub } from "./hub.ts";
 import type { WatchedStore } from "./types.ts";
 

@@ -2,13 +2,8 @@
  * Encodes changes for watchers. Each is encoded at most once with prev_kv and once without, and the
  * concatenated bytes are shared by all watchers that see the same changes.
  */
-import type { Change, RevisionChanges } from "../mvcc/index.ts";
-import {
-  type EncodedKeyValue,
-  encodeEventField,
-  keyValueCreateRevision,
-  marshal,
-} from "../wire/index.ts";
+import type { Change, RevisionChanges } from "#mvcc";
+import { type EncodedKeyValue, encodeEventField, keyValueCreateRevision, marshal } from "#wire";
 import type { WatchedStore } from "./types.ts";
 
 /** A response ends at the next whole revision once it holds this much. */

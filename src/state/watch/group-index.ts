@@ -2,7 +2,7 @@
  * The groups of watches, found by the key of a change: a map for single keys, an interval tree for
  * ranges.
  */
-import { IntervalTree, type Key } from "../base/index.ts";
+import { IntervalTree, type Key } from "#base";
 import type { ChangeRef } from "./events.ts";
 import { WatchGroup, type WatchShape } from "./watch.ts";
 

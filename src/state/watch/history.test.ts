@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ModelStore, WatchRecorder } from "../testing/index.ts";
+import { ModelStore, WatchRecorder } from "#fakes";
 import { createWatchHub } from "./hub.ts";
 
 /** Regression: each fragment scanned all changes, so deleting a million keys took 20 s. */

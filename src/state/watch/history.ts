@@ -3,9 +3,9 @@
  * that is kept while any watch is behind. The cache keeps a routine compaction at the current
  * revision from canceling a watch that has only just fallen behind.
  */
-import type { Key } from "../base/index.ts";
-import type { ChangeCursor, RevisionChanges } from "../mvcc/index.ts";
-import type { EncodedKeyValue } from "../wire/index.ts";
+import type { Key } from "#base";
+import type { ChangeCursor, RevisionChanges } from "#mvcc";
+import type { EncodedKeyValue } from "#wire";
 import type { WatchedStore } from "./types.ts";
 
 /** Cache limits. Above them the oldest revisions are evicted, and must be read from the store. */

@@ -5,11 +5,11 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { type Key, OPEN_END, Prng } from "../base/index.ts";
-import { openStore, type RevisionChanges, type Store } from "../mvcc/index.ts";
-import { ModelStore, type Recorded, type RecordedEvent, WatchRecorder } from "../testing/index.ts";
-import { decodeKeyValue, type WatchCreateRequest, type WatchId } from "../wire/index.ts";
+import { MemoryBackend } from "#backend";
+import { type Key, OPEN_END, Prng } from "#base";
+import { openStore, type RevisionChanges, type Store } from "#mvcc";
+import { ModelStore, type Recorded, type RecordedEvent, WatchRecorder } from "#fakes";
+import { decodeKeyValue, type WatchCreateRequest, type WatchId } from "#wire";
 import { createWatchHub } from "./hub.ts";
 import type { WatchHub, WatchStream } from "./types.ts";
 

@@ -5,8 +5,8 @@
  * or behind (fed from history by `Laggards`). The cursor alone decides when it switches; see
  * docs/design/watch-and-lease.md.
  */
-import type { RevisionChanges } from "../mvcc/index.ts";
-import type { WatchId } from "../wire/index.ts";
+import type { RevisionChanges } from "#mvcc";
+import type { WatchId } from "#wire";
 import { Delivery } from "./delivery.ts";
 import { Fragments } from "./fragments.ts";
 import { GroupIndex } from "./group-index.ts";

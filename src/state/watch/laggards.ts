@@ -6,8 +6,8 @@
  * a thousand clients that reconnect after an outage cost one pass over the history, and none waits
  * for another that is further behind.
  */
-import type { Key } from "../base/index.ts";
-import type { RevisionChanges } from "../mvcc/index.ts";
+import type { Key } from "#base";
+import type { RevisionChanges } from "#mvcc";
 import type { Delivery } from "./delivery.ts";
 import { type ChangeRef, EventLists, refsOf } from "./events.ts";
 import type { Fragments } from "./fragments.ts";

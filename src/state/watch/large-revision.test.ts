@@ -1,10 +1,10 @@
 /** Revisions with more changes than the hub handles at once, on the real store. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../backend/index.ts";
-import { openStore, type RevisionChanges, type WriteTransaction } from "../mvcc/index.ts";
-import { type Recorded, WatchRecorder } from "../testing/index.ts";
-import type { WatchCreateRequest } from "../wire/index.ts";
+import { MemoryBackend } from "#backend";
+import { openStore, type RevisionChanges, type WriteTransaction } from "#mvcc";
+import { type Recorded, WatchRecorder } from "#fakes";
+import type { WatchCreateRequest } from "#wire";
 import { createWatchHub } from "./hub.ts";
 import { COLLECTED_BYTES_MAX } from "./large-revision.ts";
 

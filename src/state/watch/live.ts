@@ -5,7 +5,7 @@
  * Delivery of a batch can pause and resume while the next one accumulates, so a burst costs each
  * watcher a few large responses instead of many small ones.
  */
-import type { RevisionChanges } from "../mvcc/index.ts";
+import type { RevisionChanges } from "#mvcc";
 import type { Delivery } from "./delivery.ts";
 import { ChangeRef, type EventList, EventLists } from "./events.ts";
 import type { GroupIndex } from "./group-index.ts";

@@ -3,9 +3,9 @@
  *
  * Covers WA-01 to WA-09, WA-12, WA-13.
  */
-import { type Key, OPEN_END } from "../base/index.ts";
-import { errors } from "../errors/index.ts";
-import type { WatchCreateRequest, WatchId } from "../wire/index.ts";
+import { type Key, OPEN_END } from "#base";
+import { errors } from "#errors";
+import type { WatchCreateRequest, WatchId } from "#wire";
 import type { ChangeRef } from "./events.ts";
 import type { WatchSink, WatchStream } from "./types.ts";
 import {

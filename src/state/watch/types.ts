@@ -5,8 +5,8 @@
  * Path of an event: apply calls `notify`, the member calls `step` after each batch of entries (and
  * again while it returns true), the hub calls `WatchSink.events`, and the sink writes a response.
  */
-import type { RevisionChanges, Store } from "../mvcc/index.ts";
-import type { WatchCreateRequest, WatchId } from "../wire/index.ts";
+import type { RevisionChanges, Store } from "#mvcc";
+import type { WatchCreateRequest, WatchId } from "#wire";
 
 /**
  * The hub's output for one client Watch stream.

@@ -4,8 +4,8 @@
  * Watches of a group see the same events in the same bytes, so an event costs a group one encoding
  * and each of its watches one call.
  */
-import type { Key } from "../base/index.ts";
-import type { WatchId } from "../wire/index.ts";
+import type { Key } from "#base";
+import type { WatchId } from "#wire";
 import type { ChangeRef } from "./events.ts";
 import type { WatchSink } from "./types.ts";
 

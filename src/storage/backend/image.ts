@@ -4,7 +4,7 @@
  *
  * `imageOfView` works for any backend, in slices on the main thread. lmdb-image.ts uses a worker.
  */
-import { BboltPlanner, BboltWriter, type BboltPlan } from "../snapshot/index.ts";
+import { BboltPlanner, BboltWriter, type BboltPlan } from "#snapshot";
 import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
 import { type ReadView, type StoreImage, TABLES, type Table } from "./types.ts";
 

@@ -8,7 +8,7 @@
  */
 import { closeSync, mkdirSync, openSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { assert, AssertionError, errorText } from "../base/index.ts";
+import { assert, AssertionError, errorText } from "#base";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import { giveBack } from "./give-back.ts";
 import { openEnvironment } from "./lmdb-env.ts";

@@ -6,8 +6,8 @@
  */
 import { existsSync } from "node:fs";
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
-import { toError } from "../base/index.ts";
-import { type BboltPlan, BboltPlanner, BboltWriter } from "../snapshot/index.ts";
+import { toError } from "#base";
+import { type BboltPlan, BboltPlanner, BboltWriter } from "#snapshot";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
 import { BUCKETS, IMAGE_PIECE_BYTES } from "./image.ts";
 import { type BinaryDatabase, keyEncoder, openEnvironment } from "./lmdb-env.ts";

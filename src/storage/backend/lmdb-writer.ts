@@ -9,7 +9,7 @@ import { chmodSync, closeSync, fsyncSync, openSync, renameSync, rmSync, statfsSy
 import { dirname } from "node:path";
 import { getSystemErrorName } from "node:util";
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
-import { errorText } from "../base/index.ts";
+import { errorText } from "#base";
 import { hasCommitRecord, verifyEnvironment, writeCommitRecord } from "./commit-record.ts";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
 import { environmentSize, FILE_MODE, isFreelistEmpty, openEnvironment } from "./lmdb-env.ts";

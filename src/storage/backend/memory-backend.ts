@@ -4,7 +4,7 @@
  * A `MemoryMedium` stands for the disk and outlives the backend, as a file outlives a process.
  * Writes reach it one batch at a time, when the batch becomes durable.
  */
-import { assert } from "../base/index.ts";
+import { assert } from "#base";
 import { BackendFailed, CorruptRecord } from "./errors.ts";
 import { TABLE_NAMES, compareKeys } from "./overlay.ts";
 import { recordChecksum } from "./record-checksum.ts";

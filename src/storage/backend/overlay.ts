@@ -8,7 +8,7 @@
  * Format: operation = value length u32 LE (0xffffffff = delete) | key length u16 LE | table u8 |
  *   flags u8 | key | value | checksum u32 LE.
  */
-import { assert, compareShort, copyShort, NumberList } from "../base/index.ts";
+import { assert, compareShort, copyShort, NumberList } from "#base";
 import { CHECKSUM_BYTES, rowChecksum } from "./record-checksum.ts";
 import { SEGMENT_BYTES, type Segment, SegmentPool, type SentSegment } from "./segment-pool.ts";
 import { type AppliedPoint, KEY_BYTES_MAX, TABLES, type Table } from "./types.ts";

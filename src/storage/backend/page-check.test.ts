@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { Worker } from "node:worker_threads";
 import { open } from "lmdb";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { openLmdbBackend } from "./lmdb-backend.ts";
 import { checkHeader } from "./lmdb-header.ts";
 import { checkFile, checkPages } from "./page-check.ts";

@@ -7,7 +7,7 @@
  * Source: MDB_page_header, MDB_node, MDB_ovpage and MDB_db in lmdb-js's liblmdb/mdb.c,
  * little-endian and with 8-byte page numbers; free lists as mdb_midl_xmerge reads them.
  */
-import { compareShort } from "../base/index.ts";
+import { compareShort } from "#base";
 import type { PageFile } from "./page-file.ts";
 import { KEY_BYTES_MAX } from "./types.ts";
 

@@ -5,7 +5,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { getSystemErrorName } from "node:util";
-import { assert, errorText } from "../base/index.ts";
+import { assert, errorText } from "#base";
 import { verifyEnvironment } from "./commit-record.ts";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import {

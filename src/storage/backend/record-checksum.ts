@@ -2,7 +2,7 @@
  * The checksum stored after each value, 4 bytes little-endian. It covers the key, the value and the
  * boundary between them.
  */
-import { crc32c, xxh32 } from "../base/index.ts";
+import { crc32c, xxh32 } from "#base";
 import { CorruptRecord } from "./errors.ts";
 import type { Table } from "./types.ts";
 

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { isStoreDamage } from "./errors.ts";
 import { openLmdbBackend } from "./lmdb-backend.ts";
 import { storeFileOf } from "./read-only-backend.ts";

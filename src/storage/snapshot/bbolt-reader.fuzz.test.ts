@@ -1,7 +1,7 @@
 /** Fuzz test: any malformed bbolt file is read or rejected in a bounded number of steps. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { fnv1a64, PAGE_BYTES } from "./bbolt-format.ts";
 import { SnapshotCorrupt } from "./errors.ts";
 import {
@@ -12,7 +12,7 @@ import {
   row,
   snapshotBytes,
   sourceOf,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/snapshot.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2000);
 

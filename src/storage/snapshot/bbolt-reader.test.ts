@@ -10,7 +10,7 @@ import {
   row,
   snapshotBytes,
   sourceOf,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/snapshot.ts";
 
 const PAGE = 4096;
 

@@ -5,7 +5,7 @@
  * whole bucket, and each page is visited once, so a walk takes at most as many steps as the file
  * has pages. Nested buckets, which etcd never writes, are rejected.
  */
-import type { OpenFile } from "../io/index.ts";
+import type { OpenFile } from "#io";
 import { BUCKET_HEADER_BYTES, getU64 } from "./bbolt-format.ts";
 import { childOf, type LeafRow, leafRows } from "./page-rows.ts";
 import { type Page, PageSource } from "./page-source.ts";

@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BboltPages } from "./bbolt-survey.ts";
-import { content, memoryFile, put, row, snapshotBytes, sourceOf } from "./fixture.test.ts";
+import {
+  content,
+  memoryFile,
+  put,
+  row,
+  snapshotBytes,
+  sourceOf,
+} from "../../../test/fixtures/snapshot.ts";
 
 const KEYS = Array.from({ length: 900 }, (_, at) => put(at + 2, `k${at % 7}`, Buffer.alloc(60)));
 

@@ -2,7 +2,7 @@
  * Page-level inspection of a possibly corrupt bbolt file: which pages belong to buckets, which are
  * free, and which are neither or both. Faults are reported per page.
  */
-import type { OpenFile } from "../io/index.ts";
+import type { OpenFile } from "#io";
 import {
   BUCKET_HEADER_BYTES,
   ELEMENT_BYTES,

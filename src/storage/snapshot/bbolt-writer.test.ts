@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { planBboltFile, writeBboltFile } from "./bbolt-writer.ts";
 import {
   content,
@@ -10,7 +10,7 @@ import {
   row,
   snapshotBytes,
   sourceOf,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/snapshot.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 import type { BucketRow, BucketSource } from "./types.ts";
 

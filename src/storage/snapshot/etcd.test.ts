@@ -6,7 +6,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { decodeKeyValue } from "../wire/index.ts";
+import { decodeKeyValue } from "#wire";
 import {
   content,
   etcdctl,
@@ -20,7 +20,7 @@ import {
   sourceOf,
   temporaryDirectory,
   withFile,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/snapshot.ts";
 import { snapshotStatus, verifySnapshotFile } from "./verify.ts";
 
 const ETCD = "/usr/bin/etcd";

@@ -1,5 +1,5 @@
 /** Recognizes files that are mistaken for a snapshot, so that they are not called corrupt. */
-import type { OpenFile } from "../io/index.ts";
+import type { OpenFile } from "#io";
 import { SnapshotCorrupt } from "./errors.ts";
 
 export interface OtherFormat {

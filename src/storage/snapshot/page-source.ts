@@ -3,7 +3,7 @@
  *
  * The file is untrusted: every ID, length and count is checked against the file's bounds.
  */
-import type { OpenFile } from "../io/index.ts";
+import type { OpenFile } from "#io";
 import {
   ELEMENT_BYTES,
   fnv1a64,

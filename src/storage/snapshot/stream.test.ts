@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { content, memoryFile, put, row, snapshotBytes, sourceOf } from "./fixture.test.ts";
+import {
+  content,
+  memoryFile,
+  put,
+  row,
+  snapshotBytes,
+  sourceOf,
+} from "../../../test/fixtures/snapshot.ts";
 import { streamSnapshot } from "./stream.ts";
 import { snapshotStatus, verifySnapshotFile } from "./verify.ts";
 import { DbHash, hashBuckets } from "./db-hash.ts";

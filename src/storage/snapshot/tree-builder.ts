@@ -10,7 +10,7 @@
  * longer run. A branch has at least two children (the last of a level may have one), so each level
  * is smaller than the one below, however long the keys are.
  */
-import { assert } from "../base/index.ts";
+import { assert } from "#base";
 import {
   ELEMENT_BYTES,
   ELEMENTS_MAX,

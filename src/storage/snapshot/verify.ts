@@ -1,6 +1,6 @@
 /** Verifies a snapshot file's checksum and summarizes its content (UT-02). */
-import type { OpenFile } from "../io/index.ts";
-import { keyValueKey } from "../wire/index.ts";
+import type { OpenFile } from "#io";
+import { keyValueKey } from "#wire";
 import { BboltFile } from "./bbolt-reader.ts";
 import { DbHash } from "./db-hash.ts";
 import { SnapshotCorrupt } from "./errors.ts";

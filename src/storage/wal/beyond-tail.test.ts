@@ -1,9 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
+import { Prng } from "#base";
+import { SimulatedDisk } from "#fakes";
 import { findLaterBatch } from "./beyond-tail.ts";
-import { DIRECTORY, entries, entry, newLog, readAll, state, written } from "./fixture.test.ts";
+import {
+  DIRECTORY,
+  entries,
+  entry,
+  newLog,
+  readAll,
+  state,
+  written,
+} from "../../../test/fixtures/wal.ts";
 
 /** Builds a WAL of `count` batches and returns the start offset of each. */
 async function batches(count: number): Promise<{ path: string; bytes: Buffer; starts: number[] }> {

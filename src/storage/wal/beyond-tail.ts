@@ -9,8 +9,8 @@
  * Frame boundaries are unknown after the break, so every multiple of 8 is tried. After a clean end
  * there are only zeros, and the only cost is reading them.
  */
-import { crc32c } from "../base/index.ts";
-import type { OpenFile } from "../io/index.ts";
+import { crc32c } from "#base";
+import type { OpenFile } from "#io";
 import { FRAME_BYTES, RecordType } from "./record.ts";
 import { Frame, parseFrame } from "./frame.ts";
 

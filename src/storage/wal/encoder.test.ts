@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { RecordBuffer } from "./encoder.ts";
-import { entry } from "./fixture.test.ts";
+import { entry } from "../../../test/fixtures/wal.ts";
 import { Frame, parseFrame } from "./frame.ts";
 import { marshalMetadata, marshalSnapshot, readEntry, RecordType } from "./record.ts";
 

@@ -5,8 +5,8 @@
  * to 5 bytes, so its length is not known in advance. The data is written assuming a 5-byte CRC, and
  * is moved in the 1 case in 16 where the CRC is shorter.
  */
-import { assert, ByteWriter, crc32c, sizeOfUint } from "../base/index.ts";
-import { encodeEntry, type Entry, sizeEntry } from "../wire/index.ts";
+import { assert, ByteWriter, crc32c, sizeOfUint } from "#base";
+import { encodeEntry, type Entry, sizeEntry } from "#wire";
 import { FRAME_BYTES, RecordType } from "./record.ts";
 
 /** Type (2), a 5-byte crc with its tag (6) and the tag of the data (1). */

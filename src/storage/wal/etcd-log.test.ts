@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedDisk } from "../testing/index.ts";
-import type { Entry } from "../wire/index.ts";
+import { SimulatedDisk } from "#fakes";
+import type { Entry } from "#wire";
 import { readEtcdLog } from "./etcd-log.ts";
 import { createWal } from "./open.ts";
 import type { Wal } from "./wal.ts";

@@ -5,8 +5,8 @@
  * kill can leave the record of a snapshot that was never installed, and a store that is ahead of
  * the WAL. So this reader only reports what is there, and its caller decides.
  */
-import type { Disk } from "../io/index.ts";
-import type { Entry, HardState } from "../wire/index.ts";
+import type { Disk } from "#io";
+import type { Entry, HardState } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
 import { WalCorrupt } from "./errors.ts";
 import {

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { hostDisk } from "../host/index.ts";
-import { decodeRaftRequest, EntryType, type PutRequest } from "../wire/index.ts";
+import { hostDisk } from "#host";
+import { decodeRaftRequest, EntryType, type PutRequest } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
 import {
   base64,
@@ -15,7 +15,7 @@ import {
   START,
   startEtcd,
   temporaryDirectory,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/wal.ts";
 import { resumeWal } from "./open.ts";
 import { readEntry, RecordType } from "./record.ts";
 import { SegmentReader } from "./segment-reader.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
+import { Prng } from "#base";
+import { SimulatedDisk } from "#fakes";
 import {
   DIRECTORY,
   METADATA,
@@ -13,7 +13,7 @@ import {
   reopen,
   state,
   written,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/wal.ts";
 import { createWal, resumeWal } from "./open.ts";
 import { walExists } from "./segment.ts";
 import { readWal } from "./reader.ts";

@@ -1,6 +1,6 @@
 /** Creates a new WAL, or reopens one for appending after it has been read. */
-import type { Disk, OpenFile } from "../io/index.ts";
-import type { Entry, HardState } from "../wire/index.ts";
+import type { Disk, OpenFile } from "#io";
+import type { Entry, HardState } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
 import { pageStart } from "./page-writer.ts";
 import {

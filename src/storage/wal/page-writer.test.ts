@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import type { OpenFile } from "../io/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
-import { DIRECTORY, entry, newLog, readAll, reopen } from "./fixture.test.ts";
+import { Prng } from "#base";
+import type { OpenFile } from "#io";
+import { SimulatedDisk } from "#fakes";
+import { DIRECTORY, entry, newLog, readAll, reopen } from "../../../test/fixtures/wal.ts";
 import { pageEnd, PageWriter } from "./page-writer.ts";
 
 /** Accepts only aligned O_DIRECT writes, and rejects concurrent writes to the same page. */

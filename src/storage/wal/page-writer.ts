@@ -7,8 +7,8 @@
  *
  * Invariant: one write at a time, and a segment holds only zeros after its records.
  */
-import { alignedBuffer } from "../base/index.ts";
-import type { OpenFile } from "../io/index.ts";
+import { alignedBuffer } from "#base";
+import type { OpenFile } from "#io";
 
 /** At least the sector size of common disks and the block size of common file systems. */
 const PAGE_BYTES = 4096;

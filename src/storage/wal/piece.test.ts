@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
-import type { Entry } from "../wire/index.ts";
+import { Prng } from "#base";
+import { SimulatedDisk } from "#fakes";
+import type { Entry } from "#wire";
 import { WalCorrupt } from "./errors.ts";
-import { entries, METADATA } from "./fixture.test.ts";
+import { entries, METADATA } from "../../../test/fixtures/wal.ts";
 import { type PieceHead, PieceReader, PieceWriter } from "./piece.ts";
 
 const HEAD: PieceHead = { ...METADATA, after: { index: 4, term: 1 }, note: '{"revision":7}' };

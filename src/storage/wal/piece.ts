@@ -7,9 +7,9 @@
  * Invariant: an incomplete file is rejected. A torn tail cannot occur, because the file gets its
  *   final name only after it is complete.
  */
-import { ByteReader, ByteWriter, MalformedError } from "../base/index.ts";
-import type { OpenFile } from "../io/index.ts";
-import type { Entry } from "../wire/index.ts";
+import { ByteReader, ByteWriter, MalformedError } from "#base";
+import type { OpenFile } from "#io";
+import type { Entry } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
 import { WalCorrupt } from "./errors.ts";
 import {

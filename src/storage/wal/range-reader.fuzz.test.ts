@@ -1,12 +1,12 @@
 /** Fuzz tests: on a damaged WAL, RangeReader returns the original entries or throws WalCorrupt. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
-import type { Entry } from "../wire/index.ts";
+import { Prng } from "#base";
+import { SimulatedDisk } from "#fakes";
+import type { Entry } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
 import { WalCorrupt } from "./errors.ts";
-import { DIRECTORY, entries, entry, METADATA, newLog, state } from "./fixture.test.ts";
+import { DIRECTORY, entries, entry, METADATA, newLog, state } from "../../../test/fixtures/wal.ts";
 import { RangeReader } from "./range-reader.ts";
 import { marshalMetadata, marshalSnapshot, RecordType } from "./record.ts";
 import { segmentName } from "./segment.ts";

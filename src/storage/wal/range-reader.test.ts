@@ -1,9 +1,9 @@
 /** Tests reading entries from a WAL that is being written, and how much I/O that takes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Disk, OpenFile } from "../io/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
-import { DIRECTORY, entries, entry, newLog, state } from "./fixture.test.ts";
+import type { Disk, OpenFile } from "#io";
+import { SimulatedDisk } from "#fakes";
+import { DIRECTORY, entries, entry, newLog, state } from "../../../test/fixtures/wal.ts";
 import { RangeReader } from "./range-reader.ts";
 import { listSegments } from "./segment.ts";
 

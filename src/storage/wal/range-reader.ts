@@ -13,8 +13,8 @@
  * Errors: WalCorrupt for corrupt or missing entries. Disk errors propagate, including ENOENT if the
  *   segment was purged meanwhile.
  */
-import type { Disk } from "../io/index.ts";
-import { type Entry, sizeEntry } from "../wire/index.ts";
+import type { Disk } from "#io";
+import { type Entry, sizeEntry } from "#wire";
 import { WalCorrupt } from "./errors.ts";
 import { readEntry, readSnapshot, RecordType } from "./record.ts";
 import type { Segment } from "./segment.ts";

@@ -1,11 +1,11 @@
 /** Fuzz tests: any WAL content is read or rejected in bounded time and memory, without a crash. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc32c, Prng } from "../base/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
+import { crc32c, Prng } from "#base";
+import { SimulatedDisk } from "#fakes";
 import { RecordBuffer } from "./encoder.ts";
 import { WalCorrupt } from "./errors.ts";
-import { DIRECTORY, entry, METADATA, readAll } from "./fixture.test.ts";
+import { DIRECTORY, entry, METADATA, readAll } from "../../../test/fixtures/wal.ts";
 import {
   marshalHardState,
   marshalMetadata,

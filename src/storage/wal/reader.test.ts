@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedDisk } from "../testing/index.ts";
-import type { Entry, HardState } from "../wire/index.ts";
+import { SimulatedDisk } from "#fakes";
+import type { Entry, HardState } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
 import {
   clock,
@@ -12,7 +12,7 @@ import {
   newLog,
   readAll,
   state,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/wal.ts";
 import { resumeWal } from "./open.ts";
 import { readWal } from "./reader.ts";
 import {

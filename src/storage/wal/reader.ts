@@ -7,8 +7,8 @@
  *
  * See segment-reader.ts for record parsing and wal.ts for appending.
  */
-import type { Disk } from "../io/index.ts";
-import type { Entry, HardState } from "../wire/index.ts";
+import type { Disk } from "#io";
+import type { Entry, HardState } from "#wire";
 import { WalCorrupt } from "./errors.ts";
 import {
   readEntry,

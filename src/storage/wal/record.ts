@@ -7,7 +7,7 @@
  * Go's proto2 encoder writes scalars even when they are zero; so do the encoders here, byte for
  * byte.
  */
-import { ByteReader, type ByteWriter, MalformedError } from "../base/index.ts";
+import { ByteReader, type ByteWriter, MalformedError } from "#base";
 import {
   type ConfState,
   decodeConfState,
@@ -17,7 +17,7 @@ import {
   EntryType,
   type HardState,
   marshal,
-} from "../wire/index.ts";
+} from "#wire";
 
 export const RecordType = { METADATA: 1, ENTRY: 2, STATE: 3, CRC: 4, SNAPSHOT: 5 } as const;
 

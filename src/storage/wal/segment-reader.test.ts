@@ -1,8 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SimulatedDisk } from "../testing/index.ts";
+import { SimulatedDisk } from "#fakes";
 import { WalCorrupt } from "./errors.ts";
-import { DIRECTORY, entries, entry, newLog, readAll, state, written } from "./fixture.test.ts";
+import {
+  DIRECTORY,
+  entries,
+  entry,
+  newLog,
+  readAll,
+  state,
+  written,
+} from "../../../test/fixtures/wal.ts";
 import { segmentName } from "./segment.ts";
 
 const SEGMENT_BYTES = 16 * 1024;

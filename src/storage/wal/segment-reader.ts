@@ -7,8 +7,8 @@
  * sectors is all zeros or the file is all zeros from some byte of the frame onward. A zero length
  * word ends the WAL only if the rest of its sector is zero too. Anything else is corruption.
  */
-import { crc32c } from "../base/index.ts";
-import type { OpenFile } from "../io/index.ts";
+import { crc32c } from "#base";
+import type { OpenFile } from "#io";
 import { findLaterBatch } from "./beyond-tail.ts";
 import { WalCorrupt } from "./errors.ts";
 import { Frame, parseFrame } from "./frame.ts";

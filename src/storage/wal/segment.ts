@@ -1,5 +1,5 @@
 /** Segment files: their names and their order (WL-01). */
-import type { Disk } from "../io/index.ts";
+import type { Disk } from "#io";
 import { WalCorrupt } from "./errors.ts";
 
 /** etcd's segment size. The batch that fills a segment may extend it beyond this. */

@@ -1,7 +1,7 @@
 /** Tests TermRuns, also against a plain array as the model. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../base/index.ts";
+import { Prng } from "#base";
 import { TermRuns } from "./term-runs.ts";
 
 test("TermRuns: overwriting an entry drops all later ones (WL-08)", () => {

@@ -3,7 +3,7 @@
  *
  * Invariant: terms never decrease with the index, and are known for [baseIndex, lastIndex].
  */
-import { assert } from "../base/index.ts";
+import { assert } from "#base";
 
 export class TermRuns {
   /** First index of each run, ascending; run i ends where run i + 1 begins. */

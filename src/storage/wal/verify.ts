@@ -1,5 +1,5 @@
 /** Rereads the WAL and checks its CRCs, to find corruption before the entries are needed. */
-import type { Disk } from "../io/index.ts";
+import type { Disk } from "#io";
 import type { GrowingLog } from "./range-reader.ts";
 import { SegmentReader } from "./segment-reader.ts";
 

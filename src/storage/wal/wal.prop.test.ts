@@ -6,10 +6,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { Prng } from "../base/index.ts";
-import { DiskCrashed, SimulatedDisk } from "../testing/index.ts";
-import type { Entry } from "../wire/index.ts";
-import { clock, DIRECTORY, METADATA, readAll } from "./fixture.test.ts";
+import { Prng } from "#base";
+import { DiskCrashed, SimulatedDisk } from "#fakes";
+import type { Entry } from "#wire";
+import { clock, DIRECTORY, METADATA, readAll } from "../../../test/fixtures/wal.ts";
 import { createWal, resumeWal } from "./open.ts";
 import type { LogPoint } from "./reader.ts";
 import { walExists } from "./segment.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { OpenFile } from "../io/index.ts";
-import { SimulatedDisk } from "../testing/index.ts";
+import type { OpenFile } from "#io";
+import { SimulatedDisk } from "#fakes";
 import { createWal } from "./open.ts";
 import {
   clock,
@@ -13,7 +13,7 @@ import {
   readAll,
   reopen,
   state,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/wal.ts";
 
 const SEGMENT_BYTES = 8192;
 

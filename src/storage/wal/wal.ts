@@ -13,9 +13,9 @@
  * Errors: the first failed write is final. That batch and every later call reject with WalFailed.
  *   Nothing is retried, because the state after a failed sync is unknown.
  */
-import { assert, Counter, errorText, exponentialBounds, Histogram } from "../base/index.ts";
-import type { Clock, Disk, OpenFile } from "../io/index.ts";
-import type { Entry, HardState } from "../wire/index.ts";
+import { assert, Counter, errorText, exponentialBounds, Histogram } from "#base";
+import type { Clock, Disk, OpenFile } from "#io";
+import type { Entry, HardState } from "#wire";
 import { RecordBuffer } from "./encoder.ts";
 import { WalFailed } from "./errors.ts";
 import { pageEnd, pageStart, PageWriter } from "./page-writer.ts";

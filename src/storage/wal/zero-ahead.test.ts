@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { OpenFile } from "../io/index.ts";
+import type { OpenFile } from "#io";
 import { ZeroAhead } from "./zero-ahead.ts";
 
 /** A file that finishes writes when told to. */

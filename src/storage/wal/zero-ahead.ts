@@ -6,8 +6,8 @@
  * Offsets are page-aligned and zeros use O_DIRECT, like `PageWriter`: cached zeros would have to be
  * evicted for each record.
  */
-import { alignedBuffer } from "../base/index.ts";
-import type { OpenFile } from "../io/index.ts";
+import { alignedBuffer } from "#base";
+import type { OpenFile } from "#io";
 import { writePages } from "./page-writer.ts";
 
 const RUN_BYTES = 512 * 1024;

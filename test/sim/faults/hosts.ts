@@ -1,6 +1,6 @@
 /** Restarts hosts, and tracks which of them are damaged or are allowed to fail. */
-import type { Flip } from "../../../src/testing/index.ts";
-import { AlarmAction, type AlarmMember, AlarmType } from "../../../src/wire/index.ts";
+import type { Flip } from "#fakes";
+import { AlarmAction, type AlarmMember, AlarmType } from "#wire";
 import type { Cluster } from "../../cluster/harness.ts";
 import type { ClusterNode } from "../../cluster/node.ts";
 

@@ -1,5 +1,5 @@
 /** Network faults: links that are cut or slow, or that lose, duplicate or reorder messages. */
-import type { LinkConditions } from "../../../src/testing/index.ts";
+import type { LinkConditions } from "#fakes";
 import type { Cluster } from "../../cluster/harness.ts";
 import { anyNode, type FaultRun, leaderOrAny, othersOf } from "./run.ts";
 

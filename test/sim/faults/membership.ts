@@ -1,5 +1,5 @@
 /** Membership faults: members are added as learners or voters, promoted and removed. */
-import type { MembershipChange, Waiter } from "../../../src/member/index.ts";
+import type { MembershipChange, Waiter } from "#member";
 import type { ClusterMember, ClusterNode } from "../../cluster/node.ts";
 import { urlOf } from "./hosts.ts";
 import type { FaultRun } from "./run.ts";

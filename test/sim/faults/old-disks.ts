@@ -6,7 +6,7 @@
  * peers. Both are saved once a second, so the copy must be older than that. Without a witness, no
  * peer may be down or cut off, or have been just before.
  */
-import { readWatermarks } from "../../../src/datadir/index.ts";
+import { readWatermarks } from "#datadir";
 import type { ClusterNode, NodeImage } from "../../cluster/node.ts";
 import { anyNode, type FaultRun } from "./run.ts";
 

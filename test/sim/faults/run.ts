@@ -1,5 +1,5 @@
 /** The context that is passed to a fault when it is injected. */
-import type { Prng } from "../../../src/base/index.ts";
+import type { Prng } from "#base";
 import type { Cluster } from "../../cluster/harness.ts";
 import type { ClusterNode } from "../../cluster/node.ts";
 import type { Done } from "../observations.ts";

@@ -1,5 +1,5 @@
 /** Injects each planned fault at its time, and counts the faults that had an effect. */
-import { Prng } from "../../../src/base/index.ts";
+import { Prng } from "#base";
 import type { Cluster } from "../../cluster/harness.ts";
 import { type Done, observe, type Observations } from "../observations.ts";
 import type { FaultFigures } from "../outcome.ts";

@@ -1,12 +1,16 @@
 /** A host's network stack in memory, with enough forwarding to tell where a packet would go. */
-import { type Cidr, formatAddress, parseCidr } from "../../../src/subnet/format/address.ts";
+import {
+  type Cidr,
+  formatAddress,
+  parseCidr,
+} from "../../../src/programs/subnet/format/address.ts";
 import {
   type Change,
   KernelError,
   type KernelState,
   type Link,
   type TableEntry,
-} from "../../../src/subnet/kernel/kernel.ts";
+} from "../../../src/programs/subnet/kernel/kernel.ts";
 
 export function cidr(text: string): Cidr {
   const parsed = parseCidr(text);

@@ -6,9 +6,9 @@ import type {
   StoreEvent,
   WatchHandler,
   Write,
-} from "../../../src/subnet/store/store.ts";
-import { StoreError } from "../../../src/subnet/store/store.ts";
-import type { ManualTime } from "../../../src/testing/index.ts";
+} from "../../../src/programs/subnet/store/store.ts";
+import { StoreError } from "../../../src/programs/subnet/store/store.ts";
+import type { ManualTime } from "#fakes";
 
 /** What a snapshot holds. */
 export interface Data {

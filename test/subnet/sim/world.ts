@@ -1,16 +1,16 @@
 /** Hosts that run the shipped agent against a simulated store, kernel, disk and clock. */
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
-import { Prng } from "../../../src/base/index.ts";
-import type { Clock, Logger, Timers } from "../../../src/io/index.ts";
-import { Agent, type AgentOptions } from "../../../src/subnet/agent/agent.ts";
-import type { Datagrams, Ports } from "../../../src/subnet/agent/ports.ts";
-import { Problems } from "../../../src/subnet/agent/problems.ts";
-import type { Cidr } from "../../../src/subnet/format/address.ts";
-import type { Lease } from "../../../src/subnet/format/lease.ts";
-import { parseSubnetFile } from "../../../src/subnet/format/subnet-file.ts";
-import { Table } from "../../../src/subnet/store/table.ts";
-import { ManualTime } from "../../../src/testing/index.ts";
+import { Prng } from "#base";
+import type { Clock, Logger, Timers } from "#io";
+import { Agent, type AgentOptions } from "../../../src/programs/subnet/agent/agent.ts";
+import type { Datagrams, Ports } from "../../../src/programs/subnet/agent/ports.ts";
+import { Problems } from "../../../src/programs/subnet/agent/problems.ts";
+import type { Cidr } from "../../../src/programs/subnet/format/address.ts";
+import type { Lease } from "../../../src/programs/subnet/format/lease.ts";
+import { parseSubnetFile } from "../../../src/programs/subnet/format/subnet-file.ts";
+import { Table } from "../../../src/programs/subnet/store/table.ts";
+import { ManualTime } from "#fakes";
 import { cidr, SimulatedKernel } from "./kernel.ts";
 import { type Link, SimulatedStore } from "./store.ts";
 

@@ -1,5 +1,5 @@
 /** Endpoints by the SRV records of a domain, as etcd's clients look for them. */
-import { lookupSrv } from "../../host/outbound.ts";
+import { lookupSrv } from "#host/outbound";
 import { CliError } from "../exit.ts";
 
 /** `service` distinguishes clusters of one domain; "" = the only one. Those with TLS come first. */

@@ -1,7 +1,7 @@
 /** Opens the client that the connection flags describe. */
 import { readFileSync } from "node:fs";
-import { userPem, userText } from "../../base/index.ts";
-import { type Client, type ClientOptions, connect, type TlsOptions } from "../../client/index.ts";
+import { userPem, userText } from "#base";
+import { type Client, type ClientOptions, connect, type TlsOptions } from "#client";
 import { CliError, Exit } from "../exit.ts";
 import type { Flags } from "../flags.ts";
 import type { CliIo } from "../io.ts";

@@ -1,5 +1,5 @@
 /** Watches that make a guard read early. They only cut latency: safety never depends on them. */
-import type { Timer } from "../../io/index.ts";
+import type { Timer } from "#io";
 import { registryKeys } from "./registry.ts";
 import type { WatchOptions } from "../watch.ts";
 import { type GuardSession, isCoordinationKey } from "./session.ts";

@@ -1,5 +1,5 @@
 /** `client.guard`: configuration that a program may act on only while it is provably fresh. */
-import type { Timer } from "../../io/index.ts";
+import type { Timer } from "#io";
 import { sameValues, validateConditions } from "./conditions.ts";
 import { GuardMonitor } from "./monitor.ts";
 import { REGISTRY_PREFIX_DEFAULT } from "./registry.ts";

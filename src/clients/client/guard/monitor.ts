@@ -6,8 +6,8 @@
  * switchover that lists the guards later sees this one. And a permit ends early enough for the work
  * to have stopped before the lease can expire, so a registration that has expired means no work.
  */
-import { Code } from "../../errors/index.ts";
-import type { Timer } from "../../io/index.ts";
+import { Code } from "#errors";
+import type { Timer } from "#io";
 import { ClientError, isRefusal } from "../error.ts";
 import type { CallOptions } from "../types.ts";
 import { watchForChanges } from "./change-watcher.ts";

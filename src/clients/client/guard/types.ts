@@ -1,5 +1,5 @@
 /** Types shared by the guard in a program (`client.guard`) and `holdfast guard`. */
-import type { Clock, Timers } from "../../io/index.ts";
+import type { Clock, Timers } from "#io";
 import type { Kv } from "../kv.ts";
 import type { Lease } from "../lease.ts";
 import type { Watch, WatchOptions } from "../watch.ts";

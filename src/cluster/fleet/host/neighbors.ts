@@ -3,8 +3,8 @@
  * host counts only if this one reaches it and trusts its certificate. A caller names its own URL,
  * which is how a new host becomes known.
  */
-import { toError } from "../../base/index.ts";
-import type { Clock, Logger } from "../../io/index.ts";
+import { toError } from "#base";
+import type { Clock, Logger } from "#io";
 import { type Listing, NotAnAgent } from "../ports.ts";
 import type { HostReport } from "../report.ts";
 

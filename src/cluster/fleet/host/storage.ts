@@ -18,8 +18,8 @@ import {
   readWhole,
   REJOIN_NOTE,
   writeWhole,
-} from "../../datadir/index.ts";
-import type { Disk } from "../../io/index.ts";
+} from "#datadir";
+import type { Disk } from "#io";
 import { CLUSTER_REF, type ClusterRef } from "../record.ts";
 import type { StoredMember } from "../report.ts";
 import { flag, list, object, optional, parseAs, text } from "../shape.ts";

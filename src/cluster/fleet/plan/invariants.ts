@@ -2,7 +2,7 @@
  * What every step of the leader must satisfy, whichever rule chose it. The planner guarantees this
  * for any view, so a failure is a bug in the planner, and never the fault of a host's report.
  */
-import { assert, quorumSize } from "../../base/index.ts";
+import { assert, quorumSize } from "#base";
 import { sharesUrl } from "../report.ts";
 import type { Action } from "./step.ts";
 import { type FleetView, isHealthy, votersOf } from "./view.ts";

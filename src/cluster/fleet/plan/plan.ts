@@ -2,7 +2,7 @@
  * The leader's next step toward the wanted size. Pure, and a function of the present state alone,
  * so a new leader needs no hand-over. The first rule that applies decides.
  */
-import { quorumSize } from "../../base/index.ts";
+import { quorumSize } from "#base";
 import { duplicateText } from "../duplicate-ids.ts";
 import type { Placement } from "../record.ts";
 import { hasSameUrls, namesOf, sharesUrl } from "../report.ts";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ANONYMOUS, applyAuthRequest, AuthStore } from "../../auth/index.ts";
-import { MemoryBackend } from "../../backend/index.ts";
-import { errors } from "../../errors/index.ts";
-import { systemDigests, systemEntropy } from "../../host/index.ts";
-import { ManualTime, plainHasher } from "../../testing/index.ts";
-import type { AuthRequest } from "../../wire/index.ts";
+import { ANONYMOUS, applyAuthRequest, AuthStore } from "#auth";
+import { MemoryBackend } from "#backend";
+import { errors } from "#errors";
+import { systemDigests, systemEntropy } from "#host";
+import { ManualTime, plainHasher } from "#fakes";
+import type { AuthRequest } from "#wire";
 import type { FeatureObstacle } from "../types.ts";
 import { AuthService, type AuthServiceOptions } from "./auth-service.ts";
 import { PASSWORD_CHECKS_WAITING_MAX, Passwords } from "./passwords.ts";

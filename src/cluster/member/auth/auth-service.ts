@@ -2,16 +2,10 @@
  * The part of authentication that is not replicated state: passwords are checked and tokens are
  * issued and resolved here. Users, roles and permissions are in auth/, inside the state machine.
  */
-import type { ApplyResponse } from "../../apply/index.ts";
-import {
-  ANONYMOUS,
-  type Authorizer,
-  type AuthReader,
-  type Caller,
-  ROOT,
-} from "../../auth/index.ts";
-import { formatId } from "../../datadir/index.ts";
-import { Code, EtcdError, errors } from "../../errors/index.ts";
+import type { ApplyResponse } from "#apply";
+import { ANONYMOUS, type Authorizer, type AuthReader, type Caller, ROOT } from "#auth";
+import { formatId } from "#datadir";
+import { Code, EtcdError, errors } from "#errors";
 import type {
   Clock,
   Digests,
@@ -20,8 +14,8 @@ import type {
   PasswordHasher,
   TokenRejection,
   TokenSigner,
-} from "../../io/index.ts";
-import type { AuthRequest } from "../../wire/index.ts";
+} from "#io";
+import type { AuthRequest } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { ReadBarrier } from "../replication/read-barrier.ts";
 import type { StateRef } from "../state/state-ref.ts";

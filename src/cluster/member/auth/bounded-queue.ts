@@ -1,5 +1,5 @@
 /** Runs asynchronous jobs in order, a few at a time, and rejects new ones when too many wait. */
-import { errors } from "../../errors/index.ts";
+import { errors } from "#errors";
 
 export class BoundedQueue {
   readonly #concurrency: number;

@@ -1,7 +1,7 @@
 /** Hashes and verifies passwords through a bounded queue, and remembers recent successes. */
-import { PASSWORD_BYTES_MAX } from "../../auth/index.ts";
-import { errors } from "../../errors/index.ts";
-import type { Digests, Entropy, PasswordHasher } from "../../io/index.ts";
+import { PASSWORD_BYTES_MAX } from "#auth";
+import { errors } from "#errors";
+import type { Digests, Entropy, PasswordHasher } from "#io";
 import { BoundedQueue } from "./bounded-queue.ts";
 
 /** Beyond: `too many requests`. At the default cost the last one waits about half a minute. */

@@ -1,6 +1,6 @@
 /** Logs rejected credentials with their cause, at a rate that cannot fill a disk. */
-import { LogBudget } from "../../base/index.ts";
-import type { Clock, LogFields, Logger } from "../../io/index.ts";
+import { LogBudget } from "#base";
+import type { Clock, LogFields, Logger } from "#io";
 
 export class RejectionLog {
   readonly #logger: Logger;

@@ -1,7 +1,7 @@
 /** JSON Web Tokens whose signature was verified, so that a request costs one lookup. */
-import type { Caller } from "../../auth/index.ts";
-import { errors } from "../../errors/index.ts";
-import type { Clock, TokenRejection, TokenSigner } from "../../io/index.ts";
+import type { Caller } from "#auth";
+import { errors } from "#errors";
+import type { Clock, TokenRejection, TokenSigner } from "#io";
 import { BoundedQueue } from "./bounded-queue.ts";
 
 /** Beyond it the oldest token is forgotten, and verified again when it is next used. */

@@ -3,7 +3,7 @@
  * one that issued it. Every member creates the token when it applies the issuing entry, keeps it in
  * memory, and drops it after it has gone unused there for the TTL.
  */
-import type { Entropy, TokenRejection } from "../../io/index.ts";
+import type { Entropy, TokenRejection } from "#io";
 
 /** About 30 MB. Beyond it the oldest token is dropped, and its client logs in again. */
 export const SIMPLE_TOKENS_MAX = 200_000;

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMachine, type Machine } from "../../apply/index.ts";
-import { openAlarms } from "../../alarm/index.ts";
-import { MemoryBackend } from "../../backend/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { systemDigests } from "../../host/index.ts";
-import { openLessor } from "../../lease/index.ts";
-import { openStore } from "../../mvcc/index.ts";
-import type { PeerNetwork } from "../../io/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import { createMachine, type Machine } from "#apply";
+import { openAlarms } from "#alarm";
+import { MemoryBackend } from "#backend";
+import { type EtcdError, errors } from "#errors";
+import { systemDigests } from "#host";
+import { openLessor } from "#lease";
+import { openStore } from "#mvcc";
+import type { PeerNetwork } from "#io";
+import { ManualTime } from "#fakes";
 import {
   type ConfChange,
   ConfChangeType,
@@ -19,7 +19,7 @@ import {
   type Entry,
   EntryType,
   marshal,
-} from "../../wire/index.ts";
+} from "#wire";
 import { ClusterChanges } from "./cluster-changes.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { Leadership } from "./leadership.ts";

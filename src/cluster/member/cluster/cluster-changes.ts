@@ -2,7 +2,7 @@
  * Carries a membership change from the request through the log to the member table, Raft and the
  * peer connections. The rules are in membership.ts and reconfig-checks.ts.
  */
-import { EtcdError, errors } from "../../errors/index.ts";
+import { EtcdError, errors } from "#errors";
 import {
   applyConfChange,
   asConfChangeV2,
@@ -10,8 +10,8 @@ import {
   confStateOf,
   decodeChange,
   isMember,
-} from "../../raft/index.ts";
-import type { Clock, Digests, PeerNetwork } from "../../io/index.ts";
+} from "#raft";
+import type { Clock, Digests, PeerNetwork } from "#io";
 import {
   type ConfChange,
   ConfChangeType,
@@ -20,7 +20,7 @@ import {
   decodeConfChange,
   type Entry,
   EntryType,
-} from "../../wire/index.ts";
+} from "#wire";
 import type { Driver } from "../replication/driver.ts";
 import type { Leadership } from "./leadership.ts";
 import { CHANGES_WAITING_MAX } from "../limits.ts";

@@ -2,9 +2,9 @@
  * Membership and leadership on this member: serves clients' requests to change them, and reacts to
  * changes from Raft and the log. The other files in this folder are its components.
  */
-import { formatId } from "../../datadir/index.ts";
-import { errors } from "../../errors/index.ts";
-import { NONE } from "../../raft/index.ts";
+import { formatId } from "#datadir";
+import { errors } from "#errors";
+import { NONE } from "#raft";
 import type {
   Clock,
   Digests,
@@ -14,8 +14,8 @@ import type {
   PeerNetwork,
   PeerSurvey,
   Timers,
-} from "../../io/index.ts";
-import type { ConfState } from "../../wire/index.ts";
+} from "#io";
+import type { ConfState } from "#wire";
 import { ClusterChanges } from "./cluster-changes.ts";
 import { ClusterVersionMonitor } from "./cluster-version.ts";
 import type { Driver } from "../replication/driver.ts";

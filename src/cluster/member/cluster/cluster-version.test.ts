@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { DowngradeInfo } from "../../apply/index.ts";
-import { errors } from "../../errors/index.ts";
-import type { Logger } from "../../io/index.ts";
-import { ManualTime } from "../../testing/index.ts";
-import type { RaftOperation } from "../../wire/index.ts";
+import type { DowngradeInfo } from "#apply";
+import { errors } from "#errors";
+import type { Logger } from "#io";
+import { ManualTime } from "#fakes";
+import type { RaftOperation } from "#wire";
 import {
   checkDowngrade,
   ClusterVersionMonitor,

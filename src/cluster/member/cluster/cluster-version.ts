@@ -5,10 +5,10 @@
  * The decision is a pure function; `ClusterVersionMonitor` asks the members for their versions and
  * proposes what was decided.
  */
-import type { ApplyResponse, DowngradeInfo } from "../../apply/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import type { Entropy, Logger, PeerNetwork, PeerVersions, Timer, Timers } from "../../io/index.ts";
-import type { RaftOperation } from "../../wire/index.ts";
+import type { ApplyResponse, DowngradeInfo } from "#apply";
+import { type EtcdError, errors } from "#errors";
+import type { Entropy, Logger, PeerNetwork, PeerVersions, Timer, Timers } from "#io";
+import type { RaftOperation } from "#wire";
 import type { ClusterMember, Waiter } from "../types.ts";
 
 /** The initial cluster version if some member's version is unknown. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../base/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import { Prng } from "#base";
+import { ManualTime } from "#fakes";
 import { Elections } from "./elections.ts";
 
 const ELECTION_TICKS = 10;

@@ -3,9 +3,9 @@
  * the leader's process is known to be gone. This affects only timing. Raft still decides who wins,
  * and with pre-vote a needless campaign disrupts nothing.
  */
-import { Prng, quorumSize } from "../../base/index.ts";
-import { NONE } from "../../raft/index.ts";
-import type { Entropy, Timers } from "../../io/index.ts";
+import { Prng, quorumSize } from "#base";
+import { NONE } from "#raft";
+import type { Entropy, Timers } from "#io";
 import type { Driver } from "../replication/driver.ts";
 
 export interface ElectionsOptions {

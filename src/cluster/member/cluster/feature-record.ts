@@ -2,8 +2,8 @@
  * The replicated record of which release each member runs and which features the cluster uses,
  * and the rules that read it. It is stored as JSON; later releases may add fields.
  */
-import { formatId } from "../../datadir/index.ts";
-import type { PeerRelease } from "../../io/index.ts";
+import { formatId } from "#datadir";
+import type { PeerRelease } from "#io";
 
 export interface FeatureRecord {
   /** By member ID in hex. A member that no leader has been connected to is missing. */

@@ -6,17 +6,17 @@
  * down. It always writes the whole record, because releases before 0.3.0 skip it: their upgrade
  * changes the record, and so gives them all of it.
  */
-import type { Machine } from "../../apply/index.ts";
-import { errorText } from "../../base/index.ts";
-import { formatId } from "../../datadir/index.ts";
+import type { Machine } from "#apply";
+import { errorText } from "#base";
+import { formatId } from "#datadir";
 import {
   type Logger,
   PEER_FEATURES,
   type PeerFeature,
   type PeerNetwork,
   type PeerRelease,
-} from "../../io/index.ts";
-import type { MemberAttributes } from "../../wire/index.ts";
+} from "#io";
+import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { StateRef } from "../state/state-ref.ts";
 import type { FeatureObstacle, MemberFeatures } from "../types.ts";

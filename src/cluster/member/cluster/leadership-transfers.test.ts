@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type EtcdError, errors } from "../../errors/index.ts";
+import { type EtcdError, errors } from "#errors";
 import { TRANSFERS_WAITING_MAX } from "../limits.ts";
 import { LeadershipTransfers } from "./leadership-transfers.ts";
 

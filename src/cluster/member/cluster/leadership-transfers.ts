@@ -1,5 +1,5 @@
 /** Pending leadership transfers and the requests that wait for them (Raft thesis 3.10, MA-08). */
-import { type EtcdError, errors } from "../../errors/index.ts";
+import { type EtcdError, errors } from "#errors";
 import type { Driver } from "../replication/driver.ts";
 import { TRANSFERS_WAITING_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";

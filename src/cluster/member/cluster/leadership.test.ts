@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../../errors/index.ts";
+import { errors } from "#errors";
 import { Leadership } from "./leadership.ts";
 
 const ELECTION_MS = 1_000;

@@ -2,9 +2,9 @@
  * Tracks the current leader, and chooses the error for a request that timed out (FR-08): leader
  * failure, lost connection, or a plain timeout.
  */
-import { quorumSize } from "../../base/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { NONE } from "../../raft/index.ts";
+import { quorumSize } from "#base";
+import { type EtcdError, errors } from "#errors";
+import { NONE } from "#raft";
 
 export interface LeadershipOptions {
   readonly id: bigint;

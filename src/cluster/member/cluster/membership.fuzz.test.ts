@@ -1,11 +1,11 @@
 /** Applies random valid and malformed configuration changes to the member table and to Raft. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MemberRecord } from "../../apply/index.ts";
-import { Prng } from "../../base/index.ts";
-import { systemDigests } from "../../host/index.ts";
-import { applyConfChange, asConfChangeV2, type Config, configOf } from "../../raft/index.ts";
-import { type ConfChange, encodeConfChange, marshal } from "../../wire/index.ts";
+import type { MemberRecord } from "#apply";
+import { Prng } from "#base";
+import { systemDigests } from "#host";
+import { applyConfChange, asConfChangeV2, type Config, configOf } from "#raft";
+import { type ConfChange, encodeConfChange, marshal } from "#wire";
 import {
   applyConfChangeEntry,
   planAdd,

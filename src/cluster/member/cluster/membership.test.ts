@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import type { MemberRecord } from "../../apply/index.ts";
-import { EtcdError, errors } from "../../errors/index.ts";
-import { systemDigests } from "../../host/index.ts";
-import { type ConfChange, ConfChangeType, encodeConfChange, marshal } from "../../wire/index.ts";
+import type { MemberRecord } from "#apply";
+import { EtcdError, errors } from "#errors";
+import { systemDigests } from "#host";
+import { type ConfChange, ConfChangeType, encodeConfChange, marshal } from "#wire";
 import {
   applyConfChangeEntry,
   planAdd,

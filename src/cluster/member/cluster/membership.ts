@@ -5,13 +5,13 @@
  * Conflicts with existing members are checked at apply time, identically on every member, because
  * the proposer's table may be stale.
  */
-import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "../../apply/index.ts";
-import { MalformedError } from "../../base/index.ts";
-import { deriveMemberId } from "../../datadir/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { APPEND_THREAD, APPLY_THREAD, NONE } from "../../raft/index.ts";
-import type { Digests } from "../../io/index.ts";
-import { type ConfChange, ConfChangeType, decodeConfChange } from "../../wire/index.ts";
+import { decodeMemberRecord, encodeMemberRecord, type MemberRecord } from "#apply";
+import { MalformedError } from "#base";
+import { deriveMemberId } from "#datadir";
+import { type EtcdError, errors } from "#errors";
+import { APPEND_THREAD, APPLY_THREAD, NONE } from "#raft";
+import type { Digests } from "#io";
+import { type ConfChange, ConfChangeType, decodeConfChange } from "#wire";
 import { parsePeerUrls } from "./peer-urls.ts";
 
 /** Default limit on learners, unless the change carries another (CL-03). */

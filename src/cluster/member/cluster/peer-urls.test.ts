@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../../errors/index.ts";
+import { errors } from "#errors";
 import { checkPeerUrls, parsePeerUrls } from "./peer-urls.ts";
 
 test("parsePeerUrls: accepts HTTP URLs with host and port, and Unix socket URLs (CL-01)", () => {

@@ -1,5 +1,5 @@
 /** Validates and normalizes peer URLs (CL-01). */
-import { type EtcdError, errors } from "../../errors/index.ts";
+import { type EtcdError, errors } from "#errors";
 
 /** Scheme, host (a name, an IPv4 address or an IPv6 address in brackets), port; and no path. */
 const HTTP_URL = /^(https?):\/\/((?:\[[0-9a-f:.%]+\]|[^\s/?#@:[\]\\]+):(\d{1,5}))$/i;

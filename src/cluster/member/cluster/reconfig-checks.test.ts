@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../../errors/index.ts";
+import { errors } from "#errors";
 import { checkAdd, checkLearnerReady, checkPromote, checkRemove } from "./reconfig-checks.ts";
 import type { ClusterMember } from "../types.ts";
 

@@ -5,8 +5,8 @@
  * the removal to be committed. If the leader is lost before the others know, they need the removed
  * member's vote. So that member does not exit, and its operator is not told to stop it, until then.
  */
-import { quorumSize } from "../../base/index.ts";
-import type { Clock, PeerMember, PeerSurvey, Timers } from "../../io/index.ts";
+import { quorumSize } from "#base";
+import type { Clock, PeerMember, PeerSurvey, Timers } from "#io";
 
 /** Enough for the others to elect a leader. */
 const WAIT_ELECTION_TIMEOUTS = 5;

@@ -2,10 +2,10 @@
  * The leader's duties for leases: revoke what expired, replicate remaining times, answer renewals.
  * Everything that changes a lease goes through the log; this only proposes.
  */
-import type { Lessor } from "../../lease/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import type { Clock, Timer, Timers } from "../../io/index.ts";
-import type { LeaseCheckpoint } from "../../wire/index.ts";
+import type { Lessor } from "#lease";
+import { type EtcdError, errors } from "#errors";
+import type { Clock, Timer, Timers } from "#io";
+import type { LeaseCheckpoint } from "#wire";
 import type { Waiter } from "../types.ts";
 import { LEASE_CHECKPOINTS_MAX, LEASE_SCAN_INTERVAL_MS, LEASES_EXPIRED_MAX } from "../limits.ts";
 import type { Proposer } from "../replication/proposer.ts";

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ApplyResponse, Machine } from "../../apply/index.ts";
-import { MemoryBackend } from "../../backend/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { openLessor } from "../../lease/index.ts";
-import type { LeaseAnswer } from "../../io/index.ts";
-import { ManualTime } from "../../testing/index.ts";
-import type { RaftOperation } from "../../wire/index.ts";
+import type { ApplyResponse, Machine } from "#apply";
+import { MemoryBackend } from "#backend";
+import { type EtcdError, errors } from "#errors";
+import { openLessor } from "#lease";
+import type { LeaseAnswer } from "#io";
+import { ManualTime } from "#fakes";
+import type { RaftOperation } from "#wire";
 import { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { LeaseService } from "./lease-service.ts";
 import { FORWARD_RETRY_MS } from "../limits.ts";
 import type { Waiter } from "../types.ts";
-import { AuthStore } from "../../auth/index.ts";
+import { AuthStore } from "#auth";
 
 const TTL_SECONDS = 60;
 const LEASE = 7n;

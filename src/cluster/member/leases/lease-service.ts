@@ -1,6 +1,6 @@
 /** Serves lease requests from clients and peers. The leader answers; followers forward to it. */
-import { Code, EtcdError, errors } from "../../errors/index.ts";
-import type { Clock, Entropy, LeaseAnswer, PeerNetwork, Timers } from "../../io/index.ts";
+import { Code, EtcdError, errors } from "#errors";
+import type { Clock, Entropy, LeaseAnswer, PeerNetwork, Timers } from "#io";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
 import type { Proposer } from "../replication/proposer.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../../errors/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import { errors } from "#errors";
+import { ManualTime } from "#fakes";
 import { StallDetector } from "./stall-detector.ts";
 import type { Waiter } from "../types.ts";
 

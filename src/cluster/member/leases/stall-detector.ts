@@ -3,7 +3,7 @@
  * have been replaced without knowing it. Until a ReadIndex round confirms its leadership, it must
  * not act as leader on its own (LE-04).
  */
-import type { Clock } from "../../io/index.ts";
+import type { Clock } from "#io";
 import type { Waiter } from "../types.ts";
 
 export interface StallDetectorOptions {

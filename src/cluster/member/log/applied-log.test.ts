@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Entry } from "../../wire/index.ts";
+import type { Entry } from "#wire";
 import { AppliedLog, type AppliedStorage, type LogFiles } from "./applied-log.ts";
 
 function entry(index: number): Entry {

@@ -4,7 +4,7 @@
  *
  * It has its own reader, so a lagging archiver does not compete with lagging followers for pages.
  */
-import type { Entry } from "../../wire/index.ts";
+import type { Entry } from "#wire";
 import type { RaftStorage } from "./raft-storage.ts";
 
 /** The parts of RaftStorage and of RangeReader that are used. */

@@ -1,8 +1,8 @@
 /** Tests when the log is released, how far, and in which order. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualTime } from "../../testing/index.ts";
-import { emptyConfState } from "../../wire/index.ts";
+import { ManualTime } from "#fakes";
+import { emptyConfState } from "#wire";
 import { LogReleaser, type LogReleaserOptions } from "./log-releaser.ts";
 
 const CONF_STATE = { ...emptyConfState(), voters: [1n, 2n, 3n] };

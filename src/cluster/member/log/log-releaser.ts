@@ -6,11 +6,11 @@
  * Nothing is released while a snapshot is being sent, or shortly after: the follower needs the
  * entries that follow it, or it would need another snapshot at once.
  */
-import type { AppliedPoint } from "../../backend/index.ts";
-import { toError } from "../../base/index.ts";
-import type { Logger, Timer, Timers } from "../../io/index.ts";
-import type { WalSnapshot } from "../../wal/index.ts";
-import type { ConfState } from "../../wire/index.ts";
+import type { AppliedPoint } from "#backend";
+import { toError } from "#base";
+import type { Logger, Timer, Timers } from "#io";
+import type { WalSnapshot } from "#wal";
+import type { ConfState } from "#wire";
 
 /** The part of wal/ that is used. */
 export interface ReleasableWal {

@@ -4,11 +4,11 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../base/index.ts";
-import { MemoryStorage } from "../../raft/index.ts";
-import { SimulatedDisk } from "../../testing/index.ts";
-import { createWal, RangeReader, readWal, resumeWal, type Wal } from "../../wal/index.ts";
-import { emptyConfState, type Entry } from "../../wire/index.ts";
+import { Prng } from "#base";
+import { MemoryStorage } from "#raft";
+import { SimulatedDisk } from "#fakes";
+import { createWal, RangeReader, readWal, resumeWal, type Wal } from "#wal";
+import { emptyConfState, type Entry } from "#wire";
 import { RaftStorage, type StoredLog } from "./raft-storage.ts";
 
 const RUNS = Number(process.env["PROP_RUNS"] ?? 40);

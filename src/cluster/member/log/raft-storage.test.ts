@@ -1,8 +1,8 @@
 /** Tests the log as Raft reads it: entries in memory, on disk, and compacted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TermRuns } from "../../wal/index.ts";
-import { emptyConfState, type Entry, sizeEntry } from "../../wire/index.ts";
+import { TermRuns } from "#wal";
+import { emptyConfState, type Entry, sizeEntry } from "#wire";
 import { type EntryLoader, RaftStorage, type RaftStorageOptions } from "./raft-storage.ts";
 
 function entry(index: number, term = 1, dataBytes = 100): Entry {

@@ -10,9 +10,9 @@
  * Applied entries may be evicted: they are committed and durable, so the WAL has them and nothing
  * will overwrite them. Unapplied entries are never evicted and never `pending`.
  */
-import { assert, toError } from "../../base/index.ts";
-import type { Storage } from "../../raft/index.ts";
-import type { LogPoint, TermRuns } from "../../wal/index.ts";
+import { assert, toError } from "#base";
+import type { Storage } from "#raft";
+import type { LogPoint, TermRuns } from "#wal";
 import {
   type ConfState,
   type Entry,
@@ -20,7 +20,7 @@ import {
   type HardState,
   sizeEntry,
   type Snapshot,
-} from "../../wire/index.ts";
+} from "#wire";
 
 /** The log as recovered at startup. */
 export interface StoredLog {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RepairEvent, EventLog } from "../../integrity/index.ts";
-import type { Disk } from "../../io/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import type { RepairEvent, EventLog } from "#integrity";
+import type { Disk } from "#io";
+import { ManualTime } from "#fakes";
 import type { AlarmRaiser } from "../state/alarm-raiser.ts";
 import { DiskMonitor } from "./disk-monitor.ts";
 import type { Driver } from "../replication/driver.ts";

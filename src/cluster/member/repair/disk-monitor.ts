@@ -2,9 +2,9 @@
  * Responds to a nearly full disk with the NOSPACE alarm, and to a leader's slow disk with a
  * leadership transfer.
  */
-import { DiskSpace, type EventLog } from "../../integrity/index.ts";
-import { NONE } from "../../raft/index.ts";
-import type { Disk, Timers } from "../../io/index.ts";
+import { DiskSpace, type EventLog } from "#integrity";
+import { NONE } from "#raft";
+import type { Disk, Timers } from "#io";
 import type { AlarmRaiser } from "../state/alarm-raiser.ts";
 import type { Driver } from "../replication/driver.ts";
 

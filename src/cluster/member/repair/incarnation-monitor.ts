@@ -6,21 +6,13 @@
  * stored anything, it bootstrapped only because it could not reach its cluster, and it rejoins that
  * cluster as soon as it finds its leader, or a restored member that is waiting for it.
  */
-import { mayChangeData } from "../../apply/index.ts";
-import { errorText } from "../../base/index.ts";
-import { asideLabel, formatId, requestOf, writeRejoin } from "../../datadir/index.ts";
-import type { IncarnationSide } from "../../diagnosis/index.ts";
-import type { IncarnationFilter } from "../../integrity/index.ts";
-import type {
-  Clock,
-  ClusterOrigin,
-  Disk,
-  Logger,
-  PeerCaller,
-  PeerMember,
-  PeerReport,
-} from "../../io/index.ts";
-import { NONE } from "../../raft/index.ts";
+import { mayChangeData } from "#apply";
+import { errorText } from "#base";
+import { asideLabel, formatId, requestOf, writeRejoin } from "#datadir";
+import type { IncarnationSide } from "#runbook";
+import type { IncarnationFilter } from "#integrity";
+import type { Clock, ClusterOrigin, Disk, Logger, PeerCaller, PeerMember, PeerReport } from "#io";
+import { NONE } from "#raft";
 import type { RaftStorage } from "../log/raft-storage.ts";
 import type { Driver } from "../replication/driver.ts";
 import {

@@ -3,11 +3,11 @@
  * monitor, passes store corruption to state-repair.ts, rotates a corrupt WAL out, and keeps a copy
  * of the member list outside the store.
  */
-import { errorText, quorumSize, toError } from "../../base/index.ts";
-import { type EventLog, isDamage, Scrubber } from "../../integrity/index.ts";
-import type { Clock, Disk, Logger, PeerMember, PeerNetwork, Timers } from "../../io/index.ts";
-import type { GrowingLog } from "../../wal/index.ts";
-import { AlarmType } from "../../wire/index.ts";
+import { errorText, quorumSize, toError } from "#base";
+import { type EventLog, isDamage, Scrubber } from "#integrity";
+import type { Clock, Disk, Logger, PeerMember, PeerNetwork, Timers } from "#io";
+import type { GrowingLog } from "#wal";
+import { AlarmType } from "#wire";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { LogReleaser } from "../log/log-releaser.ts";
 import type { Driver } from "../replication/driver.ts";

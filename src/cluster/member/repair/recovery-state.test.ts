@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { AssertionError } from "../../base/index.ts";
-import { type Loss, lossIn, withLoss } from "../../datadir/index.ts";
+import { AssertionError } from "#base";
+import { type Loss, lossIn, withLoss } from "#datadir";
 import { afterRecording, transition } from "./recovery-state.ts";
 
 const EPOCH = { epoch: 2, nonce: 7, base: 0 };

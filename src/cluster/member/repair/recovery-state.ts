@@ -8,8 +8,8 @@
  *
  * Every state but `healthy` is a quarantine. `duplicate` can follow any state that is not final.
  */
-import { assert } from "../../base/index.ts";
-import type { Loss } from "../../datadir/index.ts";
+import { assert } from "#base";
+import type { Loss } from "#datadir";
 
 /** Why requests to be replaced fail. */
 export type Blockage = "no-quorum" | "duplicate";

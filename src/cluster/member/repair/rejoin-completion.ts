@@ -2,13 +2,13 @@
  * The last steps of a member that has rejoined under a new id: it gets its former role back, clears
  * the TIME_TRAVEL alarm of its old id, and removes the rejoin note.
  */
-import type { ApplyResponse } from "../../apply/index.ts";
-import { formatId, type Rejoin, removeRejoin } from "../../datadir/index.ts";
-import { EtcdError } from "../../errors/index.ts";
-import type { EventLog } from "../../integrity/index.ts";
-import type { Disk } from "../../io/index.ts";
-import { NONE } from "../../raft/index.ts";
-import { AlarmAction, AlarmType } from "../../wire/index.ts";
+import type { ApplyResponse } from "#apply";
+import { formatId, type Rejoin, removeRejoin } from "#datadir";
+import { EtcdError } from "#errors";
+import type { EventLog } from "#integrity";
+import type { Disk } from "#io";
+import { NONE } from "#raft";
+import { AlarmAction, AlarmType } from "#wire";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import type { CurrentState } from "../state/state-ref.ts";

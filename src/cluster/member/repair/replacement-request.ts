@@ -1,12 +1,7 @@
 /** A quarantined member's side of a replacement. replacements.ts is the leader's. */
-import { errorText } from "../../base/index.ts";
-import { errors } from "../../errors/index.ts";
-import {
-  type LostMember,
-  type PeerMember,
-  type PeerNetwork,
-  RUNS_ELSEWHERE,
-} from "../../io/index.ts";
+import { errorText } from "#base";
+import { errors } from "#errors";
+import { type LostMember, type PeerMember, type PeerNetwork, RUNS_ELSEWHERE } from "#io";
 import type { Blockage } from "./recovery-state.ts";
 
 export type ReplacementOutcome =

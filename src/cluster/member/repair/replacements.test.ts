@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errors } from "../../errors/index.ts";
-import { RUNS_ELSEWHERE } from "../../io/index.ts";
-import { AlarmType, type AlarmMember } from "../../wire/index.ts";
+import { errors } from "#errors";
+import { RUNS_ELSEWHERE } from "#io";
+import { AlarmType, type AlarmMember } from "#wire";
 import { Replacements, type ReplacementsOptions } from "./replacements.ts";
 import type { ClusterMember, MembershipChange, Waiter } from "../types.ts";
 

@@ -5,17 +5,17 @@
  * The old id's TIME_TRAVEL alarm is set from before the removal until the new member has the old
  * one's role, so that the next leader can continue an interrupted replacement.
  */
-import { errors } from "../../errors/index.ts";
+import { errors } from "#errors";
 import {
   type Logger,
   type LostMember,
   type PeerMember,
   type PeerNetwork,
   RUNS_ELSEWHERE,
-} from "../../io/index.ts";
-import { AlarmAction, AlarmType } from "../../wire/index.ts";
-import type { ApplyResponse } from "../../apply/index.ts";
-import { formatId } from "../../datadir/index.ts";
+} from "#io";
+import { AlarmAction, AlarmType } from "#wire";
+import type { ApplyResponse } from "#apply";
+import { formatId } from "#datadir";
 import type { ClusterChanges } from "../cluster/cluster-changes.ts";
 import type { Driver } from "../replication/driver.ts";
 import type { CurrentState } from "../state/state-ref.ts";
@@ -23,8 +23,8 @@ import type { Proposer } from "../replication/proposer.ts";
 import type { ReadBarrier } from "../replication/read-barrier.ts";
 import type { MemberSettings } from "../settings.ts";
 import { promised } from "../waiter.ts";
-import { quorumSize } from "../../base/index.ts";
-import { NONE } from "../../raft/index.ts";
+import { quorumSize } from "#base";
+import { NONE } from "#raft";
 import type { ClusterMember, MembershipChange } from "../types.ts";
 
 export interface ReplacementsOptions {

@@ -1,15 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openDataDirectory } from "../../datadir/index.ts";
-import { errors } from "../../errors/index.ts";
-import { ManualTime, SimulatedDisk } from "../../testing/index.ts";
-import {
-  emptyConfState,
-  emptyRaftMessage,
-  encodePeerNote,
-  type Message,
-  MessageType,
-} from "../../wire/index.ts";
+import { openDataDirectory } from "#datadir";
+import { errors } from "#errors";
+import { ManualTime, SimulatedDisk } from "#fakes";
+import { emptyConfState, emptyRaftMessage, encodePeerNote, type Message, MessageType } from "#wire";
 import { RollbackRecovery, type RollbackRecoveryOptions } from "./rollback-recovery.ts";
 import { REPLACE_RETRY_MS } from "../limits.ts";
 

@@ -2,7 +2,7 @@
  * Runs the rollback detector (integrity/rollback-detector.ts) and, when it finds that this member
  * has lost Raft state, takes the member through the states of recovery-state.ts.
  */
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 import {
   asideLabel,
   bootEpochPaths,
@@ -16,15 +16,11 @@ import {
   withLoss,
   writeBootEpoch,
   writeRejoin,
-} from "../../datadir/index.ts";
-import {
-  type EventLog,
-  RollbackDetector,
-  type RollbackDetectorView,
-} from "../../integrity/index.ts";
-import type { Clock, Disk, Logger, PeerMember, PeerNetwork } from "../../io/index.ts";
-import { type Evidence, NONE } from "../../raft/index.ts";
-import type { Message, Watermark } from "../../wire/index.ts";
+} from "#datadir";
+import { type EventLog, RollbackDetector, type RollbackDetectorView } from "#integrity";
+import type { Clock, Disk, Logger, PeerMember, PeerNetwork } from "#io";
+import { type Evidence, NONE } from "#raft";
+import type { Message, Watermark } from "#wire";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import { BLOCKED_REPEAT_MS, CONTACT_HEARTBEATS, REPLACE_RETRY_MS } from "../limits.ts";
 import type { Driver } from "../replication/driver.ts";

@@ -1,8 +1,8 @@
 /** Names this member's state in the terms of diagnosis/, for its log and its status pages. */
-import { formatId } from "../../datadir/index.ts";
-import { diagnose, type Finding, findingText } from "../../diagnosis/index.ts";
-import type { IncarnationFilter } from "../../integrity/index.ts";
-import type { Logger } from "../../io/index.ts";
+import { formatId } from "#datadir";
+import { diagnose, type Finding, findingText } from "#runbook";
+import type { IncarnationFilter } from "#integrity";
+import type { Logger } from "#io";
 import { BLOCKED_REPEAT_MS } from "../limits.ts";
 import type { CurrentState } from "../state/state-ref.ts";
 import type { IncarnationMonitor } from "./incarnation-monitor.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../../backend/index.ts";
-import { UnresolvedMismatches, type EventLog } from "../../integrity/index.ts";
-import type { Disk, Logger, Timers } from "../../io/index.ts";
+import { MemoryBackend } from "#backend";
+import { UnresolvedMismatches, type EventLog } from "#integrity";
+import type { Disk, Logger, Timers } from "#io";
 import type { AlarmRaiser } from "../state/alarm-raiser.ts";
 import type { AppliedLog } from "../log/applied-log.ts";
 import type { ClusterService } from "../cluster/cluster-service.ts";

@@ -8,18 +8,18 @@
  *
  * Its WAL and votes remain valid throughout, so it keeps taking part in Raft.
  */
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 import {
   Consistency,
   type DivergenceRange,
   type EventLog,
   type StateChain,
   writeDivergence,
-} from "../../integrity/index.ts";
-import type { AppliedPoint } from "../../backend/index.ts";
-import { formatId } from "../../datadir/index.ts";
-import type { Disk, Logger, Timers } from "../../io/index.ts";
-import { AlarmType } from "../../wire/index.ts";
+} from "#integrity";
+import type { AppliedPoint } from "#backend";
+import { formatId } from "#datadir";
+import type { Disk, Logger, Timers } from "#io";
+import { AlarmType } from "#wire";
 import type { AlarmRaiser } from "../state/alarm-raiser.ts";
 import type { AppliedLog } from "../log/applied-log.ts";
 import type { ClusterService } from "../cluster/cluster-service.ts";

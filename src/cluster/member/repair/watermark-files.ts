@@ -1,9 +1,9 @@
 /** Writes what the rollback detector needs after a restart: peers' watermarks, and the witness. */
-import { errorText } from "../../base/index.ts";
-import { writeWatermarks } from "../../datadir/index.ts";
-import type { RollbackDetector, RollbackDetectorView } from "../../integrity/index.ts";
-import type { Disk, Logger } from "../../io/index.ts";
-import type { BootEpoch, Watermark } from "../../wire/index.ts";
+import { errorText } from "#base";
+import { writeWatermarks } from "#datadir";
+import type { RollbackDetector, RollbackDetectorView } from "#integrity";
+import type { Disk, Logger } from "#io";
+import type { BootEpoch, Watermark } from "#wire";
 import { WATERMARKS_SAVE_MS } from "../limits.ts";
 
 interface FileOptions {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Applying, ApplyOutcome } from "../../apply/index.ts";
-import { type Sliced, SlicedTask } from "../../base/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { ManualTime } from "../../testing/index.ts";
-import { type Entry, EntryType, marshalRaftRequest, type RaftRequest } from "../../wire/index.ts";
+import type { Applying, ApplyOutcome } from "#apply";
+import { type Sliced, SlicedTask } from "#base";
+import { type EtcdError, errors } from "#errors";
+import { ManualTime } from "#fakes";
+import { type Entry, EntryType, marshalRaftRequest, type RaftRequest } from "#wire";
 import { ApplyQueue } from "./apply-queue.ts";
 import { APPLY_SLICE_ENTRIES } from "../limits.ts";
 import { Proposals } from "./proposals.ts";

@@ -2,16 +2,11 @@
  * Applies committed entries in order, in bounded slices. The event loop runs between slices, so
  * that heartbeats and clients are not delayed.
  */
-import {
-  ALREADY_APPLIED,
-  type Applying,
-  type ApplyOutcome,
-  decodeEntry,
-} from "../../apply/index.ts";
-import { assert, SlicedTask } from "../../base/index.ts";
-import { EtcdError, errors } from "../../errors/index.ts";
-import type { Timers } from "../../io/index.ts";
-import { type Entry, EntryType, type RaftRequest } from "../../wire/index.ts";
+import { ALREADY_APPLIED, type Applying, type ApplyOutcome, decodeEntry } from "#apply";
+import { assert, SlicedTask } from "#base";
+import { EtcdError, errors } from "#errors";
+import type { Timers } from "#io";
+import { type Entry, EntryType, type RaftRequest } from "#wire";
 import { APPLY_SLICE_ENTRIES } from "../limits.ts";
 import type { Proposal, Proposals } from "./proposals.ts";
 

@@ -1,15 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../base/index.ts";
-import { ETCD_RAFT_OPTIONS, MemoryStorage, RawNode } from "../../raft/index.ts";
-import { ManualTime } from "../../testing/index.ts";
-import {
-  ConfChangeType,
-  emptyConfState,
-  emptyRaftMessage,
-  type Message,
-  MessageType,
-} from "../../wire/index.ts";
+import { Prng } from "#base";
+import { ETCD_RAFT_OPTIONS, MemoryStorage, RawNode } from "#raft";
+import { ManualTime } from "#fakes";
+import { ConfChangeType, emptyConfState, emptyRaftMessage, type Message, MessageType } from "#wire";
 import { CommitNotifier } from "./commit-notifier.ts";
 
 const EMPTY = Buffer.alloc(0);

@@ -2,9 +2,9 @@
  * Decides when the leader announces its commit index: normally with the next append, at once if a
  * follower's client waits, and for a configuration change only once the commit index is durable.
  */
-import type { RawNode } from "../../raft/index.ts";
-import type { Timers } from "../../io/index.ts";
-import type { Message } from "../../wire/index.ts";
+import type { RawNode } from "#raft";
+import type { Timers } from "#io";
+import type { Message } from "#wire";
 import { SHARE_COMMIT_MS } from "../limits.ts";
 
 export interface CommitNotifierOptions {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EtcdError } from "../../errors/index.ts";
-import { ManualTime } from "../../testing/index.ts";
-import { marshalRaftRequest, type RaftRequest } from "../../wire/index.ts";
+import type { EtcdError } from "#errors";
+import { ManualTime } from "#fakes";
+import { marshalRaftRequest, type RaftRequest } from "#wire";
 import { answerCovered } from "./covered-proposals.ts";
 import { Proposals } from "./proposals.ts";
 

@@ -3,8 +3,8 @@
  * locally, so their clients would wait for the full request timeout. For example, a joining member
  * that gets a snapshot just after publishing its attributes would open its client port late.
  */
-import { errors } from "../../errors/index.ts";
-import type { Timers } from "../../io/index.ts";
+import { errors } from "#errors";
+import type { Timers } from "#io";
 import type { Driver } from "./driver.ts";
 
 /**

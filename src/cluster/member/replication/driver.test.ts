@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualTime } from "../../testing/index.ts";
+import { ManualTime } from "#fakes";
 import {
   emptyPutRequest,
   marshalRaftRequest,
@@ -10,8 +10,8 @@ import {
   EntryType,
   type Message,
   MessageType,
-} from "../../wire/index.ts";
-import { TermRuns } from "../../wal/index.ts";
+} from "#wire";
+import { TermRuns } from "#wal";
 import { Driver, type DriverHost, type DriverOptions } from "./driver.ts";
 import { LOG_WAITING_BYTES_MAX } from "../limits.ts";
 import { RaftStorage } from "../log/raft-storage.ts";

@@ -9,8 +9,8 @@
  * follows the load, and each batch costs one WAL write and one message per follower, sent while the
  * write is in progress. This is the only component that touches the Raft node.
  */
-import { deletesMany } from "../../apply/index.ts";
-import { assert, Prng, toError } from "../../base/index.ts";
+import { deletesMany } from "#apply";
+import { assert, Prng, toError } from "#base";
 import {
   ETCD_RAFT_OPTIONS,
   type Evidence,
@@ -21,8 +21,8 @@ import {
   type Ready,
   type Role,
   type StepResult,
-} from "../../raft/index.ts";
-import type { Entropy, PeerNetwork, Receipt, Timers } from "../../io/index.ts";
+} from "#raft";
+import type { Entropy, PeerNetwork, Receipt, Timers } from "#io";
 import {
   type ConfChange,
   type ConfChangeV2,
@@ -35,8 +35,8 @@ import {
   type Snapshot,
   type StateDigest,
   stampEntry,
-} from "../../wire/index.ts";
-import { errors } from "../../errors/index.ts";
+} from "#wire";
+import { errors } from "#errors";
 import { type Applier, ApplyQueue } from "./apply-queue.ts";
 import { CommitNotifier } from "./commit-notifier.ts";
 import {

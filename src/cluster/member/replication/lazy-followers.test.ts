@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SmallCluster } from "../../raft/small-cluster.test.ts";
-import { ManualTime } from "../../testing/index.ts";
-import { emptyRaftMessage, MessageType } from "../../wire/index.ts";
+import { SmallCluster } from "../../../../test/fixtures/raft-small-cluster.ts";
+import { ManualTime } from "#fakes";
+import { emptyRaftMessage, MessageType } from "#wire";
 import { LazyFollowers } from "./lazy-followers.ts";
 
 /** Member 1 leads. `write` returns the appends that were sent at once, as "member:entries". */

@@ -4,8 +4,8 @@
  * write, competing with the quorum (docs/design/replication.md). A follower that no client reads
  * from is delayed longer while the commit index keeps advancing.
  */
-import type { Progress } from "../../raft/index.ts";
-import type { Message } from "../../wire/index.ts";
+import type { Progress } from "#raft";
+import type { Message } from "#wire";
 import type { CommitNotifierOptions } from "./commit-notifier.ts";
 import { SHARE_COMMIT_MS, UNREAD_WAITS_MAX } from "../limits.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import { type EtcdError, errors } from "#errors";
+import { ManualTime } from "#fakes";
 import { type LeaderRequest, LeaderForwarder } from "./leader-forwarder.ts";
 import { FORWARD_RETRY_MS, FORWARDED_REQUESTS_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";

@@ -2,9 +2,9 @@
  * Runs requests that only the leader can answer: locally if this member leads, otherwise over the
  * network. Retries until there is an answer or the request times out (LE-04).
  */
-import { EtcdError, errors } from "../../errors/index.ts";
-import { NONE } from "../../raft/index.ts";
-import type { Timers } from "../../io/index.ts";
+import { EtcdError, errors } from "#errors";
+import { NONE } from "#raft";
+import type { Timers } from "#io";
 import { FORWARD_RETRY_MS, FORWARDED_REQUESTS_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../base/index.ts";
-import { ETCD_RAFT_OPTIONS, MemoryStorage, RawNode } from "../../raft/index.ts";
+import { Prng } from "#base";
+import { ETCD_RAFT_OPTIONS, MemoryStorage, RawNode } from "#raft";
 import {
   type ConfChange,
   ConfChangeType,
@@ -11,7 +11,7 @@ import {
   type Entry,
   EntryType,
   marshal,
-} from "../../wire/index.ts";
+} from "#wire";
 import { PendingConfChanges } from "./pending-conf-changes.ts";
 
 const EMPTY = Buffer.alloc(0);

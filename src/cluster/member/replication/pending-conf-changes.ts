@@ -3,8 +3,8 @@
  * has applied the entries that it inherited. Raft would turn an early change into an empty entry,
  * and its client would time out.
  */
-import type { RawNode } from "../../raft/index.ts";
-import type { ConfChange, Entry } from "../../wire/index.ts";
+import type { RawNode } from "#raft";
+import type { ConfChange, Entry } from "#wire";
 import { CHANGES_WAITING_MAX } from "../limits.ts";
 
 interface Forwarded {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { marshalRaftRequest, type RaftRequest } from "../../wire/index.ts";
+import { type EtcdError, errors } from "#errors";
+import { marshalRaftRequest, type RaftRequest } from "#wire";
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, FORWARDED_BYTES_MAX } from "../limits.ts";
 import { type ProposalBatch, Proposals } from "./proposals.ts";
 

@@ -6,15 +6,15 @@
  * A submitted proposal whose leader was lost may or may not be committed. Only those that are still
  * queued go to the next leader.
  */
-import type { ApplyResponse } from "../../apply/index.ts";
-import { IdTable } from "../../base/index.ts";
-import type { EtcdError } from "../../errors/index.ts";
+import type { ApplyResponse } from "#apply";
+import { IdTable } from "#base";
+import type { EtcdError } from "#errors";
 import {
   type RaftRequest,
   type RaftRequestHeader,
   readRaftRequestHeader,
   STAMP_BYTES,
-} from "../../wire/index.ts";
+} from "#wire";
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, FORWARDED_BYTES_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";
 

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../../backend/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import { MemoryBackend } from "#backend";
+import { type EtcdError, errors } from "#errors";
+import { ManualTime } from "#fakes";
 import {
   decodeRaftRequest,
   emptyPutRequest,
   type RaftOperation,
   type RaftRequestHeader,
   readRaftRequestHeader,
-} from "../../wire/index.ts";
+} from "#wire";
 import { PROPOSALS_MAX } from "../limits.ts";
 import { Proposals } from "./proposals.ts";
 import { Proposer } from "./proposer.ts";

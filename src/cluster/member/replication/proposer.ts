@@ -5,16 +5,16 @@
  * Writes are held until a new or restored cluster has set its first version, because that entry
  * carries the incarnation. Data without one could not be told from another cluster's.
  */
-import { type ApplyResponse, costOfOperation, mayChangeData } from "../../apply/index.ts";
-import { ANONYMOUS, type Caller } from "../../auth/index.ts";
-import { Code, EtcdError, errors } from "../../errors/index.ts";
-import type { Timers } from "../../io/index.ts";
+import { type ApplyResponse, costOfOperation, mayChangeData } from "#apply";
+import { ANONYMOUS, type Caller } from "#auth";
+import { Code, EtcdError, errors } from "#errors";
+import type { Timers } from "#io";
 import {
   marshalRaftRequest,
   type RaftOperation,
   type RaftRequest,
   type RaftRequestHeader,
-} from "../../wire/index.ts";
+} from "#wire";
 import type { Lifecycle } from "../lifecycle.ts";
 import type { Driver } from "./driver.ts";
 import { PROPOSALS_MAX } from "../limits.ts";

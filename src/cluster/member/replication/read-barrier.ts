@@ -1,5 +1,5 @@
 /** Makes a local read linearizable: waits until all that was committed before it is applied. */
-import { errors } from "../../errors/index.ts";
+import { errors } from "#errors";
 import type { Lifecycle } from "../lifecycle.ts";
 import type { CurrentState } from "../state/state-ref.ts";
 import type { Waiter } from "../types.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { emptyRaftMessage, EntryType, type Message, MessageType } from "../../wire/index.ts";
+import { type EtcdError, errors } from "#errors";
+import { emptyRaftMessage, EntryType, type Message, MessageType } from "#wire";
 import { PROBE_LAG_ENTRIES_MAX, READ_RETRY_MS, READS_WAITING_MAX } from "../limits.ts";
 import { ReadRounds } from "./read-rounds.ts";
 

@@ -5,9 +5,9 @@
  * the next. The leader's rounds also answer forwarded reads. A round is retried if its messages are
  * lost, and replaced if the leader changes. Lists of reads are in arrival order.
  */
-import { type ReadState, readRequestContext } from "../../raft/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { emptyRaftMessage, type Message, MessageType } from "../../wire/index.ts";
+import { type ReadState, readRequestContext } from "#raft";
+import { type EtcdError, errors } from "#errors";
+import { emptyRaftMessage, type Message, MessageType } from "#wire";
 import { PROBE_LAG_ENTRIES_MAX, READ_RETRY_MS, READS_WAITING_MAX } from "../limits.ts";
 import type { Waiter } from "../types.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualTime } from "../../testing/index.ts";
+import { ManualTime } from "#fakes";
 import { TURN_ROUNDS_MAX } from "../limits.ts";
 import { ReadyScheduler } from "./ready-scheduler.ts";
 

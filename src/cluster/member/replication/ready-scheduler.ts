@@ -4,8 +4,8 @@
  *
  * Invariant: passes never nest, and until `stop` every wake-up is followed by a pass.
  */
-import { afterCallback } from "../../base/index.ts";
-import type { Timers } from "../../io/index.ts";
+import { afterCallback } from "#base";
+import type { Timers } from "#io";
 import { TURN_ROUNDS_MAX } from "../limits.ts";
 
 export interface TurnsOptions {

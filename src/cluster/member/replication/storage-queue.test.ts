@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { StorageMessage } from "../../raft/index.ts";
+import type { StorageMessage } from "#raft";
 import {
   emptyConfState,
   emptyRaftMessage,
@@ -10,7 +10,7 @@ import {
   type Message,
   MessageType,
   type Snapshot,
-} from "../../wire/index.ts";
+} from "#wire";
 import { StorageQueue } from "./storage-queue.ts";
 
 const entryOf = (index: number): Entry => {

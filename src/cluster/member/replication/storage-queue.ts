@@ -3,9 +3,9 @@
  * Responses that depend on a write are delivered once it and all earlier writes are durable
  * (Ongaro's thesis, 10.2.1).
  */
-import { assert } from "../../base/index.ts";
-import { type StorageMessage, withoutCoveredAcks } from "../../raft/index.ts";
-import type { Entry, HardState, Message, Snapshot } from "../../wire/index.ts";
+import { assert } from "#base";
+import { type StorageMessage, withoutCoveredAcks } from "#raft";
+import type { Entry, HardState, Message, Snapshot } from "#wire";
 
 /** The part of wal/ that the queue uses. */
 export interface DurableLog {

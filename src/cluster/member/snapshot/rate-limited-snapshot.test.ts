@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SnapshotImage } from "../../io/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import type { SnapshotImage } from "#io";
+import { ManualTime } from "#fakes";
 import { rateLimitedSnapshot } from "./rate-limited-snapshot.ts";
 
 const turns = () => new Promise((resolve) => setImmediate(resolve));

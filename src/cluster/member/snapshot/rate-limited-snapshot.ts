@@ -2,7 +2,7 @@
  * A snapshot that is read at a limited rate, for a member that repairs its store. That member still
  * votes, so the leader's clients come first. A joining member gets its snapshot at full speed.
  */
-import type { Clock, SnapshotImage, Timers } from "../../io/index.ts";
+import type { Clock, SnapshotImage, Timers } from "#io";
 
 /** Delays up to this long are made up for. */
 const LATE_MS_MAX = 20;

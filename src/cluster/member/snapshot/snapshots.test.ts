@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend, type StoreFile } from "../../backend/index.ts";
-import { openDataDirectory, openImage } from "../../datadir/index.ts";
-import { systemClock as clock, systemTimers as timers } from "../../host/index.ts";
-import type { SnapshotArrival, SnapshotImage } from "../../io/index.ts";
-import { SimulatedDisk } from "../../testing/index.ts";
-import { emptyConfState, emptyRaftMessage, type Message, MessageType } from "../../wire/index.ts";
+import { MemoryBackend, type StoreFile } from "#backend";
+import { openDataDirectory, openImage } from "#datadir";
+import { systemClock as clock, systemTimers as timers } from "#host";
+import type { SnapshotArrival, SnapshotImage } from "#io";
+import { SimulatedDisk } from "#fakes";
+import { emptyConfState, emptyRaftMessage, type Message, MessageType } from "#wire";
 import { Snapshots, type SnapshotsOptions } from "./snapshots.ts";
 
 const APPLIED = { index: 5, term: 2 };

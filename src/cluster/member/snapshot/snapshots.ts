@@ -5,8 +5,8 @@
  * A received snapshot is turned into a store beside the current one before Raft hears of it. When
  * Raft accepts it, only a WAL record and two renames remain.
  */
-import type { AppliedPoint, Backend } from "../../backend/index.ts";
-import { errorText, exponentialBounds, Histogram } from "../../base/index.ts";
+import type { AppliedPoint, Backend } from "#backend";
+import { errorText, exponentialBounds, Histogram } from "#base";
 import {
   type DataDirectory,
   encodeV2Store,
@@ -19,7 +19,7 @@ import {
   type SnapshotInbox,
   type SnapshotName,
   takeStore,
-} from "../../datadir/index.ts";
+} from "#datadir";
 import type {
   Clock,
   Disk,
@@ -29,8 +29,8 @@ import type {
   SnapshotFormat,
   SnapshotImage,
   Timers,
-} from "../../io/index.ts";
-import type { Wal } from "../../wal/index.ts";
+} from "#io";
+import type { Wal } from "#wal";
 import {
   type ConfState,
   emptyRaftMessage,
@@ -38,7 +38,7 @@ import {
   MessageType,
   type Snapshot,
   type SnapshotMetadata,
-} from "../../wire/index.ts";
+} from "#wire";
 import { OLD_STORE_KEPT_MS, RESYNC_BYTES_PER_SECOND } from "../limits.ts";
 import type { LocalStore } from "../state/local-store.ts";
 import { rateLimitedSnapshot } from "./rate-limited-snapshot.ts";

@@ -6,7 +6,7 @@
  * Each step is durable before the next: record the loss in the boot epoch file, move store and WAL
  * aside, create an empty WAL. After a crash between the steps, the next start repeats them.
  */
-import type { EventLog } from "../../integrity/index.ts";
+import type { EventLog } from "#integrity";
 import {
   type DataDirectory,
   DataDirectoryError,
@@ -17,10 +17,10 @@ import {
   setStoreAside,
   type StoredBootEpoch,
   writeBootEpoch,
-} from "../../datadir/index.ts";
-import type { Clock, Disk } from "../../io/index.ts";
-import { createWal, WalCorrupt, walExists, type WalOptions } from "../../wal/index.ts";
-import { quorumSize } from "../../base/index.ts";
+} from "#datadir";
+import type { Clock, Disk } from "#io";
+import { createWal, WalCorrupt, walExists, type WalOptions } from "#wal";
+import { quorumSize } from "#base";
 
 /** The WAL is missing, or ends before the store's applied index. */
 export class LogLost extends DataDirectoryError {}

@@ -1,18 +1,8 @@
 /** Creates a member's first WAL: with the bootstrap entries, or empty if it joins a cluster. */
-import {
-  DataDirectoryError,
-  deriveClusterId,
-  deriveMemberId,
-  formatId,
-} from "../../datadir/index.ts";
-import type { Digests, Disk, Logger } from "../../io/index.ts";
-import {
-  type CreateWalOptions,
-  createWal,
-  type WalMetadata,
-  type WalOptions,
-} from "../../wal/index.ts";
-import { encodeConfChange, type Entry, EntryType, marshal } from "../../wire/index.ts";
+import { DataDirectoryError, deriveClusterId, deriveMemberId, formatId } from "#datadir";
+import type { Digests, Disk, Logger } from "#io";
+import { type CreateWalOptions, createWal, type WalMetadata, type WalOptions } from "#wal";
+import { encodeConfChange, type Entry, EntryType, marshal } from "#wire";
 import type { StartMode, BootstrapMember } from "./start-mode.ts";
 import { planFounder } from "../cluster/membership.ts";
 

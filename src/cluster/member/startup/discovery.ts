@@ -1,6 +1,6 @@
 /** Finds a member's place in a running cluster by asking peers, before it is part of it. */
-import type { Rejoin } from "../../datadir/index.ts";
-import type { PeerMember, PeerReport, PeerSurvey } from "../../io/index.ts";
+import type { Rejoin } from "#datadir";
+import type { PeerMember, PeerReport, PeerSurvey } from "#io";
 import type { JoinMode } from "./start-mode.ts";
 
 export interface Discovery {

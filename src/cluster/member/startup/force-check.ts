@@ -2,9 +2,9 @@
  * Refuses `--force-new-cluster` while the old cluster has a leader, or a running member that is
  * certainly ahead. Peers that do not respond may only be unreachable, so a warning names them.
  */
-import { quorumSize } from "../../base/index.ts";
-import { DataDirectoryError, formatId } from "../../datadir/index.ts";
-import type { Clock, Logger, PeerMember, PeerReport, Timers } from "../../io/index.ts";
+import { quorumSize } from "#base";
+import { DataDirectoryError, formatId } from "#datadir";
+import type { Clock, Logger, PeerMember, PeerReport, Timers } from "#io";
 import { bestReport, discover, type Discovery, peerUrlsOf } from "./discovery.ts";
 
 /** Peers that could elect a leader get this many election timeouts to do so. */

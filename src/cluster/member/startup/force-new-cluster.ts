@@ -2,10 +2,10 @@
  * `--force-new-cluster`: before Raft starts, appends entries to the WAL that remove all other
  * members. The member keeps its data.
  */
-import { forceSingle, formatId } from "../../datadir/index.ts";
-import type { Logger } from "../../io/index.ts";
-import type { Wal } from "../../wal/index.ts";
-import type { ConfState } from "../../wire/index.ts";
+import { forceSingle, formatId } from "#datadir";
+import type { Logger } from "#io";
+import type { Wal } from "#wal";
+import type { ConfState } from "#wire";
 import type { LocalStore } from "../state/local-store.ts";
 import type { RaftLogFound } from "./log-recovery.ts";
 

@@ -2,8 +2,8 @@
  * `--join-incarnation`: the operator's command that takes a member from one history of its cluster
  * to another. Nothing else moves data of one incarnation aside for another.
  */
-import { asideLabel, DataDirectoryError, type Rejoin } from "../../datadir/index.ts";
-import type { Clock, PeerMember } from "../../io/index.ts";
+import { asideLabel, DataDirectoryError, type Rejoin } from "#datadir";
+import type { Clock, PeerMember } from "#io";
 import {
   bestReport,
   discover,

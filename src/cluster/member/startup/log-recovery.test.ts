@@ -1,18 +1,11 @@
 /** Reads WALs at startup that are intact, torn, partly overwritten, or reset by a snapshot. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../base/index.ts";
-import type { LogFields, Logger } from "../../io/index.ts";
-import { SimulatedDisk } from "../../testing/index.ts";
-import {
-  createWal,
-  type LogPoint,
-  RangeReader,
-  readSnapshots,
-  walExists,
-  type Wal,
-} from "../../wal/index.ts";
-import { emptyConfState, type Entry, type HardState } from "../../wire/index.ts";
+import { Prng } from "#base";
+import type { LogFields, Logger } from "#io";
+import { SimulatedDisk } from "#fakes";
+import { createWal, type LogPoint, RangeReader, readSnapshots, walExists, type Wal } from "#wal";
+import { emptyConfState, type Entry, type HardState } from "#wire";
 import { type RaftLogFound, readRaftLog } from "./log-recovery.ts";
 
 const DIRECTORY = "/wal";

@@ -5,8 +5,8 @@
  * Nothing is applied here. Raft replays the committed entries after the store's applied index as
  * usual. The rest is the uncommitted tail, which the next leader may overwrite.
  */
-import { DataDirectoryError } from "../../datadir/index.ts";
-import type { Disk, Logger } from "../../io/index.ts";
+import { DataDirectoryError } from "#datadir";
+import type { Disk, Logger } from "#io";
 import {
   brokenPath,
   listSegments,
@@ -19,9 +19,9 @@ import {
   type WalOptions,
   type WalReader,
   type WalSnapshot,
-} from "../../wal/index.ts";
+} from "#wal";
 import { LogLost } from "./abandon-log.ts";
-import type { Entry, HardState } from "../../wire/index.ts";
+import type { Entry, HardState } from "#wire";
 
 export interface LogRecoveryOptions {
   readonly disk: Disk;

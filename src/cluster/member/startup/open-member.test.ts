@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemoryBackend } from "../../backend/index.ts";
-import { systemDigests, systemTimers } from "../../host/index.ts";
-import type { Timer, Timers } from "../../io/index.ts";
-import { plainHasher, ManualTime, SimulatedDisk } from "../../testing/index.ts";
+import { MemoryBackend } from "#backend";
+import { systemDigests, systemTimers } from "#host";
+import type { Timer, Timers } from "#io";
+import { plainHasher, ManualTime, SimulatedDisk } from "#fakes";
 import { LogLost } from "./abandon-log.ts";
 import { openMember, type OpenMemberOptions } from "./open-member.ts";
 

@@ -2,9 +2,9 @@
  * Opens a member from its data directory. A new member bootstraps a cluster or joins one; an
  * existing one resumes at its store's applied index, and Raft replays the rest of its WAL.
  */
-import { migrateAuthMode } from "../../auth/index.ts";
-import type { Backend } from "../../backend/index.ts";
-import { EventLog } from "../../integrity/index.ts";
+import { migrateAuthMode } from "#auth";
+import type { Backend } from "#backend";
+import { EventLog } from "#integrity";
 import {
   type DataDirectory,
   EMPTY_DATA_DIRECTORY,
@@ -29,7 +29,7 @@ import {
   writePeers,
   writeRejoin,
   DataDirectoryError,
-} from "../../datadir/index.ts";
+} from "#datadir";
 import type {
   Clock,
   Digests,
@@ -40,9 +40,9 @@ import type {
   PeerMember,
   PeerNetwork,
   Timers,
-} from "../../io/index.ts";
-import { type WalOptions, walExists } from "../../wal/index.ts";
-import { type ConfState, emptyConfState } from "../../wire/index.ts";
+} from "#io";
+import { type WalOptions, walExists } from "#wal";
+import { type ConfState, emptyConfState } from "#wire";
 import type { StartMode } from "./start-mode.ts";
 import { abandonLog, checkLost, isLogLost, LogLost, knownLoss } from "./abandon-log.ts";
 import { beginLog } from "./create-log.ts";

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DamagedTable, MemoryBackend } from "../../backend/index.ts";
-import { EventLog } from "../../integrity/index.ts";
-import { openDataDirectory, writePeers } from "../../datadir/index.ts";
-import type { Logger } from "../../io/index.ts";
-import { ManualTime, SimulatedDisk } from "../../testing/index.ts";
-import { createWal, type Wal } from "../../wal/index.ts";
-import { emptyConfState, EntryType } from "../../wire/index.ts";
+import { DamagedTable, MemoryBackend } from "#backend";
+import { EventLog } from "#integrity";
+import { openDataDirectory, writePeers } from "#datadir";
+import type { Logger } from "#io";
+import { ManualTime, SimulatedDisk } from "#fakes";
+import { createWal, type Wal } from "#wal";
+import { emptyConfState, EntryType } from "#wire";
 import type { LocalStore } from "../state/local-store.ts";
 import { openStore } from "./open-store.ts";
 

@@ -2,15 +2,10 @@
  * Opens the store at startup. An unusable store is replaced with an empty one if the state can be
  * rebuilt, either from a WAL that goes back to the first entry or from a peer.
  */
-import type { Backend } from "../../backend/index.ts";
-import { isDamage, type EventLog } from "../../integrity/index.ts";
-import {
-  type DataDirectory,
-  DataDirectoryError,
-  readPeers,
-  setStoreAside,
-} from "../../datadir/index.ts";
-import type { Disk } from "../../io/index.ts";
+import type { Backend } from "#backend";
+import { isDamage, type EventLog } from "#integrity";
+import { type DataDirectory, DataDirectoryError, readPeers, setStoreAside } from "#datadir";
+import type { Disk } from "#io";
 import {
   listSegments,
   readSnapshots,
@@ -18,7 +13,7 @@ import {
   WalCorrupt,
   walExists,
   type WalSnapshot,
-} from "../../wal/index.ts";
+} from "#wal";
 import type { LocalStore } from "../state/local-store.ts";
 import { checkStartMode, StoreBehindLog } from "./log-recovery.ts";
 

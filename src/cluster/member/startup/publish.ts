@@ -2,10 +2,10 @@
  * Publishes a member's name and client URLs through Raft, retrying until the entry is applied.
  * Tools that start etcd wait for the final log line, so it is printed at every start.
  */
-import { formatId } from "../../datadir/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import type { Logger, Timers } from "../../io/index.ts";
-import type { MemberAttributes } from "../../wire/index.ts";
+import { formatId } from "#datadir";
+import { type EtcdError, errors } from "#errors";
+import type { Logger, Timers } from "#io";
+import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 
 export interface PublishOptions {

@@ -1,5 +1,5 @@
 /** How a member without a WAL starts: by bootstrapping a cluster or joining one. */
-import type { ClusterOrigin, PeerMember } from "../../io/index.ts";
+import type { ClusterOrigin, PeerMember } from "#io";
 
 export interface BootstrapMember {
   readonly name: string;

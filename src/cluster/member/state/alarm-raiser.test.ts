@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AlarmSet } from "../../alarm/index.ts";
-import type { ApplyResponse } from "../../apply/index.ts";
-import { errors } from "../../errors/index.ts";
-import type { Logger } from "../../io/index.ts";
-import { AlarmAction, type AlarmMember, AlarmType, type RaftOperation } from "../../wire/index.ts";
+import type { AlarmSet } from "#alarm";
+import type { ApplyResponse } from "#apply";
+import { errors } from "#errors";
+import type { Logger } from "#io";
+import { AlarmAction, type AlarmMember, AlarmType, type RaftOperation } from "#wire";
 import { AlarmRaiser } from "./alarm-raiser.ts";
 import type { Waiter } from "../types.ts";
 

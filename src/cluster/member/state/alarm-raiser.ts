@@ -1,6 +1,6 @@
 /** Raises and clears alarms through the log, with one proposal in flight for each alarm. */
-import type { Logger } from "../../io/index.ts";
-import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "../../wire/index.ts";
+import type { Logger } from "#io";
+import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { CurrentState } from "./state-ref.ts";
 

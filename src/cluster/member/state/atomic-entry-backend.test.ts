@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { MemoryBackend } from "../../backend/index.ts";
-import { DigestingBackend } from "../../integrity/index.ts";
+import { MemoryBackend } from "#backend";
+import { DigestingBackend } from "#integrity";
 import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
 
 function halfWritten() {

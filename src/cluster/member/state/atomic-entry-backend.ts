@@ -4,7 +4,7 @@
  * Many parts of a member commit the backend whenever they like. Between two slices that would store
  * half an entry under the index of the one before, so such commits wait for the end of the entry.
  */
-import { DigestingBackend } from "../../integrity/index.ts";
+import { DigestingBackend } from "#integrity";
 
 export class AtomicEntryBackend extends DigestingBackend {
   /** Set while an entry is half applied. */

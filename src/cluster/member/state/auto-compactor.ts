@@ -2,8 +2,8 @@
  * Automatic compaction (CP-08). "revision" mode keeps the newest N revisions and checks every 5
  * minutes; "periodic" mode keeps the last period's history. Compactions go through the log.
  */
-import { errors } from "../../errors/index.ts";
-import type { Clock, Logger, Timer, Timers } from "../../io/index.ts";
+import { errors } from "#errors";
+import type { Clock, Logger, Timer, Timers } from "#io";
 import type { Proposer } from "../replication/proposer.ts";
 import type { Retention } from "../settings.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { COMMIT_INTERVAL, MemoryBackend } from "../../backend/index.ts";
-import { ManualTime } from "../../testing/manual-time.ts";
+import { COMMIT_INTERVAL, MemoryBackend } from "#backend";
+import { ManualTime } from "../../../../test/fakes/manual-time.ts";
 import { CommitPacer } from "./commit-pacer.ts";
 
 const INTERVAL_MS = 700;

@@ -8,9 +8,9 @@ import {
   COMMIT_INTERVAL,
   type CommitInterval,
   shouldCommit,
-} from "../../backend/index.ts";
-import type { Clock, Timer, Timers } from "../../io/index.ts";
-import { exponentialBounds, Histogram, toError } from "../../base/index.ts";
+} from "#backend";
+import type { Clock, Timer, Timers } from "#io";
+import { exponentialBounds, Histogram, toError } from "#base";
 
 export interface CommitPacerOptions {
   readonly backend: Backend;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Store } from "../../mvcc/index.ts";
-import { ManualTime } from "../../testing/manual-time.ts";
+import type { Store } from "#mvcc";
+import { ManualTime } from "../../../../test/fakes/manual-time.ts";
 import { CompactionWorker } from "./compaction-worker.ts";
 
 /** A fake store whose compaction takes `steps` steps. `seen` records the worker's calls. */

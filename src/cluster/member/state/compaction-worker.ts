@@ -2,10 +2,10 @@
  * Deletes compacted revisions in small steps with pauses between them, so that writes are not
  * blocked (CP-04). Resumes an interrupted compaction after a restart.
  */
-import { type Backend, PAGE_BYTES } from "../../backend/index.ts";
-import { exponentialBounds, Histogram, toError } from "../../base/index.ts";
-import type { Store } from "../../mvcc/index.ts";
-import type { Clock, Timer, Timers } from "../../io/index.ts";
+import { type Backend, PAGE_BYTES } from "#backend";
+import { exponentialBounds, Histogram, toError } from "#base";
+import type { Store } from "#mvcc";
+import type { Clock, Timer, Timers } from "#io";
 
 /**
  * A commit copies each page that it changes, and the old pages can be reused two commits later. At

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualTime } from "../../testing/index.ts";
+import { ManualTime } from "#fakes";
 import { dutyCycle } from "./duty-cycle.ts";
 
 test("dutyCycle: pauses for as long as the work took", async () => {

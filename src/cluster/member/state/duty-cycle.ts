@@ -1,5 +1,5 @@
 /** Limits sliced background work to half of the main thread's time. */
-import type { Clock, Timers } from "../../io/index.ts";
+import type { Clock, Timers } from "#io";
 
 /** Shorter work is not worth a timer, and accumulates until it is. */
 const WORK_MS_MIN = 1;

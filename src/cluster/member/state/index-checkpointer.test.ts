@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import type { CheckpointingStore } from "../../mvcc/index.ts";
-import type { Logger } from "../../io/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import type { CheckpointingStore } from "#mvcc";
+import type { Logger } from "#io";
+import { ManualTime } from "#fakes";
 import { IndexCheckpointer } from "./index-checkpointer.ts";
 import { CHECKPOINT_CHECK_MS } from "../limits.ts";
 

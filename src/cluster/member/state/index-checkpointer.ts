@@ -2,9 +2,9 @@
  * Keeps the key index checkpoint fresh, so that the next start need not read every record. Checks
  * every few seconds, and writes one when a restart would have much to read.
  */
-import { errorText } from "../../base/index.ts";
-import type { CheckpointingStore } from "../../mvcc/index.ts";
-import type { Clock, Logger, Timer, Timers } from "../../io/index.ts";
+import { errorText } from "#base";
+import type { CheckpointingStore } from "#mvcc";
+import type { Clock, Logger, Timer, Timers } from "#io";
 import { dutyCycle } from "./duty-cycle.ts";
 import { CHECKPOINT_CHECK_MS } from "../limits.ts";
 

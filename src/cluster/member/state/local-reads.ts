@@ -1,12 +1,12 @@
 /** Clients' reads of the local state. A quarantined or corrupt store yields the CORRUPT error. */
-import type { ReadTxnOutcome } from "../../apply/index.ts";
-import type { SlicedTask } from "../../base/index.ts";
-import { isDamage } from "../../integrity/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import type { RangeCursor, RangeQuery } from "../../mvcc/index.ts";
-import type { RangeRequest, RangeResponse, TxnRequest } from "../../wire/index.ts";
+import type { ReadTxnOutcome } from "#apply";
+import type { SlicedTask } from "#base";
+import { isDamage } from "#integrity";
+import { type EtcdError, errors } from "#errors";
+import type { RangeCursor, RangeQuery } from "#mvcc";
+import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
 import { READ_LATELY_MS } from "../limits.ts";
-import type { WatchSink, WatchStream } from "../../watch/index.ts";
+import type { WatchSink, WatchStream } from "#watch";
 import type { MemberKv } from "../types.ts";
 import type { CurrentState } from "./state-ref.ts";
 import type { WatchPump } from "./watch-pump.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { MemoryBackend } from "../../backend/index.ts";
-import type { Logger } from "../../io/index.ts";
-import { ManualTime, SimulatedDisk } from "../../testing/index.ts";
+import { MemoryBackend } from "#backend";
+import type { Logger } from "#io";
+import { ManualTime, SimulatedDisk } from "#fakes";
 import { LocalStore } from "./local-store.ts";
 
 const nothing = (): void => undefined;

@@ -2,7 +2,7 @@
  * A member's copy of the replicated state: the MVCC store, state machine, leases and alarms, with
  * the workers that commit and compact it. One object, because a snapshot replaces all of it.
  */
-import { type AlarmSet, openAlarms } from "../../alarm/index.ts";
+import { type AlarmSet, openAlarms } from "#alarm";
 import {
   type ApplyOutcome,
   type ApplySettings,
@@ -12,21 +12,21 @@ import {
   type Machine,
   type ReadTxnOutcome,
   startReadTxn,
-} from "../../apply/index.ts";
-import type { AppliedPoint, Backend, CommitInterval } from "../../backend/index.ts";
-import type { Key, Sliced, SlicedTask } from "../../base/index.ts";
-import { UnresolvedMismatches, type EffectLog, type StateChain } from "../../integrity/index.ts";
-import { type EtcdError, errors } from "../../errors/index.ts";
-import { type Lessor, openLessor } from "../../lease/index.ts";
+} from "#apply";
+import type { AppliedPoint, Backend, CommitInterval } from "#backend";
+import type { Key, Sliced, SlicedTask } from "#base";
+import { UnresolvedMismatches, type EffectLog, type StateChain } from "#integrity";
+import { type EtcdError, errors } from "#errors";
+import { type Lessor, openLessor } from "#lease";
 import {
   type CheckpointingStore,
   type HashOutcome,
   openStore,
   type RangeCursor,
   type RangeQuery,
-} from "../../mvcc/index.ts";
-import type { Clock, Disk, Logger, Timers } from "../../io/index.ts";
-import type { RangeRequest, RangeResponse, TxnRequest } from "../../wire/index.ts";
+} from "#mvcc";
+import type { Clock, Disk, Logger, Timers } from "#io";
+import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
 import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
 import { CommitPacer } from "./commit-pacer.ts";
 import { IndexCheckpointer } from "./index-checkpointer.ts";

@@ -1,9 +1,9 @@
 /** Operations on the store as a whole: hashes, defragmentation and snapshots. */
-import type { AppliedPoint } from "../../backend/index.ts";
-import { openImage } from "../../datadir/index.ts";
-import type { EtcdError } from "../../errors/index.ts";
-import type { Digests, SnapshotImage, Timers } from "../../io/index.ts";
-import type { HashOutcome } from "../../mvcc/index.ts";
+import type { AppliedPoint } from "#backend";
+import { openImage } from "#datadir";
+import type { EtcdError } from "#errors";
+import type { Digests, SnapshotImage, Timers } from "#io";
+import type { HashOutcome } from "#mvcc";
 import type { MemberMaintenance, SnapshotStream } from "../types.ts";
 import type { CurrentState } from "./state-ref.ts";
 import { openSnapshot } from "./store-snapshot.ts";

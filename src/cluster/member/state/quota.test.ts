@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Backend } from "../../backend/index.ts";
-import { QUOTA_BYTES_DEFAULT } from "../../base/index.ts";
+import type { Backend } from "#backend";
+import { QUOTA_BYTES_DEFAULT } from "#base";
 import { Quota } from "./quota.ts";
 
 function backendWith(sizes: { inUse: number; overlayBytes: number }): Backend {

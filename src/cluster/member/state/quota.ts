@@ -3,8 +3,8 @@
  * so pages freed by compaction are available without a defragmentation. The store's fixed pages do
  * not count, or a small quota could never be met again.
  */
-import type { Backend } from "../../backend/index.ts";
-import { QUOTA_BYTES_DEFAULT } from "../../base/index.ts";
+import type { Backend } from "#backend";
+import { QUOTA_BYTES_DEFAULT } from "#base";
 
 /** While requests fit, the size is read this often at most. */
 const REFRESH_MS = 100;

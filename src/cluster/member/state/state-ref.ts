@@ -1,5 +1,5 @@
 /** A reference to the member's replicated state, which a snapshot can replace at any time. */
-import type { ConfState } from "../../wire/index.ts";
+import type { ConfState } from "#wire";
 import type { LocalStore, StoreListener } from "./local-store.ts";
 
 /** Read `current` at each use, and do not keep it across an `await`. */

@@ -1,16 +1,16 @@
 /**
  * Exports a consistent view of the whole store, as a bbolt file (MA-07) or as etcd's hash (MA-05).
  */
-import { type Backend, type ReadView, TABLES, type Table } from "../../backend/index.ts";
-import type { Digests, Timers } from "../../io/index.ts";
-import { openImage } from "../../datadir/index.ts";
+import { type Backend, type ReadView, TABLES, type Table } from "#backend";
+import type { Digests, Timers } from "#io";
+import { openImage } from "#datadir";
 import {
   type BucketRow,
   type BucketSource,
   CHUNK_BYTES,
   hashBuckets,
   type SnapshotChunk,
-} from "../../snapshot/index.ts";
+} from "#snapshot";
 import type { SnapshotStream } from "../types.ts";
 
 const SLICE_ROWS = 512;

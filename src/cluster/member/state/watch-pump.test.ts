@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { CheckpointingStore } from "../../mvcc/index.ts";
-import { ManualTime, ModelStore, WatchRecorder } from "../../testing/index.ts";
+import type { CheckpointingStore } from "#mvcc";
+import { ManualTime, ModelStore, WatchRecorder } from "#fakes";
 import { WatchPump } from "./watch-pump.ts";
 
 const INTERVAL_MS = 600_000;

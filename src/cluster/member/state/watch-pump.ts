@@ -1,12 +1,7 @@
 /** Drives the watch hub: a bounded step at a time, on whatever store the member has now. */
-import { toError } from "../../base/index.ts";
-import type { Entropy, Timers } from "../../io/index.ts";
-import {
-  createWatchHub,
-  type WatchHub,
-  type WatchSink,
-  type WatchStream,
-} from "../../watch/index.ts";
+import { toError } from "#base";
+import type { Entropy, Timers } from "#io";
+import { createWatchHub, type WatchHub, type WatchSink, type WatchStream } from "#watch";
 import { WATCH_STEP_WORK } from "../limits.ts";
 import type { CurrentState } from "./state-ref.ts";
 

@@ -1,5 +1,5 @@
 /** The Auth service methods that the commands call. Responses keep their encoded bytes. */
-import type { ResponseHeader, UnaryMethod } from "../../client/index.ts";
+import type { ResponseHeader, UnaryMethod } from "#client";
 import {
   AuthDisableRequestSchema,
   AuthEnableRequestSchema,
@@ -25,7 +25,7 @@ import {
   decodeHeaderOf,
   decodeMessage,
   encodeMessage,
-} from "../../wire/index.ts";
+} from "#wire";
 
 export interface Answer {
   readonly header: ResponseHeader;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { processIo } from "../../cli/index.ts";
+import { processIo } from "#cli";
 import { askNewPassword } from "./new-password.ts";
 
 async function read(input: string | Buffer): Promise<[password: string, warnings: string]> {

@@ -1,6 +1,6 @@
 /** Reads the password for `user add` and `user passwd`. It is never silently cut or empty. */
-import { userText } from "../../base/index.ts";
-import { CliError, type CliIo, Exit } from "../../cli/index.ts";
+import { userText } from "#base";
+import { CliError, type CliIo, Exit } from "#cli";
 
 /** Prompts twice on the terminal if `isAsked`, otherwise reads stdin. Throws CliError. */
 export async function askNewPassword(io: CliIo, name: string, isAsked: boolean): Promise<string> {

@@ -2,7 +2,7 @@
 import type { Printable } from "../context.ts";
 import { headerFields, headerJson } from "../print/header.ts";
 import { type GoJson, goJson, omitEmpty } from "../print/json.ts";
-import { quote } from "../../base/index.ts";
+import { quote } from "#base";
 import type { Answer, NamesAnswer, Permission, RoleAnswer, StatusAnswer } from "./methods.ts";
 
 interface Style {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { KeyValue } from "../../client/index.ts";
+import type { KeyValue } from "#client";
 import type { KeyReader } from "../keys/level.ts";
 import { Browser, ENTRIES_MAX } from "./browser.ts";
 import { browse } from "./command.ts";

@@ -1,5 +1,5 @@
 /** The navigation state and key bindings of `browse`, without terminal I/O. */
-import type { KeyValue } from "../../client/index.ts";
+import type { KeyValue } from "#client";
 import { type KeyReader, Level, type LevelEntry, shown, startsWith } from "../keys/level.ts";
 import type { Typed } from "./typed.ts";
 

@@ -1,7 +1,7 @@
 /** `browse`: the terminal I/O of the key browser. */
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CliError, type CliIo, Exit } from "../../cli/index.ts";
+import { CliError, type CliIo, Exit } from "#cli";
 import { SEPARATOR_FLAG } from "../commands/tree.ts";
 import { keyReaderOf } from "../keys/level.ts";
 import { plain } from "../pretty/paint.ts";

@@ -1,10 +1,10 @@
 /** `auth enable`, `disable` and `status` (CT-22). */
-import { isRefusal } from "../../client/index.ts";
+import { isRefusal } from "#client";
 import { AUTH } from "../auth/methods.ts";
 import { printStatus } from "../auth/print.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CliError, Exit } from "../../cli/index.ts";
+import { CliError, Exit } from "#cli";
 
 function plain(what: string, says: string, run: (context: Context) => Promise<void>): Command {
   return {

@@ -1,10 +1,10 @@
 /** `care log`: prints the integrity and repair events from each member's journal. */
-import type { ClusterMember } from "../../client/index.ts";
-import { CliError, CliExit, Exit, textFlag } from "../../cli/index.ts";
+import type { ClusterMember } from "#client";
+import { CliError, CliExit, Exit, textFlag } from "#cli";
 import type { Command } from "../command.ts";
-import { type Asker, listByFirst, parseSelfReport } from "../../health/index.ts";
+import { type Asker, listByFirst, parseSelfReport } from "#health-report";
 import { askerOf } from "../health/asker.ts";
-import { quote } from "../../base/index.ts";
+import { quote } from "#base";
 
 const PAGE_MS_MAX = 5_000;
 

@@ -1,6 +1,6 @@
 /** `check perf` (CT-25): checks throughput and latency under a fixed write rate. */
 import { errorLines, LOAD_FLAGS, LoadClients, loadOf, untilInterrupted } from "../check-load.ts";
-import { CliExit, Exit, textFlag } from "../../cli/index.ts";
+import { CliExit, Exit, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { type LoadResult, runLoad } from "../load.ts";
 import { Progress } from "../progress.ts";

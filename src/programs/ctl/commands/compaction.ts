@@ -1,5 +1,5 @@
 /** `compaction` (CT-11). */
-import { CliError, Exit, parseInt64, switchFlag } from "../../cli/index.ts";
+import { CliError, Exit, parseInt64, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 
 export const compaction: Command = {

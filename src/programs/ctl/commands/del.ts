@@ -1,10 +1,10 @@
 /** `del` (CT-03). */
-import type { DeleteRequest } from "../../client/index.ts";
-import { CliError, CliExit, Exit, type Flags, switchFlag } from "../../cli/index.ts";
+import type { DeleteRequest } from "#client";
+import { CliError, CliExit, Exit, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { printDelete } from "../print/kv.ts";
-import { quote } from "../../base/index.ts";
+import { quote } from "#base";
 import { checkSpanFlags, spanOf } from "./spans.ts";
 
 /** Shared by the `del` command and the `del` operation of `txn`. */

@@ -1,7 +1,7 @@
 /** `downgrade validate`, `enable` and `cancel` (CT-29). */
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CliError, Exit } from "../../cli/index.ts";
+import { CliError, Exit } from "#cli";
 import { printDowngrade } from "../print/maintenance.ts";
 
 type Action = "validate" | "enable" | "cancel";

@@ -1,5 +1,5 @@
 /** `elect` (CT-27). */
-import { CliError, Exit, switchFlag } from "../../cli/index.ts";
+import { CliError, Exit, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { printRange } from "../print/kv.ts";

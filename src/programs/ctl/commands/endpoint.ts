@@ -1,6 +1,6 @@
 /** `endpoint health`, `status` and `hashkv` (CT-14 to CT-16). Each queries in parallel. */
-import { type AlarmKind, type Client, isRefusal } from "../../client/index.ts";
-import { CliError, CliExit, countFlag, Exit, formatDuration } from "../../cli/index.ts";
+import { type AlarmKind, type Client, isRefusal } from "#client";
+import { CliError, CliExit, countFlag, Exit, formatDuration } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CLUSTER_FLAG, endpointsOf } from "../endpoint-list.ts";

@@ -1,6 +1,6 @@
 /** `get` (CT-01). */
-import type { GetRequest } from "../../client/index.ts";
-import { CliError, countFlag, Exit, type Flags, switchFlag, textFlag } from "../../cli/index.ts";
+import type { GetRequest } from "#client";
+import { CliError, countFlag, Exit, type Flags, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { printRange } from "../print/kv.ts";
 import { checkSpanFlags, spanOf } from "./spans.ts";

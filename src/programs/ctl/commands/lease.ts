@@ -1,14 +1,6 @@
 /** `lease grant`, `revoke`, `timetolive`, `list` and `keep-alive` (CT-06 to CT-10). */
-import type { LeaseKeepAliveResponse } from "../../client/index.ts";
-import {
-  CliError,
-  CliExit,
-  Exit,
-  exitCodeOfSignal,
-  hex16,
-  parseInt64,
-  switchFlag,
-} from "../../cli/index.ts";
+import type { LeaseKeepAliveResponse } from "#client";
+import { CliError, CliExit, Exit, exitCodeOfSignal, hex16, parseInt64, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import {

@@ -1,8 +1,8 @@
 /** `lock` (CT-27). */
-import type { Lock, Session } from "../../client/index.ts";
+import type { Lock, Session } from "#client";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { type Child, CliError, Exit } from "../../cli/index.ts";
+import { type Child, CliError, Exit } from "#cli";
 import { printRange } from "../print/kv.ts";
 
 /** Grace period between SIGTERM and SIGKILL for a command whose lock was lost. */

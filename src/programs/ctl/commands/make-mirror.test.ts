@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Client, GetOptions } from "../../client/index.ts";
+import type { Client, GetOptions } from "#client";
 import { Mirror } from "./make-mirror.ts";
 
 test("make-mirror: reads no keys outside the prefix (CT-28)", async () => {

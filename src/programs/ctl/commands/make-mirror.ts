@@ -1,25 +1,10 @@
 /** `make-mirror` (CT-28): copies keys to another cluster, then replicates their changes. */
-import {
-  type Client,
-  connect,
-  type KeyValue,
-  op,
-  type Op,
-  type WatchEvent,
-} from "../../client/index.ts";
+import { type Client, connect, type KeyValue, op, type Op, type WatchEvent } from "#client";
 import { prefixEnd } from "../auth/print.ts";
-import {
-  CliError,
-  countFlag,
-  Exit,
-  type Flags,
-  type FlagSpec,
-  switchFlag,
-  textFlag,
-} from "../../cli/index.ts";
+import { CliError, countFlag, Exit, type Flags, type FlagSpec, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { dialTimeoutOf, readPem } from "../../cli/connection/open-client.ts";
+import { dialTimeoutOf, readPem } from "#cli/open-client";
 
 const PAGE_PAIRS = 1_000;
 const REPORT_MS = 30_000;

@@ -1,5 +1,5 @@
 /** `member replace`: replaces a lost member with a new one. */
-import { CliError, Exit, type Flags, parseUint64, switchFlag, textFlag } from "../../cli/index.ts";
+import { CliError, Exit, type Flags, parseUint64, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";

@@ -1,11 +1,11 @@
 /** `member list`, `add`, `remove`, `update` and `promote` (CT-17 to CT-19). */
-import type { ClusterMember, MemberListResponse } from "../../client/index.ts";
-import { CliError, Exit, type Flags, parseUint64, switchFlag, textFlag } from "../../cli/index.ts";
+import type { ClusterMember, MemberListResponse } from "#client";
+import { CliError, Exit, type Flags, parseUint64, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { peerUrlList } from "../peer-url-list.ts";
 import { printMemberChange, printMembers } from "../print/members.ts";
-import { quote } from "../../base/index.ts";
+import { quote } from "#base";
 import { isSerializable } from "./get.ts";
 
 export const memberList: Command = {

@@ -1,7 +1,7 @@
 /** `move-leader` (CT-21). */
-import type { Client, StatusResponse } from "../../client/index.ts";
+import type { Client, StatusResponse } from "#client";
 import type { Command } from "../command.ts";
-import { CliError, Exit, parseUint64 } from "../../cli/index.ts";
+import { CliError, Exit, parseUint64 } from "#cli";
 import { printMoveLeader } from "../print/maintenance.ts";
 
 export const moveLeader: Command = {

@@ -1,5 +1,5 @@
 /** `options`: the flags that every command takes. */
-import { flagList } from "../../cli/index.ts";
+import { flagList } from "#cli";
 import type { Command } from "../command.ts";
 import { GLOBAL_FLAGS } from "../globals.ts";
 

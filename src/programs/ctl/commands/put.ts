@@ -1,6 +1,6 @@
 /** `put` (CT-02). */
-import type { PutRequest } from "../../client/index.ts";
-import { CliError, Exit, type Flags, parseInt64, switchFlag, textFlag } from "../../cli/index.ts";
+import type { PutRequest } from "#client";
+import { CliError, Exit, type Flags, parseInt64, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { printPut } from "../print/kv.ts";
 

@@ -1,7 +1,7 @@
 /** `role add`, `delete`, `get`, `list`, `grant-permission` and `revoke-permission` (CT-24). */
 import { AUTH, type KeyRange } from "../auth/methods.ts";
 import { prefixEnd, printDone, printRole, printRoles } from "../auth/print.ts";
-import { CliError, Exit, type Flags, switchFlag } from "../../cli/index.ts";
+import { CliError, Exit, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { exactly } from "./user.ts";
 

@@ -1,5 +1,5 @@
 /** `rolling-restart`: restarts or upgrades one member at a time, without downtime. */
-import { CliError, Exit, type Flags, switchFlag, textFlag } from "../../cli/index.ts";
+import { CliError, Exit, type Flags, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";

@@ -2,11 +2,11 @@
 import { createHash, type Hash } from "node:crypto";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { MemberClient, SnapshotChunk } from "../../client/index.ts";
-import { humanBytes } from "../../base/index.ts";
+import type { MemberClient, SnapshotChunk } from "#client";
+import { humanBytes } from "#base";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CliError, Exit } from "../../cli/index.ts";
+import { CliError, Exit } from "#cli";
 import { Progress } from "../progress.ts";
 
 const DIGEST_BYTES = 32;

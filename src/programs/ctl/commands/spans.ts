@@ -1,6 +1,6 @@
 /** The key range of `get` and `del`, from their arguments and flags. */
-import type { KeySpan } from "../../client/index.ts";
-import { CliError, Exit, type Flags } from "../../cli/index.ts";
+import type { KeySpan } from "#client";
+import { CliError, Exit, type Flags } from "#cli";
 
 /** Rejects `--prefix` together with `--from-key`. */
 export function checkSpanFlags(flags: Flags): void {

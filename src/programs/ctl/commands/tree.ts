@@ -1,6 +1,6 @@
 /** `tree`: shows the keys as a tree, with counts and sizes. */
-import type { Client } from "../../client/index.ts";
-import { CliError, countFlag, Exit, switchFlag, textFlag } from "../../cli/index.ts";
+import type { Client } from "#client";
+import { CliError, countFlag, Exit, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { keyReaderOf } from "../keys/level.ts";
 import { writeTree } from "../keys/tree.ts";

@@ -1,6 +1,6 @@
 /** `txn` (CT-04). */
-import type { TxnParts } from "../../client/index.ts";
-import { CliError, Exit, switchFlag } from "../../cli/index.ts";
+import type { TxnParts } from "#client";
+import { CliError, Exit, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { printTxn } from "../print/kv.ts";

@@ -1,7 +1,7 @@
 /** `watch -i`: reads `watch` and `progress` commands from stdin, one per line. */
-import type { Watch } from "../../client/index.ts";
+import type { Watch } from "#client";
 import type { Context } from "../context.ts";
-import { CliError, Exit, FlagError, Flags, parseFlags } from "../../cli/index.ts";
+import { CliError, Exit, FlagError, Flags, parseFlags } from "#cli";
 import { argify, byteString, shown } from "../txn/words.ts";
 import { begin, show, WATCH_FLAGS, watchPlan } from "./watching.ts";
 

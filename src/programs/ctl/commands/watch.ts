@@ -1,7 +1,7 @@
 /** `watch` (CT-05). */
 import type { Command } from "../command.ts";
-import { CliError, CliExit, Exit, exitCodeOfSignal } from "../../cli/index.ts";
-import { quote } from "../../base/index.ts";
+import { CliError, CliExit, Exit, exitCodeOfSignal } from "#cli";
+import { quote } from "#base";
 import { begin, show, WATCH_FLAGS, watchPlan } from "./watching.ts";
 
 export const watch: Command = {

@@ -1,9 +1,9 @@
 /** Shared by `watch` and `watch -i`: argument parsing and event output. */
-import type { Client, Watch, WatchBatch } from "../../client/index.ts";
-import { CliError, CliExit, countFlag, Exit, type Flags, switchFlag } from "../../cli/index.ts";
+import type { Client, Watch, WatchBatch } from "#client";
+import { CliError, CliExit, countFlag, Exit, type Flags, switchFlag } from "#cli";
 import type { Context } from "../context.ts";
 import { eventName, printWatch } from "../print/watch.ts";
-import { quote } from "../../base/index.ts";
+import { quote } from "#base";
 
 export const WATCH_FLAGS = [
   switchFlag("interactive", "read watch and progress commands from stdin", "i"),

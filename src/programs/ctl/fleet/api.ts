@@ -1,11 +1,11 @@
 /** The two calls that `ctl fleet` makes: a status page and a gRPC method, both with JSON bodies. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { FleetCommand, FleetStatus } from "../../agent/index.ts";
-import { errorText } from "../../base/index.ts";
-import { CliError } from "../../cli/index.ts";
-import { endpointsOf, tlsOf } from "../../cli/connection/open-client.ts";
-import type { UnaryMethod } from "../../client/index.ts";
-import { Code } from "../../errors/index.ts";
+import type { FleetCommand, FleetStatus } from "#fleet";
+import { errorText } from "#base";
+import { CliError } from "#cli";
+import { endpointsOf, tlsOf } from "#cli/open-client";
+import type { UnaryMethod } from "#client";
+import { Code } from "#errors";
 import type { Context } from "../context.ts";
 import { httpGet } from "../http-get.ts";
 

@@ -1,8 +1,8 @@
 /** `ctl fleet`: shows and steers a cluster whose hosts run `holdfast agent`. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { FleetStatus } from "../../agent/index.ts";
-import { errorText } from "../../base/index.ts";
-import { CliError, durationFlag, Exit, switchFlag, table } from "../../cli/index.ts";
+import type { FleetStatus } from "#fleet";
+import { errorText } from "#base";
+import { CliError, durationFlag, Exit, switchFlag, table } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { readStatus, sendCommand } from "./api.ts";

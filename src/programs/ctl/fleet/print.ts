@@ -1,6 +1,6 @@
 /** The fleet's status as text. */
-import type { FleetStatus, HostStatus } from "../../agent/index.ts";
-import { columns } from "../../cli/index.ts";
+import type { FleetStatus, HostStatus } from "#fleet";
+import { columns } from "#cli";
 
 export const HEADER = ["HOST", "ZONE", "ROLE", "HEALTH", "VERSION", "LAG", "MEMBER", "PEER URLS"];
 const EVENTS_SHOWN = 10;

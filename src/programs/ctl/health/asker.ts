@@ -1,9 +1,9 @@
 /** Queries members over gRPC with the command's client, and over HTTP for status pages. */
-import type { Client } from "../../client/index.ts";
+import type { Client } from "#client";
 import type { Context } from "../context.ts";
 import { httpGet } from "../http-get.ts";
-import { tlsOf } from "../../cli/connection/open-client.ts";
-import { type Asker, listByFirst } from "../../health/index.ts";
+import { tlsOf } from "#cli/open-client";
+import { type Asker, listByFirst } from "#health-report";
 
 /** `timeoutMs` is for each member. */
 export function askerOf(context: Context, client: Client, timeoutMs: number): Asker {

@@ -2,7 +2,7 @@
  * `holdfast health`: the lines and exit codes of etcd's `cluster-health`, then a table of the
  * members and each problem with what to do about it.
  */
-import { CliError, CliExit, Exit, type Flags, type FlagSpec, switchFlag } from "../../cli/index.ts";
+import { CliError, CliExit, Exit, type Flags, type FlagSpec, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { isPausedFor } from "../pause.ts";
@@ -14,7 +14,7 @@ import {
   lookAt,
   tlsHintOf,
   waitingMembers,
-} from "../../health/index.ts";
+} from "#health-report";
 import { askerOf } from "./asker.ts";
 import { changes, glanceText, healthJson } from "./show.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MemberAlarm, StatusResponse } from "../../client/index.ts";
-import { diagnose } from "../../diagnosis/index.ts";
-import { type Asker, assess, lookAt, tlsHintOf, waitingMembers } from "../../health/index.ts";
+import type { MemberAlarm, StatusResponse } from "#client";
+import { diagnose } from "#runbook";
+import { type Asker, assess, lookAt, tlsHintOf, waitingMembers } from "#health-report";
 import { changes, glanceText, healthJson } from "./show.ts";
 
 interface Fake {

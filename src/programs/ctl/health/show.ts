@@ -1,5 +1,5 @@
 /** Formats a health assessment as text or JSON, and the changes between two assessments. */
-import { type Assessment, bytesText, type MemberRow, secondsText } from "../../health/index.ts";
+import { type Assessment, bytesText, type MemberRow, secondsText } from "#health-report";
 
 const HEAD = ["MEMBER", "ID", "ROLE", "VERSION", "LAG", "DB SIZE", "FSYNC", "CLOCK", "ALARMS"];
 const MARK = "! ";

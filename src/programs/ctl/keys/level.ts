@@ -2,9 +2,9 @@
  * Presents keys as a file system, in which each prefix that ends in the separator is a directory. A
  * level is read in pages of keys without values, skipping the contents of its directories.
  */
-import type { Client, RangeResponse } from "../../client/index.ts";
+import type { Client, RangeResponse } from "#client";
 import { readableText } from "../pretty/bytes.ts";
-import { quote } from "../../base/index.ts";
+import { quote } from "#base";
 
 /** Keys per page. */
 export const PAGE_KEYS = 256;

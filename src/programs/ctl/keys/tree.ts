@@ -1,5 +1,5 @@
 /** Prints keys as a tree. Directories at the depth limit show only their key count. */
-import { humanBytes } from "../../base/index.ts";
+import { humanBytes } from "#base";
 import { endOf, type KeyReader, Level, type LevelEntry } from "./level.ts";
 
 export interface TreeOptions {

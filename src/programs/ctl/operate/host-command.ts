@@ -1,6 +1,6 @@
 /** Expands and runs an `--exec` template, such as `ssh %h systemctl restart etcd`. */
-import type { ClusterMember } from "../../client/index.ts";
-import { CliError, type CliIo, Exit } from "../../cli/index.ts";
+import type { ClusterMember } from "#client";
+import { CliError, type CliIo, Exit } from "#cli";
 
 /** What the letters after `%` stand for. */
 export const PLACEHOLDERS =

@@ -5,7 +5,7 @@
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import { CliError, type CliIo, Exit, type Flags, type FlagSpec } from "../../cli/index.ts";
+import { CliError, type CliIo, Exit, type Flags, type FlagSpec } from "#cli";
 
 export const STATE_FLAG: FlagSpec = {
   name: "state-file",

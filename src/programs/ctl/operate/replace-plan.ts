@@ -1,7 +1,7 @@
 /** Derives the next step of a member replacement from the cluster's state. No I/O. */
-import { quorumSize } from "../../base/index.ts";
-import type { ClusterMember } from "../../client/index.ts";
-import { CliError } from "../../cli/index.ts";
+import { quorumSize } from "#base";
+import type { ClusterMember } from "#client";
+import { CliError } from "#cli";
 import { type ClusterView, isServing, type MemberView, votersOf } from "./view.ts";
 
 /** What the cluster no longer reports once the old member is removed. */

@@ -2,9 +2,9 @@
  * Replaces a member: check quorum, remove, add, start, catch up, promote. Each step is derived from
  * the cluster's current state, so an interrupted run resumes where it stopped.
  */
-import { type Client, isRefusal } from "../../client/index.ts";
-import { Code } from "../../errors/index.ts";
-import { CliError, Exit } from "../../cli/index.ts";
+import { type Client, isRefusal } from "#client";
+import { Code } from "#errors";
+import { CliError, Exit } from "#cli";
 import { hostCommand, hostOf, runOnHost } from "./host-command.ts";
 import type { Notes } from "./notes.ts";
 import {

@@ -5,8 +5,8 @@
  * times come from the member's own clock, so clocks need not agree. If the state file is lost,
  * members are restarted again; none is ever skipped.
  */
-import { quorumSize } from "../../base/index.ts";
-import { CliError } from "../../cli/index.ts";
+import { quorumSize } from "#base";
+import { CliError } from "#cli";
 import { type ClusterView, isServing, lagOf, type MemberView, votersOf } from "./view.ts";
 
 export interface RollingNotes {

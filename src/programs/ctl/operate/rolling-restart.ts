@@ -1,5 +1,5 @@
 /** Restarts the members one after the other while the others serve. */
-import { CliError } from "../../cli/index.ts";
+import { CliError } from "#cli";
 import { hostCommand, runOnHost } from "./host-command.ts";
 import type { Notes } from "./notes.ts";
 import {

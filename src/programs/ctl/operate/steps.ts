@@ -1,9 +1,9 @@
 /** What replacing and restarting members have in common. */
-import { type Client, isRefusal } from "../../client/index.ts";
+import { type Client, isRefusal } from "#client";
 import type { Context } from "../context.ts";
-import { CliError, type CliIo } from "../../cli/index.ts";
+import { CliError, type CliIo } from "#cli";
 import { askerOf } from "../health/asker.ts";
-import { type Asker, listByMajority } from "../../health/index.ts";
+import { type Asker, listByMajority } from "#health-report";
 import { type ClusterView, isServing, lagOf, type MemberView, viewOf, votersOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 

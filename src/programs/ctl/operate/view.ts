@@ -2,8 +2,8 @@
  * The cluster state that `member replace` and `rolling-restart` act on. It uses only public APIs:
  * MemberList, Status, Alarm, and `process_start_time_seconds` from /metrics.
  */
-import type { ClusterMember, MemberAlarm, StatusResponse } from "../../client/index.ts";
-import { type Asker, lookAt, type MemberLook } from "../../health/index.ts";
+import type { ClusterMember, MemberAlarm, StatusResponse } from "#client";
+import { type Asker, lookAt, type MemberLook } from "#health-report";
 
 export interface MemberView {
   readonly member: ClusterMember;

@@ -1,5 +1,5 @@
 /** Polls the cluster until a condition holds or a timeout expires. */
-import { CliError, type CliIo } from "../../cli/index.ts";
+import { CliError, type CliIo } from "#cli";
 import { isPausedFor } from "../pause.ts";
 import { Progress } from "../progress.ts";
 

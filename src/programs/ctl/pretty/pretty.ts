@@ -1,6 +1,6 @@
 /** `get -w pretty`: human-readable key-value pairs. */
-import type { KeyValue, RangeResponse } from "../../client/index.ts";
-import { quote } from "../../base/index.ts";
+import type { KeyValue, RangeResponse } from "#client";
+import { quote } from "#base";
 import { hexDump, readableText } from "./bytes.ts";
 import { prettyJson } from "./json.ts";
 import { colours, type Paint, plain } from "./paint.ts";

@@ -2,7 +2,7 @@
  * Decodes protobuf without a schema, showing fields by number. A length-delimited field is guessed
  * to be a string if it is printable, else a message if it parses completely, else bytes.
  */
-import { ByteReader, MalformedError } from "../../base/index.ts";
+import { ByteReader, MalformedError } from "#base";
 import { readableText } from "./bytes.ts";
 import type { Paint } from "./paint.ts";
 

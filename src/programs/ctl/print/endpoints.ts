@@ -1,11 +1,11 @@
 /** Formats the results of `endpoint status`, `hashkv` and `health`. */
-import type { HashKvResponse, StatusResponse } from "../../client/index.ts";
-import { humanBytes, quote } from "../../base/index.ts";
+import type { HashKvResponse, StatusResponse } from "#client";
+import { humanBytes, quote } from "#base";
 import type { Printable } from "../context.ts";
 import { headerFields, headerJson } from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";
 import type { MemberStyle } from "./members.ts";
-import { table } from "../../cli/index.ts";
+import { table } from "#cli";
 
 /** An endpoint as it was given, and its answer. */
 export interface At<T> {

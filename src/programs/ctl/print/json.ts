@@ -2,7 +2,7 @@
  * JSON as Go's encoding/json writes etcd's structs: fields in the order of the struct, 64-bit
  * numbers in full, bytes in base64, and `<`, `>`, `&` and the line separators escaped.
  */
-import { runeLength } from "../../base/index.ts";
+import { runeLength } from "#base";
 
 export type GoJson =
   | undefined

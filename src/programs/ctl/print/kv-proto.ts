@@ -6,8 +6,8 @@ import type {
   RangeResponse,
   TxnResponse,
   TxnResult,
-} from "../../client/index.ts";
-import { ByteWriter, latin1FromBytes } from "../../base/index.ts";
+} from "#client";
+import { ByteWriter, latin1FromBytes } from "#base";
 import {
   type EncodedKeyValue,
   encodeDeleteRangeResponse,
@@ -18,7 +18,7 @@ import {
   marshal,
   type ResponseOp,
   type TxnResponse as WireTxnResponse,
-} from "../../wire/index.ts";
+} from "#wire";
 
 export function keyValueProto(kv: KeyValue): EncodedKeyValue {
   return marshal(encodeKeyValue, { ...kv, key: latin1FromBytes(kv.key) });

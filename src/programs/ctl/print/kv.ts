@@ -6,7 +6,7 @@ import type {
   RangeResponse,
   TxnResponse,
   TxnResult,
-} from "../../client/index.ts";
+} from "#client";
 import type { Printable } from "../context.ts";
 import { headerFields, headerJson, keyValueFields, keyValueJson, keyValueLines } from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";

@@ -1,5 +1,5 @@
 /** Formats Lease service responses. */
-import { ByteWriter, quote } from "../../base/index.ts";
+import { ByteWriter, quote } from "#base";
 import type {
   HeaderResponse,
   LeaseGrantResponse,
@@ -7,10 +7,10 @@ import type {
   LeaseLeasesResponse,
   LeaseTimeToLiveResponse,
   ResponseHeader,
-} from "../../client/index.ts";
-import { encodeHeader, encodeLeaseRevokeResponse } from "../../wire/index.ts";
+} from "#client";
+import { encodeHeader, encodeLeaseRevokeResponse } from "#wire";
 import type { Printable } from "../context.ts";
-import { hex16 } from "../../cli/index.ts";
+import { hex16 } from "#cli";
 import { areFieldsHex, headerFields, headerJson } from "./header.ts";
 import { type GoJson, goJson } from "./json.ts";
 

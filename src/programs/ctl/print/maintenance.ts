@@ -5,14 +5,14 @@ import type {
   MaybeHeaderResponse,
   MemberAlarm,
   ResponseHeader,
-} from "../../client/index.ts";
+} from "#client";
 import {
   AlarmResponseSchema,
   AlarmType,
   DowngradeResponseSchema,
   encodeMessage,
   MoveLeaderResponseSchema,
-} from "../../wire/index.ts";
+} from "#wire";
 import type { Printable } from "../context.ts";
 import { headerFields, headerJson } from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";

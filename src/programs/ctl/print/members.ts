@@ -1,15 +1,11 @@
 /** Formats membership responses. */
-import type { ClusterMember, MemberListResponse, ResponseHeader } from "../../client/index.ts";
-import {
-  encodeMessage,
-  MemberAddResponseSchema,
-  MemberListResponseSchema,
-} from "../../wire/index.ts";
+import type { ClusterMember, MemberListResponse, ResponseHeader } from "#client";
+import { encodeMessage, MemberAddResponseSchema, MemberListResponseSchema } from "#wire";
 import type { Printable } from "../context.ts";
 import { headerFields, headerJson, hexHeaderJson } from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";
-import { quote } from "../../base/index.ts";
-import { table } from "../../cli/index.ts";
+import { quote } from "#base";
+import { table } from "#cli";
 
 export interface MemberStyle {
   /** The minor version of etcdctl whose output to emulate: Y in 3.Y. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { goJson, goText, omitEmpty } from "./json.ts";
-import { table } from "../../cli/index.ts";
+import { table } from "#cli";
 
 test("goJson: prints all digits of 64-bit integers", () => {
   assert.equal(

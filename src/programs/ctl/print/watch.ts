@@ -1,7 +1,7 @@
 /** Batches of a watch in every format. */
-import { ByteWriter } from "../../base/index.ts";
-import type { KeyValue, ResponseHeader, WatchEvent } from "../../client/index.ts";
-import { encodeWatchResponse } from "../../wire/index.ts";
+import { ByteWriter } from "#base";
+import type { KeyValue, ResponseHeader, WatchEvent } from "#client";
+import { encodeWatchResponse } from "#wire";
 import type { Printable } from "../context.ts";
 import { headerFields, headerJson, keyValueFields, keyValueJson, keyValueLines } from "./header.ts";
 import { type GoJson, goJson, omitEmpty } from "./json.ts";

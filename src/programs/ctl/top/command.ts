@@ -1,9 +1,9 @@
 /** `top`: a live view of the cluster's activity. */
-import { CliError, Exit, type Flags, switchFlag } from "../../cli/index.ts";
+import { CliError, Exit, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { askerOf } from "../health/asker.ts";
-import { type Asker, type Look, lookAt } from "../../health/index.ts";
+import { type Asker, type Look, lookAt } from "#health-report";
 import { isPausedFor } from "../pause.ts";
 import { topPage } from "./page.ts";
 

@@ -1,5 +1,5 @@
 /** Renders the `top` page from two samples of the cluster. No I/O. */
-import { columns } from "../../cli/index.ts";
+import { columns } from "#cli";
 import {
   assess,
   bytesText,
@@ -7,7 +7,7 @@ import {
   type MemberRow,
   type MetricsPage,
   secondsText,
-} from "../../health/index.ts";
+} from "#health-report";
 
 export interface TopPage {
   readonly now: Look;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterMember, StatusResponse } from "../../client/index.ts";
-import { type Look, lookAt } from "../../health/index.ts";
+import type { ClusterMember, StatusResponse } from "#client";
+import { type Look, lookAt } from "#health-report";
 import { top } from "./command.ts";
 import { topPage } from "./page.ts";
 

@@ -1,7 +1,7 @@
 /** Conditions of `txn`: `mod("key") > "0"`. */
-import { compare, type Compare, type Relation } from "../../client/index.ts";
-import { CliError, Exit, parseInt64 } from "../../cli/index.ts";
-import { quote } from "../../base/index.ts";
+import { compare, type Compare, type Relation } from "#client";
+import { CliError, Exit, parseInt64 } from "#cli";
+import { quote } from "#base";
 import { shown, unquote } from "./words.ts";
 
 /** `line` is a trimmed byte string. Throws CliError with etcdctl's messages. */

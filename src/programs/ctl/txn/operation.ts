@@ -1,9 +1,9 @@
 /** Operations of `txn`: get, put and del with the flags of the commands. */
-import { op, type KeySpan, type Op } from "../../client/index.ts";
+import { op, type KeySpan, type Op } from "#client";
 import { DEL_FLAGS, delRequest } from "../commands/del.ts";
 import { GET_FLAGS, getRequest } from "../commands/get.ts";
 import { PUT_FLAGS, putRequest, valueOfTxnPut } from "../commands/put.ts";
-import { CliError, Exit, FlagError, Flags, type FlagSpec, parseFlags } from "../../cli/index.ts";
+import { CliError, Exit, FlagError, Flags, type FlagSpec, parseFlags } from "#cli";
 import { argify, shown } from "./words.ts";
 
 /**

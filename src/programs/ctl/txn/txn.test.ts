@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CliError } from "../../cli/index.ts";
+import { CliError } from "#cli";
 import { parseCompare } from "./compare.ts";
 import { parseOperation } from "./operation.ts";
 import { argify, byteString, unquote } from "./words.ts";

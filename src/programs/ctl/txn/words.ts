@@ -2,8 +2,8 @@
  * Splits a line typed into `txn` or `watch -i` into words. Lines and words are byte strings
  * (latin1), since escapes such as `\xff` can produce invalid UTF-8.
  */
-import { latin1FromBytes, latin1FromText } from "../../base/index.ts";
-import { CliError, Exit } from "../../cli/index.ts";
+import { latin1FromBytes, latin1FromText } from "#base";
+import { CliError, Exit } from "#cli";
 
 /** Whitespace is ASCII only, as in Go's regular expressions. */
 const WORD = /"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*/g;

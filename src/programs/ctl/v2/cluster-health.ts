@@ -1,12 +1,12 @@
 /** `cluster-health` of the v2 API. */
 import { untilInterrupted } from "../check-load.ts";
-import { CliExit, Exit, switchFlag } from "../../cli/index.ts";
+import { CliExit, Exit, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { firstOf } from "../commands/lock.ts";
 import type { Context } from "../context.ts";
 import { httpGet } from "../http-get.ts";
 import { isPausedFor } from "../pause.ts";
-import { checkMember, clusterVerdict } from "../../health/index.ts";
+import { checkMember, clusterVerdict } from "#health-report";
 import { listMembers, openV2, tellAllFailed, type V2Session } from "./session.ts";
 import { V2_FLAGS } from "./flags.ts";
 

@@ -1,5 +1,5 @@
 /** Flags that the v2 commands have in addition to the global ones. */
-import { type FlagSpec, switchFlag, textFlag } from "../../cli/index.ts";
+import { type FlagSpec, switchFlag, textFlag } from "#cli";
 
 export const V2_FLAGS: readonly FlagSpec[] = [
   textFlag("ca-file", "", "CA bundle for verifying server certificates"),

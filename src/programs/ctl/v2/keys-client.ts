@@ -1,5 +1,5 @@
 /** Requests to /v2/keys, tried on each endpoint in turn. */
-import type { Flags } from "../../cli/index.ts";
+import type { Flags } from "#cli";
 import type { Context } from "../context.ts";
 import { goDialText, HttpGetError, type HttpGetOptions, httpGet } from "../http-get.ts";
 import { AllFailed, openV2, tellAllFailed, type V2Session } from "./session.ts";

@@ -1,12 +1,5 @@
 /** The key commands of `ETCDCTL_API=2`, with etcdctl's flags, output and exit codes. */
-import {
-  CliExit,
-  countFlag,
-  type FlagSpec,
-  type Flags,
-  switchFlag,
-  textFlag,
-} from "../../cli/index.ts";
+import { CliExit, countFlag, type FlagSpec, type Flags, switchFlag, textFlag } from "#cli";
 import { untilInterrupted } from "../check-load.ts";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";

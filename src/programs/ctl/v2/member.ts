@@ -1,10 +1,10 @@
 /** `member list`, `add`, `remove` and `update` of the v2 API. */
-import { type ClusterMember, isRefusal } from "../../client/index.ts";
+import { type ClusterMember, isRefusal } from "#client";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { CliExit, Exit, type Flags } from "../../cli/index.ts";
+import { CliExit, Exit, type Flags } from "#cli";
 import { peerUrlList } from "../peer-url-list.ts";
-import { quote } from "../../base/index.ts";
+import { quote } from "#base";
 import { V2_FLAGS } from "./flags.ts";
 import { AllFailed, listMembers, openV2, tellAllFailed, type V2Session } from "./session.ts";
 

@@ -6,11 +6,11 @@ import {
   connect,
   type MemberListResponse,
   type TlsOptions,
-} from "../../client/index.ts";
+} from "#client";
 import type { Context } from "../context.ts";
-import { CliExit, type Flags } from "../../cli/index.ts";
+import { CliExit, type Flags } from "#cli";
 import { goDialText } from "../http-get.ts";
-import { readPem } from "../../cli/connection/open-client.ts";
+import { readPem } from "#cli/open-client";
 
 const ENDPOINTS_DEFAULT = "http://127.0.0.1:2379,http://127.0.0.1:4001";
 /** The connection could not be made, or no endpoint answered. */

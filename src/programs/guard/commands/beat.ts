@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
-import { type Command, durationFlag } from "../../cli/index.ts";
+import { type Command, durationFlag } from "#cli";
 import { runBeater } from "../beater.ts";
 import { loggerOf, registryPrefixOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";
 

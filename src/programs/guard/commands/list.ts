@@ -1,6 +1,6 @@
-import { CliError, columns, type Command, formatDuration, textFlag } from "../../cli/index.ts";
-import { describeFailure } from "../../client/guard/index.ts";
-import { type Client, ClientError } from "../../client/index.ts";
+import { CliError, columns, type Command, formatDuration, textFlag } from "#cli";
+import { describeFailure } from "#client/guard";
+import { type Client, ClientError } from "#client";
 import { readRegistry, type RegisteredGuard } from "../registrations.ts";
 import { GuardExit } from "../supervisor.ts";
 import { registryPrefixOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";

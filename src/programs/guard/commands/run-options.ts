@@ -9,8 +9,8 @@ import {
   pathFlag,
   switchFlag,
   textFlag,
-} from "../../cli/index.ts";
-import { type GuardCondition, MAX_STALE_MS_MIN } from "../../client/guard/index.ts";
+} from "#cli";
+import { type GuardCondition, MAX_STALE_MS_MIN } from "#client/guard";
 import { type Ladder, ladderMs, type LadderStep } from "../ladder.ts";
 import type { ChangeAction, SupervisorOptions } from "../supervisor.ts";
 import { registryPrefixOf, usageError } from "./shared.ts";

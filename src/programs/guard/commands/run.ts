@@ -14,12 +14,8 @@ import { flushCompileCache } from "node:module";
 import type { AddressInfo } from "node:net";
 import { constants as osConstants, tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
-import { CliError, type CliIo, type Command, type Flags, formatDuration } from "../../cli/index.ts";
-import {
-  boundMsOf,
-  FORGOTTEN_BOUND_MS_DEFAULT,
-  type GuardRuntime,
-} from "../../client/guard/index.ts";
+import { CliError, type CliIo, type Command, type Flags, formatDuration } from "#cli";
+import { boundMsOf, FORGOTTEN_BOUND_MS_DEFAULT, type GuardRuntime } from "#client/guard";
 import {
   exitWithStatus,
   handleSignals,
@@ -27,7 +23,7 @@ import {
   maskSignals,
   signalSet,
   SystemdNotifier,
-} from "../../host/supervision.ts";
+} from "#host/supervision";
 import { type CallerState, callerOf, exactWords } from "../process/caller.ts";
 import { createCgroup } from "../process/cgroup.ts";
 import { ProcessRunner } from "../process/runner.ts";

@@ -7,11 +7,11 @@ import {
   type FlagSpec,
   Flags,
   textFlag,
-} from "../../cli/index.ts";
-import { openClient } from "../../cli/connection/open-client.ts";
-import { type GuardRuntime, REGISTRY_PREFIX_DEFAULT } from "../../client/guard/index.ts";
-import type { Client } from "../../client/index.ts";
-import { bootClock, holdingTimers } from "../../host/supervision.ts";
+} from "#cli";
+import { openClient } from "#cli/open-client";
+import { type GuardRuntime, REGISTRY_PREFIX_DEFAULT } from "#client/guard";
+import type { Client } from "#client";
+import { bootClock, holdingTimers } from "#host/supervision";
 import { GuardExit } from "../supervisor.ts";
 
 /** `--key` is the guarded key, so ctl's flag for the TLS private key has another name here. */

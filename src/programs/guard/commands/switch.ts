@@ -7,7 +7,7 @@ import {
   durationFlag,
   type Flags,
   textFlag,
-} from "../../cli/index.ts";
+} from "#cli";
 import type { Switchover } from "../registrations.ts";
 import { GuardExit } from "../supervisor.ts";
 import { type PendingGuard, SwitchError, Switcher, type SwitchProgress } from "../switchover.ts";

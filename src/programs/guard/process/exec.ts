@@ -15,7 +15,7 @@ import {
   setForegroundGroup,
   setInherited,
   setOpenFilesLimit,
-} from "../../host/supervision.ts";
+} from "#host/supervision";
 import type { ExecRequest } from "./messages.ts";
 
 const [requests, errors] = process.argv.slice(2).map(Number) as [number, number];

@@ -5,7 +5,7 @@ import {
   ownProcessGroup,
   raiseWithDefaultAction,
   setForegroundGroup,
-} from "../../host/supervision.ts";
+} from "#host/supervision";
 import { decideOnStop, type Foreground } from "../signal-rules.ts";
 import { isStopped, membersOfGroup, send } from "./tree.ts";
 

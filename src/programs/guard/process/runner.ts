@@ -1,6 +1,6 @@
 /** Runs the real command for a Supervisor: through the watchdog, with its environment and file. */
-import type { Permit } from "../../client/guard/index.ts";
-import { bootClock } from "../../host/supervision.ts";
+import type { Permit } from "#client/guard";
+import { bootClock } from "#host/supervision";
 import { environmentOf, writeConfigFile } from "../hand-over.ts";
 import type { Ladder } from "../ladder.ts";
 import { isKeyboardInterrupt } from "../signal-rules.ts";

@@ -6,7 +6,7 @@ import {
   holdingTimers,
   keepOutputBlocking,
   reapChildren,
-} from "../../host/supervision.ts";
+} from "#host/supervision";
 import { ladderMs, StopTimer } from "../ladder.ts";
 import { removeCgroup } from "./cgroup.ts";
 import type { FromWatchdog, ToWatchdog } from "./messages.ts";

@@ -20,7 +20,7 @@ import {
   reapChildren,
   setInherited,
   spawnGroupLeader,
-} from "../../host/supervision.ts";
+} from "#host/supervision";
 import { StopTimer } from "../ladder.ts";
 import { goesToGroup } from "../signal-rules.ts";
 import { removeCgroup, spawnInCgroup } from "./cgroup.ts";

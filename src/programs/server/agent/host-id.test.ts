@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { usedMachineId } from "../../agent/index.ts";
-import { hostDisk } from "../../host/index.ts";
+import { usedMachineId } from "#fleet";
+import { hostDisk } from "#host";
 import { hostIdentityOf, type HostIdSources, publicHostId } from "./host-id.ts";
 
 const MACHINE_ID = "0123456789abcdef0123456789abcdef";

@@ -2,7 +2,7 @@
 import { createHmac } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
-import type { AgentSettings } from "../../agent/index.ts";
+import type { AgentSettings } from "#fleet";
 
 /** Changing it would change every default host id. */
 const APPLICATION = "holdfast fleet host id";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Logger } from "../../io/index.ts";
+import type { Logger } from "#io";
 import { type Dns, JoinAddresses, parseJoinEntry } from "./join-addresses.ts";
 
 const OWN = { scheme: "https", port: 2380 };

@@ -1,10 +1,10 @@
 /** Turns the entries of --join into peer URLs. DNS is asked again and again, since hosts change. */
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
-import type { Listing } from "../../agent/index.ts";
-import { errorText } from "../../base/index.ts";
-import { lookupSrv } from "../../host/index.ts";
-import type { Logger } from "../../io/index.ts";
+import type { Listing } from "#fleet";
+import { errorText } from "#base";
+import { lookupSrv } from "#host";
+import type { Logger } from "#io";
 import { ConfigError } from "../config/config-error.ts";
 
 export interface Dns {

@@ -2,7 +2,7 @@
 import { createSocket } from "node:dgram";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 import { ConfigError } from "../config/config-error.ts";
 import { type Dns, isLoopback, type JoinEntry, SYSTEM_DNS } from "./join-addresses.ts";
 

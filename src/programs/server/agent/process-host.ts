@@ -10,13 +10,13 @@ import {
   peerRoutes,
   standbyRoutes,
   type Start,
-} from "../../agent/index.ts";
-import { hasBackups } from "../../backup/index.ts";
-import { isRestoreUnfinished } from "../../datadir/index.ts";
-import { withAccessControl } from "../../gateway/index.ts";
-import { hostDisk, systemEntropy } from "../../host/index.ts";
-import type { HttpStreamHandler, Logger } from "../../io/index.ts";
-import type { StartMode } from "../../member/index.ts";
+} from "#fleet";
+import { hasBackups } from "#backup";
+import { isRestoreUnfinished } from "#datadir";
+import { withAccessControl } from "#gateway";
+import { hostDisk, systemEntropy } from "#host";
+import type { HttpStreamHandler, Logger } from "#io";
+import type { StartMode } from "#member";
 import type { ServerConfig } from "../config/config.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";

@@ -1,9 +1,9 @@
 /** Puts `holdfast agent` together. It holds the data directory and the peer ports until it ends. */
 import { accessSync, constants } from "node:fs";
-import { Agent, checkDisaster, httpTransport, usedMachineId } from "../../agent/index.ts";
-import { errorText } from "../../base/index.ts";
-import { pathsOf, resumeConversion } from "../../datadir/index.ts";
-import { finishRecovery, recoverStopped, serveAgentSocket } from "../../disaster/index.ts";
+import { Agent, checkDisaster, httpTransport, usedMachineId } from "#fleet";
+import { errorText } from "#base";
+import { pathsOf, resumeConversion } from "#datadir";
+import { finishRecovery, recoverStopped, serveAgentSocket } from "#disaster";
 import {
   explainFileError,
   hostDisk,
@@ -12,8 +12,8 @@ import {
   systemClock,
   systemEntropy,
   systemTimers,
-} from "../../host/index.ts";
-import type { Logger, Timer } from "../../io/index.ts";
+} from "#host";
+import type { Logger, Timer } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { bindPeerPorts } from "../listeners/peer-ports.ts";
 import { agentSettingsOf, joinEntriesOf } from "./agent-flags.ts";

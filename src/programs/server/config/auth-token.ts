@@ -1,5 +1,5 @@
 /** The value of `--auth-token`: `simple`, or `jwt,sign-method=RS256,priv-key=FILE,...`. */
-import { JWT_METHODS, type JwtOptions } from "../../host/index.ts";
+import { JWT_METHODS, type JwtOptions } from "#host";
 import { ConfigError } from "./config-error.ts";
 import { readDurationMs } from "./flag-value.ts";
 

@@ -1,6 +1,6 @@
-import type { BackupSettings } from "../../backup/index.ts";
-import type { LogOptions, TlsOptions } from "../../host/index.ts";
-import type { BootstrapMember, Retention } from "../../member/index.ts";
+import type { BackupSettings } from "#backup";
+import type { LogOptions, TlsOptions } from "#host";
+import type { BootstrapMember, Retention } from "#member";
 import type { Flags } from "./flag-table.ts";
 
 /** The TLS settings of the client listeners, or of the peer listeners and connections. */

@@ -6,8 +6,9 @@ import { fileURLToPath } from "node:url";
 import { isValue } from "./command-line.ts";
 import { describeFlag, type Flag, FLAGS } from "./flag-table.ts";
 
-const PAGE = fileURLToPath(new URL("../../../docs/reference/flags.md", import.meta.url));
-const MARKER = "<!-- The rest of this page is generated from src/server/config/flags/. -->\n";
+const PAGE = fileURLToPath(new URL("../../../../docs/reference/flags.md", import.meta.url));
+const MARKER =
+  "<!-- The rest of this page is generated from src/programs/server/config/flags/. -->\n";
 
 function row(flag: Flag): string {
   const text = describeFlag(flag)

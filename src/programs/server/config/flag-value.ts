@@ -1,5 +1,5 @@
 /** Flag values as Go's flag package reads them. Each reader returns undefined for invalid text. */
-import { parseBool, parseDuration } from "../../cli/index.ts";
+import { parseBool, parseDuration } from "#cli";
 
 /** "1h30m", "5s", "-1.5ms", "0" in milliseconds. */
 export function readDurationMs(text: string): number | undefined {

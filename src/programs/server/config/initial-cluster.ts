@@ -1,9 +1,9 @@
 /** The server's `--initial-cluster`. */
-import { FlagError, parseInitialCluster } from "../../cli/index.ts";
-import type { BootstrapMember } from "../../member/index.ts";
+import { FlagError, parseInitialCluster } from "#cli";
+import type { BootstrapMember } from "#member";
 import { ConfigError } from "./config-error.ts";
 
-export { formatInitialCluster as showInitialCluster } from "../../cli/index.ts";
+export { formatInitialCluster as showInitialCluster } from "#cli";
 
 /** Sorted by name, and each member's URLs sorted. Throws ConfigError. */
 export function readInitialCluster(text: string): BootstrapMember[] {

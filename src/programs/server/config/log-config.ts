@@ -1,7 +1,7 @@
 /** The logging flags, validated and combined. */
-import { errorText } from "../../base/index.ts";
-import { LOG_LEVELS, type LogOptions } from "../../host/index.ts";
-import type { LogLevel } from "../../io/index.ts";
+import { errorText } from "#base";
+import { LOG_LEVELS, type LogOptions } from "#host";
+import type { LogLevel } from "#io";
 import { ConfigError } from "./config-error.ts";
 import type { Flags } from "./flag-table.ts";
 

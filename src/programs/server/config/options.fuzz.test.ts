@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Prng } from "../../base/index.ts";
+import { Prng } from "#base";
 import { isValue, readCommandLine, readEnvironment, variableOf } from "./command-line.ts";
 import { ConfigError, UsageError } from "./config-error.ts";
 import { readConfigFile } from "./config-file.ts";

@@ -2,8 +2,8 @@
  * Builds the server's configuration: the rules that involve more than one flag. Error messages are
  * etcd's where it has one.
  */
-import type { BackupSettings } from "../../backup/index.ts";
-import type { Retention } from "../../member/index.ts";
+import type { BackupSettings } from "#backup";
+import type { Retention } from "#member";
 import type { Settings } from "./command-line.ts";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";

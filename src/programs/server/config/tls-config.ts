@@ -1,5 +1,5 @@
 /** The TLS flags of the client side and the peer side, and the combinations that are invalid. */
-import type { TlsOptions } from "../../host/index.ts";
+import type { TlsOptions } from "#host";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig, TlsSide } from "./config.ts";
 import type { Flags } from "./flag-table.ts";

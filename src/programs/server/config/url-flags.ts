@@ -1,5 +1,5 @@
 /** Validation of the flags that list URLs. */
-import { boundHost, parseListenUrl } from "../../host/index.ts";
+import { boundHost, parseListenUrl } from "#host";
 import { ConfigError } from "./config-error.ts";
 import type { ServerConfig } from "./config.ts";
 import type { Flags } from "./flag-table.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Connection, HttpRequest } from "../../io/index.ts";
-import { connectionPair } from "../../testing/index.ts";
+import type { Connection, HttpRequest } from "#io";
+import { connectionPair } from "#fakes";
 import { ClientListener } from "./client-listener.ts";
 
 const REQUEST: HttpRequest = {

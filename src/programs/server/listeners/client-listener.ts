@@ -3,7 +3,7 @@
  * conflict is reported before the member opens its data. Connections are held until the member
  * serves. Health endpoints respond as soon as the member exists, even without a leader.
  */
-import type { Connection, HttpHandler } from "../../io/index.ts";
+import type { Connection, HttpHandler } from "#io";
 
 /** Most connections held during recovery. Further ones are closed, and clients retry. */
 const HELD_MAX = 10_000;

@@ -6,8 +6,8 @@ import {
   listen,
   type ListenOptions,
   type TlsMaterial,
-} from "../../host/index.ts";
-import type { Listener, Logger } from "../../io/index.ts";
+} from "#host";
+import type { Listener, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ClientListener } from "./client-listener.ts";
 import { httpBodyBytesMax } from "./http-routes.ts";

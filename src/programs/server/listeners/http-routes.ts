@@ -1,10 +1,10 @@
 /** Everything that is served over plain HTTP on the client URLs, behind one handler. */
-import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
-import { JsonGateway, withAccessControl } from "../../gateway/index.ts";
-import type { MethodStats, MethodTable } from "../../grpc/index.ts";
-import { systemClock, systemTimers } from "../../host/index.ts";
-import type { HttpHandler } from "../../io/index.ts";
-import type { V2Api } from "../../v2http/index.ts";
+import { GRPC_OVERHEAD_BYTES } from "#base";
+import { JsonGateway, withAccessControl } from "#gateway";
+import type { MethodStats, MethodTable } from "#grpc";
+import { systemClock, systemTimers } from "#host";
+import type { HttpHandler } from "#io";
+import type { V2Api } from "#v2http";
 import type { ServerConfig } from "../config/config.ts";
 
 export interface HttpRoutes {

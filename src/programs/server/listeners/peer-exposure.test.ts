@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { TlsMaterial, type TlsOptions } from "../../host/index.ts";
-import type { Logger } from "../../io/index.ts";
+import { TlsMaterial, type TlsOptions } from "#host";
+import type { Logger } from "#io";
 import { peerExposure, type PortSettings } from "./peer-exposure.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "holdfast-exposure-"));

@@ -1,6 +1,6 @@
 /** Whether a client can use the peer port, where no user is checked and everything is allowed. */
-import { diagnose, type Finding } from "../../diagnosis/index.ts";
-import type { TlsMaterial } from "../../host/index.ts";
+import { diagnose, type Finding } from "#runbook";
+import type { TlsMaterial } from "#host";
 
 export interface PortSettings {
   readonly name: string;

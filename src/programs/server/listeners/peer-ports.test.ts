@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect } from "node:tls";
-import { makeSelfSigned } from "../../host/index.ts";
-import type { HttpClient, Logger } from "../../io/index.ts";
+import { makeSelfSigned } from "#host";
+import type { HttpClient, Logger } from "#io";
 import { bindPeerPorts } from "./peer-ports.ts";
 import { resolveConfig } from "../config/server-config.ts";
 

@@ -9,8 +9,8 @@ import {
   listen,
   openHttpClient,
   type TlsMaterial,
-} from "../../host/index.ts";
-import type { HttpClient, HttpStreamHandler, Logger } from "../../io/index.ts";
+} from "#host";
+import type { HttpClient, HttpStreamHandler, Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { checkListenOverlap } from "../config/url-flags.ts";
 import { loadTls } from "./tls-files.ts";

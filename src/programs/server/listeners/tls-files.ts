@@ -1,12 +1,6 @@
 /** Loads the certificates of the client side or the peer side, and watches their expiry. */
-import {
-  keepSelfSigned,
-  parseListenUrl,
-  systemClock,
-  systemTimers,
-  TlsMaterial,
-} from "../../host/index.ts";
-import type { Logger } from "../../io/index.ts";
+import { keepSelfSigned, parseListenUrl, systemClock, systemTimers, TlsMaterial } from "#host";
+import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 
 const HOUR_MS = 3_600_000;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import type { Logger } from "../../io/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import type { Logger } from "#io";
+import { ManualTime } from "#fakes";
 import { ApplyObserver } from "./apply-observer.ts";
 import { CallObserver } from "./call-observer.ts";
 
@@ -21,7 +21,10 @@ test("apply observer: many slow applies → all counted, ten logged", () => {
 });
 
 test("durations: docs/reference/metrics.md lists every metric of the observers", () => {
-  const page = readFileSync(new URL("../../../docs/reference/metrics.md", import.meta.url), "utf8");
+  const page = readFileSync(
+    new URL("../../../../docs/reference/metrics.md", import.meta.url),
+    "utf8",
+  );
   const flags = { metrics: "basic", "warning-unary-request-duration": 1 };
   const logger = {} as Logger;
   const observers = [new ApplyObserver(1, time, logger), new CallObserver(flags, time, logger)];

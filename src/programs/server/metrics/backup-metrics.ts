@@ -1,6 +1,6 @@
 /** Metrics of scheduled backups. Empty if backups are disabled. */
-import type { BackupMetrics } from "../../backup/index.ts";
-import { counter, gauge, type MetricSource } from "../../monitoring/index.ts";
+import type { BackupMetrics } from "#backup";
+import { counter, gauge, type MetricSource } from "#metrics-and-probes";
 
 export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[] {
   if (metrics === undefined) return [];

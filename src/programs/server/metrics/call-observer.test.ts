@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Code } from "../../errors/index.ts";
-import { MethodStats, type ServerCall } from "../../grpc/index.ts";
-import type { Logger } from "../../io/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import { Code } from "#errors";
+import { MethodStats, type ServerCall } from "#grpc";
+import type { Logger } from "#io";
+import { ManualTime } from "#fakes";
 import { CallObserver } from "./call-observer.ts";
 
 function observe(metrics: string): { counts: string[]; warnings: unknown[] } {

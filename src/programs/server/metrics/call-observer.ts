@@ -1,8 +1,8 @@
 /** Times gRPC calls: etcd's duration metrics, and the warning for a slow unary request. */
-import { exponentialBounds, Histogram, LogBudget } from "../../base/index.ts";
-import type { CallEnded, MethodStats } from "../../grpc/index.ts";
-import type { Clock, Logger } from "../../io/index.ts";
-import type { MetricSource } from "../../monitoring/index.ts";
+import { exponentialBounds, Histogram, LogBudget } from "#base";
+import type { CallEnded, MethodStats } from "#grpc";
+import type { Clock, Logger } from "#io";
+import type { MetricSource } from "#metrics-and-probes";
 import type { Flags } from "../config/flag-table.ts";
 
 /** Prometheus' default buckets, which alerts on grpc_server_handling_seconds assume. */

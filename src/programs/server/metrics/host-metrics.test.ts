@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { type MetricSource, openGateway, peerMetrics } from "../../monitoring/index.ts";
-import { MethodStats, ServerStats } from "../../grpc/index.ts";
-import type { Member } from "../../member/index.ts";
-import { Counter, Histogram } from "../../base/index.ts";
-import { ManualTime } from "../../testing/index.ts";
-import type { BackupMetrics } from "../../backup/index.ts";
+import { type MetricSource, openGateway, peerMetrics } from "#metrics-and-probes";
+import { MethodStats, ServerStats } from "#grpc";
+import type { Member } from "#member";
+import { Counter, Histogram } from "#base";
+import { ManualTime } from "#fakes";
+import type { BackupMetrics } from "#backup";
 import { backupMetrics } from "./backup-metrics.ts";
 import {
   connectionMetrics,
@@ -169,7 +169,7 @@ test("metrics: docs/reference/metrics.md lists the name, type and help of every 
     ([, name = "", help = ""]) => `| ${name} | ${types.get(name)} | ${help} |`,
   );
   const document = readFileSync(
-    new URL("../../../docs/reference/metrics.md", import.meta.url),
+    new URL("../../../../docs/reference/metrics.md", import.meta.url),
     "utf8",
   );
   const listed = document.split("\n").filter((line) => /^\| [a-z]+_/.test(line));

@@ -1,8 +1,8 @@
 /** Metrics of the process and of the transport, and the fields of /debug/vars (HT-06, HT-08). */
-import { counter, gauge, type MetricSource } from "../../monitoring/index.ts";
-import type { MethodStats, ServerStats } from "../../grpc/index.ts";
-import { descriptorLimit, openDescriptors, virtualMemoryBytes } from "../../host/index.ts";
-import type { Rpc } from "../../rpc/index.ts";
+import { counter, gauge, type MetricSource } from "#metrics-and-probes";
+import type { MethodStats, ServerStats } from "#grpc";
+import { descriptorLimit, openDescriptors, virtualMemoryBytes } from "#host";
+import type { Rpc } from "#rpc";
 
 /** Names of the gRPC codes as Go's library spells them in labels. */
 const CODE_NAMES = [

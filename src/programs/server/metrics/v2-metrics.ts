@@ -1,6 +1,6 @@
 /** The v2 API's counters under etcd's names. All are zero without --enable-v2. */
-import { counter, gauge, type MetricSource } from "../../monitoring/index.ts";
-import type { V2Api } from "../../v2http/index.ts";
+import { counter, gauge, type MetricSource } from "#metrics-and-probes";
+import type { V2Api } from "#v2http";
 
 export function v2Metrics({ counts }: Pick<V2Api, "counts">): MetricSource[] {
   const byAction = (name: string, help: string, isRead: boolean): MetricSource => ({

@@ -3,7 +3,7 @@
  * can wait forever for a lock that a stopped thread holds. A helper process then kills this one.
  */
 import { spawn } from "node:child_process";
-import { IS_LINUX } from "../../host/supervision.ts";
+import { IS_LINUX } from "#host/supervision";
 
 /** An exit takes milliseconds. This is generous so that an overloaded host keeps the exit code. */
 const EXIT_SECONDS_MAX = 3;

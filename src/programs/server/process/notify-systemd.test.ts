@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { listenAsSystemd, notifySocketMissing } from "../../../test/harness/notify-socket.ts";
-import { ManualTime } from "../../testing/index.ts";
+import { listenAsSystemd, notifySocketMissing } from "../../../../test/harness/notify-socket.ts";
+import { ManualTime } from "#fakes";
 import { keepWatchdogQuiet, notifySystemd } from "./notify-systemd.ts";
 
 const skip = notifySocketMissing();

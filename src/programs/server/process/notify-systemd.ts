@@ -1,7 +1,7 @@
 /** Readiness and watchdog notifications for a systemd service with Type=notify. */
-import { SystemdNotifier } from "../../host/supervision.ts";
-import type { Timer, Timers } from "../../io/index.ts";
-import { print, STDERR } from "./print.ts";
+import { SystemdNotifier } from "#host/supervision";
+import type { Timer, Timers } from "#io";
+import { print, STDERR } from "#host/print";
 
 /** systemd recommends at least two per period. */
 const PINGS_PER_PERIOD = 3;

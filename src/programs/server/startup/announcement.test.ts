@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Logger } from "../../io/index.ts";
-import { ManualTime } from "../../testing/index.ts";
+import type { Logger } from "#io";
+import { ManualTime } from "#fakes";
 import { announce, announceVersion } from "./announcement.ts";
 
 function recorder(): { logger: Logger; lines: string[] } {

@@ -1,5 +1,5 @@
 /** The startup log lines that tools wait for. */
-import type { Logger, Timer, Timers } from "../../io/index.ts";
+import type { Logger, Timer, Timers } from "#io";
 
 export function announce(clientUrls: readonly string[], logger: Logger): void {
   logger.info("ready to serve client requests");

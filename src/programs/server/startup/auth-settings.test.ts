@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Logger } from "../../io/index.ts";
+import type { Logger } from "#io";
 import { resolveConfig } from "../config/server-config.ts";
 import { openAuthSettings } from "./auth-settings.ts";
 

@@ -1,9 +1,9 @@
 /** From the auth flags to the member's password hasher and token signer. */
 import { availableParallelism } from "node:os";
-import { bcryptHasher } from "../../auth/index.ts";
-import { openJwtSigner } from "../../host/index.ts";
-import type { Logger } from "../../io/index.ts";
-import type { AuthSettings } from "../../member/index.ts";
+import { bcryptHasher } from "#auth";
+import { openJwtSigner } from "#host";
+import type { Logger } from "#io";
+import type { AuthSettings } from "#member";
 import { parseAuthToken } from "../config/auth-token.ts";
 import type { ServerConfig } from "../config/config.ts";
 

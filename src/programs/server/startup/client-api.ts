@@ -1,16 +1,16 @@
 /** Connects a member's client ports to gRPC, the gateway, the v2 API, health and metrics. */
-import type { BackupService } from "../../backup/index.ts";
-import { GRPC_OVERHEAD_BYTES } from "../../base/index.ts";
-import type { Finding } from "../../diagnosis/index.ts";
-import { openGateway, peerMetrics } from "../../monitoring/index.ts";
-import { type MethodTable, GrpcServer } from "../../grpc/index.ts";
-import { HTTP2_LIMITS_DEFAULT } from "../../http2/index.ts";
-import { systemClock, systemTimers } from "../../host/index.ts";
-import type { RaftMember } from "../../member/index.ts";
-import type { Peers } from "../../peer/index.ts";
-import { openRpc, type Rpc } from "../../rpc/index.ts";
-import type { HttpHandler, Logger } from "../../io/index.ts";
-import { openV2Api, type V2Api } from "../../v2http/index.ts";
+import type { BackupService } from "#backup";
+import { GRPC_OVERHEAD_BYTES } from "#base";
+import type { Finding } from "#runbook";
+import { openGateway, peerMetrics } from "#metrics-and-probes";
+import { type MethodTable, GrpcServer } from "#grpc";
+import { HTTP2_LIMITS_DEFAULT } from "#http2";
+import { systemClock, systemTimers } from "#host";
+import type { RaftMember } from "#member";
+import type { Peers } from "#peer";
+import { openRpc, type Rpc } from "#rpc";
+import type { HttpHandler, Logger } from "#io";
+import { openV2Api, type V2Api } from "#v2http";
 import { gunzip } from "../listeners/gunzip.ts";
 import { ApplyObserver } from "../metrics/apply-observer.ts";
 import { CallObserver } from "../metrics/call-observer.ts";
@@ -29,7 +29,7 @@ import {
 } from "../metrics/host-metrics.ts";
 import { clientHttpHandler, httpBodyBytesMax } from "../listeners/http-routes.ts";
 import { HOLDFAST_VERSION, serverVersionOf } from "../config/versions.ts";
-import type { MetricSource } from "../../monitoring/exposition.ts";
+import type { MetricSource } from "#prometheus";
 
 /** Open calls get this long at a stop (FR-13), so that the whole stop stays under 5 s. */
 const DRAIN_MS = 3_000;

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
-import { openDataDirectory, writePeers } from "../../datadir/index.ts";
-import { openHttpClient } from "../../host/index.ts";
-import { SimulatedDisk } from "../../testing/index.ts";
+import { openDataDirectory, writePeers } from "#datadir";
+import { openHttpClient } from "#host";
+import { SimulatedDisk } from "#fakes";
 import { refuseSecondCopy } from "./duplicate-member.ts";
 
 const OWN = 0xcafen;

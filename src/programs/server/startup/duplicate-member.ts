@@ -4,9 +4,9 @@
  * messages, and peers would mistake them for restarts of one member, detect a disk rollback, and
  * remove it.
  */
-import { DataDirectoryError, formatId, pathsOf, readPeers } from "../../datadir/index.ts";
-import { fetchMemberId } from "../../peer/index.ts";
-import type { Disk, HttpClient } from "../../io/index.ts";
+import { DataDirectoryError, formatId, pathsOf, readPeers } from "#datadir";
+import { fetchMemberId } from "#peer";
+import type { Disk, HttpClient } from "#io";
 
 /** The longest delay of a start when nothing responds at the member's own address. */
 const ANSWER_MS_MAX = 500;

@@ -2,7 +2,7 @@
  * Remembers which members call this one while it starts. Their cluster lists this address, so a
  * member with an empty data directory can find that cluster even if its flags name none of them.
  */
-import { callerOf } from "../../peer/index.ts";
+import { callerOf } from "#peer";
 import type { PeerPorts } from "../listeners/peer-ports.ts";
 
 /** Further callers are not recorded. */

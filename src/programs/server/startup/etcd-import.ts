@@ -1,5 +1,5 @@
 /** Lets a member start on etcd's data directory, and as the version of etcd's cluster. */
-import { openLmdbBackend } from "../../backend/index.ts";
+import { openLmdbBackend } from "#backend";
 import {
   type ConversionPlace,
   DataDirectoryError,
@@ -12,11 +12,11 @@ import {
   resumeConversion,
   settleCompat,
   writeCompat,
-} from "../../datadir/index.ts";
-import { hostDisk, lockEtcdWal, systemClock, systemTimers } from "../../host/index.ts";
-import type { HttpClient, Logger } from "../../io/index.ts";
-import type { StartMode } from "../../member/index.ts";
-import { fetchVersions } from "../../peer/index.ts";
+} from "#datadir";
+import { hostDisk, lockEtcdWal, systemClock, systemTimers } from "#host";
+import type { HttpClient, Logger } from "#io";
+import type { StartMode } from "#member";
+import { fetchVersions } from "#peer";
 import type { ServerConfig } from "../config/config.ts";
 import { MINOR_VERSIONS } from "../config/versions.ts";
 

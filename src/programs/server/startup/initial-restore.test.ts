@@ -3,11 +3,11 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { MemoryBackend } from "../../backend/index.ts";
-import { deriveMemberId, openDataDirectory, openImage } from "../../datadir/index.ts";
-import { hostDisk, systemDigests, systemTimers } from "../../host/index.ts";
-import type { Logger } from "../../io/index.ts";
-import { readWal } from "../../wal/index.ts";
+import { MemoryBackend } from "#backend";
+import { deriveMemberId, openDataDirectory, openImage } from "#datadir";
+import { hostDisk, systemDigests, systemTimers } from "#host";
+import type { Logger } from "#io";
+import { readWal } from "#wal";
 import type { ServerConfig } from "../config/config.ts";
 import { restoreInitially } from "./initial-restore.ts";
 

@@ -2,17 +2,11 @@
  * `--initial-restore-from`: a cluster's first member restores from backups if its data directory is
  * empty. This lets a new host recover unattended after all members were lost.
  */
-import { openLmdbBackend } from "../../backend/index.ts";
-import { hasBackups, restoreBackups } from "../../backup/index.ts";
-import { discardRestore, isRestoreUnfinished } from "../../datadir/index.ts";
-import {
-  hostDisk,
-  systemClock,
-  systemDigests,
-  systemEntropy,
-  systemTimers,
-} from "../../host/index.ts";
-import type { Logger } from "../../io/index.ts";
+import { openLmdbBackend } from "#backend";
+import { hasBackups, restoreBackups } from "#backup";
+import { discardRestore, isRestoreUnfinished } from "#datadir";
+import { hostDisk, systemClock, systemDigests, systemEntropy, systemTimers } from "#host";
+import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { isFounded } from "../config/bootstrap-checks.ts";

@@ -1,7 +1,7 @@
 /** Builds the options for `openMember` from the configuration and the bound ports. */
 import { getHeapStatistics } from "node:v8";
-import { openLmdbBackend, openStoreReadOnly } from "../../backend/index.ts";
-import { deriveTokenId } from "../../datadir/index.ts";
+import { openLmdbBackend, openStoreReadOnly } from "#backend";
+import { deriveTokenId } from "#datadir";
 import {
   hostDisk,
   systemClock,
@@ -9,10 +9,10 @@ import {
   systemEntropy,
   systemTimers,
   withoutSync,
-} from "../../host/index.ts";
-import type { MemberSettings, OpenMemberOptions } from "../../member/index.ts";
-import { openPeers, type Peers } from "../../peer/index.ts";
-import type { Logger, PeerHandler } from "../../io/index.ts";
+} from "#host";
+import type { MemberSettings, OpenMemberOptions } from "#member";
+import { openPeers, type Peers } from "#peer";
+import type { Logger, PeerHandler } from "#io";
 import { adoptKeptVersion } from "./etcd-import.ts";
 import { beginCluster, discoveryOf } from "./start-mode.ts";
 import { advertised, type ClientPorts } from "../listeners/client-ports.ts";

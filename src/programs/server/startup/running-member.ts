@@ -2,7 +2,7 @@
  * Keeps a member running. After a disk rollback it is closed and restarted in the same process,
  * under the new ID that the cluster has added for it (docs/design/integrity.md).
  */
-import type { Logger } from "../../io/index.ts";
+import type { Logger } from "#io";
 import type { ServerConfig } from "../config/config.ts";
 import { withDiscoveredCluster } from "./srv-discovery.ts";
 import { MemberReplaced, type RunningMember, startOnce } from "./start-member.ts";

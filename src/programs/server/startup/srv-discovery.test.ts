@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import type { Logger } from "../../io/index.ts";
+import type { Logger } from "#io";
 import { refuseDiscoveryService } from "../config/bootstrap-checks.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { showInitialCluster } from "../config/initial-cluster.ts";

@@ -1,8 +1,8 @@
 /** `--discovery-srv`: the initial cluster from a domain's DNS SRV records. */
 import dns from "node:dns/promises";
-import { errorText } from "../../base/index.ts";
-import { lookupSrv } from "../../host/index.ts";
-import type { Logger } from "../../io/index.ts";
+import { errorText } from "#base";
+import { lookupSrv } from "#host";
+import type { Logger } from "#io";
 import { isFounded } from "../config/bootstrap-checks.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";

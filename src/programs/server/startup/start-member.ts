@@ -1,7 +1,7 @@
 /** Starts and stops a member with its directories, ports and backups, for every kind of caller. */
-import { BackupService, ThreadImageReader } from "../../backup/index.ts";
-import { formatId, isForceLeftOver, pathsOf, requireSpaceForStore } from "../../datadir/index.ts";
-import { type Finding, findingText } from "../../diagnosis/index.ts";
+import { BackupService, ThreadImageReader } from "#backup";
+import { formatId, isForceLeftOver, pathsOf, requireSpaceForStore } from "#datadir";
+import { type Finding, findingText } from "#runbook";
 import {
   checkMemberAccess,
   type DirectoryLock,
@@ -13,9 +13,9 @@ import {
   systemClock,
   systemDigests,
   systemTimers,
-} from "../../host/index.ts";
-import { openMember, type RaftMember, type StartMode } from "../../member/index.ts";
-import type { Logger } from "../../io/index.ts";
+} from "#host";
+import { openMember, type RaftMember, type StartMode } from "#member";
+import type { Logger } from "#io";
 import { announce, announceVersion } from "./announcement.ts";
 import { bindClientPorts, type ClientPorts } from "../listeners/client-ports.ts";
 import type { ServerConfig } from "../config/config.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { deriveMemberId } from "../../datadir/index.ts";
-import { systemDigests as digests } from "../../host/index.ts";
-import type { StartMode } from "../../member/index.ts";
-import type { HttpClient } from "../../io/index.ts";
+import { deriveMemberId } from "#datadir";
+import { systemDigests as digests } from "#host";
+import type { StartMode } from "#member";
+import type { HttpClient } from "#io";
 import { beginCluster, type StartModeParts } from "./start-mode.ts";
 import { readInitialCluster } from "../config/initial-cluster.ts";
 

@@ -3,7 +3,7 @@
  * URLs, or else bootstraps or joins as its flags say. Errors that etcd has too use etcd's words.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "../../datadir/index.ts";
+import { deriveClusterId, deriveMemberId, deriveTokenId, formatId } from "#datadir";
 import {
   bestReport,
   decideEmptyStart,
@@ -11,14 +11,9 @@ import {
   type Discovery,
   type JoinMode,
   type StartMode,
-} from "../../member/index.ts";
-import {
-  fetchCluster,
-  fetchDowngradeEnabled,
-  fetchVersions,
-  surveyPeers,
-} from "../../peer/index.ts";
-import type { Digests, HttpClient, Logger, PeerMember, PeerReport } from "../../io/index.ts";
+} from "#member";
+import { fetchCluster, fetchDowngradeEnabled, fetchVersions, surveyPeers } from "#peer";
+import type { Digests, HttpClient, Logger, PeerMember, PeerReport } from "#io";
 import { ConfigError } from "../config/config-error.ts";
 import type { ServerConfig } from "../config/config.ts";
 import { checkInitialCluster } from "../config/bootstrap-checks.ts";

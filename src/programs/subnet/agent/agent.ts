@@ -3,7 +3,7 @@
  * that hangs never delays a repair. Stopping it changes nothing in either, so traffic keeps
  * flowing.
  */
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 import { attempt, FormatError } from "../format/json-fields.ts";
 import { leaseKey, type Subnets } from "../format/lease.ts";
 import type { NetworkConfig } from "../format/network-config.ts";

@@ -1,5 +1,5 @@
 /** The watchdog's basic check: containers must be in the subnet that subnet.env names. */
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 import { type Cidr, contains, parseAddress } from "../format/address.ts";
 import { attempt, FormatError, JsonFields, required } from "../format/json-fields.ts";
 import { listSubnets, type Subnets } from "../format/lease.ts";

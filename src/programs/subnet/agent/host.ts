@@ -1,5 +1,5 @@
 /** Keeps this host's devices, routes, firewall rules and subnet.env in line with the leases. */
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 import { parseMac } from "../format/address.ts";
 import {
   formatLease,

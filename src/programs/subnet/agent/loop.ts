@@ -1,4 +1,4 @@
-import type { Timer, Timers } from "../../io/index.ts";
+import type { Timer, Timers } from "#io";
 
 /** Runs a step repeatedly, never twice at once. The step resolves to the delay before the next. */
 export class Loop {

@@ -1,5 +1,5 @@
 /** Everything outside that the agent and the watchdog use. The simulation replaces all of it. */
-import type { Clock, Entropy, Logger, Timers } from "../../io/index.ts";
+import type { Clock, Entropy, Logger, Timers } from "#io";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { Store } from "../store/store.ts";
 

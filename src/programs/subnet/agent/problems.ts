@@ -1,5 +1,5 @@
 /** What is wrong on this host, by reason: the source of logs, metrics and the health endpoint. */
-import type { Clock, Logger } from "../../io/index.ts";
+import type { Clock, Logger } from "#io";
 
 /** A problem that repair has not cleared after this long counts against the host's health. */
 const REPAIR_MS_MAX = 5_000;

@@ -1,5 +1,5 @@
 /** Loads the agent's state and decides when to write it. */
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 import { attempt, FormatError } from "../format/json-fields.ts";
 import type { HostPorts } from "./ports.ts";
 import type { Problems } from "./problems.ts";

@@ -1,6 +1,6 @@
 /** Follows the host's interface as it changes, and tells this machine from a copy of it. */
 import { createHash } from "node:crypto";
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 import type { KernelState, Link } from "../kernel/kernel.ts";
 import {
   findUnderlay,

@@ -1,4 +1,4 @@
-import type { CliIo, Command, Invocation } from "../../cli/index.ts";
+import type { CliIo, Command, Invocation } from "#cli";
 
 /** What `holdfast subnet` needs from the program that it is part of. */
 export interface SubnetProcess extends CliIo {

@@ -1,6 +1,6 @@
 /** The flags of the agent and of the watchdog, and the options that they come to. */
 import { join } from "node:path";
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 import {
   countFlag,
   durationFlag,
@@ -11,7 +11,7 @@ import {
   switchFlag,
   textFlag,
   variableOf,
-} from "../../cli/index.ts";
+} from "#cli";
 import type { AgentOptions } from "../agent/agent.ts";
 import { type Family, parseAddress, parseHostAddress } from "../format/address.ts";
 import type { UnderlayOptions } from "../kernel/underlay.ts";

@@ -1,15 +1,8 @@
 /** `holdfast subnet agent` and `holdfast subnet watchdog`: the logic, wired to the real machine. */
 import { mkdir } from "node:fs/promises";
-import { errorText } from "../../base/index.ts";
-import { CliError, type Flags } from "../../cli/index.ts";
-import {
-  holdingTimers,
-  IS_LINUX,
-  lockDirectory,
-  openLog,
-  systemClock,
-  systemEntropy,
-} from "../../host/index.ts";
+import { errorText } from "#base";
+import { CliError, type Flags } from "#cli";
+import { holdingTimers, IS_LINUX, lockDirectory, openLog, systemClock, systemEntropy } from "#host";
 import { Agent, type AgentEvents, type AgentOptions } from "../agent/agent.ts";
 import { HostCheck } from "../agent/host-check.ts";
 import { Loop } from "../agent/loop.ts";

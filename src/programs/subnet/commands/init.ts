@@ -1,7 +1,7 @@
 /** `holdfast subnet init`. */
 import { readFile } from "node:fs/promises";
 import { networkInterfaces } from "node:os";
-import { errorText, userText } from "../../base/index.ts";
+import { errorText, userText } from "#base";
 import {
   CliError,
   type CliIo,
@@ -12,8 +12,8 @@ import {
   pathFlag,
   switchFlag,
   textFlag,
-} from "../../cli/index.ts";
-import { systemEntropy } from "../../host/outbound.ts";
+} from "#cli";
+import { systemEntropy } from "#host/outbound";
 import { type Cidr, overlaps, parseAddress, parseCidr } from "../format/address.ts";
 import { describeSubnets } from "../format/lease.ts";
 import { type NetworkConfig, parseNetworkConfig, poolSize } from "../format/network-config.ts";

@@ -1,6 +1,6 @@
 /** `holdfast subnet list`, `reserve` and `release`. */
-import { CliError, columns, FlagError, formatDuration, textFlag } from "../../cli/index.ts";
-import { systemEntropy } from "../../host/outbound.ts";
+import { CliError, columns, FlagError, formatDuration, textFlag } from "#cli";
+import { systemEntropy } from "#host/outbound";
 import { type Cidr, formatAddress, parseCidr, parseHostAddress } from "../format/address.ts";
 import {
   describeSubnets,

@@ -3,7 +3,7 @@ import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIPv6 } from "node:net";
-import type { Logger, Timers } from "../../io/index.ts";
+import type { Logger, Timers } from "#io";
 import type { Datagrams, Resolver } from "../agent/ports.ts";
 
 /** traceroute's first port, on which nothing listens by convention. */

@@ -1,5 +1,5 @@
 /** The command table of `holdfast subnet`. */
-import { type Entry, type Invocation, runProgram } from "../../cli/index.ts";
+import { type Entry, type Invocation, runProgram } from "#cli";
 import type { SubnetProcess } from "./context.ts";
 
 export type { SubnetProcess };

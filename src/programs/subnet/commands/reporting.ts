@@ -3,9 +3,9 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { isIPv6 } from "node:net";
-import { errorText } from "../../base/index.ts";
-import type { Logger } from "../../io/index.ts";
-import { exposition, gauge, type Metric } from "../../monitoring/exposition.ts";
+import { errorText } from "#base";
+import type { Logger } from "#io";
+import { exposition, gauge, type Metric } from "#prometheus";
 import { type Problems, REASONS } from "../agent/problems.ts";
 import type { Address } from "./daemon-flags.ts";
 

@@ -1,7 +1,7 @@
 /** flanneld's flags for reaching etcd, which every subnet command takes. */
-import { readPem } from "../../cli/connection/open-client.ts";
-import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "../../cli/index.ts";
-import { type ClientOptions, connect } from "../../client/index.ts";
+import { readPem } from "#cli/open-client";
+import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
+import { type ClientOptions, connect } from "#client";
 import { DEFAULT_PREFIX, EtcdStore } from "../store/etcd-store.ts";
 
 /** Short, so that a store that comes back behind a dead connection is found soon. */

@@ -1,5 +1,5 @@
 /** JSON objects read as Go reads them into a struct: names in any case, null for "not set". */
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 
 /** Input that does not have the required format. The message says what is wrong with it. */
 export class FormatError extends Error {}

@@ -1,5 +1,5 @@
 /** Reconciles the kernel's routes, neighbors and forwarding entries with the leases. */
-import type { Clock } from "../../io/index.ts";
+import type { Clock } from "#io";
 import type { Cidr } from "../format/address.ts";
 import { type Lease, listSubnets } from "../format/lease.ts";
 import { findHarmed, type HostNetwork } from "./host-networks.ts";

@@ -1,7 +1,7 @@
 /** The Kernel on Linux, through iproute2's JSON output and batch mode. */
 import { writeFile } from "node:fs/promises";
-import { errorText } from "../../base/index.ts";
-import type { Logger } from "../../io/index.ts";
+import { errorText } from "#base";
+import type { Logger } from "#io";
 import { parseAddress, parseCidr } from "../format/address.ts";
 import { Firewall } from "./firewall.ts";
 import {

@@ -1,5 +1,5 @@
 /** Checks that packets flow: probes a few other hosts in turn, and reports what it finds. */
-import { errorText } from "../../base/index.ts";
+import { errorText } from "#base";
 import type { Ports } from "../agent/ports.ts";
 import { type Problems, summarize } from "../agent/problems.ts";
 import type { Registry } from "../agent/registry.ts";

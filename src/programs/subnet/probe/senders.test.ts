@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualTime } from "../../testing/index.ts";
+import { ManualTime } from "#fakes";
 import { parseLease } from "../format/lease.ts";
 import { type NetworkConfig, parseNetworkConfig } from "../format/network-config.ts";
 import { Senders } from "./senders.ts";

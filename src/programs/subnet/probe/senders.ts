@@ -1,5 +1,5 @@
 /** Decides whose probes get a reply, and remembers which hosts' probes have arrived. */
-import type { Clock } from "../../io/index.ts";
+import type { Clock } from "#io";
 import { type Cidr, contains, parseAddress } from "../format/address.ts";
 import { type Lease, listSubnets } from "../format/lease.ts";
 import type { NetworkConfig } from "../format/network-config.ts";

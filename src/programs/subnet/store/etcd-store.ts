@@ -1,14 +1,7 @@
 /** The Store on etcd's v3 API, through the client library. */
-import { errorText } from "../../base/index.ts";
-import {
-  type Client,
-  ClientError,
-  compare,
-  type KeyValue,
-  type Op,
-  op,
-} from "../../client/index.ts";
-import { Code } from "../../errors/index.ts";
+import { errorText } from "#base";
+import { type Client, ClientError, compare, type KeyValue, type Op, op } from "#client";
+import { Code } from "#errors";
 import {
   type Entry,
   type Listing,

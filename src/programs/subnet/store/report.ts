@@ -1,5 +1,5 @@
 /** A network as `holdfast subnet list` shows it. Plain data: it is also the JSON output. */
-import type { Client } from "../../client/index.ts";
+import type { Client } from "#client";
 import { attempt, FormatError } from "../format/json-fields.ts";
 import { type Lease, subnetsOverlap } from "../format/lease.ts";
 import { parseNetworkConfig, poolSize } from "../format/network-config.ts";

@@ -4,9 +4,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { imageOfView, MemoryBackend } from "../../backend/index.ts";
-import { Prng } from "../../base/index.ts";
-import { PAGE_BYTES, PAGE_HEADER_BYTES } from "../../snapshot/index.ts";
+import { imageOfView, MemoryBackend } from "#backend";
+import { Prng } from "#base";
+import { PAGE_BYTES, PAGE_HEADER_BYTES } from "#snapshot";
 import { runUtl } from "../registry.ts";
 
 const RUNS =
@@ -158,7 +158,7 @@ describe("utl bbolt", () => {
   test("utl bbolt: a slowly read pipe receives all of the output (UT-08)", async () => {
     const wanted = (await bbolt("page", "--all", path)).stdout;
     assert.ok(wanted.length > 100_000);
-    const main = join(import.meta.dirname, "..", "..", "server", "main.ts");
+    const main = join(import.meta.dirname, "..", "..", "..", "main.ts");
     const words = [process.execPath, main, "utl", "bbolt", "page", "--all", path];
     const line = `${words.map((word) => `'${word}'`).join(" ")} | (sleep 1; cat)`;
     assert.equal(spawnSync("sh", ["-c", line]).stdout.toString(), wanted);

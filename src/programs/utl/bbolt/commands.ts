@@ -3,14 +3,9 @@
  * `member/snap/db` (UT-08).
  */
 import { statSync } from "node:fs";
-import { hostDisk, systemDigests } from "../../host/index.ts";
-import {
-  BboltFile,
-  BboltPages,
-  SnapshotCorrupt,
-  verifySnapshotFile,
-} from "../../snapshot/index.ts";
-import { CliError, type CliOutput } from "../../cli/index.ts";
+import { hostDisk, systemDigests } from "#host";
+import { BboltFile, BboltPages, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
+import { CliError, type CliOutput } from "#cli";
 import { formatterOf, pageText, typeText } from "./print-page.ts";
 import { statsText } from "./print-stats.ts";
 

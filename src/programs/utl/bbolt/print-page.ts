@@ -1,8 +1,8 @@
 /** A page of a bbolt file as text, as bbolt's own tool shows it. */
 import { createHash } from "node:crypto";
-import { quote, runeLength } from "../../base/index.ts";
-import type { BboltPages, RawPage } from "../../snapshot/index.ts";
-import { Exit, CliError } from "../../cli/index.ts";
+import { quote, runeLength } from "#base";
+import type { BboltPages, RawPage } from "#snapshot";
+import { Exit, CliError } from "#cli";
 
 export const FORMATS = "auto|ascii-encoded|hex|bytes|redacted";
 export type Formatter = (bytes: Buffer) => string | Buffer;

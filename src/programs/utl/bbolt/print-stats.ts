@@ -1,5 +1,5 @@
 /** Sums over the buckets of a bbolt file, as bbolt's own tool prints them. */
-import type { BboltSurvey } from "../../snapshot/index.ts";
+import type { BboltSurvey } from "#snapshot";
 
 type Bucket = BboltSurvey["buckets"][number];
 

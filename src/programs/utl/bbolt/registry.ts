@@ -1,5 +1,5 @@
 /** The `bbolt` commands: they inspect a snapshot or an etcd store page by page. */
-import { CliError, Exit, switchFlag, textFlag } from "../../cli/index.ts";
+import { CliError, Exit, switchFlag, textFlag } from "#cli";
 import type { UtlCommand, UtlEntry } from "../types.ts";
 import { FORMATS } from "./print-page.ts";
 

@@ -1,21 +1,21 @@
 /** Import and export on the simulated disk: what a killed etcd leaves, and crashes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeMemberRecord, type MemberRecord } from "../../apply/index.ts";
-import { MemoryBackend } from "../../backend/index.ts";
-import { Prng } from "../../base/index.ts";
-import type { Disk } from "../../io/index.ts";
-import { SimulatedDisk } from "../../testing/index.ts";
-import { encodeLog, type LogContent, readWal } from "../../wal/index.ts";
-import {
-  ConfChangeType,
-  encodeConfChange,
-  type Entry,
-  EntryType,
-  marshal,
-} from "../../wire/index.ts";
+import { encodeMemberRecord, type MemberRecord } from "#apply";
+import { MemoryBackend } from "#backend";
+import { Prng } from "#base";
+import type { Disk } from "#io";
+import { SimulatedDisk } from "#fakes";
+import { encodeLog, type LogContent, readWal } from "#wal";
+import { ConfChangeType, encodeConfChange, type Entry, EntryType, marshal } from "#wire";
 import { findDataDirectory, isEtcdDirectory, parentOf, pathsOf } from "../data-directory.ts";
-import { fill, imageBytes, openDiskBackend, rowsOf, timers } from "../fixture.test.ts";
+import {
+  fill,
+  imageBytes,
+  openDiskBackend,
+  rowsOf,
+  timers,
+} from "../../../../test/fixtures/datadir.ts";
 import { settleCompat } from "./compat-file.ts";
 import { resumeConversion } from "./conversion.ts";
 import { exportEtcd } from "./export.ts";

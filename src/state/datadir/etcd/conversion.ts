@@ -10,7 +10,7 @@
  *
  * Every rename stays within its directory, because any of them can be a volume of its own.
  */
-import type { Disk } from "../../io/index.ts";
+import type { Disk } from "#io";
 import { CONVERSION_NOTE, type DataDirectory, DataDirectoryError } from "../data-directory.ts";
 import { unsealed, writeSealed } from "../sealed-file.ts";
 import { readWhole } from "../whole-file.ts";

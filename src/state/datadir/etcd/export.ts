@@ -1,11 +1,11 @@
 /** Converts a stopped member's data directory in place into one that etcd starts on. */
-import { openAlarms } from "../../alarm/index.ts";
-import { readAuthMode } from "../../auth/index.ts";
-import type { Backend } from "../../backend/index.ts";
-import type { Clock, Timers } from "../../io/index.ts";
-import { V2Store } from "../../v2store/index.ts";
-import { encodeLog, type LogContent, readWal, walExists } from "../../wal/index.ts";
-import { type Entry, isHiddenFromEtcd } from "../../wire/index.ts";
+import { openAlarms } from "#alarm";
+import { readAuthMode } from "#auth";
+import type { Backend } from "#backend";
+import type { Clock, Timers } from "#io";
+import { V2Store } from "#v2store";
+import { encodeLog, type LogContent, readWal, walExists } from "#wal";
+import { type Entry, isHiddenFromEtcd } from "#wire";
 import { bootEpochPaths, readBootEpoch } from "../boot-epoch.ts";
 import { DataDirectoryError } from "../data-directory.ts";
 import { openImageForEtcd } from "../image.ts";

@@ -10,12 +10,12 @@ import {
   encodeConfStateRow,
   encodeMemberRecord,
   META_CONF_STATE,
-} from "../../apply/index.ts";
-import { readAuthMode, writeAuthMode } from "../../auth/index.ts";
-import { type Backend, type EtcdTable, CLUSTER_ORIGIN, META_DIGEST } from "../../backend/index.ts";
-import type { Clock, Timers } from "../../io/index.ts";
-import { encodeLog } from "../../wal/index.ts";
-import { type ConfState, emptyConfState } from "../../wire/index.ts";
+} from "#apply";
+import { readAuthMode, writeAuthMode } from "#auth";
+import { type Backend, type EtcdTable, CLUSTER_ORIGIN, META_DIGEST } from "#backend";
+import type { Clock, Timers } from "#io";
+import { encodeLog } from "#wal";
+import { type ConfState, emptyConfState } from "#wire";
 import { writeBootEpoch } from "../boot-epoch.ts";
 import { FORMAT_LINE } from "../data-directory.ts";
 import { formatId } from "../ids.ts";

@@ -1,10 +1,10 @@
 /** Finds, without changing anything, the state that etcd would recover from its data directory. */
-import { CLUSTER_INCARNATION, decodeMemberRecord } from "../../apply/index.ts";
-import { type AppliedPoint, META_CONSISTENT_INDEX, META_TERM } from "../../backend/index.ts";
-import type { Disk } from "../../io/index.ts";
-import { BboltFile } from "../../snapshot/index.ts";
-import { type EtcdLog, readEtcdLog, type WalMetadata, walExists } from "../../wal/index.ts";
-import { type Entry, EntryType, type HardState } from "../../wire/index.ts";
+import { CLUSTER_INCARNATION, decodeMemberRecord } from "#apply";
+import { type AppliedPoint, META_CONSISTENT_INDEX, META_TERM } from "#backend";
+import type { Disk } from "#io";
+import { BboltFile } from "#snapshot";
+import { type EtcdLog, readEtcdLog, type WalMetadata, walExists } from "#wal";
+import { type Entry, EntryType, type HardState } from "#wire";
 import { DataDirectoryError } from "../data-directory.ts";
 import { requestOf } from "../replay.ts";
 import type { ConversionPlace } from "./conversion.ts";

@@ -3,8 +3,8 @@
  * after it. Their bbolt file has a copy, but it can be stale (a promoted learner, a removed member)
  * or ahead of the file's consistent index.
  */
-import { decodeMemberRecord, type MemberRecord } from "../../apply/index.ts";
-import { ConfChangeType, decodeConfChange, type Entry, EntryType } from "../../wire/index.ts";
+import { decodeMemberRecord, type MemberRecord } from "#apply";
+import { ConfChangeType, decodeConfChange, type Entry, EntryType } from "#wire";
 import { requestOf } from "../replay.ts";
 import type { Membership } from "./v2-store.ts";
 

@@ -5,11 +5,11 @@
  * Paths: `/0/members/<id>/{raftAttributes,attributes}`, `/0/removed_members/<id>`, `/0/version`,
  * and the keys of the v2 API under `/1`.
  */
-import { decodeMemberRecord, type MemberRecord } from "../../apply/index.ts";
-import type { Backend } from "../../backend/index.ts";
-import { ByteReader, type ByteWriter, crc32c, MalformedError } from "../../base/index.ts";
-import { v2StoreAsEtcdJson } from "../../v2store/index.ts";
-import { decodeSnapshot, encodeSnapshot, marshal, type Snapshot } from "../../wire/index.ts";
+import { decodeMemberRecord, type MemberRecord } from "#apply";
+import type { Backend } from "#backend";
+import { ByteReader, type ByteWriter, crc32c, MalformedError } from "#base";
+import { v2StoreAsEtcdJson } from "#v2store";
+import { decodeSnapshot, encodeSnapshot, marshal, type Snapshot } from "#wire";
 import { formatId } from "../ids.ts";
 
 export interface Membership {

@@ -1,5 +1,5 @@
 /** How a flag is declared. Parsing, validation, help and the reference page derive from this. */
-import type { MemberSettings } from "../../../member/index.ts";
+import type { MemberSettings } from "#member";
 
 /** The value that a consumer gets for each kind of flag. Durations are in milliseconds. */
 export interface FlagValues {
