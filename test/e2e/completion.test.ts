@@ -1,7 +1,7 @@
 /**
  * Shell completion in real shells: bash and zsh on a pseudo terminal with the tab key, fish through
  * `complete -C`. Debian has no PowerShell, so that script is only checked as text
- * (src/programs/ctl/completion, src/programs/utl).
+ * (in src/programs/).
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";

@@ -14,7 +14,7 @@ import {
   MemberUpdateRequestSchema,
   MemberUpdateResponseSchema,
 } from "#wire";
-import { Desk, memberRow, seen } from "./fixture.test.ts";
+import { Desk, memberRow, seen } from "../../../test/fixtures/rpc.ts";
 
 const URLS = ["http://new:2380"];
 const addOf = (peerURLs: string[], isLearner = false) =>

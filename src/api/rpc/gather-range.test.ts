@@ -17,7 +17,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "#wire";
-import { Desk, seen } from "./fixture.test.ts";
+import { Desk, seen } from "../../../test/fixtures/rpc.ts";
 
 const SMALL_SLICES = { ...DEFAULT_APPLY_SETTINGS, sliceUnits: 128 };
 

@@ -10,7 +10,7 @@ import {
   type RangeResponse,
   type ResponseOp,
 } from "#wire";
-import { Desk } from "./fixture.test.ts";
+import { Desk } from "../../../test/fixtures/rpc.ts";
 
 const TXN = marshal(encodeTxnRequest, {
   compare: [],

@@ -12,7 +12,7 @@ import {
   marshal,
 } from "#wire";
 import type { RpcContext } from "./context.ts";
-import { Desk, FakeMember, seen } from "./fixture.test.ts";
+import { Desk, FakeMember, seen } from "../../../test/fixtures/rpc.ts";
 import { leaseMethods } from "./lease.ts";
 import { Access } from "./access.ts";
 

@@ -9,7 +9,7 @@ import {
   MoveLeaderRequestSchema,
   StatusResponseSchema,
 } from "#wire";
-import { Desk, memberRow, seen } from "./fixture.test.ts";
+import { Desk, memberRow, seen } from "../../../test/fixtures/rpc.ts";
 
 const moveTo = (targetID: bigint) => encodeMessage(MoveLeaderRequestSchema, { targetID });
 const VALIDATE = 0;

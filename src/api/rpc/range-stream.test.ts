@@ -7,7 +7,7 @@ import {
   marshal,
   type RangeRequest,
 } from "#wire";
-import { Desk } from "./fixture.test.ts";
+import { Desk } from "../../../test/fixtures/rpc.ts";
 
 test("RangeStream: sees a write that is applied during its ReadIndex round (RS-07)", async () => {
   // Regression: the revision was taken when the request arrived, so followers served stale data.

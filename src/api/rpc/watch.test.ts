@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "#errors";
-import { Desk } from "./fixture.test.ts";
+import { Desk } from "../../../test/fixtures/rpc.ts";
 
 // Regression: only a client's cancel closed the watches. A stream that the server had failed kept
 // them, and was served events, for as long as the member ran.

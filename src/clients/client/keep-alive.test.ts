@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { errors } from "#errors";
 import type { ServerStream } from "#grpc";
 import { ClientError, isRefusal } from "./error.ts";
-import { grantAnswer, renewal, World } from "./fixture.test.ts";
+import { grantAnswer, renewal, World } from "../../../test/fixtures/client.ts";
 
 const LEASE = 0x77n;
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
 import type { ClientOptions } from "./client.ts";
-import { type Fate, World } from "./fixture.test.ts";
+import { type Fate, World } from "../../../test/fixtures/client.ts";
 import { STREAMS } from "./methods.ts";
 
 const TOKEN = Buffer.concat([Buffer.from([0x12, 2]), Buffer.from("t1")]);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Code, errors } from "#errors";
 import { GRPC_LIMITS_DEFAULT } from "#grpc";
 import { ClientError } from "./error.ts";
-import { type Fate, headerAnswer, rangeAnswer, World } from "./fixture.test.ts";
+import { type Fate, headerAnswer, rangeAnswer, World } from "../../../test/fixtures/client.ts";
 
 const CHANGED: Fate = errors.LeaderChanged;
 

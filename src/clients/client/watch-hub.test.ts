@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errors } from "#errors";
 import { ClientError } from "./error.ts";
-import { HEADER, type WatchEnd, World } from "./fixture.test.ts";
+import { HEADER, type WatchEnd, World } from "../../../test/fixtures/client.ts";
 import { CompactedError, type Watch, type WatchBatch } from "./watch.ts";
 
 /** Reads a watch in the background. `end` resolves with its error, if any. */

@@ -11,7 +11,7 @@ import {
   settings,
   uint32,
 } from "#fakes";
-import { echo, World } from "./fixture.test.ts";
+import { echo, World } from "../../../test/fixtures/grpc.ts";
 import { GRPC_LIMITS_DEFAULT } from "./limits.ts";
 import type { Method, ServerStream } from "./types.ts";
 

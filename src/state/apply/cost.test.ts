@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { costOfOperation, costOfPut, costOfTxn, deletesMany } from "./cost.ts";
-import { deleteOp, putOf, putOp, putRequest, rangeOp, txnOf, txnRequest } from "./fixture.test.ts";
+import {
+  deleteOp,
+  putOf,
+  putOp,
+  putRequest,
+  rangeOp,
+  txnOf,
+  txnRequest,
+} from "../../../test/fixtures/apply.ts";
 
 test("costOfPut: a put costs 256 bytes plus its key and value (QU-03)", () => {
   assert.equal(costOfPut(putRequest("abc", "12345")), 264);

@@ -11,7 +11,13 @@ import type {
   RequestOp,
   TxnRequest,
 } from "#wire";
-import { dump, type Fixture, openFixture, putRequest, rangeRequest } from "./fixture.test.ts";
+import {
+  dump,
+  type Fixture,
+  openFixture,
+  putRequest,
+  rangeRequest,
+} from "../../../test/fixtures/apply.ts";
 
 const RUNS = Number(process.env["FUZZ_RUNS"] ?? 2_000);
 const SEED = Number(process.env["FUZZ_SEED"] ?? 20_240_607);

@@ -12,7 +12,7 @@ import {
   rangeOp,
   rangeRequest,
   txnOf,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/apply.ts";
 import { ALREADY_APPLIED } from "./machine.ts";
 
 function alarmOf(action: number, alarm: number, memberId = 1n): RaftOperation {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EtcdError } from "#errors";
 import { decodeKeyValue, type RangeRequest, SortOrder, SortTarget } from "#wire";
-import { type Fixture, openFixture, pairs, rangeRequest } from "./fixture.test.ts";
+import { type Fixture, openFixture, pairs, rangeRequest } from "../../../test/fixtures/apply.ts";
 import { executeRange, hasKnownSort } from "./range.ts";
 
 const { NONE, ASCEND, DESCEND } = SortOrder;

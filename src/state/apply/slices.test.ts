@@ -17,7 +17,7 @@ import {
   rangeRequest,
   txnOf,
   txnRequest,
-} from "./fixture.test.ts";
+} from "../../../test/fixtures/apply.ts";
 import { executeRange } from "./range.ts";
 import { startReadTxn } from "./read-txn.ts";
 import { type ApplySettings, DEFAULT_APPLY_SETTINGS } from "./settings.ts";
