@@ -14,7 +14,7 @@ import { HANDSHAKE_TIMEOUT_MS, HEADERS_TIMEOUT_MS } from "../src/foundation/host
 import { LEASE_TTL_ELECTIONS_MIN } from "../src/cluster/member/leases/lease-service.ts";
 import { PROPOSALS_MAX, READS_WAITING_MAX } from "../src/cluster/member/limits.ts";
 import { requestTimeoutMsOf } from "../src/cluster/member/settings.ts";
-import { HEAP_BYTES_PER_OBJECT } from "../src/cluster/member/state/local-store.ts";
+import { HEAP_BYTES_PER_OBJECT } from "../src/cluster/member/store/local-store.ts";
 import { readCommandLine } from "../src/programs/server/config/command-line.ts";
 import { resolveConfig } from "../src/programs/server/config/server-config.ts";
 import { SETTINGS } from "./cluster/harness.ts";

@@ -144,7 +144,7 @@ export const MEMBER: readonly Mutant[] = [
       "grants what the others deny (https://github.com/etcd-io/etcd/issues/14571).",
     patches: [
       {
-        file: "src/cluster/member/state/state-ref.ts",
+        file: "src/cluster/member/store/state-ref.ts",
         search: "this.#current = next;",
         replace: `this.#current = next;
     const { auth, authorizer } = previous.machine;

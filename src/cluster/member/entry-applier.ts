@@ -15,10 +15,10 @@ import type { MemberRepair } from "./repair/member-repair.ts";
 import type { Applier } from "./replication/apply-queue.ts";
 import type { Driver } from "./replication/driver.ts";
 import type { Proposer } from "./replication/proposer.ts";
-import type { AlarmRaiser } from "./state/alarm-raiser.ts";
+import type { AlarmRaiser } from "./alarms/alarm-raiser.ts";
 import type { MemberSettings } from "./settings.ts";
-import type { StateRef } from "./state/state-ref.ts";
-import type { WatchPump } from "./state/watch-pump.ts";
+import type { StateRef } from "./store/state-ref.ts";
+import type { WatchPump } from "./reads/watch-pump.ts";
 
 export interface EntryApplierOptions {
   readonly state: Pick<StateRef, "current" | "onReplaced">;

@@ -22,7 +22,7 @@ import type { Replacements } from "./repair/replacements.ts";
 import type { RollbackRecovery } from "./repair/rollback-recovery.ts";
 import type { Driver } from "./replication/driver.ts";
 import type { Snapshots } from "./snapshot/snapshots.ts";
-import type { CurrentState } from "./state/state-ref.ts";
+import type { CurrentState } from "./store/state-ref.ts";
 import type { MembershipChange } from "./types.ts";
 import { promised } from "./waiter.ts";
 import type { IncarnationFilter } from "#integrity";

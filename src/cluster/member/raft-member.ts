@@ -19,7 +19,7 @@ import type { Proposal } from "./replication/proposals.ts";
 import { requestTimeoutMsOf } from "./settings.ts";
 import type { ApplyTimer } from "./entry-applier.ts";
 import { publish } from "./startup/publish.ts";
-import type { Maintenance } from "./state/maintenance.ts";
+import type { Maintenance } from "./maintenance/maintenance.ts";
 import type {
   ClusterMember,
   Member,

@@ -18,7 +18,7 @@ import type {
 import type { AuthRequest } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
 import type { ReadBarrier } from "../replication/read-barrier.ts";
-import type { StateRef } from "../state/state-ref.ts";
+import type { StateRef } from "../store/state-ref.ts";
 import type { MemberAuth, MemberFeatures } from "../types.ts";
 import { promised } from "../waiter.ts";
 import { Passwords } from "./passwords.ts";

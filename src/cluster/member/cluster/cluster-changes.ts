@@ -40,7 +40,7 @@ import {
   type ReconfigView,
 } from "./reconfig-checks.ts";
 import type { ClusterMember, MembershipChange, Waiter } from "../types.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 
 export interface ClusterChangesOptions {
   readonly id: bigint;

@@ -22,7 +22,7 @@ import type { Driver } from "../replication/driver.ts";
 import { Elections } from "./elections.ts";
 import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { Leadership } from "./leadership.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import type { MembershipEffect } from "./membership.ts";
 import { removalBlockers, wrongRemovalOrder } from "./reconfig-checks.ts";

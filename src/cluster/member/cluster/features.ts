@@ -18,7 +18,7 @@ import {
 } from "#io";
 import type { MemberAttributes } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
-import type { StateRef } from "../state/state-ref.ts";
+import type { StateRef } from "../store/state-ref.ts";
 import type { FeatureObstacle, MemberFeatures } from "../types.ts";
 import {
   decideRelease,

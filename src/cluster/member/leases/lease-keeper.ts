@@ -9,7 +9,7 @@ import type { LeaseCheckpoint } from "#wire";
 import type { Waiter } from "../types.ts";
 import { LEASE_CHECKPOINTS_MAX, LEASE_SCAN_INTERVAL_MS, LEASES_EXPIRED_MAX } from "../limits.ts";
 import type { Proposer } from "../replication/proposer.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import { IGNORE_RESULT } from "../waiter.ts";
 import { systemCaller } from "../auth/auth-service.ts";
 

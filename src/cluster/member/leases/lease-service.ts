@@ -5,7 +5,7 @@ import type { LeaderForwarder } from "../replication/leader-forwarder.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import type { ReadBarrier } from "../replication/read-barrier.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import type { MemberLeases, Waiter } from "../types.ts";
 
 /** The shortest TTL, in election timeouts. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { RepairEvent, EventLog } from "#integrity";
 import type { Disk } from "#io";
 import { ManualTime } from "#fakes";
-import type { AlarmRaiser } from "../state/alarm-raiser.ts";
+import type { AlarmRaiser } from "../alarms/alarm-raiser.ts";
 import { DiskMonitor } from "./disk-monitor.ts";
 import type { Driver } from "../replication/driver.ts";
 

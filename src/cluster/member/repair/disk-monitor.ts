@@ -5,7 +5,7 @@
 import { DiskSpace, type EventLog } from "#integrity";
 import { NONE } from "#raft";
 import type { Disk, Timers } from "#io";
-import type { AlarmRaiser } from "../state/alarm-raiser.ts";
+import type { AlarmRaiser } from "../alarms/alarm-raiser.ts";
 import type { Driver } from "../replication/driver.ts";
 
 /** A leader whose disk stalls for this many election timeouts transfers leadership. */

@@ -26,7 +26,7 @@ import {
   rejoinNote,
   rowAt,
 } from "../startup/discovery.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 
 const SURVEY_PERIOD_MS = 1_000;
 /** Limit on callers whose URLs are remembered. Above it the oldest is dropped. */

@@ -11,7 +11,7 @@ import { NONE } from "#raft";
 import { AlarmAction, AlarmType } from "#wire";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Proposer } from "../replication/proposer.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import type { MembershipChange } from "../types.ts";
 import { promised } from "../waiter.ts";
 

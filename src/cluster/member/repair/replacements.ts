@@ -18,7 +18,7 @@ import type { ApplyResponse } from "#apply";
 import { formatId } from "#datadir";
 import type { ClusterChanges } from "../cluster/cluster-changes.ts";
 import type { Driver } from "../replication/driver.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import type { ReadBarrier } from "../replication/read-barrier.ts";
 import type { MemberSettings } from "../settings.ts";

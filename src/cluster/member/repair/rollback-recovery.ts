@@ -26,7 +26,7 @@ import { BLOCKED_REPEAT_MS, CONTACT_HEARTBEATS, REPLACE_RETRY_MS } from "../limi
 import type { Driver } from "../replication/driver.ts";
 import type { Proposer } from "../replication/proposer.ts";
 import type { MemberSettings } from "../settings.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import {
   afterRecording,
   type Blockage,

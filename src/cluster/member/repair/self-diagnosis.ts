@@ -4,7 +4,7 @@ import { diagnose, type Finding, findingText } from "#runbook";
 import type { IncarnationFilter } from "#integrity";
 import type { Logger } from "#io";
 import { BLOCKED_REPEAT_MS } from "../limits.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import type { IncarnationMonitor } from "./incarnation-monitor.ts";
 import type { RollbackRecovery } from "./rollback-recovery.ts";
 import { REPAIRS_PER_DAY_MAX, type StateRepair } from "./state-repair.ts";

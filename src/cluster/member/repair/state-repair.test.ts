@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { MemoryBackend } from "#backend";
 import { UnresolvedMismatches, type EventLog } from "#integrity";
 import type { Disk, Logger, Timers } from "#io";
-import type { AlarmRaiser } from "../state/alarm-raiser.ts";
+import type { AlarmRaiser } from "../alarms/alarm-raiser.ts";
 import type { AppliedLog } from "../log/applied-log.ts";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Driver } from "../replication/driver.ts";
-import type { LocalStore } from "../state/local-store.ts";
+import type { LocalStore } from "../store/local-store.ts";
 import { StateRepair } from "./state-repair.ts";
 
 const ID = 2n;

@@ -20,12 +20,12 @@ import type { AppliedPoint } from "#backend";
 import { formatId } from "#datadir";
 import type { Disk, Logger, Timers } from "#io";
 import { AlarmType } from "#wire";
-import type { AlarmRaiser } from "../state/alarm-raiser.ts";
+import type { AlarmRaiser } from "../alarms/alarm-raiser.ts";
 import type { AppliedLog } from "../log/applied-log.ts";
 import type { ClusterService } from "../cluster/cluster-service.ts";
 import type { Driver } from "../replication/driver.ts";
 import { ATTEST_WAIT_MS, QUARANTINE_REPEAT_MS, RESYNC_WAIT_MS } from "../limits.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 
 const POLL_MS = 20;
 /** After this many store replacements in a day, the hardware is presumed faulty. */

@@ -13,7 +13,7 @@ import {
 import { PROPOSALS_MAX } from "../limits.ts";
 import { Proposals } from "./proposals.ts";
 import { Proposer } from "./proposer.ts";
-import { Quota } from "../state/quota.ts";
+import { Quota } from "../alarms/quota.ts";
 
 const ID = 0xabcd_0000_0000_1234n;
 const WALL_MS = 1_700_000_000_000;

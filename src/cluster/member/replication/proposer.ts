@@ -18,7 +18,7 @@ import {
 import type { Lifecycle } from "../lifecycle.ts";
 import type { Driver } from "./driver.ts";
 import { PROPOSALS_MAX } from "../limits.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import type { Waiter } from "../types.ts";
 
 export interface ProposerOptions {

@@ -1,7 +1,7 @@
 /** Makes a local read linearizable: waits until all that was committed before it is applied. */
 import { errors } from "#errors";
 import type { Lifecycle } from "../lifecycle.ts";
-import type { CurrentState } from "../state/state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import type { Waiter } from "../types.ts";
 import type { Driver } from "./driver.ts";
 

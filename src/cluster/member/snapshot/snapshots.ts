@@ -40,12 +40,12 @@ import {
   type SnapshotMetadata,
 } from "#wire";
 import { OLD_STORE_KEPT_MS, RESYNC_BYTES_PER_SECOND } from "../limits.ts";
-import type { LocalStore } from "../state/local-store.ts";
+import type { LocalStore } from "../store/local-store.ts";
 import { rateLimitedSnapshot } from "./rate-limited-snapshot.ts";
 import type { ClusterChanges } from "../cluster/cluster-changes.ts";
 import type { LogReleaser } from "../log/log-releaser.ts";
 import type { Driver } from "../replication/driver.ts";
-import type { StateRef } from "../state/state-ref.ts";
+import type { StateRef } from "../store/state-ref.ts";
 import type { RaftStorage } from "../log/raft-storage.ts";
 
 /** Marks a MsgSnap that replaces only the store, and leaves the log alone. */

@@ -48,7 +48,7 @@ import { abandonLog, checkLost, isLogLost, LogLost, knownLoss } from "./abandon-
 import { beginLog } from "./create-log.ts";
 import { forceNewCluster } from "./force-new-cluster.ts";
 import type { BootState } from "../repair/rollback-recovery.ts";
-import { LocalStore } from "../state/local-store.ts";
+import { LocalStore } from "../store/local-store.ts";
 import { type OpenedStore, openStore } from "./open-store.ts";
 import { readRaftLog, StoreBehindLog } from "./log-recovery.ts";
 import { RaftMember } from "../raft-member.ts";

@@ -5,7 +5,7 @@ import type { EtcdError } from "#errors";
 import type { Digests, SnapshotImage, Timers } from "#io";
 import type { HashOutcome } from "#mvcc";
 import type { MemberMaintenance, SnapshotStream } from "../types.ts";
-import type { CurrentState } from "./state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import { openSnapshot } from "./store-snapshot.ts";
 
 export interface MaintenanceOptions {

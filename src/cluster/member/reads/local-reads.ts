@@ -8,7 +8,7 @@ import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
 import { READ_LATELY_MS } from "../limits.ts";
 import type { WatchSink, WatchStream } from "#watch";
 import type { MemberKv } from "../types.ts";
-import type { CurrentState } from "./state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 import type { WatchPump } from "./watch-pump.ts";
 
 export interface LocalReadsOptions {

@@ -30,9 +30,9 @@ import type { RangeRequest, RangeResponse, TxnRequest } from "#wire";
 import { AtomicEntryBackend } from "./atomic-entry-backend.ts";
 import { CommitPacer } from "./commit-pacer.ts";
 import { IndexCheckpointer } from "./index-checkpointer.ts";
-import { Quota } from "./quota.ts";
-import { CompactionWorker } from "./compaction-worker.ts";
-import { hashStore } from "./store-snapshot.ts";
+import { Quota } from "../alarms/quota.ts";
+import { CompactionWorker } from "../compaction/compaction-worker.ts";
+import { hashStore } from "../maintenance/store-snapshot.ts";
 
 /** A key in the `local` table, which snapshots do not carry to other members. */
 const REPLACEMENT_KEY = Buffer.from("cure");

@@ -3,7 +3,7 @@ import { toError } from "#base";
 import type { Entropy, Timers } from "#io";
 import { createWatchHub, type WatchHub, type WatchSink, type WatchStream } from "#watch";
 import { WATCH_STEP_WORK } from "../limits.ts";
-import type { CurrentState } from "./state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 
 export interface WatchPumpOptions {
   readonly state: CurrentState<"store">;

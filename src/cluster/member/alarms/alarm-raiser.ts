@@ -2,7 +2,7 @@
 import type { Logger } from "#io";
 import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "#wire";
 import type { Proposer } from "../replication/proposer.ts";
-import type { CurrentState } from "./state-ref.ts";
+import type { CurrentState } from "../store/state-ref.ts";
 
 export interface AlarmRaiserOptions {
   readonly id: bigint;
