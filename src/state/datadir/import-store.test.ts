@@ -139,8 +139,9 @@ test("importStore: a corrupt file is either imported or refused with a snapshot 
       return opened;
     };
     try {
-      await importStore(options(place, { openBackend }));
-      assert.ok(opened !== undefined && opened.medium.applied.index > 0);
+      // The snapshot's own index may be among the changed bytes, so the sender declares it.
+      await importStore(options(place, { openBackend, point: POINT }));
+      assert.deepEqual(opened?.medium.applied, POINT);
     } catch (error) {
       const isNamed = error instanceof SnapshotCorrupt || error instanceof SnapshotRefused;
       assert.ok(isNamed, (error as Error).stack);
