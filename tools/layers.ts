@@ -73,6 +73,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
   client: { only: ["base", "errors", "wire", "io", "host", "protocol"] },
   cli: { uses: ["client"], only: ["base", "host"], ...PROCESS },
   "health-report": { uses: ["client"], only: ["base", "runbook"] },
+  "key-view": { uses: ["client"], only: ["base"] },
+  "subnet-store": { uses: ["client"], only: ["base", "errors"], usesNode: true },
 
   server: { uses: ["disaster"], ...PROCESS },
   ctl: { only: ["base", "errors", "wire", "host", "fleet", "clients"], ...PROCESS },
@@ -80,7 +82,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   disaster: { never: ["member", "peer", "api"], ...PROCESS },
   dev: { uses: ["console"], only: ["base", "wire", "fleet", "clients"], ...PROCESS },
   // Its browser/ folder has a tsconfig.json of its own, and imports only api.ts from the rest.
-  console: { uses: ["ctl", "guard", "subnet"], only: ["clients"], ...PROCESS },
+  console: { only: ["clients"], ...PROCESS },
   guard: { only: ["base", "errors", "io", "host", "prometheus", "clients"], ...PROCESS },
   subnet: { only: ["base", "errors", "io", "host", "prometheus", "clients"], usesNode: true },
 };
@@ -147,6 +149,7 @@ export const SUITES: Readonly<Record<string, string>> = {
   // Its tests stand beside the code, and use it as others do.
   host: "src/foundation/host/",
   "health-report": "src/programs/ctl/health/",
+  "key-view": "src/programs/ctl/keys/",
   peer: "src/cluster/peer/",
   backend: "test/contract/",
   prometheus: "test/service/",
@@ -157,5 +160,6 @@ export const SUITES: Readonly<Record<string, string>> = {
   console: "test/console/",
   guard: "test/guard/",
   subnet: "test/subnet/",
+  "subnet-store": "test/subnet/",
   fleet: "test/fleet/",
 };

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { httpGet } from "#ctl/inspect";
+import { httpGet } from "#cli/http-get";
 import { freePort } from "../harness/ports.ts";
 import { Background, hasEtcd, holdfastCommand, ROOT, start } from "../harness/process.ts";
 import { consoleOf, WAIT_MS } from "./browser.ts";

@@ -10,7 +10,8 @@ import {
   agentOptions,
   rejectUnsupported,
 } from "../../src/programs/subnet/commands/daemon-flags.ts";
-import { readNetwork, runSubnet } from "#subnet";
+import { runSubnet } from "#subnet";
+import { readNetwork } from "#subnet-store";
 import { commandOf } from "../../src/programs/subnet/kernel/iproute.ts";
 import { findUnderlay, type UnderlayOptions } from "../../src/programs/subnet/kernel/underlay.ts";
 import { ROOT, start, temporaryDirectory } from "../harness/process.ts";

@@ -7,7 +7,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type Client, connect } from "#client";
-import { type LeaseReport, type NetworkReport, readNetwork } from "#subnet";
+import { type LeaseReport, type NetworkReport, readNetwork } from "#subnet-store";
 import { etcdBinaries } from "../harness/etcd-binaries.ts";
 import { namespacesMissing } from "../harness/network.ts";
 import {

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Problem } from "../../src/programs/subnet/agent/problems.ts";
-import { parseLease } from "#subnet";
+import { parseLease } from "#subnet-store";
 import { numberFromEnv } from "../harness/process.ts";
 import type { Data } from "./sim/store.ts";
 import { HOUR_MS, type SimulatedHost, STATE_FILE, SUBNET_FILE, World } from "./sim/world.ts";

@@ -12,5 +12,6 @@ export {
 } from "./look.ts";
 export { checkMember, clusterVerdict } from "./member-check.ts";
 export { MetricsPage } from "./metrics-page.ts";
+export { careRows, type RepairEventRow } from "./repair-events.ts";
 export { parseSelfReport } from "./self-report.ts";
 export { tlsHintOf } from "./tls-trouble.ts";

@@ -1,6 +1,6 @@
 /** Reads the key tree, a key's history, and the space that prefixes take. */
 import { type Client, type GetOptions, isRefusal, type KeyValue } from "#client";
-import { endOf, type KeyReader, Level } from "#ctl/inspect";
+import { endOf, type KeyReader, Level } from "#key-view";
 import type { KeyView, PrefixUsage, ResponseOf } from "./api.ts";
 import { type Fields, Refusal } from "./request.ts";
 import { editableText, formatsOf, isSecret, render } from "./values.ts";

@@ -1,6 +1,6 @@
 /** Observes the cluster in the background, so that charts and events have a past. */
 import { type Client, isRefusal, type TlsOptions } from "#client";
-import { httpGet } from "#ctl/inspect";
+import { httpGet } from "#cli/http-get";
 import { type Asker, assess, listByFirst, lookAt, tlsHintOf } from "#health-report";
 import type { ClusterView, FleetView, Sample } from "./api.ts";
 import { type ClusterState, clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";

@@ -53,7 +53,7 @@ async function readLock(client: Client, name: string): Promise<LeasesView["locks
 }
 
 export async function readGuards(client: Client, fields: Fields): Promise<GuardsView> {
-  const { isBehind, readRegistry } = await import("#guard");
+  const { isBehind, readRegistry } = await import("#client/guard");
   const registryPrefix = fields.text("prefix") || undefined;
   const { guards, switchover } = await readRegistry(client, { registryPrefix });
   const rows = guards.map((guard) => {
@@ -77,7 +77,7 @@ export async function readGuards(client: Client, fields: Fields): Promise<Guards
 }
 
 export async function readSubnets(client: Client, fields: Fields): Promise<SubnetsView> {
-  const { DEFAULT_PREFIX, readNetwork } = await import("#subnet");
+  const { DEFAULT_PREFIX, readNetwork } = await import("#subnet-store");
   const prefix = fields.text("prefix") || DEFAULT_PREFIX;
   return { prefix, ...(await readNetwork(client, prefix)) };
 }

@@ -1,6 +1,5 @@
 /** Collects events: those that members and agents record, and changes between two observations. */
-import { careRows } from "#ctl/inspect";
-import type { MemberRow } from "#health-report";
+import { careRows, type MemberRow } from "#health-report";
 import type { FleetView, TimelineEvent } from "./api.ts";
 import type { Observation } from "./cluster-view.ts";
 

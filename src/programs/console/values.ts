@@ -7,7 +7,7 @@ import {
   prettyJson,
   prettyProtobuf,
   readableText,
-} from "#ctl/inspect";
+} from "#key-view";
 import type { ValueFormat } from "./api.ts";
 
 const SHOWN_CHARACTERS_MAX = 200_000;

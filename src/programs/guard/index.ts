@@ -1,5 +1,1 @@
 export { runGuard } from "./program.ts";
-export {
-  isBehind,
-  readRegistry,
-} from "./registrations.ts";

@@ -4,20 +4,18 @@ import {
   describeFailure,
   FORGOTTEN_BOUND_MS_DEFAULT,
   type GuardRuntime,
-  rangesOf,
-  registryKeys,
-  SeenHistory,
-  type Settled,
-} from "#client/guard";
-import { type CallOptions, ClientError, compare, op, type TxnResponse } from "#client";
-import { Code } from "#errors";
-import {
   isBehind,
+  rangesOf,
   readRegistry,
   type RegisteredGuard,
   type Registry,
+  registryKeys,
+  SeenHistory,
+  type Settled,
   type Switchover,
-} from "./registrations.ts";
+} from "#client/guard";
+import { type CallOptions, ClientError, compare, op, type TxnResponse } from "#client";
+import { Code } from "#errors";
 import { sleepUntil } from "./sleep.ts";
 
 const POLL_MS = 100;

@@ -1,9 +1,5 @@
 /** A host's network stack in memory, with enough forwarding to tell where a packet would go. */
-import {
-  type Cidr,
-  formatAddress,
-  parseCidr,
-} from "../../../src/programs/subnet/format/address.ts";
+import { type Cidr, formatAddress, parseCidr } from "#subnet-store";
 import {
   type Change,
   KernelError,

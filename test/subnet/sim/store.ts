@@ -1,13 +1,13 @@
 /** etcd in memory: revisions, history, leases and watches, with its behavior after a data loss. */
-import type {
-  Entry,
-  Listing,
-  Store,
-  StoreEvent,
-  WatchHandler,
-  Write,
-} from "../../../src/programs/subnet/store/store.ts";
-import { StoreError } from "../../../src/programs/subnet/store/store.ts";
+import {
+  type Entry,
+  type Listing,
+  type Store,
+  StoreError,
+  type StoreEvent,
+  type WatchHandler,
+  type Write,
+} from "#subnet-store";
 import type { ManualTime } from "#fakes";
 
 /** What a snapshot holds. */

@@ -1,9 +1,10 @@
-/** What `holdfast guard` shares with `client.guard`. Not part of the package's public API. */
+/** The internals of `client.guard` that the programs use. Not part of the public API. */
 export { SeenHistory } from "../history.ts";
 export { coversKey, sameValues } from "./conditions.ts";
 export { isDefinite, MAX_STALE_MS_MIN } from "./guard.ts";
 export { type Beat, parseBeat } from "./heartbeat.ts";
 export { describeFailure, GuardMonitor } from "./monitor.ts";
+export * from "./registrations.ts";
 export {
   boundMsOf,
   FORGOTTEN_BOUND_MS_DEFAULT,

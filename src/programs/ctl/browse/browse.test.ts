@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KeyValue } from "#client";
-import type { KeyReader } from "../keys/level.ts";
+import type { KeyReader } from "#key-view";
 import { Browser, ENTRIES_MAX } from "./browser.ts";
 import { browse } from "./command.ts";
 import { TypedReader } from "./typed.ts";

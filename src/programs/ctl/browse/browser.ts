@@ -1,6 +1,6 @@
 /** The navigation state and key bindings of `browse`, without terminal I/O. */
 import type { KeyValue } from "#client";
-import { type KeyReader, Level, type LevelEntry, shown, startsWith } from "../keys/level.ts";
+import { type KeyReader, Level, type LevelEntry, shown, startsWith } from "#key-view";
 import type { Typed } from "./typed.ts";
 
 /** Entries loaded per level. Later ones can be reached by search. */

@@ -3,9 +3,7 @@ import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { CliError, type CliIo, Exit } from "#cli";
 import { SEPARATOR_FLAG } from "../commands/tree.ts";
-import { keyReaderOf } from "../keys/level.ts";
-import { plain } from "../pretty/paint.ts";
-import { prettyValue } from "../pretty/pretty.ts";
+import { keyReaderOf, plain, prettyValue } from "#key-view";
 import { Browser, type Screen } from "./browser.ts";
 import { TypedReader } from "./typed.ts";
 

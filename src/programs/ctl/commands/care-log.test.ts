@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { repairEvents, careRows, careText } from "./care-log.ts";
+import { careRows } from "#health-report";
+import { repairEvents, careText } from "./care-log.ts";
 
 const row = {
   at: "2026-11-21T17:00:00.000Z",

@@ -2,20 +2,17 @@
 import type { ClusterMember } from "#client";
 import { CliError, CliExit, Exit, textFlag } from "#cli";
 import type { Command } from "../command.ts";
-import { type Asker, listByFirst, parseSelfReport } from "#health-report";
+import {
+  type Asker,
+  careRows,
+  listByFirst,
+  parseSelfReport,
+  type RepairEventRow,
+} from "#health-report";
 import { askerOf } from "../health/asker.ts";
 import { quote } from "#base";
 
 const PAGE_MS_MAX = 5_000;
-
-export interface RepairEventRow {
-  readonly member: string;
-  readonly at: string;
-  readonly kind: string;
-  readonly found: string;
-  readonly why: string;
-  readonly done: string;
-}
 
 export const repairEvents: Command = {
   usage: "[options]",
@@ -68,25 +65,6 @@ async function rowsOf(asker: Asker, member: ClusterMember): Promise<RepairEventR
   if (parseSelfReport(page)?.needs !== undefined)
     throw failed("they need a user with the role root");
   throw failed("it has no event log; is it a Holdfast server?");
-}
-
-/** Parses a member's /care page. Returns undefined if it holds no event log. */
-export function careRows(page: string, member: string): RepairEventRow[] | undefined {
-  let log: unknown;
-  try {
-    log = (JSON.parse(page) as { log?: unknown } | null)?.log;
-  } catch {
-    return undefined;
-  }
-  if (!Array.isArray(log)) return undefined;
-  return (log as (Record<string, unknown> | null)[]).map((row) => {
-    const text = (name: string): string => {
-      const value = row?.[name];
-      return typeof value === "string" ? value : "";
-    };
-    const [at, kind, found] = [text("at"), text("kind"), text("found")];
-    return { member, at, kind, found, why: text("why"), done: text("done") };
-  });
 }
 
 /** Formats each event as three lines, with control characters escaped. */

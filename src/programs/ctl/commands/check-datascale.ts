@@ -4,7 +4,7 @@ import { CliError, CliExit, Exit, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { MetricsPage } from "#health-report";
-import { httpGet } from "../http-get.ts";
+import { httpGet } from "#cli/http-get";
 import { runLoad } from "../load.ts";
 import { tlsOf } from "#cli/open-client";
 import { Progress } from "../progress.ts";

@@ -54,7 +54,7 @@ export const get: Command = {
     const style = { isHex: context.isHex, minor: context.minor, isValueOnly };
     const printable = printRange(answer, style);
     if (context.format !== "pretty") return context.print(printable);
-    const { prettyRange } = await import("../pretty/pretty.ts");
+    const { prettyRange } = await import("#key-view");
     const pretty = (): string => prettyRange(answer, context.io.isTerminal);
     context.print({ ...printable, pretty });
   },

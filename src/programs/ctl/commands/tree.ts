@@ -2,7 +2,7 @@
 import type { Client } from "#client";
 import { CliError, countFlag, Exit, switchFlag, textFlag } from "#cli";
 import type { Command } from "../command.ts";
-import { keyReaderOf } from "../keys/level.ts";
+import { keyReaderOf } from "#key-view";
 import { writeTree } from "../keys/tree.ts";
 
 const LINES_MAX = 10_000;

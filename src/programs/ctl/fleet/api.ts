@@ -7,7 +7,7 @@ import { endpointsOf, tlsOf } from "#cli/open-client";
 import type { UnaryMethod } from "#client";
 import { Code } from "#errors";
 import type { Context } from "../context.ts";
-import { httpGet } from "../http-get.ts";
+import { httpGet } from "#cli/http-get";
 
 const RETRY_MS = 200;
 const NO_AGENT = 'this server runs without an agent; start it as "holdfast agent"';

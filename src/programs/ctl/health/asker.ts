@@ -1,7 +1,7 @@
 /** Queries members over gRPC with the command's client, and over HTTP for status pages. */
 import type { Client } from "#client";
 import type { Context } from "../context.ts";
-import { httpGet } from "../http-get.ts";
+import { httpGet } from "#cli/http-get";
 import { tlsOf } from "#cli/open-client";
 import { type Asker, listByFirst } from "#health-report";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tree } from "../commands/tree.ts";
-import { endOf, type KeyReader, Level, shown } from "./level.ts";
+import { endOf, type KeyReader, Level, shown } from "#key-view";
 import { writeTree } from "./tree.ts";
 
 /** Keys in memory, and how many pages were read of them. */

@@ -1,6 +1,6 @@
 /** Prints keys as a tree. Directories at the depth limit show only their key count. */
 import { humanBytes } from "#base";
-import { endOf, type KeyReader, Level, type LevelEntry } from "./level.ts";
+import { endOf, type KeyReader, Level, type LevelEntry } from "#key-view";
 
 export interface TreeOptions {
   readonly separator: Buffer;

@@ -4,7 +4,7 @@ import { CliExit, Exit, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import { firstOf } from "../commands/lock.ts";
 import type { Context } from "../context.ts";
-import { httpGet } from "../http-get.ts";
+import { httpGet } from "#cli/http-get";
 import { isPausedFor } from "../pause.ts";
 import { checkMember, clusterVerdict } from "#health-report";
 import { listMembers, openV2, tellAllFailed, type V2Session } from "./session.ts";

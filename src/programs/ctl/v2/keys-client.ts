@@ -1,7 +1,7 @@
 /** Requests to /v2/keys, tried on each endpoint in turn. */
 import type { Flags } from "#cli";
 import type { Context } from "../context.ts";
-import { goDialText, HttpGetError, type HttpGetOptions, httpGet } from "../http-get.ts";
+import { goDialText, HttpGetError, type HttpGetOptions, httpGet } from "#cli/http-get";
 import { AllFailed, openV2, tellAllFailed, type V2Session } from "./session.ts";
 
 /** The server refused the request, or no endpoint responded. */

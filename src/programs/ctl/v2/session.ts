@@ -9,7 +9,7 @@ import {
 } from "#client";
 import type { Context } from "../context.ts";
 import { CliExit, type Flags } from "#cli";
-import { goDialText } from "../http-get.ts";
+import { goDialText } from "#cli/http-get";
 import { readPem } from "#cli/open-client";
 
 const ENDPOINTS_DEFAULT = "http://127.0.0.1:2379,http://127.0.0.1:4001";

@@ -1,7 +1,6 @@
 import { CliError, columns, type Command, formatDuration, textFlag } from "#cli";
-import { describeFailure } from "#client/guard";
+import { describeFailure, readRegistry, type RegisteredGuard } from "#client/guard";
 import { type Client, ClientError } from "#client";
-import { readRegistry, type RegisteredGuard } from "../registrations.ts";
 import { GuardExit } from "../supervisor.ts";
 import { registryPrefixOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";
 

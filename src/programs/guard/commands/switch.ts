@@ -8,7 +8,7 @@ import {
   type Flags,
   textFlag,
 } from "#cli";
-import type { Switchover } from "../registrations.ts";
+import type { Switchover } from "#client/guard";
 import { GuardExit } from "../supervisor.ts";
 import { type PendingGuard, SwitchError, Switcher, type SwitchProgress } from "../switchover.ts";
 import { registryPrefixOf, SHARED_FLAGS, usageError, withRuntime } from "./shared.ts";

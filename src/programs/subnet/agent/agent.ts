@@ -4,13 +4,17 @@
  * flowing.
  */
 import { errorText } from "#base";
-import { attempt, FormatError } from "../format/json-fields.ts";
-import { leaseKey, type Subnets } from "../format/lease.ts";
-import type { NetworkConfig } from "../format/network-config.ts";
-import { parseSubnetFile } from "../format/subnet-file.ts";
+import {
+  attempt,
+  FormatError,
+  leaseKey,
+  type NetworkConfig,
+  parseSubnetFile,
+  StoreError,
+  type Subnets,
+} from "#subnet-store";
 import { Prober } from "../probe/prober.ts";
 import type { Outcome } from "../probe/verdict.ts";
-import { StoreError } from "../store/store.ts";
 import { Host, type HostOptions } from "./host.ts";
 import { LeaseHolder } from "./lease-holder.ts";
 import { Loop } from "./loop.ts";

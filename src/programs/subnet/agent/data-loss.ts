@@ -1,6 +1,5 @@
 /** Decides whether the store has lost data since it was last seen. */
-import type { Store } from "../store/store.ts";
-import type { Table } from "../store/table.ts";
+import type { Store, Table } from "#subnet-store";
 import type { Cache } from "./state.ts";
 
 export interface Observation {

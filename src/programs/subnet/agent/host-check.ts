@@ -1,9 +1,17 @@
 /** The watchdog's basic check: containers must be in the subnet that subnet.env names. */
 import { errorText } from "#base";
-import { type Cidr, contains, parseAddress } from "../format/address.ts";
-import { attempt, FormatError, JsonFields, required } from "../format/json-fields.ts";
-import { listSubnets, type Subnets } from "../format/lease.ts";
-import { parseSubnetFile } from "../format/subnet-file.ts";
+import {
+  attempt,
+  type Cidr,
+  contains,
+  FormatError,
+  JsonFields,
+  listSubnets,
+  parseAddress,
+  parseSubnetFile,
+  required,
+  type Subnets,
+} from "#subnet-store";
 import { hasPorts, isSubnetInUse } from "../kernel/containers.ts";
 import type { KernelState } from "../kernel/kernel.ts";
 import type { Files } from "./ports.ts";

@@ -1,16 +1,16 @@
 /** Keeps this host's devices, routes, firewall rules and subnet.env in line with the leases. */
 import { errorText } from "#base";
-import { parseMac } from "../format/address.ts";
 import {
   formatLease,
+  formatSubnetFile,
   type Lease,
   leaseKey,
   listSubnets,
+  type NetworkConfig,
   type Owner,
+  parseMac,
   type Subnets,
-} from "../format/lease.ts";
-import type { NetworkConfig } from "../format/network-config.ts";
-import { formatSubnetFile } from "../format/subnet-file.ts";
+} from "#subnet-store";
 import type { LinkRoles } from "../kernel/containers.ts";
 import { Datapath } from "../kernel/datapath.ts";
 import { findHarmed, type HostNetwork, hostNetworks } from "../kernel/host-networks.ts";

@@ -1,18 +1,18 @@
 /** Obtains this host's lease and keeps it: carries out the decisions of ownership.ts. */
 import {
+  type Condition,
   describeSubnets,
   formatLease,
+  GRACE_KEY,
   isSameOwner,
   type Lease,
   LEASE_TTL_SECONDS,
   leaseKey,
+  type NetworkConfig,
   type Owner,
   type Subnets,
-} from "../format/lease.ts";
-import type { NetworkConfig } from "../format/network-config.ts";
+} from "#subnet-store";
 import { subnetsOfContainers, subnetsOfDevices } from "../kernel/containers.ts";
-import type { Condition } from "../store/store.ts";
-import { GRACE_KEY } from "../store/table.ts";
 import type { Host } from "./host.ts";
 import { OwnerCheck } from "./owner-check.ts";
 import { type Decision, decide, findAddressTwin, findMacHolder, isInherited } from "./ownership.ts";

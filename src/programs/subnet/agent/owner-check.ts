@@ -5,7 +5,7 @@
  * The check marks the lease as restored, which changes no route. A running agent of any release
  * confirms a restored lease by writing it again.
  */
-import { formatRestored, type Lease } from "../format/lease.ts";
+import { formatRestored, type Lease } from "#subnet-store";
 import type { Ports } from "./ports.ts";
 import type { Registry } from "./registry.ts";
 

@@ -2,15 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
 import {
+  allocate,
+  EPOCH_KEY,
+  fitsConfig,
   formatLease,
   leaseKey,
   parseLeaseKey,
+  parseNetworkConfig,
   type Subnets,
   subnetsOverlap,
-} from "../format/lease.ts";
-import { parseNetworkConfig } from "../format/network-config.ts";
-import { allocate, fitsConfig } from "../store/allocation.ts";
-import { EPOCH_KEY, Table } from "../store/table.ts";
+  Table,
+} from "#subnet-store";
 import { decide } from "./ownership.ts";
 
 const config = parseNetworkConfig(

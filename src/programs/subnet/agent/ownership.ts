@@ -1,18 +1,21 @@
 /** Decides what a host does about its own lease. A pure function of what the host knows. */
-import { type Cidr, parseAddress } from "../format/address.ts";
 import {
+  allocate,
+  type Cidr,
+  fitsConfig,
   formatLease,
   type Lease,
   leaseKey,
   listSubnets,
+  type NetworkConfig,
+  occupied,
   type Owner,
+  parseAddress,
   type Subnets,
   subnetsOverlap,
-} from "../format/lease.ts";
-import type { NetworkConfig } from "../format/network-config.ts";
+  type Table,
+} from "#subnet-store";
 import { findHarmed, type HostNetwork } from "../kernel/host-networks.ts";
-import { allocate, fitsConfig, occupied } from "../store/allocation.ts";
-import type { Table } from "../store/table.ts";
 import type { OwnerState } from "./owner-check.ts";
 import type { Claim } from "./state.ts";
 

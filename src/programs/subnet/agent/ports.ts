@@ -1,7 +1,7 @@
 /** Everything outside that the agent and the watchdog use. The simulation replaces all of it. */
 import type { Clock, Entropy, Logger, Timers } from "#io";
 import type { Kernel } from "../kernel/kernel.ts";
-import type { Store } from "../store/store.ts";
+import type { Store } from "#subnet-store";
 
 export interface Files {
   /** Undefined if the file does not exist. */

@@ -2,12 +2,26 @@
  * A host's view of the network's keys. It follows the store with a watch, checks that the watch
  * can be trusted, and puts back the configuration and other hosts' leases after a data loss.
  */
-import { contains } from "../format/address.ts";
-import { attempt, FormatError } from "../format/json-fields.ts";
-import { formatRestored, type Lease, LEASE_TTL_SECONDS, subnetsOverlap } from "../format/lease.ts";
-import { type NetworkConfig, parseNetworkConfig } from "../format/network-config.ts";
-import { type Listing, StoreError, type StoreEvent, type Write } from "../store/store.ts";
-import { CONFIG_KEY, type Epoch, EPOCH_KEY, GRACE_KEY, Table } from "../store/table.ts";
+import {
+  attempt,
+  CONFIG_KEY,
+  contains,
+  type Epoch,
+  EPOCH_KEY,
+  FormatError,
+  formatRestored,
+  GRACE_KEY,
+  type Lease,
+  LEASE_TTL_SECONDS,
+  type Listing,
+  type NetworkConfig,
+  parseNetworkConfig,
+  StoreError,
+  type StoreEvent,
+  subnetsOverlap,
+  Table,
+  type Write,
+} from "#subnet-store";
 import { findDataLoss } from "./data-loss.ts";
 import type { Ports } from "./ports.ts";
 import type { Problems } from "./problems.ts";

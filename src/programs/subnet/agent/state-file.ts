@@ -1,6 +1,6 @@
 /** Loads the agent's state and decides when to write it. */
 import { errorText } from "#base";
-import { attempt, FormatError } from "../format/json-fields.ts";
+import { attempt, FormatError } from "#subnet-store";
 import type { HostPorts } from "./ports.ts";
 import type { Problems } from "./problems.ts";
 import { type Claim, formatState, parseState, type State } from "./state.ts";

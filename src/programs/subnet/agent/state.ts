@@ -1,9 +1,20 @@
 /** What an agent keeps on disk, so that it can carry on without the store and refill it. */
-import { parseHostAddress, parseMac } from "../format/address.ts";
-import { FormatError, JsonFields, required } from "../format/json-fields.ts";
-import { type Lease, leaseKey, parseLease, parseLeaseKey, type Subnets } from "../format/lease.ts";
-import { type NetworkConfig, parseNetworkConfig } from "../format/network-config.ts";
-import { type Epoch, parseEpoch } from "../store/table.ts";
+import {
+  type Epoch,
+  FormatError,
+  JsonFields,
+  type Lease,
+  leaseKey,
+  type NetworkConfig,
+  parseEpoch,
+  parseHostAddress,
+  parseLease,
+  parseLeaseKey,
+  parseMac,
+  parseNetworkConfig,
+  required,
+  type Subnets,
+} from "#subnet-store";
 
 const STATE_VERSION = 1;
 

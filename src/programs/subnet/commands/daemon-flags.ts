@@ -13,9 +13,8 @@ import {
   variableOf,
 } from "#cli";
 import type { AgentOptions } from "../agent/agent.ts";
-import { type Family, parseAddress, parseHostAddress } from "../format/address.ts";
+import { type Family, namespaceOf, parseAddress, parseHostAddress } from "#subnet-store";
 import type { UnderlayOptions } from "../kernel/underlay.ts";
-import { namespaceOf } from "../store/etcd-store.ts";
 import { STORE_FLAGS } from "./store-flags.ts";
 
 export const CHECK_MS = 1_000;

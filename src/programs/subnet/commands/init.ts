@@ -14,13 +14,23 @@ import {
   textFlag,
 } from "#cli";
 import { systemEntropy } from "#host/outbound";
-import { type Cidr, overlaps, parseAddress, parseCidr } from "../format/address.ts";
-import { describeSubnets } from "../format/lease.ts";
-import { type NetworkConfig, parseNetworkConfig, poolSize } from "../format/network-config.ts";
+import {
+  type Cidr,
+  CONFIG_KEY,
+  describeSubnets,
+  type Epoch,
+  EPOCH_KEY,
+  fitsConfig,
+  type NetworkConfig,
+  overlaps,
+  parseAddress,
+  parseCidr,
+  parseNetworkConfig,
+  poolSize,
+  type Store,
+  Table,
+} from "#subnet-store";
 import { isOverlayDevice } from "../kernel/kernel.ts";
-import { fitsConfig } from "../store/allocation.ts";
-import type { Store } from "../store/store.ts";
-import { CONFIG_KEY, type Epoch, EPOCH_KEY, Table } from "../store/table.ts";
 import type { SubnetCommand } from "./context.ts";
 import { systemResolver } from "./network-ports.ts";
 import { STORE_FLAGS, withStore } from "./store-flags.ts";

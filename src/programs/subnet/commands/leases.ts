@@ -1,19 +1,29 @@
 /** `holdfast subnet list`, `reserve` and `release`. */
 import { CliError, columns, FlagError, formatDuration, textFlag } from "#cli";
 import { systemEntropy } from "#host/outbound";
-import { type Cidr, formatAddress, parseCidr, parseHostAddress } from "../format/address.ts";
 import {
+  allocate,
+  type Cidr,
+  CONFIG_KEY,
   describeSubnets,
+  formatAddress,
   formatLease,
+  GRACE_KEY,
+  isInPool,
   leaseKey,
+  type LeaseReport,
   LEASES_PREFIX,
+  type NetworkReport,
+  occupied,
+  parseCidr,
+  parseHostAddress,
+  parseNetworkConfig,
+  reportNetwork,
+  type Store,
   subnetsOverlap,
-} from "../format/lease.ts";
-import { isInPool, parseNetworkConfig } from "../format/network-config.ts";
-import { allocate, occupied } from "../store/allocation.ts";
-import { type LeaseReport, type NetworkReport, reportNetwork } from "../store/report.ts";
-import type { Store, Write } from "../store/store.ts";
-import { CONFIG_KEY, GRACE_KEY, Table } from "../store/table.ts";
+  Table,
+  type Write,
+} from "#subnet-store";
 import type { SubnetCommand } from "./context.ts";
 import { STORE_FLAGS, withStore } from "./store-flags.ts";
 

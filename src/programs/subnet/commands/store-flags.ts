@@ -2,7 +2,7 @@
 import { readPem } from "#cli/open-client";
 import { FlagError, type Flags, type FlagSpec, pathFlag, textFlag } from "#cli";
 import { type ClientOptions, connect } from "#client";
-import { DEFAULT_PREFIX, EtcdStore } from "../store/etcd-store.ts";
+import { DEFAULT_PREFIX, EtcdStore } from "#subnet-store";
 
 /** Short, so that a store that comes back behind a dead connection is found soon. */
 const CONNECT_TIMEOUT_MS = 2_000;

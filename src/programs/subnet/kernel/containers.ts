@@ -1,7 +1,14 @@
 /** What the kernel shows about the host's containers and the subnet that they use. */
-import { type Cidr, cidrOf, contains, formatAddress } from "../format/address.ts";
-import type { Subnets } from "../format/lease.ts";
-import { isInPool, type NetworkConfig, type Pool } from "../format/network-config.ts";
+import {
+  type Cidr,
+  cidrOf,
+  contains,
+  formatAddress,
+  isInPool,
+  type NetworkConfig,
+  type Pool,
+  type Subnets,
+} from "#subnet-store";
 import {
   isOverlayDevice,
   type KernelState,

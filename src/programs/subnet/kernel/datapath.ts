@@ -1,7 +1,6 @@
 /** Reconciles the kernel's routes, neighbors and forwarding entries with the leases. */
 import type { Clock } from "#io";
-import type { Cidr } from "../format/address.ts";
-import { type Lease, listSubnets } from "../format/lease.ts";
+import { type Cidr, type Lease, listSubnets } from "#subnet-store";
 import { findHarmed, type HostNetwork } from "./host-networks.ts";
 import {
   type Change,

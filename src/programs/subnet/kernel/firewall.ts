@@ -2,7 +2,7 @@
  * Masquerading and forwarding rules, in the chains and tables that flanneld uses, so that either
  * program can take over from the other. Each update is one transaction: no packet sees half of it.
  */
-import type { Family } from "../format/address.ts";
+import type { Family } from "#subnet-store";
 import type { FirewallRules } from "./kernel.ts";
 import { MissingToolError, runTool } from "./run-tool.ts";
 

@@ -1,7 +1,13 @@
 /** The networks and addresses that the host itself needs, which no lease or route may cover. */
-import { type Cidr, contains, overlaps, parseAddress } from "../format/address.ts";
-import { listSubnets, type Subnets } from "../format/lease.ts";
-import type { NetworkConfig } from "../format/network-config.ts";
+import {
+  type Cidr,
+  contains,
+  listSubnets,
+  type NetworkConfig,
+  overlaps,
+  parseAddress,
+  type Subnets,
+} from "#subnet-store";
 import { isContainerSide, type LinkRoles } from "./containers.ts";
 import { isOverlayDevice, type KernelState, routesOf } from "./kernel.ts";
 

@@ -2,7 +2,7 @@
 import { writeFile } from "node:fs/promises";
 import { errorText } from "#base";
 import type { Logger } from "#io";
-import { parseAddress, parseCidr } from "../format/address.ts";
+import { parseAddress, parseCidr } from "#subnet-store";
 import { Firewall } from "./firewall.ts";
 import {
   type Change,

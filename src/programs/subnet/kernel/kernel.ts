@@ -1,5 +1,5 @@
 /** The parts of the host's network stack that the agent reads and changes. */
-import type { Cidr, Family } from "../format/address.ts";
+import type { Cidr, Family } from "#subnet-store";
 
 export interface Vxlan {
   readonly vni: number;

@@ -1,13 +1,18 @@
 /** What the kernel should contain, given the configuration and the leases. Pure functions. */
-import { type Cidr, cidrOf, contains, formatAddress, parseAddress } from "../format/address.ts";
 import {
+  type Cidr,
+  cidrOf,
+  contains,
+  formatAddress,
   type Lease,
   listSubnets,
+  type NetworkConfig,
   type Owner,
+  parseAddress,
   type Subnets,
   subnetsOverlap,
-} from "../format/lease.ts";
-import type { NetworkConfig, VxlanBackend } from "../format/network-config.ts";
+  type VxlanBackend,
+} from "#subnet-store";
 import { hasPorts } from "./containers.ts";
 import {
   type Change,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseCidr } from "../format/address.ts";
+import { parseCidr } from "#subnet-store";
 import type { Kernel, KernelState, Link, LinkAddress } from "./kernel.ts";
 import { findUnderlay, type Underlay, type UnderlayOptions } from "./underlay.ts";
 

@@ -1,5 +1,5 @@
 /** Chooses the interface and the addresses that carry traffic to the other hosts. */
-import { type Family, parseAddress } from "../format/address.ts";
+import { type Family, parseAddress } from "#subnet-store";
 import {
   isOverlayDevice,
   type Kernel,

@@ -3,7 +3,7 @@ import { errorText } from "#base";
 import type { Ports } from "../agent/ports.ts";
 import { type Problems, summarize } from "../agent/problems.ts";
 import type { Registry } from "../agent/registry.ts";
-import { type Lease, listSubnets } from "../format/lease.ts";
+import { type Lease, listSubnets } from "#subnet-store";
 import { containerMtu, type Local, probeAddress, VXLAN_DEFAULT_PORT } from "../kernel/plan.ts";
 import { Echo, ECHO_BYTES_MIN } from "./echo.ts";
 import { ReportBoard } from "./report-board.ts";

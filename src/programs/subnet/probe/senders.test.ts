@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualTime } from "#fakes";
-import { parseLease } from "../format/lease.ts";
-import { type NetworkConfig, parseNetworkConfig } from "../format/network-config.ts";
+import { type NetworkConfig, parseLease, parseNetworkConfig } from "#subnet-store";
 import { Senders } from "./senders.ts";
 
 const PEER = parseLease({

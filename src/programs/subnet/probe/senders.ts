@@ -1,8 +1,13 @@
 /** Decides whose probes get a reply, and remembers which hosts' probes have arrived. */
 import type { Clock } from "#io";
-import { type Cidr, contains, parseAddress } from "../format/address.ts";
-import { type Lease, listSubnets } from "../format/lease.ts";
-import type { NetworkConfig } from "../format/network-config.ts";
+import {
+  type Cidr,
+  contains,
+  type Lease,
+  listSubnets,
+  type NetworkConfig,
+  parseAddress,
+} from "#subnet-store";
 import { probeAddress } from "../kernel/plan.ts";
 
 /** Longer than a round in which every probe times out. */

@@ -3,7 +3,7 @@
  * other host may be off. So a host that reaches nobody asks, through the store, for a second
  * opinion.
  */
-import { attempt, FormatError, JsonFields } from "../format/json-fields.ts";
+import { attempt, FormatError, JsonFields } from "#subnet-store";
 
 /** "too-large": small packets pass, and those of the containers' MTU do not. */
 export type Outcome = "ok" | "lost" | "too-large";

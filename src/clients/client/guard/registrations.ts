@@ -1,7 +1,8 @@
 /** Reads which guards are registered, and how far the last switchover has come. */
+import { type Op, op } from "../txn.ts";
+import type { CallOptions, ResponseHeader } from "../types.ts";
+import { coversKey } from "./conditions.ts";
 import {
-  coversKey,
-  type GuardClient,
   parseRecord,
   parseRegistration,
   rangesOf,
@@ -9,8 +10,8 @@ import {
   REGISTRY_PREFIX_DEFAULT,
   registryKeys,
   settledMsOf,
-} from "#client/guard";
-import { type CallOptions, type Op, op, type ResponseHeader } from "#client";
+} from "./registry.ts";
+import type { GuardClient } from "./types.ts";
 
 export interface RegisteredGuard {
   /** The guard's lease in hexadecimal. */

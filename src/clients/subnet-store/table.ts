@@ -1,6 +1,6 @@
 /** The keys of one network at one revision, parsed. */
-import { attempt, FormatError, JsonFields, required } from "../format/json-fields.ts";
-import { type Lease, LEASES_PREFIX, parseLease } from "../format/lease.ts";
+import { attempt, FormatError, JsonFields, required } from "./format/json-fields.ts";
+import { type Lease, LEASES_PREFIX, parseLease } from "./format/lease.ts";
 import type { Entry, Listing, StoreEvent } from "./store.ts";
 
 export const CONFIG_KEY = "config";

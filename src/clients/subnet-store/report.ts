@@ -1,8 +1,8 @@
 /** A network as `holdfast subnet list` shows it. Plain data: it is also the JSON output. */
 import type { Client } from "#client";
-import { attempt, FormatError } from "../format/json-fields.ts";
-import { type Lease, subnetsOverlap } from "../format/lease.ts";
-import { parseNetworkConfig, poolSize } from "../format/network-config.ts";
+import { attempt, FormatError } from "./format/json-fields.ts";
+import { type Lease, subnetsOverlap } from "./format/lease.ts";
+import { parseNetworkConfig, poolSize } from "./format/network-config.ts";
 import { DEFAULT_PREFIX, EtcdStore } from "./etcd-store.ts";
 import { CONFIG_KEY, GRACE_KEY, Table } from "./table.ts";
 

@@ -1,5 +1,5 @@
 /** What the subnet logic needs from etcd. All keys are relative to the network's prefix. */
-import type { LeaseRecord } from "../format/lease.ts";
+import type { LeaseRecord } from "./format/lease.ts";
 
 export type Entry = LeaseRecord;
 

@@ -3,7 +3,7 @@
  * level is read in pages of keys without values, skipping the contents of its directories.
  */
 import type { Client, RangeResponse } from "#client";
-import { readableText } from "../pretty/bytes.ts";
+import { readableText } from "./bytes.ts";
 import { quote } from "#base";
 
 /** Keys per page. */

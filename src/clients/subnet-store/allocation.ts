@@ -1,8 +1,8 @@
 /** Picks free subnets. */
-import { blockSize, type Cidr, cidrOf, type Family, overlaps } from "../format/address.ts";
-import { attempt, FormatError } from "../format/json-fields.ts";
-import { parseLeaseKey, type Subnets } from "../format/lease.ts";
-import { isInPool, type NetworkConfig, type Pool, poolSize } from "../format/network-config.ts";
+import { blockSize, type Cidr, cidrOf, type Family, overlaps } from "./format/address.ts";
+import { attempt, FormatError } from "./format/json-fields.ts";
+import { parseLeaseKey, type Subnets } from "./format/lease.ts";
+import { isInPool, type NetworkConfig, type Pool, poolSize } from "./format/network-config.ts";
 import type { Table } from "./table.ts";
 
 /** Everything that the table's keys occupy, including keys whose value is malformed. */
