@@ -1,11 +1,9 @@
 /** Starts, waits for and replaces Linux processes with more control than node:child_process has. */
 import { closeSync } from "node:fs";
 import { constants } from "node:os";
-import { call, systemError } from "./libc.ts";
+import { call, O_CLOEXEC, O_NONBLOCK, systemError } from "./libc.ts";
 
-const O_NONBLOCK = 0o4000;
 const O_ASYNC = 0o20000;
-const O_CLOEXEC = 0o2000000;
 const F_SETFD = 2;
 const F_GETFL = 3;
 const F_SETFL = 4;

@@ -4,6 +4,9 @@ import { constants } from "node:os";
 import type Koffi from "koffi";
 import { IS_LINUX } from "./platform.ts";
 
+export const O_NONBLOCK = 0o4000;
+export const O_CLOEXEC = 0o2000000;
+
 const SIGNATURES = {
   socket: "int socket(int, int, int)",
   sendto: "long sendto(int, const void *, size_t, int, const void *, unsigned int)",

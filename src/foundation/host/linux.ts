@@ -1,11 +1,9 @@
 /** Unix datagram sockets, which Node does not have. Linux only. */
 import { closeSync } from "node:fs";
-import { call } from "./libc.ts";
+import { call, O_CLOEXEC, O_NONBLOCK } from "./libc.ts";
 
 const AF_UNIX = 1;
 const SOCK_DGRAM = 2;
-const O_NONBLOCK = 0o4000;
-const O_CLOEXEC = 0o2000000;
 const SUN_PATH_BYTES = 108;
 
 /** Sends one datagram without blocking. `address` is a path, or "@name" for an abstract socket. */

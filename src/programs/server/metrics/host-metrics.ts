@@ -1,29 +1,9 @@
 /** Metrics of the process and of the transport, and the fields of /debug/vars (HT-06, HT-08). */
+import { Code, codeName } from "#errors";
 import { counter, gauge, type MetricSource } from "#metrics-and-probes";
 import type { MethodStats, ServerStats } from "#grpc";
 import { descriptorLimit, openDescriptors, virtualMemoryBytes } from "#host";
 import type { Rpc } from "#rpc";
-
-/** Names of the gRPC codes as Go's library spells them in labels. */
-const CODE_NAMES = [
-  "OK",
-  "Canceled",
-  "Unknown",
-  "InvalidArgument",
-  "DeadlineExceeded",
-  "NotFound",
-  "AlreadyExists",
-  "PermissionDenied",
-  "ResourceExhausted",
-  "FailedPrecondition",
-  "Aborted",
-  "OutOfRange",
-  "Unimplemented",
-  "Internal",
-  "Unavailable",
-  "DataLoss",
-  "Unauthenticated",
-] as const;
 
 export function hostMetrics(): MetricSource[] {
   const startSeconds = Date.now() / 1000 - process.uptime();
@@ -142,8 +122,8 @@ function perMethod(
 
 /** Exports every code, as etcd does: rate() would miss an error that creates its series. */
 function handledSamples(method: MethodStats) {
-  return CODE_NAMES.map((name, code) => ({
-    labels: { grpc_code: name, ...labelsOf(method) },
+  return Object.values(Code).map((code) => ({
+    labels: { grpc_code: codeName(code), ...labelsOf(method) },
     value: method.handled[code] ?? 0,
   }));
 }
