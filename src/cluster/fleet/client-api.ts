@@ -4,11 +4,11 @@ import { Code } from "#errors";
 import type { MethodTable } from "#grpc";
 import type { HttpHandler, HttpResponse } from "#io";
 import { gauge, type Metric } from "#prometheus";
+import { parseAs } from "#schema";
 import type { Agent } from "./agent.ts";
 import { duplicatesAmong } from "./duplicate-ids.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { type PublicId, publicStatus, withRealId } from "./public-status.ts";
-import { parseAs } from "./shape.ts";
 import { type FleetStatus, stopObjection } from "./status.ts";
 
 export function respond(status: number, type: string, body: string): HttpResponse {

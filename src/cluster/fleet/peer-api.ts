@@ -2,11 +2,11 @@
 import { errorText } from "#base";
 import type { HttpClient, HttpStreamHandler, HttpStreamRequest } from "#io";
 import { readAll } from "#peer";
+import { parseAs } from "#schema";
 import type { Agent } from "./agent.ts";
 import { FLEET_COMMAND, FleetRefusal } from "./plan/commands.ts";
 import { type AgentSettings, type FleetTransport, NotAnAgent } from "./ports.ts";
 import { HOST_REPORT } from "./report.ts";
-import { parseAs } from "./shape.ts";
 import type { FleetStatus } from "./status.ts";
 
 /** The caller's peer URL. A browser cannot send this header to another origin. */

@@ -2,85 +2,68 @@
  * The fleet record: what the operator asked for and what the leader has decided. It is replicated
  * through the Raft log as a whole, so the next leader continues where the last one stopped.
  */
-import { count, hexId, list, object, oneOf, optional, parseAs, text } from "./shape.ts";
+import { array, count, hexId, type Infer, object, oneOf, parseAs, string } from "#schema";
 
 const EVENTS_MAX = 20;
 const PREDECESSORS_MAX = 16;
 
-export interface ClusterRef {
-  readonly id: string;
-  readonly incarnation?: string | undefined;
-}
+export type ClusterRef = Infer<typeof CLUSTER_REF>;
+export const CLUSTER_REF = object({
+  id: hexId,
+  incarnation: string.optional(),
+});
 
 /** Which host a member runs on. It is still known when the host is down. */
-export interface Placement {
-  readonly memberId: string;
-  readonly host: string;
-  readonly name: string;
-  readonly zone: string;
-}
+export type Placement = Infer<typeof PLACEMENT>;
+const PLACEMENT = object({
+  memberId: hexId,
+  host: string,
+  name: string,
+  zone: string,
+});
 
 /** One run of a host's agent. It has restarted when it reports another `boot`. */
-export interface HostRun {
-  readonly host: string;
-  readonly name: string;
-  readonly boot: string;
+export type HostRun = Infer<typeof HOST_RUN>;
+const HOST_RUN = object({
+  host: string,
+  name: string,
+  boot: string,
   /** Set if another host has the same id. */
-  readonly peerUrl?: string | undefined;
-}
+  peerUrl: string.optional(),
+});
 
-export interface Restart {
-  readonly state: "running" | "done" | "stopped";
-  readonly pending: readonly HostRun[];
-  readonly current?: HostRun | undefined;
-  readonly reason?: string | undefined;
-}
+export type Restart = Infer<typeof RESTART>;
+const RESTART = object({
+  state: oneOf("running", "done", "stopped"),
+  pending: array(HOST_RUN),
+  current: HOST_RUN.optional(),
+  reason: string.optional(),
+});
 
-export interface FleetEvent {
-  readonly at: string;
-  readonly text: string;
-}
+export type FleetEvent = Infer<typeof FLEET_EVENT>;
+const FLEET_EVENT = object({
+  at: string,
+  text: string,
+});
 
-export interface FleetRecord {
+export type FleetRecord = Infer<typeof FLEET_RECORD>;
+export const FLEET_RECORD = object({
   /** Grows with every change. A leader that finds a higher one on another member takes that. */
-  readonly revision: number;
-  readonly incarnation: string;
-  /** The number of voters wanted; 0 until the first leader has set it. */
-  readonly size: number;
-  readonly placements: readonly Placement[];
-  /** Ids of hosts that get no member. */
-  readonly drained: readonly string[];
-  /** The host that may start the newest learner, if it still holds this ticket. */
-  readonly invited?: { readonly host: string; readonly ticket: string } | undefined;
-  /** The host whose learner failed last. Other standbys are tried first. */
-  readonly failedHost?: string | undefined;
-  readonly restart?: Restart | undefined;
-  /** The clusters that `holdfast disaster` replaced with this one. Their hosts join it. */
-  readonly predecessors: readonly ClusterRef[];
-  readonly events: readonly FleetEvent[];
-}
-
-export const CLUSTER_REF = object<ClusterRef>({ id: hexId, incarnation: optional(text) });
-const HOST_RUN = object<HostRun>({ host: text, name: text, boot: text, peerUrl: optional(text) });
-
-export const FLEET_RECORD = object<FleetRecord>({
   revision: count,
-  incarnation: text,
+  incarnation: string,
+  /** The number of voters wanted; 0 until the first leader has set it. */
   size: count,
-  placements: list(object<Placement>({ memberId: hexId, host: text, name: text, zone: text })),
-  drained: list(text),
-  invited: optional(object<{ host: string; ticket: string }>({ host: text, ticket: text })),
-  failedHost: optional(text),
-  restart: optional(
-    object<Restart>({
-      state: oneOf("running", "done", "stopped"),
-      pending: list(HOST_RUN),
-      current: optional(HOST_RUN),
-      reason: optional(text),
-    }),
-  ),
-  predecessors: list(CLUSTER_REF),
-  events: list(object<FleetEvent>({ at: text, text })),
+  placements: array(PLACEMENT),
+  /** Ids of hosts that get no member. */
+  drained: array(string),
+  /** The host that may start the newest learner, if it still holds this ticket. */
+  invited: object({ host: string, ticket: string }).optional(),
+  /** The host whose learner failed last. Other standbys are tried first. */
+  failedHost: string.optional(),
+  restart: RESTART.optional(),
+  /** The clusters that `holdfast disaster` replaced with this one. Their hosts join it. */
+  predecessors: array(CLUSTER_REF),
+  events: array(FLEET_EVENT),
 });
 
 export function isRunOn(

@@ -1,130 +1,87 @@
 /** What an agent tells other agents about its host. All decisions are made from these reports. */
-import { CLUSTER_REF, type ClusterRef, FLEET_RECORD, type FleetRecord } from "./record.ts";
-import { count, flag, hexId, list, object, oneOf, optional, text } from "./shape.ts";
+import { array, boolean, count, hexId, type Infer, object, oneOf, string } from "#schema";
+import { CLUSTER_REF, FLEET_RECORD } from "./record.ts";
 
-export interface MemberRow {
-  readonly id: string;
-  /** Empty until the member has started. */
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly clientUrls: readonly string[];
-  readonly isLearner: boolean;
-}
-
-export interface MemberReport {
-  readonly id: string;
-  /** Undefined if it knows none. */
-  readonly leader?: string | undefined;
-  readonly term: number;
-  readonly applied: number;
-  readonly lastTerm: number;
-  readonly lastIndex: number;
-  readonly revision: number;
-  /** Undefined until the cluster has decided it, and up to 0.2.0. */
-  readonly clusterVersion?: string | undefined;
-  /** It answers clients, and is not quarantined. */
-  readonly isServing: boolean;
-  readonly members: readonly MemberRow[];
-  /** The ids, of those that other hosts report as theirs, that the cluster has removed. */
-  readonly removed: readonly string[];
-  /** Undefined until the cluster has an incarnation. */
-  readonly record?: FleetRecord | undefined;
-}
-
-/** The member whose data a host has. */
-export interface StoredMember {
-  readonly memberId: string;
-  /** Its URLs in the member list of that data. */
-  readonly peerUrls: readonly string[];
-}
-
-export interface HostReport {
-  readonly id: string;
-  readonly name: string;
-  readonly zone: string;
-  readonly version: string;
-  readonly peerUrls: readonly string[];
-  /** Where earlier runs with this data directory were. It tells a moved host from a clone. */
-  readonly formerUrls?: readonly string[] | undefined;
-  /** Random for each run of the agent. */
-  readonly boot: string;
-  /**
-   * Random, and good for one bootstrap or one join. It is never stored, so a host that has lost its
-   * data cannot start under its former member id.
-   */
-  readonly ticket: string;
-  /** The cluster that it belongs to, as a member or as a standby. */
-  readonly cluster?: ClusterRef | undefined;
-  readonly hasData: boolean;
-  /** Only while its member is not running. */
-  readonly stored?: StoredMember | undefined;
-  /** Undefined unless its member is running. */
-  readonly member?: MemberReport | undefined;
-  /** 0 if it takes no part in a bootstrap. */
-  readonly bootstrapExpect: number;
-  /** The ticket of the host that it has agreed to let bootstrap. */
-  readonly pledge?: string | undefined;
-  /** "restorable": --initial-restore-from has some. "found": only --backup-location has. */
-  readonly backups: "none" | "found" | "restorable";
-  /** A peer URL of each host that it reaches. */
-  readonly neighbors: readonly string[];
-  /** Peer URLs at which it found a member without an agent. */
-  readonly servers: readonly string[];
-  /** Before it has a cluster: the hosts of its --join that do not respond. Absent up to 0.2.0. */
-  readonly silent?: readonly string[] | undefined;
-  /** Before it has a cluster: entries of its --join with an unknown number of hosts. */
-  readonly unresolved?: readonly string[] | undefined;
-  /** Directories with data that it has moved aside. */
-  readonly setAside: readonly string[];
-  /** What it is waiting for, if it is neither a member nor a standby. */
-  readonly note?: string | undefined;
-}
-
-const MEMBER_ROW = object<MemberRow>({
+export type MemberRow = Infer<typeof MEMBER_ROW>;
+const MEMBER_ROW = object({
   id: hexId,
-  name: text,
-  peerUrls: list(text),
-  clientUrls: list(text),
-  isLearner: flag,
+  /** Empty until the member has started. */
+  name: string,
+  peerUrls: array(string),
+  clientUrls: array(string),
+  isLearner: boolean,
 });
 
-const MEMBER_REPORT = object<MemberReport>({
+export type MemberReport = Infer<typeof MEMBER_REPORT>;
+const MEMBER_REPORT = object({
   id: hexId,
-  leader: optional(hexId),
+  /** Undefined if it knows none. */
+  leader: hexId.optional(),
   term: count,
   applied: count,
   lastTerm: count,
   lastIndex: count,
   revision: count,
-  clusterVersion: optional(text),
-  isServing: flag,
-  members: list(MEMBER_ROW),
-  removed: list(hexId),
-  record: optional(FLEET_RECORD),
+  /** Undefined until the cluster has decided it, and up to 0.2.0. */
+  clusterVersion: string.optional(),
+  /** It answers clients, and is not quarantined. */
+  isServing: boolean,
+  members: array(MEMBER_ROW),
+  /** The ids, of those that other hosts report as theirs, that the cluster has removed. */
+  removed: array(hexId),
+  /** Undefined until the cluster has an incarnation. */
+  record: FLEET_RECORD.optional(),
 });
 
-export const HOST_REPORT = object<HostReport>({
-  id: text,
-  name: text,
-  zone: text,
-  version: text,
-  peerUrls: (value): value is readonly string[] => list(text)(value) && value.length > 0,
-  formerUrls: optional(list(text)),
-  boot: text,
-  ticket: text,
-  cluster: optional(CLUSTER_REF),
-  hasData: flag,
-  stored: optional(object<StoredMember>({ memberId: hexId, peerUrls: list(text) })),
-  member: optional(MEMBER_REPORT),
+/** The member whose data a host has. */
+export type StoredMember = Infer<typeof STORED_MEMBER>;
+const STORED_MEMBER = object({
+  memberId: hexId,
+  /** Its URLs in the member list of that data. */
+  peerUrls: array(string),
+});
+
+export type HostReport = Infer<typeof HOST_REPORT>;
+export const HOST_REPORT = object({
+  id: string,
+  name: string,
+  zone: string,
+  version: string,
+  peerUrls: array(string).assert((urls) => urls.length > 0),
+  /** Where earlier runs with this data directory were. It tells a moved host from a clone. */
+  formerUrls: array(string).optional(),
+  /** Random for each run of the agent. */
+  boot: string,
+  /**
+   * Random, and good for one bootstrap or one join. It is never stored, so a host that has lost its
+   * data cannot start under its former member id.
+   */
+  ticket: string,
+  /** The cluster that it belongs to, as a member or as a standby. */
+  cluster: CLUSTER_REF.optional(),
+  hasData: boolean,
+  /** Only while its member is not running. */
+  stored: STORED_MEMBER.optional(),
+  /** Undefined unless its member is running. */
+  member: MEMBER_REPORT.optional(),
+  /** 0 if it takes no part in a bootstrap. */
   bootstrapExpect: count,
-  pledge: optional(text),
+  /** The ticket of the host that it has agreed to let bootstrap. */
+  pledge: string.optional(),
+  /** "restorable": --initial-restore-from has some. "found": only --backup-location has. */
   backups: oneOf("none", "found", "restorable"),
-  neighbors: list(text),
-  servers: list(text),
-  silent: optional(list(text)),
-  unresolved: optional(list(text)),
-  setAside: list(text),
-  note: optional(text),
+  /** A peer URL of each host that it reaches. */
+  neighbors: array(string),
+  /** Peer URLs at which it found a member without an agent. */
+  servers: array(string),
+  /** Before it has a cluster: the hosts of its --join that do not respond. Absent up to 0.2.0. */
+  silent: array(string).optional(),
+  /** Before it has a cluster: entries of its --join with an unknown number of hosts. */
+  unresolved: array(string).optional(),
+  /** Directories with data that it has moved aside. */
+  setAside: array(string),
+  /** What it is waiting for, if it is neither a member nor a standby. */
+  note: string.optional(),
 });
 
 export function isLeader({ member }: HostReport): boolean {

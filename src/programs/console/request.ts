@@ -1,5 +1,6 @@
 /** Validates the fields of a request, and turns errors into what the browser shows. */
 import { ClientError, isRefusal } from "#client";
+import { array, boolean, count, matches, type Schema, string } from "#schema";
 import type { Failure } from "./api.ts";
 
 const STATUS_OF: Readonly<Record<Failure["kind"], number>> = {
@@ -51,6 +52,8 @@ export function isDenied(error: unknown): boolean {
   return error instanceof ClientError && error.message.includes("permission denied");
 }
 
+const KEY = string.assert((key) => !/[^\0-\xff]/.test(key));
+
 export class Fields {
   readonly #fields: Readonly<Record<string, unknown>>;
 
@@ -63,41 +66,30 @@ export class Fields {
   }
 
   text(name: string): string {
-    const value = this.#fields[name];
-    if (typeof value !== "string") throw invalid(name, "a string");
-    return value;
+    return this.#read(name, string, "a string");
   }
 
   count(name: string): number {
-    const value = this.#fields[name];
-    if (Number.isSafeInteger(value) && (value as number) >= 0) return value as number;
-    throw invalid(name, "a whole number, 0 or more");
+    return this.#read(name, count, "a whole number, 0 or more");
   }
 
   flag(name: string): boolean {
-    const value = this.#fields[name];
-    if (typeof value !== "boolean") throw invalid(name, "true or false");
-    return value;
+    return this.#read(name, boolean, "true or false");
   }
 
   key(name: string): Buffer {
-    return bytesOf(name, this.#fields[name]);
+    return Buffer.from(this.#read(name, KEY, "a byte string"), "latin1");
   }
 
   keys(name: string, lengthMax: number): Buffer[] {
-    const value = this.#fields[name];
-    if (!Array.isArray(value) || value.length > lengthMax) {
-      throw invalid(name, `a list of at most ${lengthMax} keys`);
-    }
-    return value.map((one) => bytesOf(name, one));
+    const list = array(KEY).assert((keys) => keys.length <= lengthMax);
+    const keys = this.#read(name, list, `a list of at most ${lengthMax} keys`);
+    return keys.map((key) => Buffer.from(key, "latin1"));
   }
-}
 
-function bytesOf(name: string, value: unknown): Buffer {
-  if (typeof value !== "string" || /[^\0-\xff]/.test(value)) throw invalid(name, "a byte string");
-  return Buffer.from(value, "latin1");
-}
-
-function invalid(name: string, wanted: string): Refusal {
-  return new Refusal("invalid", `"${name}" must be ${wanted}.`);
+  #read<T>(name: string, schema: Schema<T>, wanted: string): T {
+    const value = this.#fields[name];
+    if (matches(schema, value)) return value;
+    throw new Refusal("invalid", `"${name}" must be ${wanted}.`);
+  }
 }

@@ -10,16 +10,18 @@
  * do not respond are enough to have created a cluster by themselves.
  */
 import { quorumSize } from "#base";
+import { type Infer, object, string } from "#schema";
 import { duplicatesAmong, duplicateText } from "../duplicate-ids.ts";
 import { compareText, type HostReport, namesOf } from "../report.ts";
 
-export interface Pledge {
-  readonly host: string;
-  readonly name: string;
-  readonly ticket: string;
+export type Pledge = Infer<typeof PLEDGE>;
+export const PLEDGE = object({
+  host: string,
+  name: string,
+  ticket: string,
   /** The candidate's first peer URL. Absent up to 0.2.0. */
-  readonly peerUrl?: string | undefined;
-}
+  peerUrl: string.optional(),
+});
 
 export type BootstrapDecision =
   | { readonly kind: "bootstrap" }

@@ -20,30 +20,21 @@ import {
   writeWhole,
 } from "#datadir";
 import type { Disk } from "#io";
-import { CLUSTER_REF, type ClusterRef } from "../record.ts";
+import { array, boolean, type Infer, object, parseAs, string } from "#schema";
+import { CLUSTER_REF } from "../record.ts";
 import type { StoredMember } from "../report.ts";
-import { flag, list, object, optional, parseAs, text } from "../shape.ts";
-import type { Pledge } from "./bootstrap.ts";
+import { PLEDGE } from "./bootstrap.ts";
 
-export interface HostState {
-  readonly cluster?: ClusterRef | undefined;
-  readonly pledge?: Pledge | undefined;
+export type HostState = Infer<typeof HOST_STATE>;
+const HOST_STATE = object({
+  cluster: CLUSTER_REF.optional(),
+  pledge: PLEDGE.optional(),
   /** Of other hosts. */
-  readonly peerUrls: readonly string[];
+  peerUrls: array(string),
   /** This host's first peer URL in recent runs, the newest last. */
-  readonly ownUrls?: readonly string[] | undefined;
+  ownUrls: array(string).optional(),
   /** Absent up to 0.2.0, where the machine ID was the default host id. */
-  readonly usesMachineId?: boolean | undefined;
-}
-
-const HOST_STATE = object<HostState>({
-  cluster: optional(CLUSTER_REF),
-  pledge: optional(
-    object<Pledge>({ host: text, name: text, ticket: text, peerUrl: optional(text) }),
-  ),
-  peerUrls: list(text),
-  ownUrls: optional(list(text)),
-  usesMachineId: optional(flag),
+  usesMachineId: boolean.optional(),
 });
 
 const ASIDE = ".quarantine-";

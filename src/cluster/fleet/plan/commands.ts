@@ -1,30 +1,19 @@
 /** What the operator's commands change in the fleet record. The planner does the rest. Pure. */
+import { boolean, count, type Infer, literal, object, string, union } from "#schema";
 import { duplicateText } from "../duplicate-ids.ts";
-import { count, flag, object, oneOf, type Shape, text } from "../shape.ts";
 import { type Step, step } from "./step.ts";
 import { type FleetView, hostsWithId, votersOf } from "./view.ts";
 
 /** Every write waits for a majority, so more voters only slow the cluster down. */
 export const SIZE_MAX = 9;
 
-export type FleetCommand =
-  | { readonly kind: "resize"; readonly size: number }
-  /** `host` is a name or a host id. */
-  | { readonly kind: "drain"; readonly host: string; readonly undo: boolean }
-  | { readonly kind: "restart"; readonly cancel: boolean };
-
-const SHAPES = [
-  object<{ kind: "resize"; size: number }>({ kind: oneOf("resize"), size: count }),
-  object<{ kind: "drain"; host: string; undo: boolean }>({
-    kind: oneOf("drain"),
-    host: text,
-    undo: flag,
-  }),
-  object<{ kind: "restart"; cancel: boolean }>({ kind: oneOf("restart"), cancel: flag }),
-];
-
-export const FLEET_COMMAND: Shape<FleetCommand> = (value): value is FleetCommand =>
-  SHAPES.some((shape) => shape(value));
+export type FleetCommand = Infer<typeof FLEET_COMMAND>;
+export const FLEET_COMMAND = union(
+  object({ kind: literal("resize"), size: count }),
+  // `host` is a name or a host id.
+  object({ kind: literal("drain"), host: string, undo: boolean }),
+  object({ kind: literal("restart"), cancel: boolean }),
+);
 
 /** The request is wrong or not allowed now. Repeating it does not help. */
 export class FleetRefusal extends Error {

@@ -5,7 +5,7 @@ import type { Context } from "../context.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";
 import { Notes, notesPath, STATE_FLAG } from "../operate/notes.ts";
 import { memberChangesOf, Replacement } from "../operate/replace.ts";
-import { isReplaceNotes } from "../operate/replace-plan.ts";
+import { REPLACE_NOTES } from "../operate/replace-plan.ts";
 import { handsOf, operatorOf, reachAll } from "../operate/steps.ts";
 import { peerUrlList } from "../peer-url-list.ts";
 
@@ -71,7 +71,7 @@ async function optionsOf(context: Context, args: readonly string[], flags: Flags
     name: flags.text("name"),
     isVoter: flags.on("voter"),
     exec: flags.text("exec"),
-    notes: new Notes(notesPath(io, flags, file), isReplaceNotes),
+    notes: new Notes(notesPath(io, flags, file), REPLACE_NOTES),
   };
 }
 

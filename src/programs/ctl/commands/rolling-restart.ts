@@ -4,7 +4,7 @@ import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { PLACEHOLDERS } from "../operate/host-command.ts";
 import { Notes, notesPath, STATE_FLAG } from "../operate/notes.ts";
-import { isRollingNotes } from "../operate/rolling-plan.ts";
+import { ROLLING_NOTES } from "../operate/rolling-plan.ts";
 import { RollingRestart } from "../operate/rolling-restart.ts";
 import { handsOf, operatorOf, reachAll } from "../operate/steps.ts";
 
@@ -72,6 +72,6 @@ async function optionsOf(context: Context, flags: Flags) {
     timeoutMs: flags.durationMs("timeout"),
     exec: flags.text("exec"),
     expectVersion: flags.text("expect-version"),
-    notes: new Notes(notesPath(io, flags, name), isRollingNotes),
+    notes: new Notes(notesPath(io, flags, name), ROLLING_NOTES),
   };
 }

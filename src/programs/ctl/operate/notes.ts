@@ -6,6 +6,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { CliError, type CliIo, Exit, type Flags, type FlagSpec } from "#cli";
+import { matches, type Schema } from "#schema";
 
 export const STATE_FLAG: FlagSpec = {
   name: "state-file",
@@ -17,11 +18,11 @@ export const STATE_FLAG: FlagSpec = {
 /** `T` is plain JSON. */
 export class Notes<T> {
   readonly path: string;
-  readonly #isValid: (value: unknown) => value is T;
+  readonly #schema: Schema<T>;
 
-  constructor(path: string, isValid: (value: unknown) => value is T) {
+  constructor(path: string, schema: Schema<T>) {
     this.path = path;
-    this.#isValid = isValid;
+    this.#schema = schema;
   }
 
   /** Returns undefined if the file does not exist. Throws CliError if it cannot be read. */
@@ -33,7 +34,7 @@ export class Notes<T> {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
       throw this.#failed("cannot be read", error as Error);
     }
-    if (this.#isValid(value)) return value;
+    if (matches(this.#schema, value)) return value;
     throw this.#failed("is not a valid state file", new Error("delete it to start over"));
   }
 

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Client, ClusterMember, MemberAlarm } from "#client";
+import { array } from "#schema";
 import { memberReplace } from "../commands/member-replace.ts";
 import { rollingRestart } from "../commands/rolling-restart.ts";
 import { type Asker, listByMajority } from "#health-report";
@@ -11,8 +12,8 @@ import type { CliIo } from "#cli";
 import { hostCommand, hostOf } from "./host-command.ts";
 import { Notes } from "./notes.ts";
 import { Replacement } from "./replace.ts";
-import { isReplaceNotes, type ReplaceNotes } from "./replace-plan.ts";
-import { isRollingNotes, NOTES_MS_MAX, type RollingNotes } from "./rolling-plan.ts";
+import { REPLACE_NOTES, type ReplaceNotes } from "./replace-plan.ts";
+import { ROLLING_NOTES, NOTES_MS_MAX, type RollingNotes } from "./rolling-plan.ts";
 import { RollingRestart } from "./rolling-restart.ts";
 import type { Hands } from "./steps.ts";
 
@@ -152,7 +153,7 @@ function memberOf({ id, name, isLearner }: FakeMember): ClusterMember {
 }
 
 function rolling(world: World, path: string, more: { expectVersion?: string } = {}) {
-  const notes = new Notes<RollingNotes>(path, isRollingNotes);
+  const notes = new Notes<RollingNotes>(path, ROLLING_NOTES);
   const { io, asker, hands } = world;
   const exec = "restart %n on %h";
   return new RollingRestart({
@@ -286,7 +287,7 @@ test("RollingRestart: reports a stale state file, and restarts all members", asy
   for (const member of world.members) member.startSeconds += 500;
   world.member(2).applied = world.committed;
   world.did.length = 0;
-  const notes = new Notes<RollingNotes>(path, isRollingNotes);
+  const notes = new Notes<RollingNotes>(path, ROLLING_NOTES);
   notes.write({ ...(notes.read() as RollingNotes), writtenMs: Date.now() - 2 * NOTES_MS_MAX });
   await rolling(world, path).run();
   assert.match(
@@ -299,11 +300,11 @@ test("RollingRestart: reports a stale state file, and restarts all members", asy
 test("RollingRestart: rejects a state file that is invalid or from another command", async () => {
   const world = new World(3);
   const path = newPath();
-  const notes = new Notes<RollingNotes>(path, isRollingNotes);
+  const notes = new Notes<RollingNotes>(path, ROLLING_NOTES);
   const writtenMs = Date.now();
   notes.write({ cluster: "9", exec: "something else", writtenMs, startSeconds: {} });
   await assert.rejects(rolling(world, path).run(), /another unfinished rolling restart/);
-  new Notes<object>(path, (_): _ is object => true).write([]);
+  new Notes(path, array()).write([]);
   await assert.rejects(
     rolling(world, path).run(),
     /is not a valid state file: delete it to start over/,
@@ -314,7 +315,7 @@ function replacing(world: World, path: string, more: { exec?: string; oldId?: bi
   const { io, asker, hands } = world;
   return new Replacement({
     ...{ io, asker, hands, timeoutMs: 1_000, oldId: 3n, peerUrls: [], name: "", isVoter: false },
-    ...{ exec: "start %n of %c", notes: new Notes<ReplaceNotes>(path, isReplaceNotes) },
+    ...{ exec: "start %n of %c", notes: new Notes<ReplaceNotes>(path, REPLACE_NOTES) },
     changes: {
       remove: async (id) =>
         world.step("remove", () => {

@@ -2,26 +2,17 @@
 import { quorumSize } from "#base";
 import type { ClusterMember } from "#client";
 import { CliError } from "#cli";
+import { array, boolean, type Infer, object, string } from "#schema";
 import { type ClusterView, isServing, type MemberView, votersOf } from "./view.ts";
 
 /** What the cluster no longer reports once the old member is removed. */
-export interface ReplaceNotes {
-  readonly name: string;
-  readonly peerUrls: readonly string[];
+export type ReplaceNotes = Infer<typeof REPLACE_NOTES>;
+export const REPLACE_NOTES = object({
+  name: string,
+  peerUrls: array(string).assert((urls) => urls.length > 0),
   /** The old member was a learner, so its replacement is not promoted. */
-  readonly isLearner: boolean;
-}
-
-export function isReplaceNotes(value: unknown): value is ReplaceNotes {
-  const notes = value as Partial<ReplaceNotes> | null;
-  return (
-    typeof notes?.name === "string" &&
-    Array.isArray(notes.peerUrls) &&
-    notes.peerUrls.length > 0 &&
-    notes.peerUrls.every((url) => typeof url === "string") &&
-    typeof notes.isLearner === "boolean"
-  );
-}
+  isLearner: boolean,
+});
 
 export type ReplaceStep =
   | { readonly is: "remove"; readonly old: MemberView }

@@ -7,30 +7,20 @@
  */
 import { quorumSize } from "#base";
 import { CliError } from "#cli";
+import { type Infer, number, object, record, string } from "#schema";
 import { type ClusterView, isServing, lagOf, type MemberView, votersOf } from "./view.ts";
 
-export interface RollingNotes {
-  readonly cluster: string;
-  readonly exec: string;
+export type RollingNotes = Infer<typeof ROLLING_NOTES>;
+export const ROLLING_NOTES = object({
+  cluster: string,
+  exec: string,
   /** When the file was written, by this host's wall clock. */
-  readonly writtenMs: number;
+  writtenMs: number,
   /** Each member's process start time before its restart, by member ID. */
-  readonly startSeconds: Readonly<Record<string, number>>;
+  startSeconds: record(number),
   /** The ID of the member being restarted, until it is back. */
-  readonly current?: string;
-}
-
-export function isRollingNotes(value: unknown): value is RollingNotes {
-  const notes = value as Partial<RollingNotes> | null;
-  return (
-    typeof notes?.cluster === "string" &&
-    typeof notes.exec === "string" &&
-    typeof notes.writtenMs === "number" &&
-    typeof notes.startSeconds === "object" &&
-    notes.startSeconds !== null &&
-    Object.values(notes.startSeconds).every((start) => typeof start === "number")
-  );
-}
+  current: string.optional(),
+});
 
 /**
  * An older state file is ignored: the operator may have finished that restart by hand and now want

@@ -1,0 +1,12 @@
+export { array, literal, object, record, type Type as Schema, union } from "@badrap/valita";
+export {
+  boolean,
+  count,
+  hexId,
+  type Infer,
+  matches,
+  number,
+  oneOf,
+  parseAs,
+  string,
+} from "./schema.ts";
