@@ -13,7 +13,7 @@ import { rollup } from "rollup";
 const ENTRIES = [
   "main.js",
   "storage/backend/lmdb-writer.js",
-  "storage/backend/lmdb-image-thread.js",
+  "storage/backend/lmdb-snapshot-thread.js",
   "cluster/backup/reader-thread.js",
 ];
 

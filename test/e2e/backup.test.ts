@@ -31,8 +31,8 @@ const LIFE_WRITES = 1_000;
 /** Timeout for a start and two snapshots on a busy machine. */
 const LIFE_MS_MAX = 60_000;
 /** Roughly how long a snapshot of a small store takes. */
-const IMAGE_MS = 600;
-const IMAGE_PART = "/image.part";
+const SNAPSHOT_MS = 600;
+const SNAPSHOT_PART = "/image.part";
 const prng = new Prng(Number(process.env["SEED"] ?? "1"));
 
 interface Hash {
@@ -166,7 +166,7 @@ describe("backups", () => {
     const lowest = Number((await client.must(METHODS.put, put)).header?.revision);
     client.close();
     const loaded = load(address);
-    await poll("images under load", () => revisionsOf(location, "etcd").length >= 4);
+    await poll("snapshots under load", () => revisionsOf(location, "etcd").length >= 4);
     await poll("a thousand writes", () => loaded.count > 500, 30_000);
     const { revision: newest } = await loaded.stop();
     await poll("the log is archived by all", () => {
@@ -201,10 +201,11 @@ describe("backups", () => {
     for (let life = 0; life < KILLS; life += 1) {
       const loaded = load(server.address, life * 1_000, LIFE_WRITES);
       // A snapshot follows soon after the start, whatever the previous process left behind.
-      await poll("an image", () => backedUp(server) > 0, LIFE_MS_MAX);
-      const isWriting = (): boolean => filesIn(location).some((path) => path.endsWith(IMAGE_PART));
-      await poll("the next image is begun", isWriting, LIFE_MS_MAX);
-      await delay(prng.below(IMAGE_MS));
+      await poll("a snapshot", () => backedUp(server) > 0, LIFE_MS_MAX);
+      const isWriting = (): boolean =>
+        filesIn(location).some((path) => path.endsWith(SNAPSHOT_PART));
+      await poll("the next snapshot is begun", isWriting, LIFE_MS_MAX);
+      await delay(prng.below(SNAPSHOT_MS));
       await server.kill();
       await loaded.stop();
       if (isWriting()) kills += 1;
@@ -224,8 +225,8 @@ describe("backups", () => {
       );
       if (wasWriting) await server.says(/removed an incomplete backup.*image\.part/);
     }
-    t.diagnostic(`killed while an image was written: ${kills} of ${KILLS}`);
-    if (IS_LONG) assert.ok(kills > 0, "no image was under way");
+    t.diagnostic(`killed while a snapshot was written: ${kills} of ${KILLS}`);
+    if (IS_LONG) assert.ok(kills > 0, "no snapshot was under way");
     const loaded = load(server.address, 90_000);
     await poll("writes", () => loaded.count > 50);
     const { revision } = await loaded.stop();
@@ -247,7 +248,7 @@ describe("backups", () => {
     atExit(unmount);
     disposals.push(unmount);
     const server = await begin("holdfast", { flags: flags(location, "300ms", "100ms") });
-    await poll("an image", () => revisionsOf(location, "etcd").length > 0);
+    await poll("a snapshot", () => revisionsOf(location, "etcd").length > 0);
     writeFileSync(join(location, "filler"), "");
     spawnSync("dd", ["if=/dev/zero", `of=${join(location, "filler")}`, "bs=64k"]);
     const loaded = load(server.address);
@@ -282,7 +283,7 @@ describe("backups", () => {
     disposals.push(() => disk.remove());
     const location = join(disk.path, "backups");
     const server = await begin("holdfast", { flags: flags(location, "100ms", "100ms") });
-    await poll("an image", () => revisionsOf(location, "etcd").length > 0);
+    await poll("a snapshot", () => revisionsOf(location, "etcd").length > 0);
     const loaded = load(server.address);
     const before = loaded.count;
     await disk.stall(1, 2_500, 0);
@@ -296,7 +297,7 @@ describe("backups", () => {
     const location = join(root, "life");
     const server = await begin("holdfast", { flags: flags(location) });
     const loaded = load(server.address);
-    await poll("an image and the log", () => {
+    await poll("a snapshot and the log", () => {
       return revisionsOf(location, "etcd").length > 0 && revisionsOf(location, "log").length > 0;
     });
     await poll("writes", () => loaded.count > 200);
@@ -346,22 +347,22 @@ describe("backups", () => {
   });
 
   test("backups: etcdctl accepts a backup snapshot like any other (UT-02, UT-03)", async () => {
-    const image = filesIn(join(root, "life")).find((path) => path.endsWith(".db"));
-    assert.ok(image !== undefined);
+    const snapshot = filesIn(join(root, "life")).find((path) => path.endsWith(".db"));
+    assert.ok(snapshot !== undefined);
     const env = { ETCDCTL_API: "3" };
-    const status = await run("etcdctl", ["snapshot", "status", image, "-w", "json"], { env });
-    const ours = JSON.parse((await utl("snapshot", "status", image, "-w", "json")).stdout);
+    const status = await run("etcdctl", ["snapshot", "status", snapshot, "-w", "json"], { env });
+    const ours = JSON.parse((await utl("snapshot", "status", snapshot, "-w", "json")).stdout);
     const theirs = JSON.parse(status.stdout);
     for (const name of ["hash", "revision", "totalSize"]) {
       assert.equal(ours[name], theirs[name], name);
     }
     const directory = join(root, "theirs");
-    const restore = ["snapshot", "restore", image, "--data-dir", directory];
+    const restore = ["snapshot", "restore", snapshot, "--data-dir", directory];
     assert.equal((await run("etcdctl", restore, { env })).code, 0);
     const db = join(directory, "member", "snap", "db");
     assert.equal(readFileSync(db).length > 0, true);
     const hash = async (path: string): Promise<Hash> =>
       JSON.parse((await utl("hashkv", path, "-w", "json")).stdout) as Hash;
-    assert.deepEqual(await hash(db), await hash(image));
+    assert.deepEqual(await hash(db), await hash(snapshot));
   });
 });

@@ -10,7 +10,7 @@ import type {
   PeerNetwork,
   Receipt,
   SnapshotArrival,
-  SnapshotImage,
+  SnapshotSource,
 } from "#io";
 import { emptyRaftMessage, type Message, MessageType } from "#wire";
 import { ManualTime } from "./manual-time.ts";
@@ -161,7 +161,7 @@ function heartbeat(commit: number): Message {
   return { ...emptyRaftMessage(), type: MessageType.HEARTBEAT, from: 1n, to: 2n, term: 1, commit };
 }
 
-function imageOf(bytes: Buffer): SnapshotImage & { isClosed: boolean } {
+function snapshotOf(bytes: Buffer): SnapshotSource & { isClosed: boolean } {
   return {
     isClosed: false,
     sizeBytes: bytes.length,
@@ -295,20 +295,20 @@ function within<T>(fixture: Fixture, promise: Promise<T>): Promise<T> {
 test("SimulatedNetwork: an interrupted snapshot transfer resumes at its offset", async () => {
   const fixture = new Fixture();
   const bytes = new Prng(3).bytes(100_000);
-  const image = imageOf(bytes);
+  const source = snapshotOf(bytes);
   fixture.network.breakNextSnapshot(50_000);
-  fixture.station(1).network.sendSnapshot(snapshotMessage(), image);
+  fixture.station(1).network.sendSnapshot(snapshotMessage(), source);
   await fixture.pass(200);
   assert.deepEqual(fixture.station(1).notes, ["snapshot 2 done"]);
   const [snapshot] = fixture.station(2).snapshots;
   assert.ok(snapshot !== undefined && snapshot.offset > 0 && snapshot.isIntact);
   assert.ok(snapshot.bytes.equals(bytes));
-  assert.ok(image.isClosed);
+  assert.ok(source.isClosed);
 });
 
 test("SimulatedNetwork: the sender is notified if the receiver dies during a snapshot transfer", async () => {
   const fixture = new Fixture();
-  fixture.station(1).network.sendSnapshot(snapshotMessage(), imageOf(Buffer.alloc(200_000)));
+  fixture.station(1).network.sendSnapshot(snapshotMessage(), snapshotOf(Buffer.alloc(200_000)));
   await fixture.pass(3);
   assert.ok(fixture.station(2).kept.length > 0);
   fixture.station(2).process.end();

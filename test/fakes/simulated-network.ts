@@ -12,7 +12,7 @@ import {
   type PeerHandler,
   type PeerNetwork,
   type PeerRelease,
-  type SnapshotImage,
+  type SnapshotSource,
 } from "#io";
 import { decodeRaftMessage, encodeRaftMessage, marshal, type Message, MessageType } from "#wire";
 import type { ManualTime } from "./manual-time.ts";
@@ -434,8 +434,8 @@ class EndpointNetwork implements PeerNetwork {
     this.#network.send(this.#endpoint, message);
   }
 
-  sendSnapshot(message: Message, image: SnapshotImage): void {
-    sendSimulatedSnapshot(this.#network, this.#endpoint, message, image);
+  sendSnapshot(message: Message, source: SnapshotSource): void {
+    sendSimulatedSnapshot(this.#network, this.#endpoint, message, source);
   }
 
   releaseOf(id: bigint): PeerRelease | undefined {

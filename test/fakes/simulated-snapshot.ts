@@ -1,6 +1,6 @@
 /** Sends a MsgSnap and its snapshot data to another member over simulated links. */
 import { TransferChecksum } from "#base";
-import type { SnapshotArrival, SnapshotImage } from "#io";
+import type { SnapshotArrival, SnapshotSource } from "#io";
 import { decodeRaftMessage, encodeRaftMessage, marshal, type Message } from "#wire";
 import type { Endpoint, NetworkFabric } from "./network-fabric.ts";
 import { callerOf, reach, settledIn } from "./simulated-question.ts";
@@ -15,16 +15,16 @@ export function sendSimulatedSnapshot(
   network: NetworkFabric,
   from: Endpoint,
   message: Message,
-  image: SnapshotImage,
+  source: SnapshotSource,
 ): void {
-  const parcel = { bytes: marshal(encodeRaftMessage, message), to: message.to, image };
+  const parcel = { bytes: marshal(encodeRaftMessage, message), to: message.to, source };
   const host = network.hostOf(from.peers.get(message.to) ?? []);
   const number = network.nextNumber();
   network.tell("sent", from.host, host, { number, message });
   void send(network, from, parcel).then((isFailure) => {
     network.tell(isFailure ? "lost" : "delivered", from.host, host, { number, message });
     from.process.enter(() => {
-      image.close();
+      source.close();
       if (from.isListening) from.handler.snapshotSent(message.to, isFailure);
     });
   });
@@ -33,7 +33,7 @@ export function sendSimulatedSnapshot(
 interface Parcel {
   readonly to: bigint;
   readonly bytes: Buffer;
-  readonly image: SnapshotImage;
+  readonly source: SnapshotSource;
 }
 
 /** Whether it failed. */
@@ -85,13 +85,13 @@ class Transfer implements SnapshotArrival {
   isBroken = false;
   readonly #network: NetworkFabric;
   readonly #route: Route;
-  readonly #image: SnapshotImage;
+  readonly #source: SnapshotSource;
   #checksum: Buffer | undefined;
 
   constructor(network: NetworkFabric, route: Route, parcel: Parcel) {
     this.#network = network;
     this.#route = route;
-    this.#image = parcel.image;
+    this.#source = parcel.source;
     this.message = route.message;
     this.offset = route.offset;
     this.chunks = { [Symbol.asyncIterator]: () => this.#readChunks() };
@@ -108,9 +108,9 @@ class Transfer implements SnapshotArrival {
       checksum.update(chunk);
       at += chunk.length;
     }
-    const source = this.#image.read(at)[Symbol.asyncIterator]();
+    const reading = this.#source.read(at)[Symbol.asyncIterator]();
     for (;;) {
-      const next = await this.#overWire(at, () => source.next());
+      const next = await this.#overWire(at, () => reading.next());
       if (next.done === true) break;
       for (let lo = 0; lo < next.value.length; lo += CHUNK_BYTES) {
         const piece = Buffer.from(next.value.subarray(lo, lo + CHUNK_BYTES));
@@ -127,7 +127,7 @@ class Transfer implements SnapshotArrival {
   async *#prefix(): AsyncGenerator<Buffer> {
     let left = this.offset;
     if (left === 0) return;
-    for await (const chunk of this.#image.read(0)) {
+    for await (const chunk of this.#source.read(0)) {
       yield chunk.subarray(0, left);
       left -= Math.min(left, chunk.length);
       if (left === 0) return;

@@ -141,8 +141,8 @@ test("Snapshot: the store's view is released when the server ends a stalled stre
       isReleased = true;
     }
   }
-  const image = { version: "3.7.0", chunks: chunks() };
-  Object.assign(desk.member, { snapshot: () => Promise.resolve(image) });
+  const opened = { version: "3.7.0", chunks: chunks() };
+  Object.assign(desk.member, { snapshot: () => Promise.resolve(opened) });
   const snapshot = desk.stream("Maintenance/Snapshot");
   snapshot.call.pauseMessages();
   snapshot.call.send(Buffer.alloc(0));

@@ -4,7 +4,7 @@ import { hashRows } from "#mvcc";
 import { BboltFile } from "#snapshot";
 import { SimulatedDisk } from "#fakes";
 import { emptyPutRequest } from "#wire";
-import { readMeta } from "./image-reader.ts";
+import { readMeta } from "./snapshot-reader.ts";
 import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
 
 /** The long suite runs more seeds. */
@@ -22,9 +22,9 @@ test("BackupService: takes and verifies a snapshot at start, then archives the W
   const fixture = await Fixture.open();
   await fixture.member.write(40);
   await fixture.pass(2_000);
-  const { images } = await fixture.chain();
-  assert.equal(images.length, 1);
-  assert.match(images[0]?.name ?? "", /^2026-11-21T15:00:0\d\.\d{3}Z_etcd_r\d+_i41\.db$/);
+  const { snapshots } = await fixture.chain();
+  assert.equal(snapshots.length, 1);
+  assert.match(snapshots[0]?.name ?? "", /^2026-11-21T15:00:0\d\.\d{3}Z_etcd_r\d+_i41\.db$/);
   await fixture.member.write(25);
   await fixture.pass(12_000);
   const { pieces } = await fixture.chain();
@@ -32,7 +32,7 @@ test("BackupService: takes and verifies a snapshot at start, then archives the W
     pieces.map(({ first, last, revision }) => [first, last, revision]),
     [[42, 66, fixture.member.position.revision]],
   );
-  assert.equal(fixture.service.measures.images, 1);
+  assert.equal(fixture.service.measures.snapshots, 1);
   assert.equal(fixture.service.measures.pieces, 1);
   assert.equal(fixture.service.measures.archivedIndex, 66);
   assert.ok((await fixture.disk.list(DIRECTORY)).every((name) => !name.endsWith(".part")));
@@ -45,9 +45,9 @@ test("BackupService: every backed-up revision restores to the HashKV that the cl
       await fixture.member.write(9);
       await fixture.pass(11_000);
     }
-    const { images, pieces } = await fixture.chain();
-    assert.ok(images.length >= 2 && pieces.length >= 6, `${images.length}, ${pieces.length}`);
-    const oldest = images[0]?.revision ?? 0;
+    const { snapshots, pieces } = await fixture.chain();
+    assert.ok(snapshots.length >= 2 && pieces.length >= 6, `${snapshots.length}, ${pieces.length}`);
+    const oldest = snapshots[0]?.revision ?? 0;
     const newest = pieces.at(-1)?.revision ?? 0;
     for (let revision = oldest; revision <= newest; revision += 1) {
       const { path, revision: restored } = await fixture.restore({ revision });
@@ -70,8 +70,8 @@ test("BackupService: after a corrupt newest snapshot is removed, the previous on
     await fixture.member.write(20);
     await fixture.pass(500_000);
   }
-  const { images } = await fixture.chain();
-  const path = `${DIRECTORY}/${images.at(-1)?.name}`;
+  const { snapshots } = await fixture.chain();
+  const path = `${DIRECTORY}/${snapshots.at(-1)?.name}`;
   fixture.disk.flip(path, 5_000, 3);
   await assert.rejects(fixture.restore({}), /is corrupt/);
   await fixture.disk.remove(path);
@@ -98,13 +98,13 @@ test("BackupService: writes made while a snapshot opens are not in a restore to 
   await fixture.member.write(20);
   await fixture.pass(15_000);
   const { member, time } = fixture;
-  const openImage = member.openImage.bind(member);
+  const openBboltSnapshot = member.openBboltSnapshot.bind(member);
   let before = { timeMs: 0, revision: 0 };
-  member.openImage = async () => {
+  member.openBboltSnapshot = async () => {
     before = { timeMs: time.wallMs() + 100, revision: member.position.revision };
     time.advance(200);
     await member.write(5);
-    return openImage();
+    return openBboltSnapshot();
   };
   await fixture.pass(60_000);
   assert.ok(before.revision > 0);
@@ -124,10 +124,10 @@ test("BackupService: a restart continues the chain without a gap or an early sna
   await fixture.member.write(20);
   fixture.start();
   await fixture.pass(12_000);
-  assert.equal((await fixture.chain()).images.length, 1);
+  assert.equal((await fixture.chain()).snapshots.length, 1);
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
   await fixture.pass(900_000);
-  assert.equal((await fixture.chain()).images.length, 2);
+  assert.equal((await fixture.chain()).snapshots.length, 2);
 });
 
 test("BackupService: a new snapshot closes the gap when the log released unarchived entries", async () => {
@@ -143,7 +143,7 @@ test("BackupService: a new snapshot closes the gap when the log released unarchi
   assert.equal(fixture.service.measures.gaps, 1);
   await fixture.member.write(10);
   await fixture.pass(80_000);
-  assert.equal((await fixture.chain()).images.length, 2);
+  assert.equal((await fixture.chain()).snapshots.length, 2);
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
   assert.equal((await fixture.restore({ revision: before })).revision, before);
   await assert.rejects(fixture.restore({ revision: lost }), /reach revision|are missing from/);
@@ -158,8 +158,8 @@ test("BackupService: after a kill before the first WAL file, archiving resumes f
   await fixture.member.write(20);
   fixture.start();
   await fixture.pass(12_000);
-  const { images, pieces } = await fixture.chain();
-  assert.deepEqual([images.length, pieces[0]?.first], [1, (images[0]?.index ?? 0) + 1]);
+  const { snapshots, pieces } = await fixture.chain();
+  assert.deepEqual([snapshots.length, pieces[0]?.first], [1, (snapshots[0]?.index ?? 0) + 1]);
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
@@ -167,21 +167,21 @@ test("BackupService: after a kill with a gap still open, a snapshot is taken soo
   const fixture = await Fixture.open();
   await fixture.member.write(20);
   await fixture.pass(12_000);
-  const { openImage } = fixture.member;
-  fixture.member.openImage = () => Promise.reject(new Error("no image is had"));
+  const { openBboltSnapshot } = fixture.member;
+  fixture.member.openBboltSnapshot = () => Promise.reject(new Error("no snapshot is had"));
   await fixture.member.write(30);
   fixture.member.firstIndex = 45;
   await fixture.member.write(5);
   await fixture.pass(1_000);
   await fixture.member.write(5);
   await fixture.pass(12_000);
-  assert.equal((await fixture.chain()).images.length, 1);
+  assert.equal((await fixture.chain()).snapshots.length, 1);
   await assert.rejects(fixture.restore({}), /are missing from/);
   fixture.killService();
-  fixture.member.openImage = openImage;
+  fixture.member.openBboltSnapshot = openBboltSnapshot;
   fixture.start();
   await fixture.pass(2_000);
-  assert.equal((await fixture.chain()).images.length, 2);
+  assert.equal((await fixture.chain()).snapshots.length, 2);
   await fixture.member.write(5);
   await fixture.pass(12_000);
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
@@ -198,7 +198,7 @@ test("BackupService: partial files left by a kill are removed at the next start"
   fixture.start();
   await fixture.pass(2_000);
   assert.ok((await fixture.disk.list(DIRECTORY)).every((name) => !name.endsWith(".part")));
-  assert.equal((await fixture.chain()).images.length, 1);
+  assert.equal((await fixture.chain()).snapshots.length, 1);
 });
 
 test("BackupService: expired snapshots and their WAL files are removed, but never the newest snapshot", async () => {
@@ -207,12 +207,12 @@ test("BackupService: expired snapshots and their WAL files are removed, but neve
     await fixture.member.write(5);
     await fixture.pass(50_000);
   }
-  const { images, pieces } = await fixture.chain();
-  assert.ok(images.length >= 2 && images.length <= 4, `${images.length} images`);
-  assert.ok(pieces.every(({ last }) => last > (images[0]?.index ?? 0)));
-  fixture.member.hashKv = () => Promise.reject(new Error("no new image is had"));
+  const { snapshots, pieces } = await fixture.chain();
+  assert.ok(snapshots.length >= 2 && snapshots.length <= 4, `${snapshots.length} snapshots`);
+  assert.ok(pieces.every(({ last }) => last > (snapshots[0]?.index ?? 0)));
+  fixture.member.hashKv = () => Promise.reject(new Error("no new snapshot is had"));
   await fixture.pass(400_000);
-  assert.equal((await fixture.chain()).images.length, 1);
+  assert.equal((await fixture.chain()).snapshots.length, 1);
 });
 
 test("BackupService: a full location is reported, leaves no partial file, and is caught up once it has space", async () => {
@@ -224,7 +224,7 @@ test("BackupService: a full location is reported, leaves no partial file, and is
   await fixture.member.write(20);
   await fixture.pass(930_000);
   assert.deepEqual(await fixture.disk.list(DIRECTORY), names);
-  assert.ok(fixture.service.measures.imageFailures > 1);
+  assert.ok(fixture.service.measures.snapshotFailures > 1);
   assert.ok(fixture.service.measures.pieceFailures > 1);
   assert.ok(
     fixture.lines.some(({ level, message }) => level === "error" && /archive/.test(message)),
@@ -243,12 +243,12 @@ test("BackupService: a snapshot whose HashKV differs from the store's is discard
   const { hashKv } = fixture.member;
   fixture.member.hashKv = () => Promise.resolve({ hash: 1, compactRevision: -1, hashRevision: 1 });
   await fixture.pass(2_000);
-  assert.deepEqual((await fixture.chain()).images, []);
-  assert.equal(fixture.service.measures.imageMismatches, 1);
+  assert.deepEqual((await fixture.chain()).snapshots, []);
+  assert.equal(fixture.service.measures.snapshotMismatches, 1);
   assert.ok(fixture.lines.some(({ fields }) => /HashKV/.test(String(fields["error"]))));
   fixture.member.hashKv = hashKv;
   await fixture.pass(20_000);
-  assert.equal((await fixture.chain()).images.length, 1);
+  assert.equal((await fixture.chain()).snapshots.length, 1);
 });
 
 test("BackupService: a quarantined member is not backed up, and the chain continues afterwards", async () => {
@@ -287,11 +287,11 @@ test("BackupService: closes the snapshot after writes to the location stall for 
   await fixture.member.write(40);
   let closed = 0;
   const { member } = fixture;
-  const openImage = member.openImage.bind(member);
-  member.openImage = async () => {
-    const opened = await openImage();
-    const close = opened.image.close.bind(opened.image);
-    opened.image.close = () => {
+  const openBboltSnapshot = member.openBboltSnapshot.bind(member);
+  member.openBboltSnapshot = async () => {
+    const opened = await openBboltSnapshot();
+    const close = opened.snapshot.close.bind(opened.snapshot);
+    opened.snapshot.close = () => {
       closed += 1;
       close();
     };
@@ -314,8 +314,8 @@ test("BackupService: closes the snapshot after writes to the location stall for 
   back.resolve();
   isHanging = false;
   await fixture.settle();
-  assert.equal(service.measures.imageFailures, 1);
-  assert.deepEqual((await fixture.chain()).images, []);
+  assert.equal(service.measures.snapshotFailures, 1);
+  assert.deepEqual((await fixture.chain()).snapshots, []);
 });
 
 /**
@@ -335,7 +335,7 @@ test("BackupService: takes snapshots of a large store that is compacted constant
   };
   time.every(146, () => void compact());
   await fixture.pass(4_000);
-  assert.equal(fixture.service.measures.images, 1);
+  assert.equal(fixture.service.measures.snapshots, 1);
 });
 
 /** Regression: the directory was created only at startup, so backups stopped until a restart. */
@@ -349,7 +349,7 @@ test("BackupService: backups continue after the disk is replaced by an empty one
     if (isWritten) {
       await fixture.member.write(5);
       await fixture.pass(30_000);
-      assert.equal((await fixture.chain()).images.length, 1, "at once, since the log needs it");
+      assert.equal((await fixture.chain()).snapshots.length, 1, "at once, since the log needs it");
     }
     await fixture.pass(900_000);
     await fixture.member.write(5);
@@ -381,14 +381,14 @@ test("BackupService: an expired file that cannot be removed is logged and does n
   const { disk } = fixture;
   await fixture.member.write(20);
   await fixture.pass(2_000);
-  const path = `${DIRECTORY}/${(await fixture.chain()).images[0]?.name}`;
+  const path = `${DIRECTORY}/${(await fixture.chain()).snapshots[0]?.name}`;
   const remove = disk.remove.bind(disk);
   disk.remove = (wanted) =>
     wanted === path ? Promise.reject(new Error("EPERM: not permitted")) : remove(wanted);
   await fixture.pass(600_000);
-  assert.equal(fixture.service.measures.images, 11);
+  assert.equal(fixture.service.measures.snapshots, 11);
   assert.ok(fixture.lines.some(({ fields }) => fields["path"] === path && fields["error"]));
-  assert.equal((await fixture.chain()).images.length, 4);
+  assert.equal((await fixture.chain()).snapshots.length, 4);
 });
 
 /**
@@ -400,7 +400,7 @@ test("BackupService: a gap found during pruning triggers a snapshot within a min
   const list = disk.list.bind(disk);
   let isSlow = true;
   disk.list = async (directory) => {
-    if (isSlow && fixture.service.measures.images === 1) {
+    if (isSlow && fixture.service.measures.snapshots === 1) {
       isSlow = false;
       await member.write(30);
       member.firstIndex = member.entries.length - 2;
@@ -412,5 +412,5 @@ test("BackupService: a gap found during pruning triggers a snapshot within a min
   await fixture.pass(30_000);
   assert.equal(fixture.service.measures.gaps, 1);
   await fixture.pass(60_000);
-  assert.equal((await fixture.chain()).images.length, 2);
+  assert.equal((await fixture.chain()).snapshots.length, 2);
 });

@@ -1,5 +1,5 @@
 /**
- * Scheduled backups of one member: takes a snapshot ("image") of the store every period, archives
+ * Scheduled backups of one member: takes a snapshot of the store every period, archives
  * the WAL in between (in files called "pieces"), and removes expired files. Each member backs up to
  * its own directory, so losing one disk or member does not stop backups.
  *
@@ -8,15 +8,15 @@
  */
 import { errorText } from "#base";
 import { parentOf } from "#datadir";
-import type { SnapshotImage, Timer } from "#io";
+import type { SnapshotSource, Timer } from "#io";
 import { readChain } from "./chain.ts";
 import { BackupStopped, MemberQuarantined } from "./errors.ts";
 import { warnOfForeignBackups } from "./foreign-backups.ts";
-import { checkImage, ImageMismatch, writeImage } from "./image-file.ts";
+import { checkSnapshotFile, SnapshotMismatch, writeSnapshotFile } from "./snapshot-file.ts";
 import {
   CLOSE_MS,
   COLLECT_MS,
-  GAP_IMAGE_MS,
+  GAP_SNAPSHOT_MS,
   INCARNATION_WAIT_MS,
   REST_MS,
   RETRIES_MAX,
@@ -25,7 +25,7 @@ import {
   WORK_MS,
 } from "./limits.ts";
 import { LogArchiver } from "./log-archiver.ts";
-import { nameImage, PART_SUFFIX } from "./names.ts";
+import { nameSnapshotFile, PART_SUFFIX } from "./names.ts";
 import { ownDirectory } from "./own-directory.ts";
 import { Pace } from "./pace.ts";
 import { expiredFiles } from "./retention.ts";
@@ -33,22 +33,22 @@ import type { BackupMetrics, BackupParts } from "./types.ts";
 
 export class BackupService {
   readonly measures: BackupMetrics = {
-    images: 0,
-    imageFailures: 0,
-    imageMismatches: 0,
+    snapshots: 0,
+    snapshotFailures: 0,
+    snapshotMismatches: 0,
     pieces: 0,
     pieceFailures: 0,
     gaps: 0,
     bytesWritten: 0,
-    lastImage: undefined,
-    lastImageSeconds: 0,
-    lastImageBytes: 0,
+    lastSnapshot: undefined,
+    lastSnapshotSeconds: 0,
+    lastSnapshotBytes: 0,
     archivedIndex: 0,
     archivedTimeMs: 0,
   };
   readonly #parts: BackupParts;
   /** Separate rate limiters, so that WAL archiving never waits for a snapshot. */
-  readonly #imagePace: Pace;
+  readonly #snapshotPace: Pace;
   readonly #logPace: Pace;
   readonly #collector: Timer;
   /** The member's position when it published its attributes, and the time; undefined until then. */
@@ -58,22 +58,22 @@ export class BackupService {
   #directory: string | undefined;
   #lock: { release(): Promise<void> } | undefined;
   #archiver: LogArchiver | undefined;
-  #imageTimer: Timer | undefined;
+  #snapshotTimer: Timer | undefined;
   #retries = 0;
-  #imageDueMs = 0;
-  #imageStartedMs = Number.NEGATIVE_INFINITY;
+  #snapshotDueMs = 0;
+  #snapshotStartedMs = Number.NEGATIVE_INFINITY;
   #isGapOpen = false;
   #lastPauseMs = 0;
   /** After a failure, WAL archiving is suspended until this time. */
   #collectFromMs = 0;
   #isCollectFailing = false;
   #collecting: Promise<void> | undefined;
-  #imaging: Promise<void> | undefined;
+  #snapshotting: Promise<void> | undefined;
   #isClosed = false;
 
   constructor(parts: BackupParts) {
     this.#parts = parts;
-    this.#imagePace = new Pace(parts);
+    this.#snapshotPace = new Pace(parts);
     this.#logPace = new Pace(parts);
     this.#collector = parts.timers.every(COLLECT_MS, () => this.#tick());
     void parts.source.published.then((isPublished) => {
@@ -86,9 +86,9 @@ export class BackupService {
 
   /** Resolves when no snapshot or archiving is in progress. For tests. */
   async idle(): Promise<void> {
-    while (this.#collecting !== undefined || this.#imaging !== undefined) {
+    while (this.#collecting !== undefined || this.#snapshotting !== undefined) {
       await this.#collecting;
-      await this.#imaging;
+      await this.#snapshotting;
     }
   }
 
@@ -97,8 +97,8 @@ export class BackupService {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#collector.cancel();
-    this.#imageTimer?.cancel();
-    this.#imagePace.stop();
+    this.#snapshotTimer?.cancel();
+    this.#snapshotPace.stop();
     const timer = Promise.withResolvers<void>();
     const deadline = this.#parts.timers.after(CLOSE_MS, timer.resolve);
     await Promise.race([this.#finishPendingWork(), timer.promise]);
@@ -115,7 +115,7 @@ export class BackupService {
       await this.#archiver.finish().catch(() => undefined);
     }
     await this.#archiver?.close();
-    await this.#imaging;
+    await this.#snapshotting;
   }
 
   #tick(): void {
@@ -159,7 +159,7 @@ export class BackupService {
   async #begin(): Promise<LogArchiver | undefined> {
     const published = this.#published;
     // Until the member has published, it may not have replayed its log or know its incarnation.
-    if (this.#imaging !== undefined || published === undefined) return undefined;
+    if (this.#snapshotting !== undefined || published === undefined) return undefined;
     const { source, clock, disk, settings, logger } = this.#parts;
     const isWaiting = clock.monotonicMs() - published.atMs < INCARNATION_WAIT_MS;
     if (source.incarnation === undefined && isWaiting) return undefined;
@@ -175,10 +175,10 @@ export class BackupService {
       measures: this.measures,
       onGap: () => this.#gapFound(directory),
     });
-    const newest = chain.images.at(-1);
-    if (newest !== undefined) this.measures.lastImage = newest;
+    const newest = chain.snapshots.at(-1);
+    if (newest !== undefined) this.measures.lastSnapshot = newest;
     const dueMs = newest === undefined ? 0 : newest.timeMs + settings.periodMs - clock.wallMs();
-    this.#scheduleImage(directory, Math.min(Math.max(0, dueMs), settings.periodMs));
+    this.#scheduleSnapshot(directory, Math.min(Math.max(0, dueMs), settings.periodMs));
     logger.info("scheduled backups started", {
       directory,
       "period-ms": settings.periodMs,
@@ -237,14 +237,14 @@ export class BackupService {
 
   /* Snapshots */
 
-  #scheduleImage(directory: string, delayMs: number): void {
+  #scheduleSnapshot(directory: string, delayMs: number): void {
     if (this.#isClosed) return;
-    this.#imageTimer?.cancel();
-    this.#imageDueMs = this.#parts.clock.monotonicMs() + delayMs;
-    this.#imageTimer = this.#parts.timers.after(delayMs, () => {
+    this.#snapshotTimer?.cancel();
+    this.#snapshotDueMs = this.#parts.clock.monotonicMs() + delayMs;
+    this.#snapshotTimer = this.#parts.timers.after(delayMs, () => {
       this.#isGapOpen = false;
-      this.#imaging = this.#image(directory).finally(() => {
-        this.#imaging = undefined;
+      this.#snapshotting = this.#snapshot(directory).finally(() => {
+        this.#snapshotting = undefined;
       });
     });
   }
@@ -254,14 +254,14 @@ export class BackupService {
     if (this.#isGapOpen) return;
     this.#isGapOpen = true;
     // A running snapshot schedules the next one when it finishes.
-    if (this.#imaging !== undefined) return;
+    if (this.#snapshotting !== undefined) return;
     const nowMs = this.#parts.clock.monotonicMs();
-    const soonMs = Math.max(0, this.#imageStartedMs + GAP_IMAGE_MS - nowMs);
-    this.#scheduleImage(directory, Math.min(soonMs, this.#imageDueMs - nowMs));
+    const soonMs = Math.max(0, this.#snapshotStartedMs + GAP_SNAPSHOT_MS - nowMs);
+    this.#scheduleSnapshot(directory, Math.min(soonMs, this.#snapshotDueMs - nowMs));
   }
 
   /** Takes a snapshot and schedules the next one. Never rejects. */
-  async #image(directory: string): Promise<void> {
+  async #snapshot(directory: string): Promise<void> {
     const { settings, logger } = this.#parts;
     let nextMs = settings.periodMs;
     try {
@@ -269,13 +269,13 @@ export class BackupService {
       await this.#makeDirectory(directory);
       // Prune first: the new snapshot may need the space of expired files.
       await this.#prune(directory);
-      await this.#takeImage(directory);
+      await this.#takeSnapshot(directory);
       this.#retries = 0;
       await this.#prune(directory);
     } catch (error) {
       if (error instanceof BackupStopped) return;
-      this.measures.imageFailures += 1;
-      if (error instanceof ImageMismatch) this.measures.imageMismatches += 1;
+      this.measures.snapshotFailures += 1;
+      if (error instanceof SnapshotMismatch) this.measures.snapshotMismatches += 1;
       this.#retries = this.#retries >= RETRIES_MAX ? 0 : this.#retries + 1;
       if (this.#retries > 0) nextMs = Math.min(nextMs, RETRY_MS);
       logger.error("cannot back up the store", {
@@ -284,51 +284,54 @@ export class BackupService {
         "next-attempt-ms": nextMs,
       });
     } finally {
-      this.#scheduleImage(directory, this.#isGapOpen ? Math.min(nextMs, GAP_IMAGE_MS) : nextMs);
+      this.#scheduleSnapshot(
+        directory,
+        this.#isGapOpen ? Math.min(nextMs, GAP_SNAPSHOT_MS) : nextMs,
+      );
     }
   }
 
-  async #takeImage(directory: string): Promise<void> {
+  async #takeSnapshot(directory: string): Promise<void> {
     const { source, disk, digests, clock, logger } = this.#parts;
     const path = `${directory}/image${PART_SUFFIX}`;
     const startMs = clock.monotonicMs();
-    this.#imageStartedMs = startMs;
+    this.#snapshotStartedMs = startMs;
     try {
       if (source.isQuarantined) throw new MemberQuarantined();
       const { revision: revisionBefore } = source.position;
-      const { image, applied } = await source.maintenance.openImage();
+      const { snapshot, applied } = await source.maintenance.openBboltSnapshot();
       // Read the clock after the content is fixed, so no write is later than the name's time.
       const timeMs = clock.wallMs();
       // Start hashing now: by the time the file is verified, the revision may be compacted.
       const hashing = source.maintenance
         .hashKv(revisionBefore, () => this.#throttleHashing())
         .catch((error: Error) => error);
-      const progress = this.#withStallTimeout(image);
+      const progress = this.#withStallTimeout(snapshot);
       let bytes: number;
       try {
-        bytes = await writeImage(image, { disk, digests, pace: progress, path });
+        bytes = await writeSnapshotFile(snapshot, { disk, digests, pace: progress, path });
       } finally {
         progress.end();
-        image.close();
+        snapshot.close();
         await hashing;
       }
       const reader = await this.#parts.openReader(path);
       let revision: number;
       try {
-        revision = await checkImage({ path, reader, applied, wanted: await hashing });
+        revision = await checkSnapshotFile({ path, reader, applied, wanted: await hashing });
       } finally {
         await reader.close();
       }
       // The member may have been quarantined while the snapshot was being written.
       if (source.isQuarantined) throw new MemberQuarantined();
-      const named = nameImage({ timeMs, revision, index: applied.index });
+      const named = nameSnapshotFile({ timeMs, revision, index: applied.index });
       await disk.rename(path, `${directory}/${named.name}`);
       await disk.syncDirectory(directory);
-      this.measures.images += 1;
+      this.measures.snapshots += 1;
       this.measures.bytesWritten += bytes;
-      this.measures.lastImage = named;
-      this.measures.lastImageBytes = bytes;
-      this.measures.lastImageSeconds = (clock.monotonicMs() - startMs) / 1000;
+      this.measures.lastSnapshot = named;
+      this.measures.lastSnapshotBytes = bytes;
+      this.measures.lastSnapshotSeconds = (clock.monotonicMs() - startMs) / 1000;
       logger.info("created and verified a backup", {
         path: `${directory}/${named.name}`,
         revision,
@@ -342,16 +345,16 @@ export class BackupService {
   }
 
   /**
-   * Rate-limits writing `image`, and closes it if writes stall for STALLED_MS. While a snapshot is
+   * Rate-limits writing `snapshot`, and closes it if writes stall for STALLED_MS. While a snapshot is
    * open the store cannot reuse pages, so it grows with every write.
    */
-  #withStallTimeout(image: SnapshotImage): Pick<Pace, "spend"> & { end(): void } {
+  #withStallTimeout(snapshot: SnapshotSource): Pick<Pace, "spend"> & { end(): void } {
     const { timers } = this.#parts;
     let isStalled = false;
     const wait = (): Timer =>
       timers.after(STALLED_MS, () => {
         isStalled = true;
-        image.close();
+        snapshot.close();
       });
     let timer = wait();
     return {
@@ -360,7 +363,7 @@ export class BackupService {
         if (isStalled)
           throw new Error(`writes to the backup location stalled for ${STALLED_MS} ms`);
         timer = wait();
-        await this.#imagePace.spend(bytes);
+        await this.#snapshotPace.spend(bytes);
       },
       end: () => timer.cancel(),
     };
@@ -407,7 +410,7 @@ export class BackupService {
     const left = await readChain(disk, directory);
     if (this.#archiver !== undefined) this.#archiver.pieceCount = left.pieces.length;
     const count =
-      chain.images.length + chain.pieces.length - left.images.length - left.pieces.length;
+      chain.snapshots.length + chain.pieces.length - left.snapshots.length - left.pieces.length;
     if (count > 0) logger.info("removed old backups", { directory, count, oldest: names[0] });
   }
 }

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Chain, planRestore, reachOf, type RestoreTarget } from "./chain.ts";
 import { PIECES_KEPT_MAX } from "./limits.ts";
-import { nameImage, namePiece } from "./names.ts";
+import { nameSnapshotFile, namePiece } from "./names.ts";
 import { expiredFiles } from "./retention.ts";
 
 /** In these files the revision is the index minus 10, and the time in seconds equals the index. */
-function image(index: number) {
-  return nameImage({ timeMs: index * 1000, revision: index - 10, index });
+function snapshot(index: number) {
+  return nameSnapshotFile({ timeMs: index * 1000, revision: index - 10, index });
 }
 
 function piece(first: number, last: number) {
@@ -16,12 +16,12 @@ function piece(first: number, last: number) {
 
 const CHAIN: Chain = {
   directory: "/backups/a",
-  images: [image(100), image(200)],
+  snapshots: [snapshot(100), snapshot(200)],
   pieces: [piece(90, 120), piece(121, 150), piece(121, 140), piece(151, 190), piece(191, 230)],
 };
 
 function plan(target: RestoreTarget, chain = CHAIN): unknown {
-  const { image: chosen, pieces } = planRestore(chain, target);
+  const { snapshot: chosen, pieces } = planRestore(chain, target);
   return [chosen.index, ...pieces.map(({ first, last }) => [first, last])];
 }
 
@@ -38,7 +38,7 @@ test("planRestore: picks the newest snapshot at or before the target, and the WA
 /** Regression: with daily snapshots and ten days of retention, each start blocked for seconds. */
 test("reachOf and planRestore: follow a chain of the maximum length quickly", () => {
   const pieces = Array.from({ length: PIECES_KEPT_MAX }, (_, at) => piece(at + 101, at + 101));
-  const chain = { directory: "/b", images: [image(100)], pieces };
+  const chain = { directory: "/b", snapshots: [snapshot(100)], pieces };
   const before = process.cpuUsage();
   assert.equal(reachOf(chain), pieces.at(-1));
   assert.equal(planRestore(chain, {}).pieces.length, PIECES_KEPT_MAX);
@@ -53,12 +53,12 @@ test("planRestore: a target outside the backups is refused, with the range that 
   );
   assert.throws(() => plan({ timeMs: 99_000 }), /later than 1970-01-01T00:01:39/);
   assert.throws(() => plan({ revision: 221 }), /reach revision 220, wanted 221/);
-  const empty = { directory: "/backups/b", images: [], pieces: CHAIN.pieces };
+  const empty = { directory: "/backups/b", snapshots: [], pieces: CHAIN.pieces };
   assert.throws(() => plan({}, empty), /\/backups\/b holds no snapshot/);
 });
 
 test("planRestore: a missing WAL file is reported, unless the target is before the gap", () => {
-  const holed = { ...CHAIN, images: [image(100)], pieces: CHAIN.pieces.toSpliced(3, 1) };
+  const holed = { ...CHAIN, snapshots: [snapshot(100)], pieces: CHAIN.pieces.toSpliced(3, 1) };
   const message =
     /entries 151 to 190 are missing from \/backups\/a: .*_i191-230\.wal .*--to-revision 140/;
   assert.throws(() => plan({}, holed), message);
@@ -72,7 +72,7 @@ test("expiredFiles: keeps the newest snapshot as old as the retention, and expir
   const names = (nowMs: number): string[] => expiredFiles(CHAIN, { nowMs, retentionMs: 60_000 });
   // Second 199 is within the retention, and can be restored only from the first snapshot.
   assert.deepEqual(names(259_999), []);
-  const first = [CHAIN.images[0]?.name, ...CHAIN.pieces.slice(0, 4).map(({ name }) => name)];
+  const first = [CHAIN.snapshots[0]?.name, ...CHAIN.pieces.slice(0, 4).map(({ name }) => name)];
   assert.deepEqual(names(260_000), first);
   assert.deepEqual(names(9_000_000), first);
 });
@@ -81,15 +81,15 @@ const DAY_MS = 86_400_000;
 
 /** The snapshot indices that one day of retention keeps, of ten days of 15-minute backups. */
 function keptOf(timeMsOf: (at: number) => number): number[] {
-  const images = Array.from({ length: 960 }, (_, at) =>
-    nameImage({ timeMs: timeMsOf(at), revision: at, index: at + 1 }),
+  const snapshots = Array.from({ length: 960 }, (_, at) =>
+    nameSnapshotFile({ timeMs: timeMsOf(at), revision: at, index: at + 1 }),
   );
-  const pieces = images.map(({ index }) => piece(index, index));
-  const chain = { directory: "/b", images, pieces };
+  const pieces = snapshots.map(({ index }) => piece(index, index));
+  const chain = { directory: "/b", snapshots, pieces };
   const gone = new Set(expiredFiles(chain, { nowMs: 960 * 900_000, retentionMs: DAY_MS }));
   const isGone = ({ name }: { readonly name: string }): boolean => gone.has(name);
-  assert.equal(pieces.filter(isGone).length, images.filter(isGone).length + 1);
-  return images.filter((file) => !isGone(file)).map(({ index }) => index);
+  assert.equal(pieces.filter(isGone).length, snapshots.filter(isGone).length + 1);
+  return snapshots.filter((file) => !isGone(file)).map(({ index }) => index);
 }
 
 /** Regression: one snapshot dated a year ahead kept all later WAL files from expiring. */
@@ -110,11 +110,11 @@ test("expiredFiles: one snapshot with a wrong time does not affect the others", 
 /** Regression: with 30 days of retention, archiving stopped on the twelfth day. */
 test("expiredFiles: above the WAL file limit, the oldest snapshot and its WAL files expire", () => {
   const pieces = Array.from({ length: PIECES_KEPT_MAX + 2 }, (_, at) => piece(at + 2, at + 2));
-  const images = [image(1), image(11), image(21)];
-  const chain = { directory: "/b", images, pieces };
+  const snapshots = [snapshot(1), snapshot(11), snapshot(21)];
+  const chain = { directory: "/b", snapshots, pieces };
   const gone = expiredFiles(chain, { nowMs: 30_000, retentionMs: 30 * DAY_MS });
   assert.deepEqual(
     gone,
-    [images[0], ...pieces.slice(0, 10)].map((file) => file?.name),
+    [snapshots[0], ...pieces.slice(0, 10)].map((file) => file?.name),
   );
 });

@@ -1,21 +1,21 @@
 /**
  * Lists one member's backup files and plans which of them a restore needs.
  *
- * Snapshots (images) and archived WAL files (pieces) form a chain: a snapshot covers the log up to
+ * Snapshots and archived WAL files (pieces) form a chain: a snapshot covers the log up to
  * its index, and the WAL files continue from there. A chain is never followed past a gap.
  */
 import type { Disk } from "#io";
 import { BackupRefused } from "./errors.ts";
-import { type ImageName, type PieceName, readCompressedName, readName } from "./names.ts";
+import { type SnapshotFileName, type PieceName, readCompressedName, readName } from "./names.ts";
 
 export interface Chain {
   readonly directory: string;
   /** Sorted by index. */
-  readonly images: readonly ImageName[];
+  readonly snapshots: readonly SnapshotFileName[];
   /** Sorted by first index, then longest first. */
   readonly pieces: readonly PieceName[];
   /** Backups that someone has compressed, and that a restore cannot read. */
-  readonly compressed?: readonly (ImageName | PieceName)[];
+  readonly compressed?: readonly (SnapshotFileName | PieceName)[];
 }
 
 /** The state to restore. Without a revision or a time, the latest one available. */
@@ -28,7 +28,7 @@ export interface RestoreTarget {
 
 export interface RestorePlan {
   readonly directory: string;
-  readonly image: ImageName;
+  readonly snapshot: SnapshotFileName;
   /** In log order. The first may overlap the snapshot. */
   readonly pieces: readonly PieceName[];
   /** The highest revision in this chain; `locatePlan` widens it to the whole location. */
@@ -40,23 +40,23 @@ export async function readChain(disk: Disk, directory: string): Promise<Chain> {
   const names = await disk.list(directory);
   const found = names.map(readName);
   const compressed = names.flatMap((name) => readCompressedName(name) ?? []);
-  const images = found.filter((file) => file?.kind === "image");
+  const snapshots = found.filter((file) => file?.kind === "snapshot");
   const pieces = found.filter((file) => file?.kind === "piece");
-  images.sort((a, b) => a.index - b.index);
+  snapshots.sort((a, b) => a.index - b.index);
   pieces.sort((a, b) => a.first - b.first || b.last - a.last);
-  return { directory, images, pieces, ...(compressed.length > 0 && { compressed }) };
+  return { directory, snapshots, pieces, ...(compressed.length > 0 && { compressed }) };
 }
 
 /** Throws BackupRefused if the target is unreachable, saying what is missing and what is not. */
 export function planRestore(chain: Chain, target: RestoreTarget): RestorePlan {
-  const image = chooseImage(chain, target);
+  const snapshot = chooseSnapshot(chain, target);
   const isEnough = (revision: number): boolean =>
     target.revision !== undefined && revision >= target.revision;
   const isLater = ({ timeMs }: PieceName): boolean => timeMs > (target.timeMs ?? Infinity);
   const pieces: PieceName[] = [];
-  const following = piecesAfter(chain, image.index);
-  let index = image.index;
-  let revision = image.revision;
+  const following = piecesAfter(chain, snapshot.index);
+  let index = snapshot.index;
+  let revision = snapshot.revision;
   while (!isEnough(revision)) {
     const next = following.next().value;
     if (next === undefined) checkNoHole(chain, { index, revision }, target);
@@ -71,19 +71,19 @@ export function planRestore(chain: Chain, target: RestoreTarget): RestorePlan {
         "give a lower --to-revision, or another location",
     );
   }
-  return { directory: chain.directory, image, pieces, newestRevision: newestOf(chain) };
+  return { directory: chain.directory, snapshot, pieces, newestRevision: newestOf(chain) };
 }
 
-function newestOf({ images, pieces }: Chain): number {
-  return Math.max(...[...images, ...pieces].map(({ revision }) => revision));
+function newestOf({ snapshots, pieces }: Chain): number {
+  return Math.max(...[...snapshots, ...pieces].map(({ revision }) => revision));
 }
 
-function chooseImage(chain: Chain, { revision, timeMs }: RestoreTarget): ImageName {
-  const fits = (image: ImageName): boolean =>
-    image.revision <= (revision ?? Infinity) && image.timeMs <= (timeMs ?? Infinity);
-  const chosen = chain.images.findLast(fits);
+function chooseSnapshot(chain: Chain, { revision, timeMs }: RestoreTarget): SnapshotFileName {
+  const fits = (snapshot: SnapshotFileName): boolean =>
+    snapshot.revision <= (revision ?? Infinity) && snapshot.timeMs <= (timeMs ?? Infinity);
+  const chosen = chain.snapshots.findLast(fits);
   if (chosen !== undefined) return chosen;
-  const oldest = chain.images[0];
+  const oldest = chain.snapshots[0];
   if (oldest === undefined) {
     throw new BackupRefused(
       `${chain.directory} holds no snapshot (expected a file named <time>_etcd_r<revision>_...db)`,
@@ -97,16 +97,16 @@ function chooseImage(chain: Chain, { revision, timeMs }: RestoreTarget): ImageNa
 }
 
 /** The last file reachable from the newest snapshot without a gap; undefined without a snapshot. */
-export function reachOf(chain: Chain): ImageName | PieceName | undefined {
-  let reach: ImageName | PieceName | undefined = chain.images.at(-1);
+export function reachOf(chain: Chain): SnapshotFileName | PieceName | undefined {
+  let reach: SnapshotFileName | PieceName | undefined = chain.snapshots.at(-1);
   if (reach === undefined) return undefined;
   for (const next of piecesAfter(chain, reach.index)) reach = next;
   return reach;
 }
 
 /** The index of the last entry that a file covers. */
-export function endOf(file: ImageName | PieceName): number {
-  return file.kind === "image" ? file.index : file.last;
+export function endOf(file: SnapshotFileName | PieceName): number {
+  return file.kind === "snapshot" ? file.index : file.last;
 }
 
 /** Yields the WAL files that follow `index` without a gap; of overlapping ones, the furthest. */

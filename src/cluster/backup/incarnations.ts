@@ -24,7 +24,7 @@ export interface Incarnation {
 export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
   const groups = [...Map.groupBy(chains, ({ directory }) => incarnationOf(directory))];
   const incarnations = groups.map(([id, own]): Incarnation => {
-    const files = own.flatMap(({ images, pieces }) => [...images, ...pieces]);
+    const files = own.flatMap(({ snapshots, pieces }) => [...snapshots, ...pieces]);
     const times = files.map(({ timeMs }) => timeMs).sort((a, b) => a - b);
     const revisions = files.map(({ revision }) => revision).sort((a, b) => a - b);
     return {
@@ -45,8 +45,8 @@ export function incarnationOf(directory: string): string {
   return name.replace(/(\.\d+)?-[^-]*$/, "");
 }
 
-export function lastRevisionOf({ images, pieces }: Chain): number {
-  return [...images, ...pieces].reduce((most, { revision }) => Math.max(most, revision), 0);
+export function lastRevisionOf({ snapshots, pieces }: Chain): number {
+  return [...snapshots, ...pieces].reduce((most, { revision }) => Math.max(most, revision), 0);
 }
 
 /** Whether each incarnation continues the one before it. */
@@ -76,15 +76,15 @@ export async function describeIncarnations(
 
 /** Counted in the newest snapshot: replaying the archived WAL would cost as much as a restore. */
 async function describeKeys(disk: Disk, chain: Chain): Promise<string> {
-  const image = chain.images.at(-1);
-  if (image === undefined) return "no snapshot";
+  const snapshot = chain.snapshots.at(-1);
+  if (snapshot === undefined) return "no snapshot";
   try {
-    const totalKey = await countKeys(disk, `${chain.directory}/${image.name}`);
-    const later = lastRevisionOf(chain) - image.revision;
+    const totalKey = await countKeys(disk, `${chain.directory}/${snapshot.name}`);
+    const later = lastRevisionOf(chain) - snapshot.revision;
     const keys = `${totalKey} ${totalKey === 1 ? "key" : "keys"}`;
     return later === 0
       ? keys
-      : `${keys} at revision ${image.revision} and ${later} later revisions`;
+      : `${keys} at revision ${snapshot.revision} and ${later} later revisions`;
   } catch (error) {
     return `unknown number of keys (${(error as Error).message})`;
   }

@@ -1,7 +1,7 @@
 export { BackupService } from "./backup-service.ts";
 export type { RestoreTarget } from "./chain.ts";
-export { readMeta } from "./image-reader.ts";
+export { readMeta } from "./snapshot-reader.ts";
 export { hasBackups } from "./locate.ts";
 export { restoreBackups } from "./restore-backups.ts";
-export { ThreadImageReader } from "./thread-reader.ts";
+export { ThreadSnapshotReader } from "./thread-reader.ts";
 export type { BackupMetrics, BackupSettings } from "./types.ts";

@@ -17,12 +17,12 @@ export const RETRIES_MAX = 4;
 /** How long to wait for the cluster's incarnation before backups start under the cluster ID. */
 export const INCARNATION_WAIT_MS = 30_000;
 /** A gap in the archive triggers a snapshot at once, but at most this often. */
-export const GAP_IMAGE_MS = 60_000;
+export const GAP_SNAPSHOT_MS = 60_000;
 /**
  * Caps on the number of files, regardless of retention. Above them, the oldest snapshots are
  * removed, with the WAL files that only they need.
  */
-export const IMAGES_MAX = 1_000;
+export const SNAPSHOTS_MAX = 1_000;
 export const PIECES_KEPT_MAX = 90_000;
 /** Hard limit on archived WAL files. Archiving stops here until a new snapshot allows pruning. */
 export const PIECES_MAX = 100_000;

@@ -7,7 +7,7 @@ import { hostDisk } from "#host";
 import { SimulatedDisk } from "#fakes";
 import { hasBackups, locatePlan } from "./locate.ts";
 import { SAFE_BUMP } from "./limits.ts";
-import { nameImage, namePiece } from "./names.ts";
+import { nameSnapshotFile, namePiece } from "./names.ts";
 
 /** Creates empty files: planning uses only their names. */
 async function locationWith(files: Readonly<Record<string, readonly string[]>>) {
@@ -20,8 +20,8 @@ async function locationWith(files: Readonly<Record<string, readonly string[]>>) 
   return disk;
 }
 
-function image(index: number, timeMs = index * 1000): string {
-  return nameImage({ timeMs, revision: index, index }).name;
+function snapshot(index: number, timeMs = index * 1000): string {
+  return nameSnapshotFile({ timeMs, revision: index, index }).name;
 }
 
 function piece(first: number, last: number, timeMs = last * 1000): string {
@@ -29,8 +29,8 @@ function piece(first: number, last: number, timeMs = last * 1000): string {
 }
 
 const MEMBERS = {
-  "/b/life-1": [image(100), piece(101, 130)],
-  "/b/life-2": [image(110), piece(111, 125), "image.part"],
+  "/b/life-1": [snapshot(100), piece(101, 130)],
+  "/b/life-2": [snapshot(110), piece(111, 125), "image.part"],
   "/b/life-3": [],
 };
 
@@ -48,8 +48,8 @@ test("locatePlan: picks the member whose backups reach furthest, or contain the 
 test("locatePlan: picks by log index, even if a member that is behind has a later clock", async () => {
   // Regression: the latest time won even within one incarnation, losing the other member's entries.
   const disk = await locationWith({
-    "/b/life-1": [image(100), piece(101, 900, 500_000)],
-    "/b/life-3": [image(100), piece(101, 500, 510_000)],
+    "/b/life-1": [snapshot(100), piece(101, 900, 500_000)],
+    "/b/life-3": [snapshot(100), piece(101, 500, 510_000)],
   });
   const { directory, pieces } = await locatePlan(disk, "/b", {});
   assert.deepEqual([directory, pieces.at(-1)?.last], ["/b/life-1", 900]);
@@ -57,9 +57,9 @@ test("locatePlan: picks by log index, even if a member that is behind has a late
 
 test("locatePlan: lists unrelated incarnations for the operator to choose from", async () => {
   const disk = await locationWith({
-    "/b/old-1": [image(100), piece(101, 900, 500_000)],
-    "/b/new-1": [image(10, 600_000), piece(11, 40, 610_000)],
-    "/b/new-2": [image(10, 600_000), piece(11, 30, 620_000)],
+    "/b/old-1": [snapshot(100), piece(101, 900, 500_000)],
+    "/b/new-1": [snapshot(10, 600_000), piece(11, 40, 610_000)],
+    "/b/new-2": [snapshot(10, 600_000), piece(11, 30, 620_000)],
   });
   const listing = /incarnation old: .*08:20.000Z, revision 900,[^]*incarnation new: .*revision 40,/;
   for (const target of [{}, { revision: 500 }, { timeMs: 550_000 }]) {
@@ -72,8 +72,8 @@ test("locatePlan: lists unrelated incarnations for the operator to choose from",
 });
 
 test("locatePlan: a restored cluster and its later empty restart are not one history", async () => {
-  const restored = nameImage({ timeMs: 1_000, revision: SAFE_BUMP + 9, index: 1 }).name;
-  const disk = await locationWith({ "/b/old-1": [restored], "/b/new-1": [image(1, 600_000)] });
+  const restored = nameSnapshotFile({ timeMs: 1_000, revision: SAFE_BUMP + 9, index: 1 }).name;
+  const disk = await locationWith({ "/b/old-1": [restored], "/b/new-1": [snapshot(1, 600_000)] });
   await assert.rejects(locatePlan(disk, "/b", {}), /unrelated cluster incarnations/);
 });
 
@@ -83,17 +83,17 @@ test("locatePlan: a restored cluster and its later empty restart are not one his
  */
 test("locatePlan: never prefers an old incarnation that runs on without quorum to a newer one", async () => {
   const raised = SAFE_BUMP + 900;
-  const idle = [900_000, 1_800_000].map((timeMs) => image(130, timeMs));
+  const idle = [900_000, 1_800_000].map((timeMs) => snapshot(130, timeMs));
   const files = {
-    "/b/old-1": [image(100), piece(101, 130), ...idle],
-    "/b/new-1": [nameImage({ timeMs: 600_000, revision: raised, index: 1 }).name],
+    "/b/old-1": [snapshot(100), piece(101, 130), ...idle],
+    "/b/new-1": [nameSnapshotFile({ timeMs: 600_000, revision: raised, index: 1 }).name],
   };
   assert.equal((await locatePlan(await locationWith(files), "/b", {})).directory, "/b/new-1");
   // Without the old incarnation's early files, it looks like a cluster that started empty later.
   const pruned = { ...files, "/b/old-1": idle };
   await assert.rejects(locatePlan(await locationWith(pruned), "/b", {}), /unrelated/);
   // So does a new incarnation that was restored without a revision bump.
-  const same = { ...files, "/b/new-1": [image(10, 600_000), piece(11, 40, 610_000)] };
+  const same = { ...files, "/b/new-1": [snapshot(10, 600_000), piece(11, 40, 610_000)] };
   await assert.rejects(locatePlan(await locationWith(same), "/b", {}), /unrelated/);
 });
 
@@ -102,7 +102,7 @@ test("locatePlan: a slow clock on one member does not admit entries from after t
   const archived = (behindMs: number): string[] => {
     const ends = [110, 120, 130, 140, 150, 160, 170, 180];
     const pieces = ends.map((last) => piece(last - 9, last, last * 1000 - behindMs));
-    return [image(100, 100_000 - behindMs), ...pieces];
+    return [snapshot(100, 100_000 - behindMs), ...pieces];
   };
   const disk = await locationWith({ "/b/life-1": archived(0), "/b/life-2": archived(20_000) });
   const at = async (timeMs: number) =>
@@ -114,7 +114,7 @@ test("locatePlan: a slow clock on one member does not admit entries from after t
 /** Regression: a week of backups from three members gave "Maximum call stack size exceeded". */
 test("locatePlan: finds an early target time among very many WAL files", async () => {
   const later = Array.from({ length: 50_000 }, (_, at) => piece(101 + at, 101 + at));
-  const names = [image(100), ...later];
+  const names = [snapshot(100), ...later];
   const disk = await locationWith({ "/b/life-1": [], "/b/life-2": [], "/b/life-3": [] });
   const list = disk.list.bind(disk);
   disk.list = (path) => (path.startsWith("/b/life") ? Promise.resolve(names) : list(path));
@@ -174,14 +174,14 @@ function afterListing(disk: SimulatedDisk, directory: string, change: () => Prom
 test("locatePlan: tolerates a file that is renamed or removed after the listing", async () => {
   const own = "/b/life-2";
   const changes = [
-    (disk) => disk.rename(`${own}/image.part`, `${own}/${image(125)}`),
-    (disk) => disk.remove(`${own}/${image(90)}`),
+    (disk) => disk.rename(`${own}/image.part`, `${own}/${snapshot(125)}`),
+    (disk) => disk.remove(`${own}/${snapshot(90)}`),
     (disk) => disk.remove(`${own}/.nfs0001`),
   ];
   for (const change of changes) {
-    const disk = await locationWith({ [own]: [image(90), ...MEMBERS[own], ".nfs0001"] });
+    const disk = await locationWith({ [own]: [snapshot(90), ...MEMBERS[own], ".nfs0001"] });
     afterListing(disk, own, () => change(disk));
-    assert.equal((await locatePlan(disk, own, { revision: 120 })).image.name, image(110));
+    assert.equal((await locatePlan(disk, own, { revision: 120 })).snapshot.name, snapshot(110));
   }
 });
 

@@ -17,8 +17,8 @@ async function backedUp(member?: FakeMember): Promise<Fixture> {
 }
 
 async function pathsOf(fixture: Fixture): Promise<string[]> {
-  const { images, pieces } = await fixture.chain();
-  return [...images, ...pieces].map(({ name }) => `${DIRECTORY}/${name}`);
+  const { snapshots, pieces } = await fixture.chain();
+  return [...snapshots, ...pieces].map(({ name }) => `${DIRECTORY}/${name}`);
 }
 
 async function overwrite(fixture: Fixture, path: string, bytes: Buffer): Promise<void> {
@@ -160,12 +160,12 @@ test("materialize: after a power loss at any step of a backup, every named file 
     await fixture.pass(30_000);
     fixture.disk.crash(prng);
     const isThere = await fixture.disk.exists(DIRECTORY);
-    const images = isThere ? (await fixture.chain()).images : [];
-    for (const { revision } of images) {
+    const snapshots = isThere ? (await fixture.chain()).snapshots : [];
+    for (const { revision } of snapshots) {
       assert.equal((await fixture.restore({ revision })).revision, revision);
     }
-    const newest = images.length > 0 ? (await fixture.restore({})).revision : 0;
-    assert.ok(newest >= (images.at(-1)?.revision ?? 0));
+    const newest = snapshots.length > 0 ? (await fixture.restore({})).revision : 0;
+    assert.ok(newest >= (snapshots.at(-1)?.revision ?? 0));
     fixture.start();
     await fixture.pass(40_000);
     assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);

@@ -12,14 +12,14 @@
 import { CLUSTER_INCARNATION } from "#apply";
 import type { Backend } from "#backend";
 import { DigestingBackend } from "#integrity";
-import { importStore, openImage, Replay, requestOf } from "#datadir";
+import { importStore, openBboltSnapshot, Replay, requestOf } from "#datadir";
 import type { Digests, Disk, OpenFile, Timers } from "#io";
 import { verifySnapshotFile } from "#snapshot";
 import { type LogPoint, PieceReader } from "#wal";
 import { type Entry, EntryType, readStamp } from "#wire";
 import type { RestorePlan, RestoreTarget } from "./chain.ts";
 import { BackupRefused } from "./errors.ts";
-import { writeImage } from "./image-file.ts";
+import { writeSnapshotFile } from "./snapshot-file.ts";
 import type { PieceName } from "./names.ts";
 import { decodeNote } from "./piece-note.ts";
 
@@ -52,29 +52,29 @@ export interface Materialized {
  */
 export async function materialize(options: MaterializeOptions): Promise<Materialized> {
   const { disk, plan, scratch } = options;
-  const imagePath = `${plan.directory}/${plan.image.name}`;
-  await checkImageFile(options, imagePath);
+  const snapshotPath = `${plan.directory}/${plan.snapshot.name}`;
+  await checkIntact(options, snapshotPath);
   if (plan.pieces.length === 0) {
-    return { path: imagePath, revision: plan.image.revision, entries: 0, digestsCompared: 0 };
+    return { path: snapshotPath, revision: plan.snapshot.revision, entries: 0, digestsCompared: 0 };
   }
   if (await disk.exists(scratch)) await disk.remove(scratch);
   await disk.makeDirectory(scratch, 0o700);
   const directory = `${scratch}/store`;
-  const point = await importStore({ ...options, imagePath, directory });
-  if (point.index !== plan.image.index) {
+  const point = await importStore({ ...options, snapshotPath, directory });
+  if (point.index !== plan.snapshot.index) {
     throw new BackupRefused(
-      `backup ${imagePath} holds index ${point.index}, its name says ${plan.image.index}`,
+      `backup ${snapshotPath} holds index ${point.index}, its name says ${plan.snapshot.index}`,
     );
   }
   const backend = await options.openBackend(directory);
   try {
-    return await new Rebuild(options, new DigestingBackend(backend)).run(imagePath);
+    return await new Rebuild(options, new DigestingBackend(backend)).run(snapshotPath);
   } finally {
     await backend.close();
   }
 }
 
-async function checkImageFile({ disk, digests }: MaterializeOptions, path: string): Promise<void> {
+async function checkIntact({ disk, digests }: MaterializeOptions, path: string): Promise<void> {
   const file = await disk.open(path, "read");
   try {
     const { hasChecksum } = await verifySnapshotFile(file, digests.sha256());
@@ -99,12 +99,12 @@ class Rebuild {
     this.#backend = backend;
   }
 
-  async run(imagePath: string): Promise<Materialized> {
+  async run(snapshotPath: string): Promise<Materialized> {
     const { disk, digests, timers, plan, target, scratch } = this.#options;
     const turn = () => new Promise<void>((resolve) => timers.soon(resolve));
     const replay = await Replay.open(this.#backend, turn);
-    checkRevision(imagePath, replay.revision, plan.image.revision);
-    let revision = plan.image.revision;
+    checkRevision(snapshotPath, replay.revision, plan.snapshot.revision);
+    let revision = plan.snapshot.revision;
     for (const piece of plan.pieces) {
       await this.#apply(replay, piece, revision);
       revision = piece.revision;
@@ -117,11 +117,16 @@ class Rebuild {
       );
     }
     const path = `${scratch}/snapshot.db`;
-    const { image } = await openImage({ backend: this.#backend, timers });
+    const { snapshot } = await openBboltSnapshot({ backend: this.#backend, timers });
     try {
-      await writeImage(image, { disk, digests, pace: { spend: () => Promise.resolve() }, path });
+      await writeSnapshotFile(snapshot, {
+        disk,
+        digests,
+        pace: { spend: () => Promise.resolve() },
+        path,
+      });
     } finally {
-      image.close();
+      snapshot.close();
     }
     const { revision: reached } = replay;
     return {
@@ -177,7 +182,7 @@ class Rebuild {
     if (note.incarnation !== known && note.incarnation !== "" && known !== "") {
       throw new BackupRefused(
         `backup ${file.path} belongs to incarnation "${note.incarnation}" of a cluster, ` +
-          `${this.#options.plan.image.name} to "${known}": they cannot be combined`,
+          `${this.#options.plan.snapshot.name} to "${known}": they cannot be combined`,
       );
     }
     if (head.after.index + 1 !== piece.first) {

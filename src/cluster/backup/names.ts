@@ -2,14 +2,14 @@
  * File names of backups. A name holds all that is needed to plan a restore, and a file gets its
  * name only when it is complete, synced and verified.
  *
- *   2026-11-21T15:04:05.123Z_etcd_r300001_i300017.db          a snapshot (image)
+ *   2026-11-21T15:04:05.123Z_etcd_r300001_i300017.db          a snapshot
  *   2026-11-21T15:04:15.482Z_log_r300451_i300018-300468.wal   an archived WAL file (piece)
  *
  * The time and revision (r) are those of the state at the end of the file. The log indices (i) are
  * the last one in a snapshot, or the first and last in a WAL file.
  */
-export interface ImageName {
-  readonly kind: "image";
+export interface SnapshotFileName {
+  readonly kind: "snapshot";
   readonly name: string;
   readonly timeMs: number;
   readonly revision: number;
@@ -30,12 +30,12 @@ export interface PieceName {
 export const PART_SUFFIX = ".part";
 
 const TIME = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z)_/;
-const IMAGE = /^_etcd_r(\d{1,16})_i(\d{1,16})\.db$/;
+const SNAPSHOT = /^_etcd_r(\d{1,16})_i(\d{1,16})\.db$/;
 const PIECE = /^_log_r(\d{1,16})_i(\d{1,16})-(\d{1,16})\.wal$/;
 
-export function nameImage(given: Omit<ImageName, "kind" | "name">): ImageName {
+export function nameSnapshotFile(given: Omit<SnapshotFileName, "kind" | "name">): SnapshotFileName {
   const name = `${formatTime(given.timeMs)}_etcd_r${given.revision}_i${given.index}.db`;
-  return { kind: "image", name, ...given };
+  return { kind: "snapshot", name, ...given };
 }
 
 export function namePiece(given: Omit<PieceName, "kind" | "name">): PieceName {
@@ -45,14 +45,20 @@ export function namePiece(given: Omit<PieceName, "kind" | "name">): PieceName {
 }
 
 /** Parses a backup's file name. Returns undefined for any other name. */
-export function readName(name: string): ImageName | PieceName | undefined {
+export function readName(name: string): SnapshotFileName | PieceName | undefined {
   const time = TIME.exec(name)?.[1];
   const timeMs = time === undefined ? Number.NaN : Date.parse(time);
   if (time === undefined || Number.isNaN(timeMs)) return undefined;
   const rest = name.slice(time.length);
-  const image = IMAGE.exec(rest);
-  if (image !== null)
-    return { kind: "image", name, timeMs, revision: Number(image[1]), index: Number(image[2]) };
+  const snapshot = SNAPSHOT.exec(rest);
+  if (snapshot !== null)
+    return {
+      kind: "snapshot",
+      name,
+      timeMs,
+      revision: Number(snapshot[1]),
+      index: Number(snapshot[2]),
+    };
   const piece = PIECE.exec(rest);
   if (piece === null) return undefined;
   const [revision, first, last] = piece.slice(1).map(Number) as [number, number, number];
@@ -64,7 +70,7 @@ function formatTime(timeMs: number): string {
 }
 
 /** For a backup's name with the suffix of a compression program; `name` keeps the suffix. */
-export function readCompressedName(name: string): ImageName | PieceName | undefined {
+export function readCompressedName(name: string): SnapshotFileName | PieceName | undefined {
   const plain = /^(.+)\.(?:gz|zst|xz|bz2|lz4|zip)$/.exec(name)?.[1];
   const found = plain === undefined ? undefined : readName(plain);
   return found && { ...found, name };

@@ -48,7 +48,7 @@ async function isOwnHistory(
   { disk, source }: OwnDirectoryOptions,
   knownIndex: number,
 ): Promise<boolean> {
-  const ends = [...chain.images, ...chain.pieces].map(endOf);
+  const ends = [...chain.snapshots, ...chain.pieces].map(endOf);
   if (Math.max(0, ...ends) > knownIndex) return false;
   const last = chain.pieces.toSorted((a, b) => a.last - b.last).at(-1);
   if (last === undefined) return true;

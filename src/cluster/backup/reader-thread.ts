@@ -4,7 +4,7 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { errorText } from "#base";
 import type { OpenFile } from "#io";
-import { FileImageReader, type ImageFacts } from "./image-reader.ts";
+import { FileSnapshotReader, type SnapshotSummary } from "./snapshot-reader.ts";
 import { BYTES_PER_SECOND_MAX } from "./limits.ts";
 
 export type ReaderRequest =
@@ -12,7 +12,7 @@ export type ReaderRequest =
   | { readonly kind: "hash"; readonly revision: number; readonly compactRevision: number };
 
 export type ReaderReply =
-  | { readonly kind: "facts"; readonly facts: ImageFacts }
+  | { readonly kind: "facts"; readonly facts: SnapshotSummary }
   | { readonly kind: "hash"; readonly hash: number }
   | { readonly kind: "failed"; readonly message: string };
 
@@ -67,7 +67,7 @@ class PacedFile implements OpenFile {
   }
 }
 
-const reader = new FileImageReader(new PacedFile(), createHash("sha256"));
+const reader = new FileSnapshotReader(new PacedFile(), createHash("sha256"));
 
 async function answer(request: ReaderRequest): Promise<ReaderReply> {
   try {

@@ -97,14 +97,14 @@ test("restoreBackups: a refused restore leaves nothing behind", async () => {
 test("restoreBackups: uses newer files if retention removes the chosen ones meanwhile", async () => {
   const fixture = await backedUp();
   const { disk } = fixture;
-  const { directory, images } = await fixture.chain();
+  const { directory, snapshots } = await fixture.chain();
   const makeDirectory = disk.makeDirectory.bind(disk);
   // The scratch directory is made after the files are chosen.
   disk.makeDirectory = async (path) => {
     disk.makeDirectory = makeDirectory;
     await fixture.member.write(5);
     await fixture.pass(fixture.settings.periodMs);
-    for (const { name } of images) await disk.remove(`${directory}/${name}`);
+    for (const { name } of snapshots) await disk.remove(`${directory}/${name}`);
     await makeDirectory(path);
   };
   const { store } = await restore(fixture, {}, 0);

@@ -42,7 +42,7 @@ export async function restoreBackups(options: RestoreBackupsOptions): Promise<Re
       // A running member may have pruned these files (snapshot first). If so, plan again.
       const isMissing = (error as { readonly code?: string }).code === "ENOENT";
       if (!isMissing || attempt === ATTEMPTS_MAX) throw error;
-      if (await disk.exists(`${plan.directory}/${plan.image.name}`)) throw error;
+      if (await disk.exists(`${plan.directory}/${plan.snapshot.name}`)) throw error;
     }
   }
 }

@@ -5,26 +5,26 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { FakeMember } from "../../../test/fixtures/backup.ts";
-import { ThreadImageReader } from "./thread-reader.ts";
+import { ThreadSnapshotReader } from "./thread-reader.ts";
 
-async function imageOf(member: FakeMember): Promise<Buffer> {
-  const { image } = await member.maintenance.openImage();
+async function snapshotOf(member: FakeMember): Promise<Buffer> {
+  const { snapshot } = await member.maintenance.openBboltSnapshot();
   const pieces: Buffer[] = [];
-  for await (const piece of image.read(0)) pieces.push(piece);
-  image.close();
+  for await (const piece of snapshot.read(0)) pieces.push(piece);
+  snapshot.close();
   const bytes = Buffer.concat(pieces);
   return Buffer.concat([bytes, createHash("sha256").update(bytes).digest()]);
 }
 
-test("ThreadImageReader: returns a snapshot's position and HashKV, and rejects a corrupt or missing file", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "holdfast-image-"));
+test("ThreadSnapshotReader: returns a snapshot's position and HashKV, and rejects a corrupt or missing file", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "holdfast-snapshot-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const member = await FakeMember.open();
   await member.write(80);
-  const bytes = await imageOf(member);
-  const path = join(directory, "image");
+  const bytes = await snapshotOf(member);
+  const path = join(directory, "snapshot");
   writeFileSync(path, bytes);
-  const reader = new ThreadImageReader(path);
+  const reader = new ThreadSnapshotReader(path);
   const { applied, revision } = member.position;
   assert.deepEqual(await reader.facts(), { applied, revision });
   const wanted = await member.maintenance.hashKv(revision);
@@ -33,10 +33,10 @@ test("ThreadImageReader: returns a snapshot's position and HashKV, and rejects a
   await reader.close();
   bytes[bytes.length - 5000] = (bytes[bytes.length - 5000] as number) ^ 1;
   writeFileSync(path, bytes);
-  const refusing = new ThreadImageReader(path);
+  const refusing = new ThreadSnapshotReader(path);
   await assert.rejects(refusing.facts(), new RegExp(path));
   await refusing.close();
-  const missing = new ThreadImageReader(join(directory, "none"));
+  const missing = new ThreadSnapshotReader(join(directory, "none"));
   await assert.rejects(missing.facts(), /ENOENT/);
   await missing.close();
 });

@@ -1,9 +1,9 @@
 /** Reads a snapshot back in a worker thread (reader-thread.ts), so the member is not blocked. */
 import { Worker } from "node:worker_threads";
-import type { ImageFacts, ImageReader } from "./image-reader.ts";
+import type { SnapshotSummary, SnapshotReader } from "./snapshot-reader.ts";
 import type { ReaderReply, ReaderRequest } from "./reader-thread.ts";
 
-export class ThreadImageReader implements ImageReader {
+export class ThreadSnapshotReader implements SnapshotReader {
   readonly #worker: Worker;
   #waiting: PromiseWithResolvers<ReaderReply> | undefined;
   #failure: Error | undefined;
@@ -20,7 +20,7 @@ export class ThreadImageReader implements ImageReader {
     this.#worker.on("exit", () => this.#fail(new Error("the backup reader thread exited")));
   }
 
-  async facts(): Promise<ImageFacts> {
+  async facts(): Promise<SnapshotSummary> {
     const reply = await this.#ask({ kind: "facts" });
     if (reply.kind !== "facts") throw new Error("unexpected reply from the backup reader thread");
     return reply.facts;

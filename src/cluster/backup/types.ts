@@ -2,9 +2,9 @@
 import type { AppliedPoint } from "#backend";
 import type { EtcdError } from "#errors";
 import type { HashOutcome } from "#mvcc";
-import type { Clock, Digests, Disk, Logger, SnapshotImage, Timers } from "#io";
+import type { Clock, Digests, Disk, Logger, SnapshotSource, Timers } from "#io";
 import type { Entry } from "#wire";
-import type { ImageReader } from "./image-reader.ts";
+import type { SnapshotReader } from "./snapshot-reader.ts";
 
 /** A member, as backups see it; RaftMember is one. */
 export interface BackupSource {
@@ -30,7 +30,10 @@ export interface BackupSource {
     ): Promise<readonly Entry[] | "released">;
   };
   readonly maintenance: {
-    openImage(): Promise<{ readonly image: SnapshotImage; readonly applied: AppliedPoint }>;
+    openBboltSnapshot(): Promise<{
+      readonly snapshot: SnapshotSource;
+      readonly applied: AppliedPoint;
+    }>;
     hashKv(revision: number, rest?: () => Promise<void>): Promise<HashOutcome | EtcdError>;
   };
 }
@@ -57,24 +60,24 @@ export interface BackupParts {
   /** Excludes other processes from a directory. Missing where no other process can reach it. */
   readonly lock?: (directory: string) => Promise<{ release(): Promise<void> }>;
   /** Reads a finished file back from the disk. */
-  readonly openReader: (path: string) => Promise<ImageReader>;
+  readonly openReader: (path: string) => Promise<SnapshotReader>;
 }
 
 /** Counters since the process started. Timestamps are wall-clock times. */
 export interface BackupMetrics {
-  images: number;
-  imageFailures: number;
+  snapshots: number;
+  snapshotFailures: number;
   /** Snapshots that failed verification against the running member. */
-  imageMismatches: number;
+  snapshotMismatches: number;
   pieces: number;
   pieceFailures: number;
   /** How often the log released entries before they were archived. */
   gaps: number;
   bytesWritten: number;
   /** The newest snapshot in the directory, verified when it was taken; undefined = none. */
-  lastImage: { readonly timeMs: number; readonly revision: number } | undefined;
-  lastImageSeconds: number;
-  lastImageBytes: number;
+  lastSnapshot: { readonly timeMs: number; readonly revision: number } | undefined;
+  lastSnapshotSeconds: number;
+  lastSnapshotBytes: number;
   /** The index of the last archived entry. */
   archivedIndex: number;
   archivedTimeMs: number;

@@ -19,7 +19,7 @@ import {
   type ReadView,
   type Row,
   type StoreFile,
-  type StoreImage,
+  type BboltSnapshot,
   type Table,
   TABLES,
   type VerifiedSlice,
@@ -42,7 +42,7 @@ export class DigestingBackend implements Backend {
   readonly chain: StateChain;
   readonly effects = new EffectLog();
   readonly #inner: Backend;
-  readonly openImage?: () => Promise<StoreImage>;
+  readonly openBboltSnapshot?: () => Promise<BboltSnapshot>;
   readonly openFile?: () => Promise<StoreFile>;
   #written = -1;
 
@@ -52,7 +52,8 @@ export class DigestingBackend implements Backend {
     const { index } = inner.applied;
     const stored = decodeStateDigest(inner.get("meta", META_DIGEST));
     this.chain = new StateChain(index, stored?.index === index ? stored : undefined);
-    if (inner.openImage !== undefined) this.openImage = () => (inner.openImage as OpenImage)();
+    if (inner.openBboltSnapshot !== undefined)
+      this.openBboltSnapshot = () => (inner.openBboltSnapshot as OpenBboltSnapshot)();
     if (inner.openFile !== undefined) this.openFile = () => (inner.openFile as OpenFile)();
   }
 
@@ -165,5 +166,5 @@ export class DigestingBackend implements Backend {
   }
 }
 
-type OpenImage = () => Promise<StoreImage>;
+type OpenBboltSnapshot = () => Promise<BboltSnapshot>;
 type OpenFile = () => Promise<StoreFile>;

@@ -6,7 +6,7 @@
  * is reported unreachable; Raft retransmits.
  */
 import { formatId } from "#datadir";
-import type { HttpHeaders, HttpStreamResponse, PeerRelease, SnapshotImage } from "#io";
+import type { HttpHeaders, HttpStreamResponse, PeerRelease, SnapshotSource } from "#io";
 import { type Message, MessageType } from "#wire";
 import type { Context } from "./context.ts";
 import type { StreamKind } from "./frame-encoder.ts";
@@ -211,8 +211,8 @@ export class Peer {
     this.#reportUnreachable();
   }
 
-  sendSnapshot(message: Message, image: SnapshotImage): void {
-    this.#snapshots.send(message, image);
+  sendSnapshot(message: Message, source: SnapshotSource): void {
+    this.#snapshots.send(message, source);
   }
 
   /** Deferred and coalesced per event-loop iteration, so that `send` does not re-enter Raft. */

@@ -12,7 +12,7 @@ import {
   type PeerRelease,
   type PeerTraffic,
   type PeerVersions,
-  type SnapshotImage,
+  type SnapshotSource,
   type Timer,
 } from "#io";
 import type { Message } from "#wire";
@@ -155,10 +155,10 @@ class Network implements PeerNetwork {
     this.#context.handler.duplicated();
   }
 
-  sendSnapshot(message: Message, image: SnapshotImage): void {
+  sendSnapshot(message: Message, source: SnapshotSource): void {
     const peer = this.#peers.get(message.to) ?? this.#remotes.get(message.to);
-    if (peer !== undefined) return peer.sendSnapshot(message, image);
-    image.close();
+    if (peer !== undefined) return peer.sendSnapshot(message, source);
+    source.close();
     this.#context.timers.soon(() => this.#context.handler.snapshotSent(message.to, true));
   }
 

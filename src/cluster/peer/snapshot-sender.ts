@@ -7,7 +7,7 @@
  */
 import { type Counter, TransferChecksum } from "#base";
 import { formatId } from "#datadir";
-import type { HttpClientResponse, HttpHeaders, SnapshotImage, Timer } from "#io";
+import type { HttpClientResponse, HttpHeaders, SnapshotSource, Timer } from "#io";
 import { encodeRaftMessage, marshal, type Message } from "#wire";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
@@ -37,7 +37,7 @@ class SnapshotRejected extends Error {}
 
 /** A snapshot and the running checksum of the bytes sent, across all attempts. */
 interface Transfer {
-  readonly image: SnapshotImage;
+  readonly source: SnapshotSource;
   checksum: TransferChecksum;
 }
 
@@ -53,15 +53,15 @@ export class SnapshotSender {
     this.#options = options;
   }
 
-  /** Takes ownership of `image`. A send while another is in progress is reported as failed. */
-  send(message: Message, image: SnapshotImage): void {
+  /** Takes ownership of `source`. A send while another is in progress is reported as failed. */
+  send(message: Message, source: SnapshotSource): void {
     if (this.#isBusy || this.#stop.signal.aborted) {
-      image.close();
+      source.close();
       this.#context.timers.soon(() => this.#context.handler.snapshotSent(this.#options.id, true));
       return;
     }
     this.#isBusy = true;
-    void this.#run(message, image);
+    void this.#run(message, source);
   }
 
   stop(): void {
@@ -70,28 +70,28 @@ export class SnapshotSender {
     this.#timer?.wake();
   }
 
-  async #run(message: Message, image: SnapshotImage): Promise<void> {
+  async #run(message: Message, source: SnapshotSource): Promise<void> {
     const { clock, handler, logger } = this.#context;
     const { id, measures } = this.#options;
     const fields = {
       "remote-peer-id": formatId(id),
       "snapshot-index": message.snapshot?.metadata.index,
-      format: image.format ?? "bbolt",
-      size: image.sizeBytes,
-      cold: image.isCold === true,
+      format: source.format ?? "bbolt",
+      size: source.sizeBytes,
+      cold: source.isCold === true,
     };
     logger.info("sending a snapshot", fields);
     const startMs = clock.monotonicMs();
     measures.snapshotsBeingSent += 1;
     let failure: string | undefined;
     try {
-      await this.#attempts(message, image);
+      await this.#attempts(message, source);
     } catch (error) {
       failure = reasonOf(error);
     }
     this.#isBusy = false;
     measures.snapshotsBeingSent -= 1;
-    image.close();
+    source.close();
     if (failure === undefined) {
       measures.snapshotsSent.add();
       measures.snapshotSendSeconds.observe((clock.monotonicMs() - startMs) / 1000);
@@ -103,8 +103,8 @@ export class SnapshotSender {
     handler.snapshotSent(id, failure !== undefined);
   }
 
-  async #attempts(message: Message, image: SnapshotImage): Promise<void> {
-    const transfer = { image, checksum: new TransferChecksum(this.#context.digests) };
+  async #attempts(message: Message, source: SnapshotSource): Promise<void> {
+    const transfer = { source, checksum: new TransferChecksum(this.#context.digests) };
     for (let attempt = 1; ; attempt += 1) {
       const url = this.#options.picker.pick();
       if (url === undefined) throw new Error("the member has no peer URL");
@@ -132,20 +132,20 @@ export class SnapshotSender {
   async #post(url: string, message: Message, transfer: Transfer): Promise<void> {
     const { dialTimeoutMs, http, readTimeoutMs } = this.#context;
     const { isHoldfast, measures, onRemoved } = this.#options;
-    const { image } = transfer;
-    const asked = isHoldfast() ? await this.#offset(url, message, image) : 0;
-    const kept = asked <= image.sizeBytes ? asked : 0;
+    const { source } = transfer;
+    const asked = isHoldfast() ? await this.#offset(url, message, source) : 0;
+    const kept = asked <= source.sizeBytes ? asked : 0;
     const checksum = transfer.checksum.rewound(kept);
     transfer.checksum = checksum;
     // A native store file may change between reads, so resend everything after the checksum's
     // offset.
-    const offset = image.format === "store" ? checksum.offset : kept;
+    const offset = source.format === "store" ? checksum.offset : kept;
     const headers: HttpHeaders = {
       ...requestHeaders(this.#context),
       "content-type": "application/octet-stream",
       trailer: HEADER.snapshotChecksum,
-      ...(image.format === "store" ? { [HEADER.snapshotFormat]: STORE_FORMAT } : {}),
-      ...(image.isCold === true ? { [HEADER.snapshotCold]: "1" } : {}),
+      ...(source.format === "store" ? { [HEADER.snapshotFormat]: STORE_FORMAT } : {}),
+      ...(source.isCold === true ? { [HEADER.snapshotCold]: "1" } : {}),
       ...(offset > 0 ? { [HEADER.snapshotOffset]: String(offset) } : {}),
     };
     const reading = new Reading(bodyOf(message, transfer, offset), measures.sentBytes);
@@ -185,7 +185,7 @@ export class SnapshotSender {
   async #offset(
     url: string,
     { from, snapshot }: Message,
-    { format }: SnapshotImage,
+    { format }: SnapshotSource,
   ): Promise<number> {
     const { dialTimeoutMs, http, forwardTimeoutMs } = this.#context;
     const { index = 0, term = 0 } = snapshot?.metadata ?? {};
@@ -210,20 +210,20 @@ export class SnapshotSender {
 /** The body, with the file from `offset` on. Earlier bytes are read only if not yet hashed. */
 async function* bodyOf(
   message: Message,
-  { image, checksum }: Transfer,
+  { source, checksum }: Transfer,
   offset: number,
 ): AsyncGenerator<Buffer> {
   const bytes = marshal(encodeRaftMessage, message);
   const length = Buffer.alloc(8);
   length.writeUInt32BE(bytes.length, 4);
   yield Buffer.concat([length, bytes]);
-  for await (const chunk of image.read(checksum.offset)) {
+  for await (const chunk of source.read(checksum.offset)) {
     const keptBytes = Math.max(0, offset - checksum.offset);
     checksum.update(chunk);
     if (keptBytes < chunk.length) yield chunk.subarray(keptBytes);
   }
-  if (checksum.offset !== image.sizeBytes) {
-    throw new Error(`the snapshot has ${checksum.offset} bytes instead of ${image.sizeBytes}`);
+  if (checksum.offset !== source.sizeBytes) {
+    throw new Error(`the snapshot has ${checksum.offset} bytes instead of ${source.sizeBytes}`);
   }
 }
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng, TransferChecksum } from "#base";
 import { openHttpClient, systemDigests as digests } from "#host";
-import type { SnapshotArrival, SnapshotFormat, SnapshotImage } from "#io";
+import type { SnapshotArrival, SnapshotFormat, SnapshotSource } from "#io";
 import { emptyConfState, encodeRaftMessage, marshal, MessageType } from "#wire";
 import {
   CLUSTER_ID,
@@ -15,7 +15,7 @@ import {
 
 const CHUNK_BYTES = 64 * 1024;
 
-class TestImage implements SnapshotImage {
+class TestSnapshot implements SnapshotSource {
   readonly format: SnapshotFormat;
   readonly sizeBytes: number;
   readonly bytes: Buffer;
@@ -79,20 +79,20 @@ async function collect(arrival: SnapshotArrival): Promise<Buffer> {
 
 test("SnapshotSender: delivers the file and its checksum, and reports success (PE-04, PE-36)", async (t) => {
   const [a, b] = await startConnectedPair(t);
-  const image = new TestImage(5_000_001);
+  const source = new TestSnapshot(5_000_001);
   const message = snapshotMessage(a, b);
   const arrived = Promise.withResolvers<{ arrival: SnapshotArrival; bytes: Buffer }>();
   b.handler.onSnapshot = async (arrival) =>
     arrived.resolve({ arrival, bytes: await collect(arrival) });
-  a.peers.network.sendSnapshot(message, image);
+  a.peers.network.sendSnapshot(message, source);
   const { arrival, bytes } = await arrived.promise;
   assert.deepEqual(arrival.message, message);
   assert.equal(arrival.offset, 0);
   assert.equal(arrival.isCold, false);
-  assert.ok(bytes.equals(image.bytes));
-  assert.equal(arrival.checksum()?.toString("hex"), image.checksum());
+  assert.ok(bytes.equals(source.bytes));
+  assert.equal(arrival.checksum()?.toString("hex"), source.checksum());
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
-  assert.equal(image.closed, 1);
+  assert.equal(source.closed, 1);
   const [row] = a.peers.measures();
   assert.equal(row?.snapshotsSent.value, 1);
   assert.equal(row?.snapshotsBeingSent, 0);
@@ -101,18 +101,18 @@ test("SnapshotSender: delivers the file and its checksum, and reports success (P
 
 test("SnapshotSender: tells the receiver that the store is cold", async (t) => {
   const [a, b] = await startConnectedPair(t);
-  const image = Object.assign(new TestImage(100), { isCold: true });
+  const source = Object.assign(new TestSnapshot(100), { isCold: true });
   b.handler.onSnapshot = async (arrival) => {
     await collect(arrival);
     assert.equal(arrival.isCold, true);
   };
-  a.peers.network.sendSnapshot(snapshotMessage(a, b), image);
+  a.peers.network.sendSnapshot(snapshotMessage(a, b), source);
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
 });
 
 test("SnapshotSender: resumes after two interruptions; the checksum covers the whole file (PE-04)", async (t) => {
   const [a, b] = await startConnectedPair(t);
-  const image = new TestImage(6_000_000);
+  const source = new TestSnapshot(6_000_000);
   let kept = Buffer.alloc(0);
   const offsets: number[] = [];
   const whole = Promise.withResolvers<SnapshotArrival>();
@@ -131,17 +131,17 @@ test("SnapshotSender: resumes after two interruptions; the checksum covers the w
     }
     whole.resolve(arrival);
   };
-  a.peers.network.sendSnapshot(snapshotMessage(a, b), image);
+  a.peers.network.sendSnapshot(snapshotMessage(a, b), source);
   const arrival = await whole.promise;
   assert.equal(offsets.length, 3);
   assert.equal(offsets[0], 0);
   assert.ok((offsets[2] as number) > 4_000_000);
-  assert.ok(kept.equals(image.bytes));
-  assert.equal(arrival.checksum()?.toString("hex"), image.checksum());
+  assert.ok(kept.equals(source.bytes));
+  assert.equal(arrival.checksum()?.toString("hex"), source.checksum());
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
-  assert.equal(image.openMax, 1);
+  assert.equal(source.openMax, 1);
   // What was hashed is not read again.
-  assert.ok(image.readBytes < image.sizeBytes * 2.5, `${image.readBytes} bytes read`);
+  assert.ok(source.readBytes < source.sizeBytes * 2.5, `${source.readBytes} bytes read`);
 });
 
 /**
@@ -153,7 +153,7 @@ test("SnapshotSender: resumes a store file that changed; the checksum matches th
   const [a, b] = await startConnectedPair(t);
   assert.equal(a.peers.network.takesStores?.(b.id), true);
   assert.equal(a.peers.network.takesStores?.(0xcn), false);
-  const image = new TestImage(3_000_000, "store");
+  const source = new TestSnapshot(3_000_000, "store");
   let kept = Buffer.alloc(0);
   b.handler.offset = () => Promise.resolve(kept.length);
   const whole = Promise.withResolvers<SnapshotArrival>();
@@ -165,36 +165,36 @@ test("SnapshotSender: resumes a store file that changed; the checksum matches th
       kept = Buffer.concat([kept, chunk]);
       if (!isFirst || kept.length < 1_500_000) continue;
       // Free pages differ on the next read.
-      image.bytes.fill(7, 4096, 8192).fill(7, 1_400_000, 1_410_000);
+      source.bytes.fill(7, 4096, 8192).fill(7, 1_400_000, 1_410_000);
       throw new Error("broken off");
     }
     whole.resolve(arrival);
   };
-  a.peers.network.sendSnapshot(snapshotMessage(a, b), image);
+  a.peers.network.sendSnapshot(snapshotMessage(a, b), source);
   const arrival = await whole.promise;
-  assert.equal(kept.length, image.sizeBytes);
+  assert.equal(kept.length, source.sizeBytes);
   assert.deepEqual(arrival.checksum(), new TransferChecksum(digests).update(kept).end());
-  assert.deepEqual(image.reads, [0, 1024 * 1024]);
+  assert.deepEqual(source.reads, [0, 1024 * 1024]);
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
 });
 
 test("SnapshotSender: skips bytes that the receiver already has, but hashes the whole file", async (t) => {
   const [a, b] = await startConnectedPair(t);
-  const image = new TestImage(1_000_000);
+  const source = new TestSnapshot(1_000_000);
   b.handler.offset = () => Promise.resolve(700_000);
   const arrived = Promise.withResolvers<{ arrival: SnapshotArrival; bytes: Buffer }>();
   b.handler.onSnapshot = async (arrival) =>
     arrived.resolve({ arrival, bytes: await collect(arrival) });
-  a.peers.network.sendSnapshot(snapshotMessage(a, b), image);
+  a.peers.network.sendSnapshot(snapshotMessage(a, b), source);
   const { arrival, bytes } = await arrived.promise;
   assert.equal(arrival.offset, 700_000);
-  assert.ok(bytes.equals(image.bytes.subarray(700_000)));
-  assert.equal(arrival.checksum()?.toString("hex"), image.checksum());
+  assert.ok(bytes.equals(source.bytes.subarray(700_000)));
+  assert.equal(arrival.checksum()?.toString("hex"), source.checksum());
 });
 
 test("SnapshotSender: a slow receiver limits how far the file is read ahead", async (t) => {
   const [a, b] = await startConnectedPair(t);
-  const image = new TestImage(40 * 1024 * 1024);
+  const source = new TestSnapshot(40 * 1024 * 1024);
   const begun = Promise.withResolvers<void>();
   const go = Promise.withResolvers<void>();
   b.handler.onSnapshot = async (arrival) => {
@@ -202,16 +202,16 @@ test("SnapshotSender: a slow receiver limits how far the file is read ahead", as
     await go.promise;
     await collect(arrival);
   };
-  a.peers.network.sendSnapshot(snapshotMessage(a, b), image);
+  a.peers.network.sendSnapshot(snapshotMessage(a, b), source);
   await begun.promise;
   // Other messages still get through. Exchange them until the file read has stalled.
   let before = -1;
-  for (let still = 0; still < 100; still = before === image.readBytes ? still + 1 : 0) {
-    before = image.readBytes;
+  for (let still = 0; still < 100; still = before === source.readBytes ? still + 1 : 0) {
+    before = source.readBytes;
     a.peers.network.send(messageOf({ type: MessageType.HEARTBEAT, from: a.id, to: b.id, term: 5 }));
     await b.handler.messages.next();
   }
-  assert.ok(image.readBytes < 16 * 1024 * 1024, `${image.readBytes} bytes read ahead`);
+  assert.ok(source.readBytes < 16 * 1024 * 1024, `${source.readBytes} bytes read ahead`);
   go.resolve();
   assert.equal((await a.handler.sent.next()).isFailure, false);
 });
@@ -219,14 +219,14 @@ test("SnapshotSender: a slow receiver limits how far the file is read ahead", as
 test("SnapshotSender: rejected or concurrent snapshots are reported as failed and closed", async (t) => {
   const [a, b] = await startConnectedPair(t);
   b.handler.removed.add(0xcn);
-  const wrong = new TestImage(20_000_000);
+  const wrong = new TestSnapshot(20_000_000);
   a.peers.network.sendSnapshot({ ...snapshotMessage(a, b), from: 0xcn }, wrong);
   // The refusal comes while the file is still being sent.
-  const second = new TestImage(1000);
+  const second = new TestSnapshot(1000);
   a.peers.network.sendSnapshot(snapshotMessage(a, b), second);
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: true });
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: true });
-  const unknown = new TestImage(1000);
+  const unknown = new TestSnapshot(1000);
   a.peers.network.sendSnapshot({ ...snapshotMessage(a, b), to: 0xdn }, unknown);
   assert.deepEqual(await a.handler.sent.next(), { id: 0xdn, isFailure: true });
   assert.deepEqual([wrong.closed, second.closed, unknown.closed], [1, 1, 1]);
@@ -242,7 +242,7 @@ test("SnapshotSender: a non-Holdfast receiver gets one attempt and no offset req
   };
   a.peers.network.add(b.id, [b.url]);
   await a.log.line("status 500");
-  a.peers.network.sendSnapshot(snapshotMessage(a, b), new TestImage(10));
+  a.peers.network.sendSnapshot(snapshotMessage(a, b), new TestSnapshot(10));
   assert.equal((await a.handler.sent.next()).isFailure, true);
   assert.equal(paths.filter((path) => path.startsWith("/raft/snapshot")).length, 1);
 });

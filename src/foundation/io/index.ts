@@ -35,7 +35,7 @@ export type {
   Receipt,
   SnapshotArrival,
   SnapshotFormat,
-  SnapshotImage,
+  SnapshotSource,
 } from "./peers.ts";
 export type { PasswordHasher, TokenClaims, TokenRejection, TokenSigner } from "./credentials.ts";
 export { PEER_FEATURES, parseOrigin, type PeerFeature, RUNS_ELSEWHERE } from "./peers.ts";

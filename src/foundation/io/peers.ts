@@ -13,7 +13,7 @@ import type { Message } from "#wire";
 export type SnapshotFormat = "bbolt" | "store";
 
 /** A consistent snapshot of the whole store, generated as it is read. */
-export interface SnapshotImage {
+export interface SnapshotSource {
   /** Most of it is not in the sender's page cache, so the receiver need not cache it either. */
   readonly isCold?: boolean;
   /** Missing = "bbolt". */
@@ -158,8 +158,8 @@ export interface PeerNetwork {
   send(message: Message): void;
   /** Writes queued messages now instead of at the end of this event-loop iteration. */
   flush(): void;
-  /** Sends MsgSnap and takes ownership of `image`. The result is reported to `snapshotSent`. */
-  sendSnapshot(message: Message, image: SnapshotImage): void;
+  /** Sends MsgSnap and takes ownership of `source`. The result is reported to `snapshotSent`. */
+  sendSnapshot(message: Message, source: SnapshotSource): void;
   /** Whether the member accepts snapshots in "store" format. If absent, no member does. */
   takesStores?(id: bigint): boolean;
   /** Whether the member is known to be Holdfast rather than etcd. */
@@ -188,7 +188,7 @@ export interface PeerNetwork {
 export type Receipt = "taken" | "notForMe" | "senderRemoved";
 
 export interface SnapshotArrival {
-  /** As SnapshotImage.isCold. */
+  /** As SnapshotSource.isCold. */
   readonly isCold?: boolean;
   readonly message: Message;
   /** Missing = "bbolt". */

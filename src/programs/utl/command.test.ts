@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { constants, gzipSync, zstdCompressSync } from "node:zlib";
-import { imageOfView, MemoryBackend, openLmdbBackend } from "#backend";
+import { snapshotOfView, MemoryBackend, openLmdbBackend } from "#backend";
 import { formatId, settleCompat } from "#datadir";
 import { hostDisk } from "#host";
 import { readWal } from "#wal";
@@ -39,7 +39,7 @@ function directoryOf(t: TestContext): string {
 }
 
 /** Writes a snapshot of a small store, without a checksum. */
-async function imageAt(path: string, addRows?: (backend: MemoryBackend) => void): Promise<void> {
+async function snapshotAt(path: string, addRows?: (backend: MemoryBackend) => void): Promise<void> {
   const backend = new MemoryBackend();
   addRows?.(backend);
   for (let main = 2; main < 30; main += 1) {
@@ -62,15 +62,15 @@ async function imageAt(path: string, addRows?: (backend: MemoryBackend) => void)
   backend.put("cluster", Buffer.from("clusterVersion"), Buffer.from("3.6.0"));
   backend.setApplied({ index: 999, term: 44 });
   await backend.commit();
-  const image = await imageOfView(backend.openReadView(), () => Promise.resolve());
+  const snapshot = await snapshotOfView(backend.openReadView(), () => Promise.resolve());
   const pieces: Buffer[] = [];
-  for await (const piece of image.read(0)) pieces.push(piece);
+  for await (const piece of snapshot.read(0)) pieces.push(piece);
   writeFileSync(path, Buffer.concat(pieces));
 }
 
 test("utl: snapshot status prints simple, json, fields and table, refuses others (UT-00, UT-02)", async (t) => {
   const path = join(directoryOf(t), "s.db");
-  await imageAt(path);
+  await snapshotAt(path);
   const json = await utl("snapshot", "status", path, "-w", "json");
   const status = JSON.parse(json.stdout) as Record<string, unknown>;
   assert.deepEqual(Object.keys(status), ["hash", "revision", "totalKey", "totalSize", "version"]);
@@ -90,7 +90,7 @@ test("utl: snapshot status prints simple, json, fields and table, refuses others
 test("utl: invalid arguments get etcdutl's messages and exit codes (UT-00, UT-03)", async (t) => {
   const directory = directoryOf(t);
   const path = join(directory, "s.db");
-  await imageAt(path);
+  await snapshotAt(path);
   const out = join(directory, "out");
   const restore = (...args: string[]) =>
     utl("snapshot", "restore", path, "--data-dir", out, "--skip-hash-check", ...args);
@@ -154,7 +154,7 @@ test("utl: invalid arguments get etcdutl's messages and exit codes (UT-00, UT-03
 test("utl snapshot restore: creates a store and WAL at the bootstrap index, with only the new members (UT-04, RA-06, ID-05)", async (t) => {
   const directory = directoryOf(t);
   const path = join(directory, "s.db");
-  await imageAt(path);
+  await snapshotAt(path);
   const out = join(directory, "out");
   const wal = join(directory, "elsewhere", "wal");
   const answer = await utl(
@@ -195,7 +195,7 @@ test("utl snapshot restore: creates a store and WAL at the bootstrap index, with
 test("utl snapshot restore: accepts switches before the file and a trailing comma, as etcdutl does (UT-03)", async (t) => {
   const root = directoryOf(t);
   const path = join(root, "s.db");
-  await imageAt(path);
+  await snapshotAt(path);
   const restore = async (to: string, ...args: string[]): Promise<string> => {
     const where = ["--data-dir", join(root, to)];
     const { code, stderr } = await utl("snapshot", "restore", ...args, path, ...where);
@@ -215,7 +215,7 @@ test("utl snapshot restore: run as root, gives the files to the owner of the tar
 }, async (t) => {
   const root = directoryOf(t);
   const path = join(root, "s.db");
-  await imageAt(path);
+  await snapshotAt(path);
   const home = join(root, "home");
   for (const made of [home, join(home, "empty")]) {
     mkdirSync(made);
@@ -235,7 +235,7 @@ test("utl snapshot restore: run as root, gives the files to the owner of the tar
 /** Regression: only restore checked this, when it is too late to take another snapshot. */
 test("utl: snapshot status, bbolt check and hashkv refuse a file with a wrong checksum", async (t) => {
   const path = join(directoryOf(t), "s.db");
-  await imageAt(path);
+  await snapshotAt(path);
   const bytes = readFileSync(path);
   const checksum = createHash("sha256").update(bytes).digest();
   bytes[bytes.indexOf("3.6.0")] = 0x34;
@@ -248,10 +248,10 @@ test("utl: snapshot status, bbolt check and hashkv refuse a file with a wrong ch
 
 /** A snapshot with its checksum. */
 async function snapshotBytes(directory: string): Promise<Buffer> {
-  const path = join(directory, "image.db");
-  await imageAt(path);
-  const image = readFileSync(path);
-  return Buffer.concat([image, createHash("sha256").update(image).digest()]);
+  const path = join(directory, "snapshot.db");
+  await snapshotAt(path);
+  const snapshot = readFileSync(path);
+  return Buffer.concat([snapshot, createHash("sha256").update(snapshot).digest()]);
 }
 
 test("utl snapshot restore: a gzip or zstd file restores the same member as the plain file", async (t) => {
@@ -333,7 +333,7 @@ test("utl snapshot restore: says what an input is if it is not a snapshot, and c
 test("utl snapshot restore: drops and logs the old cluster's alarms", async (t) => {
   const directory = directoryOf(t);
   const [path, out] = [join(directory, "s.db"), join(directory, "out")];
-  await imageAt(path, (backend) => {
+  await snapshotAt(path, (backend) => {
     for (const alarm of [AlarmType.NOSPACE, AlarmType.CORRUPT]) {
       backend.put("alarm", marshal(encodeAlarmMember, { memberId: 5n, alarm }), Buffer.alloc(0));
     }
@@ -350,7 +350,7 @@ test("utl snapshot restore: keeps the compatibility version of a Holdfast snapsh
   const directory = directoryOf(t);
   for (const isHoldfast of [true, false]) {
     const [path, out] = [join(directory, "s.db"), join(directory, String(isHoldfast))];
-    await imageAt(path, (backend) => {
+    await snapshotAt(path, (backend) => {
       if (isHoldfast) backend.put("cluster", Buffer.from("incarnation"), Buffer.alloc(16, "a"));
     });
     await utl("snapshot", "restore", path, "--data-dir", out, "--skip-hash-check");

@@ -184,12 +184,12 @@ function restoreFrom(
     ...member,
     ...backups,
     ...how,
-    onPlan: ({ directory, image, pieces }) =>
+    onPlan: ({ directory, snapshot, pieces }) =>
       log("restoring from backups", {
         directory,
-        snapshot: image.name,
+        snapshot: snapshot.name,
         "log-files": pieces.length,
-        "last-file": (pieces.at(-1) ?? image).name,
+        "last-file": (pieces.at(-1) ?? snapshot).name,
       }),
     onState: ({ revision, entries, digestsCompared, revisionBump }) => {
       log("replayed backups", {

@@ -4,7 +4,7 @@ import { chownSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { imageOfView, openLmdbBackend } from "#backend";
+import { snapshotOfView, openLmdbBackend } from "#backend";
 import { openDataDirectory } from "#datadir";
 import { hostDisk, lockDirectory } from "#host";
 import { openStore } from "#mvcc";
@@ -40,16 +40,16 @@ async function makeStore(t: TestContext) {
   backend.put("cluster", Buffer.from("clusterVersion"), Buffer.from("3.7.0"));
   backend.setApplied({ index: 50, term: 2 });
   const hashes = [await store.hashKv(0), await store.hashKv(20)];
-  const image = await imageOfView(backend.openReadView(), yieldToLoop);
+  const source = await snapshotOfView(backend.openReadView(), yieldToLoop);
   const snapshot = join(root, "snap.db");
   const file = await hostDisk.open(snapshot, "create");
   let offset = 0;
-  for await (const piece of image.read(0)) {
+  for await (const piece of source.read(0)) {
     await file.write(piece, offset);
     offset += piece.length;
   }
   await file.close();
-  image.close();
+  source.close();
   await backend.close();
   return { data, snapshot, hashes };
 }

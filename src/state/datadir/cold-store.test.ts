@@ -10,9 +10,9 @@ import { hostDisk as disk, systemDigests as digests } from "#host";
 import { CHECKPOINT_KEY, checkpointName } from "#mvcc";
 import { revisionKey } from "../../../test/fixtures/datadir.ts";
 import { SnapshotInbox } from "./snapshot-inbox.ts";
-import { FOOTER_BYTES, openStoreImage } from "./store-image.ts";
+import { FOOTER_BYTES, openNativeSnapshot } from "./native-snapshot.ts";
 
-async function imageOf(t: TestContext, state: "cold" | "warm", hasIndex = true) {
+async function snapshotOf(t: TestContext, state: "cold" | "warm", hasIndex = true) {
   // /tmp may be a tmpfs, which is always cached.
   const directory = mkdtempSync("/var/tmp/holdfast-cold-");
   const backend = await openLmdbBackend({ directory });
@@ -25,14 +25,14 @@ async function imageOf(t: TestContext, state: "cold" | "warm", hasIndex = true) 
   if (state === "cold")
     execFileSync("dd", [`if=${path}`, "iflag=nocache", "count=0", "status=none"]);
   else readFileSync(path);
-  const opened = await openStoreImage({ backend, disk, directory });
+  const opened = await openNativeSnapshot({ backend, disk, directory });
   t.after(async () => {
-    opened?.image.close();
+    opened?.snapshot.close();
     await backend.close();
     rmSync(directory, { recursive: true });
   });
   assert.ok(opened !== undefined);
-  return { image: opened.image, path, directory };
+  return { snapshot: opened.snapshot, path, directory };
 }
 
 function readCold(path: string): Buffer {
@@ -43,30 +43,30 @@ function readCold(path: string): Buffer {
   return bytes;
 }
 
-test("openStoreImage: a store in the sender's page cache is not cold", async (t) => {
-  assert.equal((await imageOf(t, "warm")).image.isCold, false);
+test("openNativeSnapshot: a store in the sender's page cache is not cold", async (t) => {
+  assert.equal((await snapshotOf(t, "warm")).snapshot.isCold, false);
 });
 
-test("openStoreImage: a store without a key index is not cold, as the receiver will read all of it", async (t) => {
-  assert.equal((await imageOf(t, "cold", false)).image.isCold, false);
+test("openNativeSnapshot: a store without a key index is not cold, as the receiver will read all of it", async (t) => {
+  assert.equal((await snapshotOf(t, "cold", false)).snapshot.isCold, false);
 });
 
-test("openStoreImage: a cold store arrives intact without entering either page cache", async (t) => {
-  const { image, path, directory } = await imageOf(t, "cold");
-  assert.equal(image.isCold, true);
+test("openNativeSnapshot: a cold store arrives intact without entering either page cache", async (t) => {
+  const { snapshot, path, directory } = await snapshotOf(t, "cold");
+  assert.equal(snapshot.isCold, true);
   const inbox = await SnapshotInbox.open({ disk, digests }, join(directory, "snap"));
   const name = { from: 1n, index: 1, term: 1, format: "store" } as const;
-  const body = { offset: 0, chunks: image.read(0), checksum: () => undefined };
+  const body = { offset: 0, chunks: snapshot.read(0), checksum: () => undefined };
   const received = readCold(await inbox.receive({ ...name, ...body, isCold: true }));
-  const end = image.sizeBytes - FOOTER_BYTES;
-  assert.equal(received.length, image.sizeBytes);
+  const end = snapshot.sizeBytes - FOOTER_BYTES;
+  assert.equal(received.length, snapshot.sizeBytes);
   assert.ok(received.subarray(0, end).equals(readCold(path).subarray(0, end)));
 });
 
-test("openStoreImage: a cold store can be read from an unaligned offset", async (t) => {
-  const { image, path } = await imageOf(t, "cold");
+test("openNativeSnapshot: a cold store can be read from an unaligned offset", async (t) => {
+  const { snapshot, path } = await snapshotOf(t, "cold");
   const pieces: Buffer[] = [];
-  for await (const piece of image.read(100_001)) pieces.push(Buffer.from(piece));
-  const wanted = readFileSync(path).subarray(100_001, image.sizeBytes - FOOTER_BYTES);
+  for await (const piece of snapshot.read(100_001)) pieces.push(Buffer.from(piece));
+  const wanted = readFileSync(path).subarray(100_001, snapshot.sizeBytes - FOOTER_BYTES);
   assert.ok(Buffer.concat(pieces).subarray(0, -FOOTER_BYTES).equals(wanted));
 });

@@ -11,7 +11,7 @@ import { SnapshotRefused } from "./errors.ts";
 import {
   disk,
   fill,
-  imageBytes,
+  bboltSnapshotBytes,
   pair,
   revisionKey,
   rowsOf,
@@ -24,23 +24,23 @@ const POINT = { index: 500, term: 7 };
 const openLmdb = (directory: string): Promise<Backend> => openLmdbBackend({ directory });
 
 interface Place {
-  readonly imagePath: string;
+  readonly snapshotPath: string;
   readonly directory: string;
 }
 
 async function placeOf(t: TestContext, bytes: Buffer): Promise<Place> {
   const root = mkdtempSync(join(tmpdir(), "holdfast-import-"));
   t.after(() => rmSync(root, { recursive: true, force: true }));
-  const imagePath = join(root, "image.db");
-  await writeFile(imagePath, bytes);
-  return { imagePath, directory: join(root, "store.incoming") };
+  const snapshotPath = join(root, "snapshot.db");
+  await writeFile(snapshotPath, bytes);
+  return { snapshotPath, directory: join(root, "store.incoming") };
 }
 
 async function sample(change: (backend: Backend) => void = () => {}): Promise<Buffer> {
   const backend = new MemoryBackend();
   fill(backend, 3000, POINT);
   change(backend);
-  return imageBytes(backend);
+  return bboltSnapshotBytes(backend);
 }
 
 function options(place: Place, given: Partial<ImportOptions> = {}): ImportOptions {
@@ -50,7 +50,7 @@ function options(place: Place, given: Partial<ImportOptions> = {}): ImportOption
 test("importStore: builds a store with the snapshot's rows and applied point (SN-02, DB-03)", async (t) => {
   const source = new MemoryBackend();
   fill(source, 3000, POINT);
-  const place = await placeOf(t, await imageBytes(source));
+  const place = await placeOf(t, await bboltSnapshotBytes(source));
   assert.deepEqual(await importStore(options(place)), POINT);
   const backend = await openLmdb(place.directory);
   assert.deepEqual(rowsOf(backend), rowsOf(source));
@@ -107,7 +107,7 @@ test("importStore: refuses invalid rows, naming the bucket and key", async (t) =
     await assert.rejects(importStore(options(place)), (error: Error) => {
       assert.ok(error instanceof SnapshotRefused, String(error));
       assert.match(error.message, wanted);
-      assert.match(error.message, /^snapshot file .*image\.db cannot be used: .*; take another/);
+      assert.match(error.message, /^snapshot file .*snapshot\.db cannot be used: .*; take another/);
       return true;
     });
     const half = await openLmdb(place.directory);
@@ -130,7 +130,7 @@ test("importStore: a corrupt file is either imported or refused with a snapshot 
       bytes[at] = prng.below(256);
     }
     await writeFile(
-      place.imagePath,
+      place.snapshotPath,
       prng.chance(0.1) ? bytes.subarray(0, prng.below(bytes.length)) : bytes,
     );
     let opened: MemoryBackend | undefined;

@@ -30,7 +30,7 @@ export type RowFilter = (table: EtcdTable, row: BucketRow) => boolean;
 export interface ImportOptions {
   readonly disk: Disk;
   readonly timers: Timers;
-  readonly imagePath: string;
+  readonly snapshotPath: string;
   /** Emptied first. Must be on the same file system as the store that it will replace. */
   readonly directory: string;
   readonly openBackend: (directory: string) => Promise<Backend>;
@@ -50,15 +50,15 @@ export interface ImportOptions {
 export async function importStore(options: ImportOptions): Promise<AppliedPoint> {
   const { disk, directory } = options;
   if (await disk.exists(directory)) await disk.remove(directory);
-  const file = await disk.open(options.imagePath, "read");
+  const file = await disk.open(options.snapshotPath, "read");
   try {
-    const image = await BboltFile.open(file, { reusesBuffers: true });
+    const bbolt = await BboltFile.open(file, { reusesBuffers: true });
     await disk.makeDirectory(directory, 0o700);
     await requireSpaceForStore(disk, directory);
     const backend = await options.openBackend(directory);
     let point: AppliedPoint;
     try {
-      point = await new Import(options, image, backend).run();
+      point = await new Import(options, bbolt, backend).run();
     } finally {
       await backend.close();
     }
@@ -100,21 +100,21 @@ function markOf({ index, term }: AppliedPoint): Buffer {
 
 class Import {
   readonly #options: ImportOptions;
-  readonly #image: BboltFile;
+  readonly #bbolt: BboltFile;
   readonly #backend: Backend;
   readonly #rows = new Map<EtcdTable, number>();
   /** The commit of the previous batch. */
   #committed: Promise<void> = Promise.resolve();
 
-  constructor(options: ImportOptions, image: BboltFile, backend: Backend) {
+  constructor(options: ImportOptions, bbolt: BboltFile, backend: Backend) {
     this.#options = options;
-    this.#image = image;
+    this.#bbolt = bbolt;
     this.#backend = backend;
   }
 
   async run(): Promise<AppliedPoint> {
     const backend = this.#backend;
-    const checker = new RowChecker(this.#options.imagePath);
+    const checker = new RowChecker(this.#options.snapshotPath);
     for (const table of TABLES) await this.#copyTable(table, checker);
     const point = this.#pointOf(checker.applied);
     await this.#committed;
@@ -130,7 +130,7 @@ class Import {
     const { keeps } = this.#options;
     let count = 0;
     let sinceYield = 0;
-    for await (const rows of this.#image.rows(table)) {
+    for await (const rows of this.#bbolt.rows(table)) {
       for (const row of rows) {
         checkRow(checker, table, row);
         if (keeps?.(table, row) === false || isOwnMeta(table, row)) continue;
@@ -156,13 +156,13 @@ class Import {
   }
 
   #pointOf(found: AppliedPoint): AppliedPoint {
-    const { point, newPoint, imagePath } = this.#options;
+    const { point, newPoint, snapshotPath } = this.#options;
     if (newPoint !== undefined) return newPoint;
     if (point === undefined) return found;
     // etcd before 3.5 keeps no term, and may lag behind by entries that changed nothing.
     if (found.index <= point.index) return point;
     throw new SnapshotRefused(
-      imagePath,
+      snapshotPath,
       `the snapshot contains index ${found.index}, but its sender declared index ${point.index}`,
     );
   }

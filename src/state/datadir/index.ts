@@ -38,7 +38,7 @@ export {
   resumeRejoin,
   writeRejoin,
 } from "./rejoin.ts";
-export { openImage, openImageForEtcd } from "./image.ts";
+export { openBboltSnapshot, openSnapshotForEtcd } from "./bbolt-snapshot.ts";
 export {
   importStore,
   requireSpaceForStore,
@@ -59,7 +59,7 @@ export {
   type RestoreOptions,
   restoreSnapshot,
 } from "./restore.ts";
-export { openStoreImage } from "./store-image.ts";
+export { openNativeSnapshot } from "./native-snapshot.ts";
 export { takeStore } from "./take-store.ts";
 export { forceSingle } from "./force-single.ts";
 export { changeMembers, Replay, requestOf } from "./replay.ts";

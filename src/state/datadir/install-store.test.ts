@@ -11,10 +11,10 @@ import { emptyConfState, EntryType } from "#wire";
 import { openDataDirectory, pathsOf } from "./data-directory.ts";
 import {
   fill,
-  imageBytes,
+  bboltSnapshotBytes,
   openDiskBackend,
   rowsOf,
-  storeImageBytes,
+  nativeSnapshotBytes,
 } from "../../../test/fixtures/datadir.ts";
 import { importStore } from "./import-store.ts";
 import { finishInstall, installStore } from "./install-store.ts";
@@ -24,7 +24,7 @@ const ROOT = "/data";
 const PATHS = pathsOf(ROOT);
 const OLD = { index: 4, term: 1 };
 const NEW = { index: 90, term: 3 };
-const IMAGE = "/image.db";
+const SNAPSHOT = "/snapshot.db";
 const SEEDS = Number(process.env["FUZZ_RUNS"] ?? 2_000) / 1_000;
 
 async function content(count: number, applied: typeof OLD): Promise<string[]> {
@@ -34,12 +34,12 @@ async function content(count: number, applied: typeof OLD): Promise<string[]> {
   return rowsOf(backend);
 }
 
-async function image(format: SnapshotFormat = "bbolt"): Promise<Buffer> {
+async function snapshot(format: SnapshotFormat = "bbolt"): Promise<Buffer> {
   const disk = new SimulatedDisk();
   await disk.makeDirectory("/other");
   const backend = await openDiskBackend(disk, "/other");
   fill(backend, 40, NEW);
-  return format === "bbolt" ? imageBytes(backend) : storeImageBytes(backend, disk);
+  return format === "bbolt" ? bboltSnapshotBytes(backend) : nativeSnapshotBytes(backend, disk);
 }
 
 /** Creates a member with a store at OLD and a WAL that is one entry ahead. */
@@ -69,7 +69,7 @@ async function install(disk: Disk, format: SnapshotFormat): Promise<void> {
   const openBackend = (directory: string) => openDiskBackend(disk, directory);
   const { incoming: directory } = PATHS;
   const timers = systemTimers;
-  const options = { disk, imagePath: IMAGE, directory, openBackend, point: NEW };
+  const options = { disk, snapshotPath: SNAPSHOT, directory, openBackend, point: NEW };
   if (format === "bbolt") await importStore({ ...options, timers });
   else {
     const turn = () => Promise.resolve();
@@ -96,7 +96,7 @@ async function start(disk: Disk): Promise<"installed" | "unchanged"> {
 async function operationsOf(run: (disk: Disk) => Promise<unknown>, bytes: Buffer): Promise<number> {
   let count = 0;
   const disk = new SimulatedDisk({ delay: async () => void (count += 1) });
-  disk.place(IMAGE, bytes);
+  disk.place(SNAPSHOT, bytes);
   await prepare(disk);
   const before = count;
   await run(disk);
@@ -109,7 +109,7 @@ for (const format of ["bbolt", "store"] as const) {
 }
 
 async function cutAnywhere(format: SnapshotFormat): Promise<void> {
-  const bytes = await image(format);
+  const bytes = await snapshot(format);
   const stores = { old: await content(5, OLD), new: await content(40, NEW) };
   const steps = await operationsOf((disk) => install(disk, format), bytes);
   assert.ok(steps > 30, `${steps} steps`);
@@ -153,7 +153,7 @@ async function crashedIn(
 ): Promise<{ inner: SimulatedDisk; onDelay: () => void }> {
   const hook = { onDelay: () => {}, inner: undefined as unknown as SimulatedDisk };
   hook.inner = new SimulatedDisk({ delay: async () => hook.onDelay() });
-  hook.inner.place(IMAGE, bytes);
+  hook.inner.place(SNAPSHOT, bytes);
   await prepare(hook.inner);
   let count = 0;
   hook.onDelay = () => {
@@ -167,10 +167,10 @@ async function crashedIn(
 
 test("finishInstall: removes an incoming store that is incomplete or not recorded in the WAL", async () => {
   const disk = new SimulatedDisk();
-  disk.place(IMAGE, await image());
+  disk.place(SNAPSHOT, await snapshot());
   await prepare(disk);
   const openBackend = (directory: string) => openDiskBackend(disk, directory);
-  const options = { disk, timers: systemTimers, imagePath: IMAGE, openBackend };
+  const options = { disk, timers: systemTimers, snapshotPath: SNAPSHOT, openBackend };
   await importStore({ ...options, directory: PATHS.incoming });
   assert.equal(await start(disk), "unchanged");
   assert.equal(await disk.exists(PATHS.incoming), false);
@@ -187,10 +187,10 @@ test("finishInstall: removes an incoming store that is incomplete or not recorde
  * full disk. The new store was mistaken for an incomplete one and removed, leaving only the WAL.
  */
 test("finishInstall: removes nothing if ENOSPC prevents opening the store, and finishes at the next start", async () => {
-  const bytes = await image();
+  const bytes = await snapshot();
   const renames: string[] = [];
   const disk = new SimulatedDisk();
-  disk.place(IMAGE, bytes);
+  disk.place(SNAPSHOT, bytes);
   await prepare(disk);
   const session = disk.session();
   const rename = session.rename.bind(session);

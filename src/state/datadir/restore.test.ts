@@ -10,7 +10,7 @@ import { walExists } from "#wal";
 import { findDataDirectory, openDataDirectory, RESTORE_UNFINISHED } from "./data-directory.ts";
 import {
   fill,
-  imageBytes,
+  bboltSnapshotBytes,
   openDiskBackend,
   pair,
   revisionKey,
@@ -19,12 +19,12 @@ import {
 import { restoreSnapshot, type RestoreOptions } from "./restore.ts";
 import { migrateAuthMode, readAuthMode } from "#auth";
 
-const IMAGE = "/s.db";
+const SNAPSHOT = "/s.db";
 
 async function sample(): Promise<Buffer> {
   const backend = new MemoryBackend();
   fill(backend, 50, { index: 700, term: 9 });
-  return imageBytes(backend, true);
+  return bboltSnapshotBytes(backend, true);
 }
 
 function options(disk: Disk, given: Partial<RestoreOptions> = {}): RestoreOptions {
@@ -34,7 +34,7 @@ function options(disk: Disk, given: Partial<RestoreOptions> = {}): RestoreOption
     timers,
     digests,
     openBackend: (directory) => openDiskBackend(disk, directory),
-    snapshotPath: IMAGE,
+    snapshotPath: SNAPSHOT,
     dataDirectory: "/data",
     walDirectory: undefined,
     name: "a",
@@ -57,7 +57,7 @@ test("restoreSnapshot: members restored from one file share a cluster ID and app
   const clusters = new Set<bigint>();
   for (const name of ["a", "b", "c"]) {
     const disk = new SimulatedDisk();
-    disk.place(IMAGE, bytes);
+    disk.place(SNAPSHOT, bytes);
     const { id, clusterId, revision, members } = await restoreSnapshot(options(disk, { name }));
     seen.add(id);
     clusters.add(clusterId);
@@ -90,7 +90,7 @@ test("restoreSnapshot: power loss leaves either a complete member or a directory
         if (left === 0) disk.crash(prng);
       },
     });
-    disk.place(IMAGE, bytes);
+    disk.place(SNAPSHOT, bytes);
     await restoreSnapshot(options(disk.session())).then(
       () => (whole += 1),
       () => undefined,
@@ -111,7 +111,7 @@ test("restoreSnapshot: power loss leaves either a complete member or a directory
 
 test("restoreSnapshot: a disk error leaves nothing behind", async () => {
   const disk = new SimulatedDisk();
-  disk.place(IMAGE, await sample());
+  disk.place(SNAPSHOT, await sample());
   disk.failNext("write", "EIO", 2);
   await assert.rejects(restoreSnapshot(options(disk)), { code: "EIO" });
   assert.deepEqual(await disk.list("/data"), []);
@@ -126,7 +126,7 @@ test("restoreSnapshot: bumps from the compaction revision if the newest revision
   source.put("meta", Buffer.from("finishedCompactRev"), revisionKey(100));
   source.setApplied({ index: 500, term: 2 });
   const disk = new SimulatedDisk();
-  disk.place(IMAGE, await imageBytes(source, true));
+  disk.place(SNAPSHOT, await bboltSnapshotBytes(source, true));
   const { revision } = await restoreSnapshot(options(disk, { revisionBump: 20 }));
   assert.equal(revision, 120);
   const backend = await openDiskBackend(disk, "/data/member/store");
@@ -143,7 +143,7 @@ for (const [acceptsOpenAccess, mode] of [
     fill(source, 5, { index: 9, term: 1 });
     source.put("auth", Buffer.from("authEnabled"), Buffer.of(1));
     const disk = new SimulatedDisk();
-    disk.place(IMAGE, await imageBytes(source, true));
+    disk.place(SNAPSHOT, await bboltSnapshotBytes(source, true));
     await restoreSnapshot(options(disk, { acceptsOpenAccess }));
     const backend = await openDiskBackend(disk, "/data/member/store");
     migrateAuthMode(backend);

@@ -226,7 +226,7 @@ async function restoreStore(
   let revision = 0;
   await importStore({
     ...options,
-    imagePath: options.snapshotPath,
+    snapshotPath: options.snapshotPath,
     directory,
     newPoint: { index: members.length, term: 1 },
     keeps: (table, { key, value }) => {

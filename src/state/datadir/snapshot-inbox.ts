@@ -27,7 +27,7 @@ export interface SnapshotName {
 }
 
 export interface Arrival extends SnapshotName {
-  /** See SnapshotImage.isCold. */
+  /** See SnapshotSource.isCold. */
   readonly isCold?: boolean;
   /** Where in the file the chunks begin. */
   readonly offset: number;

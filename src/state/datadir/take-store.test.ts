@@ -10,7 +10,7 @@ import { openStore } from "#mvcc";
 import { SnapshotRefused } from "./errors.ts";
 import { disk, fill, pair, revisionKey, rowsOf } from "../../../test/fixtures/datadir.ts";
 import { importedPoint, markImported } from "./import-store.ts";
-import { FOOTER_BYTES, openStoreImage } from "./store-image.ts";
+import { FOOTER_BYTES, openNativeSnapshot } from "./native-snapshot.ts";
 import { takeStore, type TakeStoreOptions } from "./take-store.ts";
 
 const POINT = { index: 500, term: 7 };
@@ -21,7 +21,7 @@ const openLmdb = (directory: string): Promise<Backend> => openLmdbBackend({ dire
 interface Stage {
   readonly source: Backend;
   readonly directory: string;
-  readonly imagePath: string;
+  readonly snapshotPath: string;
   readonly incoming: string;
 }
 
@@ -45,35 +45,35 @@ async function stageOf(t: TestContext, hasCheckpoint = true): Promise<Stage> {
   return {
     source,
     directory,
-    imagePath: join(root, "image"),
+    snapshotPath: join(root, "snapshot"),
     incoming: join(root, "store.incoming"),
   };
 }
 
-async function imageOf({ source, directory }: Stage, offset = 0): Promise<Buffer> {
-  const opened = await openStoreImage({ backend: source, disk, directory });
+async function snapshotOf({ source, directory }: Stage, offset = 0): Promise<Buffer> {
+  const opened = await openNativeSnapshot({ backend: source, disk, directory });
   assert.ok(opened !== undefined);
-  const { image, applied } = opened;
+  const { snapshot, applied } = opened;
   assert.deepEqual(applied, source.applied);
-  assert.equal(image.format, "store");
+  assert.equal(snapshot.format, "store");
   const pieces: Buffer[] = [];
-  for await (const piece of image.read(offset)) pieces.push(Buffer.from(piece));
-  image.close();
+  for await (const piece of snapshot.read(offset)) pieces.push(Buffer.from(piece));
+  snapshot.close();
   const bytes = Buffer.concat(pieces);
-  assert.equal(bytes.length, image.sizeBytes - offset);
+  assert.equal(bytes.length, snapshot.sizeBytes - offset);
   return bytes;
 }
 
-function optionsOf({ imagePath, incoming: directory }: Stage, point = POINT): TakeStoreOptions {
+function optionsOf({ snapshotPath, incoming: directory }: Stage, point = POINT): TakeStoreOptions {
   const checks = { digest: undefined, areRecordsChecked: false };
-  return { disk, imagePath, directory, openBackend: openLmdb, point, turn, ...checks };
+  return { disk, snapshotPath, directory, openBackend: openLmdb, point, turn, ...checks };
 }
 
 test("takeStore: builds a complete store with the same rows, without the sender's local ones (PE-04, SN-02)", async (t) => {
   const stage = await stageOf(t);
-  await writeFile(stage.imagePath, await imageOf(stage));
+  await writeFile(stage.snapshotPath, await snapshotOf(stage));
   assert.deepEqual(await takeStore(optionsOf(stage)), POINT);
-  assert.equal(await disk.exists(stage.imagePath), false);
+  assert.equal(await disk.exists(stage.snapshotPath), false);
   const backend = await openLmdb(stage.incoming);
   assert.deepEqual(rowsOf(backend), rowsOf(stage.source));
   assert.deepEqual(importedPoint(backend), POINT);
@@ -85,7 +85,7 @@ test("takeStore: builds a complete store with the same rows, without the sender'
 test("takeStore: with the sender's key index, the store opens without reading records (DB-04)", async (t) => {
   for (const hasCheckpoint of [true, false]) {
     const stage = await stageOf(t, hasCheckpoint);
-    await writeFile(stage.imagePath, await imageOf(stage));
+    await writeFile(stage.snapshotPath, await snapshotOf(stage));
     await takeStore(optionsOf(stage));
     const backend = await openLmdb(stage.incoming);
     const lines: Record<string, unknown>[] = [];
@@ -106,7 +106,7 @@ test("takeStore: with the sender's key index, the store opens without reading re
   }
 });
 
-test("openStoreImage: writes made while it is read are not included", async (t) => {
+test("openNativeSnapshot: writes made while it is read are not included", async (t) => {
   const stage = await stageOf(t);
   const { source, directory } = stage;
   let at = ROWS;
@@ -115,10 +115,10 @@ test("openStoreImage: writes made while it is read are not included", async (t) 
   }
   await source.commit();
   const before = rowsOf(source);
-  const opened = await openStoreImage({ backend: source, disk, directory });
+  const opened = await openNativeSnapshot({ backend: source, disk, directory });
   assert.ok(opened !== undefined);
   const pieces: Buffer[] = [];
-  for await (const piece of opened.image.read(0)) {
+  for await (const piece of opened.snapshot.read(0)) {
     pieces.push(Buffer.from(piece));
     // Use several transactions, so that pages freed in one would be reused in the next.
     for (let batch = 0; batch < 4; batch += 1) {
@@ -130,27 +130,27 @@ test("openStoreImage: writes made while it is read are not included", async (t) 
       await source.commit();
     }
   }
-  opened.image.close();
+  opened.snapshot.close();
   assert.ok(pieces.length > 5, `${pieces.length} pieces`);
-  await writeFile(stage.imagePath, Buffer.concat(pieces));
+  await writeFile(stage.snapshotPath, Buffer.concat(pieces));
   await takeStore(optionsOf(stage));
   const backend = await openLmdb(stage.incoming);
   assert.deepEqual(rowsOf(backend), before);
   await backend.close();
 });
 
-test("openStoreImage: reading from an offset returns the rest of the same file", async (t) => {
+test("openNativeSnapshot: reading from an offset returns the rest of the same file", async (t) => {
   const stage = await stageOf(t);
-  const whole = await imageOf(stage);
+  const whole = await snapshotOf(stage);
   const ends = [1, 4096, 5000, 8192, whole.length - FOOTER_BYTES, whole.length - 5, whole.length];
   for (const offset of ends) {
-    assert.ok((await imageOf(stage, offset)).equals(whole.subarray(offset)), `${offset}`);
+    assert.ok((await snapshotOf(stage, offset)).equals(whole.subarray(offset)), `${offset}`);
   }
 });
 
 test("takeStore: refuses a wrong applied point, a truncated file and a file that is no store", async (t) => {
   const stage = await stageOf(t);
-  const whole = await imageOf(stage);
+  const whole = await snapshotOf(stage);
   const storeBytes = Number(whole.readBigUInt64LE(whole.length - FOOTER_BYTES + 8));
   const cases: { bytes: Buffer; point?: typeof POINT; wanted: RegExp }[] = [
     { bytes: whole, point: { index: 501, term: 7 }, wanted: /holds index 500 of term 7, but its/ },
@@ -163,7 +163,7 @@ test("takeStore: refuses a wrong applied point, a truncated file and a file that
     },
   ];
   for (const { bytes, point, wanted } of cases) {
-    await writeFile(stage.imagePath, bytes);
+    await writeFile(stage.snapshotPath, bytes);
     await assert.rejects(takeStore(optionsOf(stage, point)), (error: Error) => {
       assert.ok(error instanceof SnapshotRefused, String(error));
       assert.match(error.message, wanted);
@@ -176,7 +176,7 @@ test("takeStore: the sender's import marker does not make the store complete", a
   const stage = await stageOf(t);
   stage.source.setApplied({ index: 600, term: 7 });
   await stage.source.commit();
-  await writeFile(stage.imagePath, await imageOf(stage));
+  await writeFile(stage.snapshotPath, await snapshotOf(stage));
   const failing = optionsOf(stage, { index: 600, term: 7 });
   await assert.rejects(takeStore({ ...failing, turn: () => Promise.reject(new Error("cut")) }));
   const backend = await openLmdb(stage.incoming);
@@ -189,16 +189,16 @@ test("takeStore: refuses an invalid row", async (t) => {
   const stage = await stageOf(t);
   stage.source.put("members", Buffer.from("8"), Buffer.from("{"));
   await stage.source.commit();
-  await writeFile(stage.imagePath, await imageOf(stage));
+  await writeFile(stage.snapshotPath, await snapshotOf(stage));
   await assert.rejects(takeStore(optionsOf(stage)), /bucket members.*invalid member record/);
 });
 
 test("takeStore: with a corrupt key index, the store opens by reading all records", async (t) => {
   const stage = await stageOf(t);
-  const bytes = await imageOf(stage);
+  const bytes = await snapshotOf(stage);
   const at = bytes.length - FOOTER_BYTES - 100;
   bytes[at] = (bytes[at] as number) ^ 1;
-  await writeFile(stage.imagePath, bytes);
+  await writeFile(stage.snapshotPath, bytes);
   await takeStore(optionsOf(stage));
   const names = await readdir(stage.incoming);
   assert.ok(names.includes("index-1.ckpt"), names.join());
@@ -214,7 +214,7 @@ test("takeStore: with a corrupt key index, the store opens by reading all record
   await backend.close();
 });
 
-test("openStoreImage: returns undefined for a backend without a file", async () => {
+test("openNativeSnapshot: returns undefined for a backend without a file", async () => {
   const backend = new MemoryBackend();
-  assert.equal(await openStoreImage({ backend, disk, directory: "/none" }), undefined);
+  assert.equal(await openNativeSnapshot({ backend, disk, directory: "/none" }), undefined);
 });

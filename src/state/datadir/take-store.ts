@@ -1,5 +1,5 @@
 /**
- * Builds a store from a snapshot in the native format (store-image.ts): moves the file into place,
+ * Builds a store from a snapshot in the native format (native-snapshot.ts): moves the file into place,
  * opens it, and drops the rows that were local to the sender.
  *
  * The file comes from a cluster member and has passed the transfer checksum. This checks what
@@ -17,7 +17,7 @@ import { parentOf } from "./data-directory.ts";
 import { SnapshotRefused } from "./errors.ts";
 import { markImported } from "./import-store.ts";
 import { checkRow, RowChecker } from "./row-checker.ts";
-import { decodeFooter, FOOTER_BYTES, type StoreImageLayout } from "./store-image.ts";
+import { decodeFooter, FOOTER_BYTES, type NativeSnapshotLayout } from "./native-snapshot.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 /** The maximum number of rows to check before yielding to the event loop. */
@@ -27,7 +27,7 @@ const ZERO = Buffer.alloc(1);
 export interface TakeStoreOptions {
   readonly disk: Disk;
   /** The received file, which is truncated and moved. */
-  readonly imagePath: string;
+  readonly snapshotPath: string;
   /** Emptied first. Must be on the same file system as the store that it will replace. */
   readonly directory: string;
   readonly openBackend: (directory: string) => Promise<Backend>;
@@ -42,11 +42,11 @@ export interface TakeStoreOptions {
 
 /** Resolves when the store is complete and durable. Rejects like importStore. */
 export async function takeStore(options: TakeStoreOptions): Promise<AppliedPoint> {
-  const { disk, directory, imagePath, point } = options;
+  const { disk, directory, snapshotPath, point } = options;
   if (await disk.exists(directory)) await disk.remove(directory);
   await disk.makeDirectory(directory, 0o700);
   const layout = await split(options);
-  await move(disk, imagePath, `${directory}/${STORE_FILE_NAME}`);
+  await move(disk, snapshotPath, `${directory}/${STORE_FILE_NAME}`);
   const backend = await openReceived(options);
   try {
     await checkRows(backend, options);
@@ -55,7 +55,7 @@ export async function takeStore(options: TakeStoreOptions): Promise<AppliedPoint
       const found = `index ${index} of term ${term}`;
       const wanted = `index ${point.index} of term ${point.term}`;
       throw new SnapshotRefused(
-        imagePath,
+        snapshotPath,
         `the store holds ${found}, but its sender declared ${wanted}`,
       );
     }
@@ -71,24 +71,24 @@ export async function takeStore(options: TakeStoreOptions): Promise<AppliedPoint
   return point;
 }
 
-async function openReceived({ openBackend, directory, imagePath }: TakeStoreOptions) {
+async function openReceived({ openBackend, directory, snapshotPath }: TakeStoreOptions) {
   try {
     return await openBackend(directory);
   } catch (error) {
-    throw new SnapshotRefused(imagePath, errorText(error));
+    throw new SnapshotRefused(snapshotPath, errorText(error));
   }
 }
 
 /** Copies the key index into its own file, and truncates the snapshot to the store's part. */
-async function split(options: TakeStoreOptions): Promise<StoreImageLayout> {
-  const { disk, imagePath, directory } = options;
-  const file = await disk.open(imagePath, "write");
+async function split(options: TakeStoreOptions): Promise<NativeSnapshotLayout> {
+  const { disk, snapshotPath, directory } = options;
+  const file = await disk.open(snapshotPath, "write");
   try {
     const size = await file.size();
     const footer = Buffer.alloc(FOOTER_BYTES);
     const count = await file.read(footer, Math.max(0, size - FOOTER_BYTES));
     const layout = decodeFooter(footer.subarray(0, count), size);
-    if (layout === undefined) throw new SnapshotRefused(imagePath, "not a Holdfast store file");
+    if (layout === undefined) throw new SnapshotRefused(snapshotPath, "not a Holdfast store file");
     const { storeBytes, indexBytes, indexNumber } = layout;
     if (indexBytes > 0) {
       const target = await disk.open(`${directory}/${checkpointName(indexNumber)}`, "create");
@@ -145,7 +145,7 @@ async function copy(
 
 /** Validates the rows that a store decodes on opening. Key records are many, so only on request. */
 async function checkRows(backend: Backend, options: TakeStoreOptions): Promise<void> {
-  const checker = new RowChecker(options.imagePath);
+  const checker = new RowChecker(options.snapshotPath);
   for (const table of TABLES) {
     if (table === "key" && !options.areRecordsChecked) continue;
     for (let lo = Buffer.alloc(0); ; ) {
@@ -160,18 +160,18 @@ async function checkRows(backend: Backend, options: TakeStoreOptions): Promise<v
 }
 
 /** Skips the check unless both the sender and the store have a digest for the same index. */
-function checkDigest(backend: Backend, { digest, imagePath }: TakeStoreOptions): void {
+function checkDigest(backend: Backend, { digest, snapshotPath }: TakeStoreOptions): void {
   const found = decodeStateDigest(backend.get("meta", META_DIGEST));
   if (digest === undefined || found === undefined || found.index !== digest.index) return;
   if (found.a === digest.a && found.b === digest.b) return;
   throw new SnapshotRefused(
-    imagePath,
+    snapshotPath,
     "the store's digest does not match the digest in the snapshot message",
   );
 }
 
 /** Empties table `local`, except for the row that points to the received key index checkpoint. */
-function dropLocal(backend: Backend, layout: StoreImageLayout): void {
+function dropLocal(backend: Backend, layout: NativeSnapshotLayout): void {
   const rows = backend.scan("local", Buffer.alloc(0), undefined, Number.POSITIVE_INFINITY);
   for (const { key, value } of rows) {
     const isIndex = key.equals(CHECKPOINT_KEY) && layout.indexBytes > 0;

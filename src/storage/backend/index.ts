@@ -5,7 +5,7 @@ export {
   DamagedTable,
   isStoreDamage,
 } from "./errors.ts";
-export { imageOfView } from "./image.ts";
+export { snapshotOfView } from "./bbolt-snapshot.ts";
 export { openLmdbBackend } from "./lmdb-backend.ts";
 export { MemoryBackend, type MemoryBackendOptions, MemoryMedium } from "./memory-backend.ts";
 export { newestSequence, openStoreReadOnly, storeFileOf } from "./read-only-backend.ts";

@@ -13,7 +13,7 @@ import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./erro
 import { giveBack } from "./give-back.ts";
 import { openEnvironment } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
-import { type StartedImage, startImage } from "./lmdb-image.ts";
+import { type StartedSnapshot, startSnapshot } from "./lmdb-snapshot.ts";
 import { openStoreFile } from "./lmdb-store-file.ts";
 import type { SizeReply } from "./lmdb-writer.ts";
 import {
@@ -37,7 +37,7 @@ import {
   type ReadView,
   type Row,
   type StoreFile,
-  type StoreImage,
+  type BboltSnapshot,
   type Table,
   type VerifiedSlice,
 } from "./types.ts";
@@ -110,8 +110,8 @@ class LmdbBackend implements Backend {
   /** Settles when the running defragmentation has ended. */
   #defragmented: Promise<unknown> = Promise.resolve();
   /** Snapshots whose threads have not opened the file yet. Defragmentation waits for them. */
-  readonly #openingImages = new Set<Promise<void>>();
-  readonly #images = new Set<StartedImage>();
+  readonly #openingSnapshots = new Set<Promise<void>>();
+  readonly #snapshots = new Set<StartedSnapshot>();
   #isClosed = false;
 
   constructor(
@@ -280,22 +280,22 @@ class LmdbBackend implements Backend {
     };
   }
 
-  async openImage(): Promise<StoreImage> {
+  async openBboltSnapshot(): Promise<BboltSnapshot> {
     while (this.#isDefragmenting) await this.#defragmented;
-    assert(!this.#isClosed, "a closed backend gives no image");
+    assert(!this.#isClosed, "a closed backend gives no snapshot");
     const file = this.#file;
-    const started = startImage(file.path);
+    const started = startSnapshot(file.path);
     file.views += 1;
-    this.#images.add(started);
+    this.#snapshots.add(started);
     void started.ended.then(() => {
-      this.#images.delete(started);
+      this.#snapshots.delete(started);
       file.views -= 1;
       closeWhenUnused(file);
     });
     const opening = started.viewed.catch(() => undefined);
-    this.#openingImages.add(opening);
-    void opening.then(() => this.#openingImages.delete(opening));
-    return started.image;
+    this.#openingSnapshots.add(opening);
+    void opening.then(() => this.#openingSnapshots.delete(opening));
+    return started.snapshot;
   }
 
   async openFile(): Promise<StoreFile> {
@@ -361,7 +361,7 @@ class LmdbBackend implements Backend {
     this.#defragmented = promise;
     const release = await this.#holdWriter();
     try {
-      await Promise.all(this.#openingImages);
+      await Promise.all(this.#openingSnapshots);
       await this.#moveToCopy(storeFileOf(this.#directory, this.#sequence + 1));
     } finally {
       this.#isDefragmenting = false;
@@ -409,9 +409,9 @@ class LmdbBackend implements Backend {
     } finally {
       // LMDB must not be closed with open readers. Later reads on these views fail an assertion.
       for (const closeView of this.#closeViews) closeView();
-      const images = [...this.#images];
-      for (const image of images) image.close();
-      await Promise.all(images.map((image) => image.ended));
+      const snapshots = [...this.#snapshots];
+      for (const snapshot of snapshots) snapshot.close();
+      await Promise.all(snapshots.map((snapshot) => snapshot.ended));
       this.#channel.onExit = () => {};
       await this.#channel.close();
       await closeFile(this.#file);

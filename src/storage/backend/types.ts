@@ -94,7 +94,7 @@ export interface StoreFile {
 }
 
 /** The whole store as a bbolt file. */
-export interface StoreImage {
+export interface BboltSnapshot {
   /** The last entry that the snapshot includes. */
   readonly applied: AppliedPoint;
   readonly sizeBytes: number;
@@ -159,9 +159,9 @@ export interface Backend {
   openReadView(): ReadView;
   /**
    * Opens a consistent bbolt snapshot of the durable state; `commit()` first to include everything
-   * applied. Must be closed. For backends without this method, use `imageOfView`.
+   * applied. Must be closed. For backends without this method, use `snapshotOfView`.
    */
-  openImage?(): Promise<StoreImage>;
+  openBboltSnapshot?(): Promise<BboltSnapshot>;
   /**
    * Opens the raw store file at its durable state; `commit()` first to include everything applied.
    * A copy saved alone in a directory as STORE_FILE_NAME opens as a store, including the source's

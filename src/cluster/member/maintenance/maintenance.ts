@@ -1,8 +1,8 @@
 /** Operations on the store as a whole: hashes, defragmentation and snapshots. */
 import type { AppliedPoint } from "#backend";
-import { openImage } from "#datadir";
+import { openBboltSnapshot } from "#datadir";
 import type { EtcdError } from "#errors";
-import type { Digests, SnapshotImage, Timers } from "#io";
+import type { Digests, SnapshotSource, Timers } from "#io";
 import type { HashOutcome } from "#mvcc";
 import type { MemberMaintenance, SnapshotStream } from "../types.ts";
 import type { CurrentState } from "../store/state-ref.ts";
@@ -54,8 +54,8 @@ export class Maintenance implements MemberMaintenance {
   }
 
   /** The store as a bbolt file, with its applied index. The caller closes it. */
-  openImage(): Promise<{ image: SnapshotImage; applied: AppliedPoint }> {
+  openBboltSnapshot(): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint }> {
     const { state, timers } = this.#options;
-    return openImage({ backend: state.current.backend, timers });
+    return openBboltSnapshot({ backend: state.current.backend, timers });
   }
 }

@@ -3,7 +3,7 @@
  */
 import { type Backend, type ReadView, TABLES, type Table } from "#backend";
 import type { Digests, Timers } from "#io";
-import { openImage } from "#datadir";
+import { openBboltSnapshot } from "#datadir";
 import {
   type BucketRow,
   type BucketSource,
@@ -32,11 +32,11 @@ export function openSnapshot(options: SnapshotOptions): SnapshotStream {
 }
 
 async function* chunksOf(options: SnapshotOptions): AsyncGenerator<SnapshotChunk, void, void> {
-  const { image } = await openImage(options);
+  const { snapshot } = await openBboltSnapshot(options);
   const hash = options.digests.sha256();
-  let remainingBytes = image.sizeBytes;
+  let remainingBytes = snapshot.sizeBytes;
   try {
-    for await (const piece of image.read(0)) {
+    for await (const piece of snapshot.read(0)) {
       hash.update(piece);
       for (let lo = 0; lo < piece.length; lo += CHUNK_BYTES) {
         const blob = piece.subarray(lo, lo + CHUNK_BYTES);
@@ -46,7 +46,7 @@ async function* chunksOf(options: SnapshotOptions): AsyncGenerator<SnapshotChunk
     }
     yield { remainingBytes: 0, blob: hash.digest() };
   } finally {
-    image.close();
+    snapshot.close();
   }
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SnapshotImage } from "#io";
+import type { SnapshotSource } from "#io";
 import { ManualTime } from "#fakes";
 import { rateLimitedSnapshot } from "./rate-limited-snapshot.ts";
 
@@ -9,7 +9,7 @@ const turns = () => new Promise((resolve) => setImmediate(resolve));
 test("rateLimitedSnapshot: limits the rate from any offset, and closes the wrapped snapshot", async () => {
   const time = new ManualTime();
   let isClosed = false;
-  const whole: SnapshotImage = {
+  const whole: SnapshotSource = {
     format: "store",
     sizeBytes: 3_000,
     async *read(offset) {
@@ -19,11 +19,11 @@ test("rateLimitedSnapshot: limits the rate from any offset, and closes the wrapp
       isClosed = true;
     },
   };
-  const image = rateLimitedSnapshot(whole, { clock: time, timers: time, bytesPerSecond: 10_000 });
-  assert.deepEqual([image.format, image.sizeBytes], ["store", 3_000]);
+  const source = rateLimitedSnapshot(whole, { clock: time, timers: time, bytesPerSecond: 10_000 });
+  assert.deepEqual([source.format, source.sizeBytes], ["store", 3_000]);
   const chunks: number[] = [];
   const all = (async () => {
-    for await (const chunk of image.read(1_000)) chunks.push(chunk[0] as number);
+    for await (const chunk of source.read(1_000)) chunks.push(chunk[0] as number);
   })();
   await turns();
   assert.deepEqual(chunks, [1]);
@@ -35,6 +35,6 @@ test("rateLimitedSnapshot: limits the rate from any offset, and closes the wrapp
   assert.deepEqual(chunks, [1, 2]);
   time.advance(100);
   await all;
-  image.close();
+  source.close();
   assert.equal(isClosed, true);
 });

@@ -2,28 +2,28 @@
  * A snapshot that is read at a limited rate, for a member that repairs its store. That member still
  * votes, so the leader's clients come first. A joining member gets its snapshot at full speed.
  */
-import type { Clock, SnapshotImage, Timers } from "#io";
+import type { Clock, SnapshotSource, Timers } from "#io";
 
 /** Delays up to this long are made up for. */
 const LATE_MS_MAX = 20;
 
-export interface PacedImageOptions {
+export interface RateLimitOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly bytesPerSecond: number;
 }
 
-/** Takes ownership of `image`. */
+/** Takes ownership of `source`. */
 export function rateLimitedSnapshot(
-  image: SnapshotImage,
-  options: PacedImageOptions,
-): SnapshotImage {
+  source: SnapshotSource,
+  options: RateLimitOptions,
+): SnapshotSource {
   return {
-    ...(image.format === undefined ? {} : { format: image.format }),
-    isCold: image.isCold === true,
-    sizeBytes: image.sizeBytes,
-    read: (offset) => read(image, offset, options),
-    close: () => image.close(),
+    ...(source.format === undefined ? {} : { format: source.format }),
+    isCold: source.isCold === true,
+    sizeBytes: source.sizeBytes,
+    read: (offset) => read(source, offset, options),
+    close: () => source.close(),
   };
 }
 
@@ -32,12 +32,12 @@ export function rateLimitedSnapshot(
  * timer is made up, but only up to `LATE_MS_MAX`, to avoid a burst.
  */
 async function* read(
-  image: SnapshotImage,
+  source: SnapshotSource,
   offset: number,
-  { clock, timers, bytesPerSecond }: PacedImageOptions,
+  { clock, timers, bytesPerSecond }: RateLimitOptions,
 ): AsyncGenerator<Buffer> {
   let dueMs = clock.monotonicMs();
-  for await (const chunk of image.read(offset)) {
+  for await (const chunk of source.read(offset)) {
     const fromMs = Math.max(dueMs, clock.monotonicMs() - LATE_MS_MAX);
     dueMs = fromMs + (1_000 * chunk.length) / bytesPerSecond;
     yield chunk;

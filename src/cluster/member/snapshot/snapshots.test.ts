@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBackend, type StoreFile } from "#backend";
-import { openDataDirectory, openImage } from "#datadir";
+import { openDataDirectory, openBboltSnapshot } from "#datadir";
 import { systemClock as clock, systemTimers as timers } from "#host";
-import type { SnapshotArrival, SnapshotImage } from "#io";
+import type { SnapshotArrival, SnapshotSource } from "#io";
 import { SimulatedDisk } from "#fakes";
 import { emptyConfState, emptyRaftMessage, type Message, MessageType } from "#wire";
 import { Snapshots, type SnapshotsOptions } from "./snapshots.ts";
@@ -25,7 +25,7 @@ class FileBackend extends MemoryBackend {
 /** Fakes only the parts of a member that sending needs. */
 function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true) {
   const told = Promise.withResolvers<boolean>();
-  const images: ((image: SnapshotImage) => void)[] = [];
+  const snapshots: ((source: SnapshotSource) => void)[] = [];
   const messages: Message[] = [];
   const member = {
     state: {
@@ -42,9 +42,9 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
     network: {
       isHoldfast: () => takesStores,
       takesStores: () => takesStores,
-      sendSnapshot: (message: Message, image: SnapshotImage) => {
+      sendSnapshot: (message: Message, source: SnapshotSource) => {
         messages.push(message);
-        images.shift()?.(image);
+        snapshots.shift()?.(source);
       },
     },
   };
@@ -59,15 +59,15 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
   } as unknown as SnapshotsOptions;
   const snapshots = new Snapshots(options);
   const next = async (): Promise<string> => {
-    const sent = new Promise<SnapshotImage>((resolve) => images.push(resolve));
+    const sent = new Promise<SnapshotSource>((resolve) => snapshots.push(resolve));
     snapshots.send({ ...emptyRaftMessage(), to: 7n });
-    const image = await sent;
-    image.close();
-    return image.format ?? "bbolt";
+    const source = await sent;
+    source.close();
+    return source.format ?? "bbolt";
   };
   /** Sends a second snapshot while the first is in flight, and resolves to its outcome. */
   const second = (): Promise<string> => {
-    const sent = new Promise<string>((resolve) => images.push(() => resolve("sent")));
+    const sent = new Promise<string>((resolve) => snapshots.push(() => resolve("sent")));
     snapshots.send({ ...emptyRaftMessage(), to: 7n });
     return Promise.race([sent, told.promise.then(() => "refused")]);
   };
@@ -185,10 +185,10 @@ async function healing() {
   const paths = await openDataDirectory(disk, "/data");
   const sender = new MemoryBackend();
   sender.setApplied(APPLIED);
-  const { image } = await openImage({ backend: sender, timers });
+  const { source } = await openBboltSnapshot({ backend: sender, timers });
   const pieces: Buffer[] = [];
-  for await (const piece of image.read(0)) pieces.push(Buffer.from(piece));
-  disk.place("/data/image", Buffer.concat(pieces));
+  for await (const piece of source.read(0)) pieces.push(Buffer.from(piece));
+  disk.place("/data/source", Buffer.concat(pieces));
   const steps: string[] = [];
   const reached = Promise.withResolvers<void>();
   const opening = Promise.withResolvers<void>();
@@ -215,7 +215,7 @@ async function healing() {
     clock: { monotonicMs: () => 0 },
     logger: { info: () => undefined, warn: () => undefined },
     storage: { isFull: false },
-    inbox: { receive: async () => "/data/image", remove: () => Promise.resolve() },
+    inbox: { receive: async () => "/data/source", remove: () => Promise.resolve() },
     openBackend: () => Promise.resolve(new MemoryBackend()),
     openStore: async () => {
       opening.resolve();

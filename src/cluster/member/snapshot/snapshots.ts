@@ -13,9 +13,9 @@ import {
   importStore,
   installStore,
   membershipIn,
-  openImage,
-  openImageForEtcd,
-  openStoreImage,
+  openBboltSnapshot,
+  openSnapshotForEtcd,
+  openNativeSnapshot,
   type SnapshotInbox,
   type SnapshotName,
   takeStore,
@@ -27,7 +27,7 @@ import type {
   PeerNetwork,
   SnapshotArrival,
   SnapshotFormat,
-  SnapshotImage,
+  SnapshotSource,
   Timers,
 } from "#io";
 import type { Wal } from "#wal";
@@ -169,24 +169,24 @@ export class Snapshots {
       // etcd up to 3.6 reads the membership from here, so it must match the snapshot.
       const v2Store = (): Buffer => encodeV2Store(membershipIn(state.current.backend));
       const data = v2Store();
-      const { image, applied } = await this.#openImage(to);
+      const { snapshot: source, applied } = await this.#openSource(to);
       try {
-        if (!this.#isClosed && image.format !== "store" && !data.equals(v2Store())) {
+        if (!this.#isClosed && source.format !== "store" && !data.equals(v2Store())) {
           throw new Error("the membership changed meanwhile; it will be created again");
         }
         if (!this.#isClosed) await integrity.attested(applied.index, to);
       } catch (error) {
-        image.close();
+        source.close();
         throw error;
       }
-      if (this.#isClosed) return image.close();
+      if (this.#isClosed) return source.close();
       const metadata = { ...applied, confState: changes.confStateAt(applied.index) };
       const snapshot = { data, metadata };
       const digest = state.current.chain.at(applied.index);
       const named = digest === undefined ? message : { ...message, digest };
       const isResync = context.equals(RESYNC);
       const limit = { clock, timers, bytesPerSecond: RESYNC_BYTES_PER_SECOND };
-      const sent = isResync ? rateLimitedSnapshot(image, limit) : image;
+      const sent = isResync ? rateLimitedSnapshot(source, limit) : source;
       network.sendSnapshot({ ...named, snapshot }, sent);
     } catch (error) {
       logger.error("failed to create a snapshot of the store", {
@@ -198,15 +198,15 @@ export class Snapshots {
   }
 
   /** Opens the store file with its key index if the receiver takes that format, else bbolt. */
-  async #openImage(to: bigint): Promise<{ image: SnapshotImage; applied: AppliedPoint }> {
+  async #openSource(to: bigint): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint }> {
     const { state, network, disk, paths, timers } = this.#options;
     const { backend, checkpointer } = state.current;
     if (!this.#bboltNext.has(to) && network.takesStores?.(to) === true) {
       await checkpointer.refresh();
-      const opened = await openStoreImage({ backend, disk, directory: paths.store });
+      const opened = await openNativeSnapshot({ backend, disk, directory: paths.store });
       if (opened !== undefined) return opened;
     }
-    return (network.isHoldfast(to) ? openImage : openImageForEtcd)({ backend, timers });
+    return (network.isHoldfast(to) ? openBboltSnapshot : openSnapshotForEtcd)({ backend, timers });
   }
 
   /** The transfer ended, successfully or not. */
@@ -270,14 +270,14 @@ export class Snapshots {
   }
 
   async #importAndOffer(
-    image: { readonly path: string; readonly format: SnapshotFormat },
+    file: { readonly path: string; readonly format: SnapshotFormat },
     message: Message,
     metadata: SnapshotMetadata,
   ): Promise<void> {
     const { driver } = this.#options;
     this.#isTaken = true;
     try {
-      await this.#import(image, message, metadata);
+      await this.#import(file, message, metadata);
       const isResync = message.context.equals(RESYNC);
       // A full log cannot grow up to the snapshot's index, so Raft restarts the log from it.
       const isBeyondLog = this.#options.storage.isFull && metadata.index > driver.committed;
@@ -314,7 +314,7 @@ export class Snapshots {
     const { disk, timers, paths, openBackend, logger } = this.#options;
     const point = { index, term };
     logger.info("installing a snapshot", { ...point, format, path });
-    const options = { disk, imagePath: path, directory: paths.incoming, openBackend, point };
+    const options = { disk, snapshotPath: path, directory: paths.incoming, openBackend, point };
     if (format === "bbolt") await importStore({ ...options, timers });
     else {
       const turn = (): Promise<void> => new Promise((resolve) => timers.soon(resolve));

@@ -9,12 +9,12 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
   const now = (name: string, help: string, read: () => number): MetricSource =>
     gauge(`holdfast_backup_${name}`, help, read);
   return [
-    one("images", "Backup snapshots written and verified.", () => metrics.images),
-    one("image_failures", "Backup snapshots that failed.", () => metrics.imageFailures),
+    one("images", "Backup snapshots written and verified.", () => metrics.snapshots),
+    one("image_failures", "Backup snapshots that failed.", () => metrics.snapshotFailures),
     one(
       "image_mismatches",
       "Backup snapshots that did not match the store.",
-      () => metrics.imageMismatches,
+      () => metrics.snapshotMismatches,
     ),
     one("log_pieces", "WAL segments archived.", () => metrics.pieces),
     one("log_failures", "Failed attempts to archive the WAL.", () => metrics.pieceFailures),
@@ -23,19 +23,19 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
     now(
       "last_image_timestamp_seconds",
       "Unix time of the latest backup snapshot, or 0.",
-      () => (metrics.lastImage?.timeMs ?? 0) / 1000,
+      () => (metrics.lastSnapshot?.timeMs ?? 0) / 1000,
     ),
     now(
       "last_image_revision",
       "Revision of the latest backup snapshot.",
-      () => metrics.lastImage?.revision ?? 0,
+      () => metrics.lastSnapshot?.revision ?? 0,
     ),
     now(
       "last_image_duration_seconds",
       "Time taken by the latest backup snapshot.",
-      () => metrics.lastImageSeconds,
+      () => metrics.lastSnapshotSeconds,
     ),
-    now("last_image_bytes", "Size of the latest backup snapshot.", () => metrics.lastImageBytes),
+    now("last_image_bytes", "Size of the latest backup snapshot.", () => metrics.lastSnapshotBytes),
     now(
       "log_timestamp_seconds",
       "Unix time up to which the WAL is archived, or 0.",

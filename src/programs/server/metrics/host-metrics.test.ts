@@ -99,16 +99,16 @@ function peerAtRest() {
 
 function backupsAtRest(): BackupMetrics {
   return {
-    images: 3,
-    imageFailures: 0,
-    imageMismatches: 0,
+    snapshots: 3,
+    snapshotFailures: 0,
+    snapshotMismatches: 0,
     pieces: 0,
     pieceFailures: 0,
     gaps: 0,
     bytesWritten: 0,
-    lastImage: { timeMs: 1_800_000_000_000, revision: 7 },
-    lastImageSeconds: 0,
-    lastImageBytes: 0,
+    lastSnapshot: { timeMs: 1_800_000_000_000, revision: 7 },
+    lastSnapshotSeconds: 0,
+    lastSnapshotBytes: 0,
     archivedIndex: 0,
     archivedTimeMs: 0,
   };

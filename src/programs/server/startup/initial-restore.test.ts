@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { MemoryBackend } from "#backend";
-import { deriveMemberId, openDataDirectory, openImage } from "#datadir";
+import { deriveMemberId, openDataDirectory, openBboltSnapshot } from "#datadir";
 import { hostDisk, systemDigests, systemTimers } from "#host";
 import type { Logger } from "#io";
 import { readWal } from "#wal";
@@ -24,10 +24,10 @@ function temporary(t: TestContext): string {
 async function backUp(location: string): Promise<string> {
   const backend = new MemoryBackend();
   backend.setApplied({ index: 9, term: 2 });
-  const { image } = await openImage({ backend, timers: systemTimers });
+  const { snapshot } = await openBboltSnapshot({ backend, timers: systemTimers });
   const pieces: Uint8Array[] = [];
-  for await (const piece of image.read(0)) pieces.push(Buffer.from(piece));
-  image.close();
+  for await (const piece of snapshot.read(0)) pieces.push(Buffer.from(piece));
+  snapshot.close();
   const sha256 = systemDigests.sha256();
   for (const piece of pieces) sha256.update(piece);
   const directory = join(location, "00112233445566aa-8e9e");

@@ -54,12 +54,12 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
     timers: systemTimers,
     digests: systemDigests,
     openBackend: (directory) => openLmdbBackend({ directory }),
-    onPlan: ({ directory, image, pieces }) =>
+    onPlan: ({ directory, snapshot, pieces }) =>
       logger.info("restoring from backups", {
         directory,
-        snapshot: image.name,
+        snapshot: snapshot.name,
         "log-files": pieces.length,
-        "last-file": (pieces.at(-1) ?? image).name,
+        "last-file": (pieces.at(-1) ?? snapshot).name,
       }),
     onState: ({ revision, entries, digestsCompared }) =>
       logger.info("replayed backups", {

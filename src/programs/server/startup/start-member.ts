@@ -1,5 +1,5 @@
 /** Starts and stops a member with its directories, ports and backups, for every kind of caller. */
-import { BackupService, ThreadImageReader } from "#backup";
+import { BackupService, ThreadSnapshotReader } from "#backup";
 import { formatId, isForceLeftOver, pathsOf, requireSpaceForStore } from "#datadir";
 import { type Finding, findingText } from "#runbook";
 import {
@@ -220,6 +220,6 @@ function startBackups(
     timers: systemTimers,
     logger: logger.child("backup"),
     lock: (directory) => lockDirectory(directory, { kind: "backup" }),
-    openReader: (path) => Promise.resolve(new ThreadImageReader(path)),
+    openReader: (path) => Promise.resolve(new ThreadSnapshotReader(path)),
   });
 }

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { imageOfView, MemoryBackend } from "#backend";
+import { snapshotOfView, MemoryBackend } from "#backend";
 import { Prng } from "#base";
 import { PAGE_BYTES, PAGE_HEADER_BYTES } from "#snapshot";
 import { runUtl } from "../registry.ts";
@@ -26,7 +26,7 @@ async function bbolt(...args: string[]) {
 }
 
 /** Writes 400 rows on several levels (one overflows), binary keys and empty buckets. */
-async function writeImage(path: string): Promise<void> {
+async function writeSnapshotFile(path: string): Promise<void> {
   const backend = new MemoryBackend();
   for (let row = 0; row < 400; row += 1) {
     const value = Buffer.alloc(row === 5 ? 70_000 : 100, "v");
@@ -36,9 +36,9 @@ async function writeImage(path: string): Promise<void> {
   backend.put("lease", Buffer.from("ü\t"), Buffer.from([1, 2]));
   backend.setApplied({ index: 999, term: 44 });
   await backend.commit();
-  const image = await imageOfView(backend.openReadView(), () => Promise.resolve());
+  const snapshot = await snapshotOfView(backend.openReadView(), () => Promise.resolve());
   const pieces: Buffer[] = [];
-  for await (const piece of image.read(0)) pieces.push(piece);
+  for await (const piece of snapshot.read(0)) pieces.push(piece);
   writeFileSync(path, Buffer.concat(pieces));
 }
 
@@ -86,16 +86,16 @@ const PAGES = [
 describe("utl bbolt", () => {
   const root = mkdtempSync(join(tmpdir(), "holdfast-bbolt-"));
   const path = join(root, "snap.db");
-  let image: Buffer;
+  let snapshot: Buffer;
   before(async () => {
-    await writeImage(path);
-    image = readFileSync(path);
+    await writeSnapshotFile(path);
+    snapshot = readFileSync(path);
   });
   after(() => rmSync(root, { recursive: true, force: true }));
 
   /** A copy of the file with some bytes replaced. */
   function damaged(at: number, bytes: Uint8Array): string {
-    const copy = Buffer.from(image);
+    const copy = Buffer.from(snapshot);
     copy.set(bytes, at);
     const place = join(root, "damaged.db");
     writeFileSync(place, copy);
@@ -209,9 +209,9 @@ describe("utl bbolt", () => {
   test("utl bbolt: randomly corrupted files never cause a crash or a hang (UT-08)", async () => {
     const prng = new Prng(Number(process.env["SEED"] ?? "1"));
     for (let run = 0; run < RUNS; run += 1) {
-      const at = prng.below(2) === 0 ? prng.below(image.length) : prng.below(45) * PAGE_BYTES;
+      const at = prng.below(2) === 0 ? prng.below(snapshot.length) : prng.below(45) * PAGE_BYTES;
       const bytes = Uint8Array.from({ length: 1 + prng.below(24) }, () => prng.uint32());
-      const file = damaged(Math.min(at, image.length - 24), bytes);
+      const file = damaged(Math.min(at, snapshot.length - 24), bytes);
       for (const args of [
         ["check", file],
         ["stats", file],

@@ -11,7 +11,7 @@ import { ConfChangeType, encodeConfChange, type Entry, EntryType, marshal } from
 import { findDataDirectory, isEtcdDirectory, parentOf, pathsOf } from "../data-directory.ts";
 import {
   fill,
-  imageBytes,
+  bboltSnapshotBytes,
   openDiskBackend,
   rowsOf,
   timers,
@@ -46,7 +46,7 @@ function bboltAt(index: number): Promise<Buffer> {
   fill(backend, index, { index, term: 2 });
   backend.put("cluster", Buffer.from("clusterVersion"), Buffer.from("3.5.0"));
   backend.put("members", Buffer.from("8"), Buffer.from(encodeMemberRecord(memberOf(8n, true))));
-  return imageBytes(backend);
+  return bboltSnapshotBytes(backend);
 }
 
 async function etcdFiles(storeIndex = 12, log = LOG): Promise<Map<string, Buffer>> {

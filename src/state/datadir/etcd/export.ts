@@ -8,7 +8,7 @@ import { encodeLog, type LogContent, readWal, walExists } from "#wal";
 import { type Entry, isHiddenFromEtcd } from "#wire";
 import { bootEpochPaths, readBootEpoch } from "../boot-epoch.ts";
 import { DataDirectoryError } from "../data-directory.ts";
-import { openImageForEtcd } from "../image.ts";
+import { openSnapshotForEtcd } from "../bbolt-snapshot.ts";
 import { finishInstall } from "../install-store.ts";
 import { REJOIN_NOTE } from "../rejoin.ts";
 import { requestOf } from "../replay.ts";
@@ -104,11 +104,11 @@ async function stage(options: ExportEtcdOptions, backend: Backend) {
   await stageFile(disk, stagedPath(paths, "snap", snapName), [snapFile]);
   const segment = encodeLog({ ...log, snapshot: metadata });
   await stageFile(disk, stagedPath(paths, "wal", segment.name), [segment.bytes]);
-  const { image } = await openImageForEtcd({ backend, timers });
+  const { snapshot } = await openSnapshotForEtcd({ backend, timers });
   try {
-    await stageFile(disk, stagedPath(paths, "snap", "db"), image.read(0));
+    await stageFile(disk, stagedPath(paths, "snap", "db"), snapshot.read(0));
   } finally {
-    image.close();
+    snapshot.close();
   }
   return {
     snapName,

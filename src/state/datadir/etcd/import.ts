@@ -92,7 +92,7 @@ async function stageStore(options: ImportEtcdOptions, state: EtcdState): Promise
   const isEmpty = state.point.index === 0;
   await importStore({
     ...options,
-    imagePath: state.storePath,
+    snapshotPath: state.storePath,
     directory: stagedPath(options.paths, "member", "store"),
     newPoint: state.point,
     keeps: (table, { key }) => !isEmpty && !isRewritten(table, key),

@@ -9,22 +9,22 @@ import { hashRows } from "#mvcc";
 import type { Digest, OpenFile } from "#io";
 import { BboltFile, type BucketRow, SnapshotCorrupt, verifySnapshotFile } from "#snapshot";
 
-export interface ImageFacts {
+export interface SnapshotSummary {
   readonly applied: AppliedPoint;
   /** The revision of its newest record, or the compaction revision if that is higher. */
   readonly revision: number;
 }
 
-export interface ImageReader {
+export interface SnapshotReader {
   /** Reads the whole file to verify its checksum. Rejects if it is truncated or corrupt. */
-  facts(): Promise<ImageFacts>;
+  facts(): Promise<SnapshotSummary>;
   /** HashKV at `revision`, as computed by a store that is compacted at `compactRevision`. */
   hash(revision: number, compactRevision: number): Promise<number>;
   close(): Promise<void>;
 }
 
 /** Throws SnapshotCorrupt, or MalformedError for a record that is not a valid KeyValue. */
-export class FileImageReader implements ImageReader {
+export class FileSnapshotReader implements SnapshotReader {
   readonly #file: OpenFile;
   readonly #sha256: Digest;
 
@@ -34,7 +34,7 @@ export class FileImageReader implements ImageReader {
     this.#sha256 = sha256;
   }
 
-  async facts(): Promise<ImageFacts> {
+  async facts(): Promise<SnapshotSummary> {
     const file = this.#file;
     const { hasChecksum, dbBytes } = await verifySnapshotFile(file, this.#sha256);
     if (!hasChecksum) {
@@ -60,13 +60,13 @@ export class FileImageReader implements ImageReader {
   }
 }
 
-export interface ImageMeta extends AppliedPoint {
+export interface SnapshotMeta extends AppliedPoint {
   /** -1 = never compacted. */
   readonly compactRevision: number;
 }
 
 /** Reads a snapshot's `meta` bucket. Throws SnapshotCorrupt. */
-export async function readMeta(db: BboltFile): Promise<ImageMeta> {
+export async function readMeta(db: BboltFile): Promise<SnapshotMeta> {
   const meta = { index: 0, term: 0, compactRevision: -1 };
   for await (const rows of db.rows("meta")) for (const row of rows) takeMeta(meta, row);
   return meta;

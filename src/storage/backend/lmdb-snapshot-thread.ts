@@ -1,6 +1,6 @@
 /**
  * The worker thread that builds one store snapshot. It reads the rows in its own transaction and
- * produces the pages of the bbolt file. lmdb-image.ts is the main thread's side.
+ * produces the pages of the bbolt file. lmdb-snapshot.ts is the main thread's side.
  *
  * Values are checked and copied into the current page directly from LMDB's memory.
  */
@@ -9,18 +9,18 @@ import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 import { toError } from "#base";
 import { type BboltPlan, BboltPlanner, BboltWriter } from "#snapshot";
 import { CorruptRecord, DamagedTable } from "./errors.ts";
-import { BUCKETS, IMAGE_PIECE_BYTES } from "./image.ts";
+import { BUCKETS, SNAPSHOT_CHUNK_BYTES } from "./bbolt-snapshot.ts";
 import { type BinaryDatabase, keyEncoder, openEnvironment } from "./lmdb-env.ts";
 import { readApplied, readRecord } from "./lmdb-rows.ts";
 import { CHECKSUM_BYTES, checkRecord } from "./record-checksum.ts";
 import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
 import type { AppliedPoint, Row, Table } from "./types.ts";
 
-export interface ImageThreadOptions {
+export interface SnapshotThreadOptions {
   readonly path: string;
 }
 
-export type ImageRequest =
+export type SnapshotRequest =
   /** Asks for the next chunk of read number `reading`. The first request starts that read. */
   | { readonly kind: "next"; readonly reading: number; readonly offset: number }
   | { readonly kind: "end"; readonly reading: number }
@@ -35,7 +35,7 @@ export interface ThreadFault {
   readonly wanted?: number;
 }
 
-export type ImageReply =
+export type SnapshotReply =
   /** The read transaction is open: later writes are not in the snapshot. */
   | { readonly kind: "viewed"; readonly applied: AppliedPoint }
   | { readonly kind: "planned"; readonly sizeBytes: number }
@@ -44,7 +44,7 @@ export type ImageReply =
   | { readonly kind: "failed"; readonly reading: number | undefined; readonly fault: ThreadFault };
 
 const port = parentPort as MessagePort;
-const { path } = workerData as ImageThreadOptions;
+const { path } = workerData as SnapshotThreadOptions;
 const LOWEST_KEY = Buffer.of(0);
 /** A row whose value is valid only until the cursor advances. */
 interface RawRow {
@@ -120,7 +120,7 @@ function planFile(): BboltPlan {
 const ROWS_PER_CHUNK_CHECK = 64;
 
 function* fileOf(plan: BboltPlan): Generator<Buffer, void, void> {
-  const writer = new BboltWriter(plan, IMAGE_PIECE_BYTES);
+  const writer = new BboltWriter(plan, SNAPSHOT_CHUNK_BYTES);
   for (const table of BUCKETS) {
     writer.beginBucket(table);
     if (table === "meta") {
@@ -146,10 +146,10 @@ function* fileOf(plan: BboltPlan): Generator<Buffer, void, void> {
 }
 
 const plan = (() => {
-  port.postMessage({ kind: "viewed", applied: view.applied } satisfies ImageReply);
+  port.postMessage({ kind: "viewed", applied: view.applied } satisfies SnapshotReply);
   try {
     const planned = planFile();
-    port.postMessage({ kind: "planned", sizeBytes: planned.sizeBytes } satisfies ImageReply);
+    port.postMessage({ kind: "planned", sizeBytes: planned.sizeBytes } satisfies SnapshotReply);
     return planned;
   } catch (error) {
     port.postMessage({ kind: "failed", reading: undefined, fault: faultOf(error) });
@@ -159,7 +159,7 @@ const plan = (() => {
 
 const readings = new Map<number, Iterator<Buffer>>();
 
-function handle(request: ImageRequest): void {
+function handle(request: SnapshotRequest): void {
   if (request.kind === "close") {
     for (const reading of readings.values()) reading.return?.();
     view.transaction.done();
@@ -177,7 +177,7 @@ function handle(request: ImageRequest): void {
   } catch (error) {
     // Requests that are already queued must not restart the read.
     readings.set(reading, [].values());
-    port.postMessage({ kind: "failed", reading, fault: faultOf(error) } satisfies ImageReply);
+    port.postMessage({ kind: "failed", reading, fault: faultOf(error) } satisfies SnapshotReply);
   }
 }
 
@@ -190,11 +190,11 @@ function sendPiece(reading: number, offset: number): void {
   }
   const step = pieces.next();
   if (step.done === true) {
-    port.postMessage({ kind: "piece", reading, bytes: undefined } satisfies ImageReply);
+    port.postMessage({ kind: "piece", reading, bytes: undefined } satisfies SnapshotReply);
     return;
   }
   const bytes = step.value;
-  const message: ImageReply = { kind: "piece", reading, bytes };
+  const message: SnapshotReply = { kind: "piece", reading, bytes };
   port.postMessage(message, [bytes.buffer as ArrayBuffer]);
 }
 

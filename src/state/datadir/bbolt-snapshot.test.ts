@@ -4,23 +4,23 @@ import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { type Backend, MemoryBackend, openLmdbBackend } from "#backend";
 import { fill, timers } from "../../../test/fixtures/datadir.ts";
-import { openImage } from "./image.ts";
+import { openBboltSnapshot } from "./bbolt-snapshot.ts";
 
-test("openImage: includes applied but uncommitted writes, with either backend (MA-07, PE-04)", async (t) => {
-  const directory = mkdtempSync(`${tmpdir()}/holdfast-image-`);
+test("openBboltSnapshot: includes applied but uncommitted writes, with either backend (MA-07, PE-04)", async (t) => {
+  const directory = mkdtempSync(`${tmpdir()}/holdfast-snapshot-`);
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const backends: Backend[] = [await openLmdbBackend({ directory }), new MemoryBackend()];
   const files: Buffer[] = [];
   for (const backend of backends) {
     fill(backend, 1000, { index: 7, term: 2 });
-    const { image, applied } = await openImage({ backend, timers });
+    const { snapshot, applied } = await openBboltSnapshot({ backend, timers });
     assert.deepEqual(applied, { index: 7, term: 2 });
     const pieces: Buffer[] = [];
-    for await (const piece of image.read(0)) pieces.push(piece);
+    for await (const piece of snapshot.read(0)) pieces.push(piece);
     const bytes = Buffer.concat(pieces);
-    assert.equal(bytes.length, image.sizeBytes);
+    assert.equal(bytes.length, snapshot.sizeBytes);
     files.push(bytes);
-    image.close();
+    snapshot.close();
     await backend.close();
   }
   assert.deepEqual(files[0], files[1]);

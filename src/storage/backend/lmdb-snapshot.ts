@@ -1,16 +1,16 @@
 /**
- * A snapshot of an LMDB store, built by a worker thread (lmdb-image-thread.ts). The main thread
+ * A snapshot of an LMDB store, built by a worker thread (lmdb-snapshot-thread.ts). The main thread
  * only forwards the chunks.
  */
 import { Worker } from "node:worker_threads";
 import { BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
 import type {
-  ImageReply,
-  ImageRequest,
-  ImageThreadOptions,
+  SnapshotReply,
+  SnapshotRequest,
+  SnapshotThreadOptions,
   ThreadFault,
-} from "./lmdb-image-thread.ts";
-import type { StoreImage, AppliedPoint } from "./types.ts";
+} from "./lmdb-snapshot-thread.ts";
+import type { BboltSnapshot, AppliedPoint } from "./types.ts";
 
 /** Chunks requested ahead, so that the worker builds one while another is sent. */
 const PIECES_AHEAD = 3;
@@ -22,25 +22,25 @@ interface Reading {
 
 /**
  * Starts the worker. `viewed` resolves once its read transaction is open (the file may then be
- * replaced), and `image` once the size is known. A failure rejects whichever is still pending.
+ * replaced), and `snapshot` once the size is known. A failure rejects whichever is still pending.
  */
-export function startImage(path: string): StartedImage {
-  return new ImageThread(path);
+export function startSnapshot(path: string): StartedSnapshot {
+  return new SnapshotThread(path);
 }
 
-export interface StartedImage {
+export interface StartedSnapshot {
   readonly viewed: Promise<void>;
-  readonly image: Promise<StoreImage>;
+  readonly snapshot: Promise<BboltSnapshot>;
   /** Settles when the thread is gone; never rejects. */
   readonly ended: Promise<void>;
   close(): void;
 }
 
-class ImageThread implements StoreImage, StartedImage {
+class SnapshotThread implements BboltSnapshot, StartedSnapshot {
   applied: AppliedPoint = { index: 0, term: 0 };
   sizeBytes = 0;
   readonly viewed: Promise<void>;
-  readonly image: Promise<StoreImage>;
+  readonly snapshot: Promise<BboltSnapshot>;
   readonly ended: Promise<void>;
   readonly #path: string;
   readonly #worker: Worker;
@@ -57,27 +57,27 @@ class ImageThread implements StoreImage, StartedImage {
   constructor(path: string) {
     this.#path = path;
     const viewed = Promise.withResolvers<void>();
-    const image = Promise.withResolvers<StoreImage>();
+    const snapshot = Promise.withResolvers<BboltSnapshot>();
     this.viewed = viewed.promise;
-    this.image = image.promise;
+    this.snapshot = snapshot.promise;
     // A caller may await only one of them; the other must not become an unhandled rejection.
     viewed.promise.catch(() => undefined);
-    image.promise.catch(() => undefined);
+    snapshot.promise.catch(() => undefined);
     this.#settle = {
       viewed: viewed.resolve,
-      planned: () => image.resolve(this),
+      planned: () => snapshot.resolve(this),
       fail: (error) => {
         viewed.reject(error);
-        image.reject(error);
+        snapshot.reject(error);
       },
     };
     const suffix = import.meta.url.endsWith(".ts") ? "ts" : "js";
-    const workerData: ImageThreadOptions = { path };
-    this.#worker = new Worker(new URL(`./lmdb-image-thread.${suffix}`, import.meta.url), {
+    const workerData: SnapshotThreadOptions = { path };
+    this.#worker = new Worker(new URL(`./lmdb-snapshot-thread.${suffix}`, import.meta.url), {
       workerData,
       resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 64 },
     });
-    this.#worker.on("message", (reply: ImageReply) => this.#take(reply));
+    this.#worker.on("message", (reply: SnapshotReply) => this.#take(reply));
     this.#worker.on("error", (error) => this.#fail(error as Error));
     const ended = Promise.withResolvers<void>();
     this.ended = ended.promise;
@@ -140,11 +140,11 @@ class ImageThread implements StoreImage, StartedImage {
     this.#send({ kind: "next", reading, offset });
   }
 
-  #send(request: ImageRequest): void {
+  #send(request: SnapshotRequest): void {
     this.#worker.postMessage(request);
   }
 
-  #take(reply: ImageReply): void {
+  #take(reply: SnapshotReply): void {
     switch (reply.kind) {
       case "viewed":
         this.applied = reply.applied;

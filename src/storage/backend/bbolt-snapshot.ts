@@ -2,16 +2,16 @@
  * Store snapshots ("images"): the whole store as a bbolt file, read from one consistent view while
  * writes continue.
  *
- * `imageOfView` works for any backend, in slices on the main thread. lmdb-image.ts uses a worker.
+ * `snapshotOfView` works for any backend, in slices on the main thread. lmdb-snapshot.ts uses a worker.
  */
 import { BboltPlanner, BboltWriter, type BboltPlan } from "#snapshot";
 import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
-import { type ReadView, type StoreImage, TABLES, type Table } from "./types.ts";
+import { type ReadView, type BboltSnapshot, TABLES, type Table } from "./types.ts";
 
 /** etcd's buckets in the byte order of their names. Excludes the `local` table. */
 export const BUCKETS: readonly Table[] = [...TABLES].sort((a, b) => (a < b ? -1 : 1));
 /** Size of the chunks in which a snapshot is read. */
-export const IMAGE_PIECE_BYTES = 1024 * 1024;
+export const SNAPSHOT_CHUNK_BYTES = 1024 * 1024;
 
 const SLICE_ROWS = 512;
 const SLICE_BYTES = 256 * 1024;
@@ -19,7 +19,10 @@ const NOTHING = Buffer.alloc(0);
 const ZERO = Buffer.alloc(1);
 
 /** Takes ownership of `view`. `turn` yields to the event loop between slices. */
-export async function imageOfView(view: ReadView, turn: () => Promise<void>): Promise<StoreImage> {
+export async function snapshotOfView(
+  view: ReadView,
+  turn: () => Promise<void>,
+): Promise<BboltSnapshot> {
   try {
     const planner = new BboltPlanner();
     for (const table of BUCKETS) {
@@ -46,7 +49,7 @@ async function* fileOf(
   plan: BboltPlan,
   turn: () => Promise<void>,
 ): AsyncGenerator<Buffer, void, void> {
-  const writer = new BboltWriter(plan, IMAGE_PIECE_BYTES);
+  const writer = new BboltWriter(plan, SNAPSHOT_CHUNK_BYTES);
   for (const table of BUCKETS) {
     writer.beginBucket(table);
     for await (const rows of slices(view, table, turn)) {

@@ -8,7 +8,7 @@
 import type { AppliedPoint, Backend, StoreFile } from "#backend";
 import { alignedBuffer, Prng } from "#base";
 import { CHECKPOINT_KEY, checkpointName, checkpointNumber } from "#mvcc";
-import type { Disk, OpenFile, SnapshotImage } from "#io";
+import type { Disk, OpenFile, SnapshotSource } from "#io";
 
 const MAGIC = Buffer.from("HFSTORE1", "latin1");
 export const FOOTER_BYTES = 32;
@@ -17,7 +17,7 @@ const CHUNK_BYTES = 256 * 1024;
 /** How many offsets are read to estimate how much of a store is in the page cache. */
 const SAMPLES = 32;
 
-export interface StoreImageOptions {
+export interface NativeSnapshotOptions {
   readonly backend: Backend;
   readonly disk: Disk;
   /** The store's directory, which holds its key index checkpoints. */
@@ -28,9 +28,9 @@ export interface StoreImageOptions {
  * Opens a snapshot of everything applied so far; undefined if the backend has no file. The caller
  * must close it: until then the store cannot reuse the pages that it refers to.
  */
-export async function openStoreImage(
-  options: StoreImageOptions,
-): Promise<{ image: SnapshotImage; applied: AppliedPoint } | undefined> {
+export async function openNativeSnapshot(
+  options: NativeSnapshotOptions,
+): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint } | undefined> {
   const { backend } = options;
   if (backend.openFile === undefined) return undefined;
   await backend.commit();
@@ -39,7 +39,7 @@ export async function openStoreImage(
     const isCold = await isMostlyUncached(store, options.disk);
     if (isCold) store.bypassCache?.();
     const index = await openIndex(store, options);
-    return { image: new StoreImage(store, index, isCold), applied: store.applied };
+    return { snapshot: new NativeSnapshot(store, index, isCold), applied: store.applied };
   } catch (error) {
     store.close();
     throw error;
@@ -73,7 +73,7 @@ interface IndexFile {
 /** Undefined if there is no checkpoint, or it was just replaced; the receiver then rebuilds it. */
 async function openIndex(
   store: StoreFile,
-  { disk, directory }: StoreImageOptions,
+  { disk, directory }: NativeSnapshotOptions,
 ): Promise<IndexFile | undefined> {
   const row = store.get("local", CHECKPOINT_KEY);
   const number = row === undefined ? undefined : checkpointNumber(row);
@@ -84,7 +84,7 @@ async function openIndex(
   return { file, number, sizeBytes: await file.size() };
 }
 
-class StoreImage implements SnapshotImage {
+class NativeSnapshot implements SnapshotSource {
   readonly format = "store";
   readonly isCold: boolean;
   readonly sizeBytes: number;
@@ -153,13 +153,13 @@ class StoreImage implements SnapshotImage {
   }
 }
 
-export interface StoreImageLayout {
+export interface NativeSnapshotLayout {
   readonly storeBytes: number;
   readonly indexBytes: number;
   readonly indexNumber: number;
 }
 
-function encodeFooter({ storeBytes, indexBytes, indexNumber }: StoreImageLayout): Buffer {
+function encodeFooter({ storeBytes, indexBytes, indexNumber }: NativeSnapshotLayout): Buffer {
   const footer = Buffer.alloc(FOOTER_BYTES);
   MAGIC.copy(footer, 0);
   footer.writeBigUInt64LE(BigInt(storeBytes), 8);
@@ -169,7 +169,7 @@ function encodeFooter({ storeBytes, indexBytes, indexNumber }: StoreImageLayout)
 }
 
 /** Decodes the footer of a file of `sizeBytes`; undefined if it is not in the native format. */
-export function decodeFooter(footer: Buffer, sizeBytes: number): StoreImageLayout | undefined {
+export function decodeFooter(footer: Buffer, sizeBytes: number): NativeSnapshotLayout | undefined {
   if (footer.length !== FOOTER_BYTES || !footer.subarray(0, 8).equals(MAGIC)) return undefined;
   const storeBytes = Number(footer.readBigUInt64LE(8));
   const indexBytes = Number(footer.readBigUInt64LE(16));

@@ -10,19 +10,19 @@
  */
 import type { AppliedPoint } from "#backend";
 import type { HashOutcome } from "#mvcc";
-import type { Digests, Disk, SnapshotImage } from "#io";
-import type { ImageReader } from "./image-reader.ts";
+import type { Digests, Disk, SnapshotSource } from "#io";
+import type { SnapshotReader } from "./snapshot-reader.ts";
 import type { Pace } from "./pace.ts";
 
 /** The snapshot file's content does not match the running member. */
-export class ImageMismatch extends Error {
+export class SnapshotMismatch extends Error {
   constructor(path: string, found: string, wanted: string) {
     super(`backup ${path} has ${found}, but the member has ${wanted}`);
-    this.name = "ImageMismatch";
+    this.name = "SnapshotMismatch";
   }
 }
 
-export interface WriteImageOptions {
+export interface WriteSnapshotOptions {
   readonly disk: Disk;
   readonly digests: Digests;
   readonly pace: Pick<Pace, "spend">;
@@ -30,10 +30,10 @@ export interface WriteImageOptions {
   readonly path: string;
 }
 
-/** Resolves with the byte count once the file is synced. The caller still has to close `image`. */
-export async function writeImage(
-  image: SnapshotImage,
-  options: WriteImageOptions,
+/** Resolves with the byte count once the file is synced. The caller still has to close `snapshot`. */
+export async function writeSnapshotFile(
+  snapshot: SnapshotSource,
+  options: WriteSnapshotOptions,
 ): Promise<number> {
   const { disk, digests, pace, path } = options;
   if (await disk.exists(path)) await disk.remove(path);
@@ -41,7 +41,7 @@ export async function writeImage(
   try {
     const sha256 = digests.sha256();
     let offset = 0;
-    for await (const piece of image.read(0)) {
+    for await (const piece of snapshot.read(0)) {
       sha256.update(piece);
       await file.write(piece, offset);
       offset += piece.length;
@@ -56,9 +56,9 @@ export async function writeImage(
   }
 }
 
-export interface CheckImageOptions {
+export interface CheckSnapshotOptions {
   readonly path: string;
-  readonly reader: ImageReader;
+  readonly reader: SnapshotReader;
   /** The applied index and term at which the snapshot was taken. */
   readonly applied: AppliedPoint;
   /** The member's HashKV at a revision that the snapshot contains, or the error from hashing. */
@@ -66,22 +66,22 @@ export interface CheckImageOptions {
 }
 
 /**
- * Verifies a snapshot file and returns its revision. Throws ImageMismatch if it does not match the
+ * Verifies a snapshot file and returns its revision. Throws SnapshotMismatch if it does not match the
  * member, and rethrows errors from the reader and from the member's HashKV.
  */
-export async function checkImage(options: CheckImageOptions): Promise<number> {
+export async function checkSnapshotFile(options: CheckSnapshotOptions): Promise<number> {
   const { path, reader, applied, wanted } = options;
   if (wanted instanceof Error) throw wanted;
   const found = await reader.facts();
   if (found.applied.index !== applied.index || found.applied.term !== applied.term) {
     const shown = (at: AppliedPoint): string => `index ${at.index} of term ${at.term}`;
-    throw new ImageMismatch(path, shown(found.applied), shown(applied));
+    throw new SnapshotMismatch(path, shown(found.applied), shown(applied));
   }
   const { hashRevision } = wanted;
   const hash = await reader.hash(hashRevision, wanted.compactRevision);
   if (hash !== wanted.hash) {
     const shown = (value: number): string => `HashKV ${value} at revision ${hashRevision}`;
-    throw new ImageMismatch(path, shown(hash), shown(wanted.hash));
+    throw new SnapshotMismatch(path, shown(hash), shown(wanted.hash));
   }
   return found.revision;
 }

@@ -1,9 +1,9 @@
 /** Opens the whole store as a snapshot for a follower or a backup (PE-04, MA-07). */
 import { isHiddenAlarmRow } from "#alarm";
-import { type AppliedPoint, type Backend, imageOfView, type ReadView } from "#backend";
-import type { SnapshotImage, Timers } from "#io";
+import { type AppliedPoint, type Backend, snapshotOfView, type ReadView } from "#backend";
+import type { SnapshotSource, Timers } from "#io";
 
-export interface ImageOptions {
+export interface BboltSnapshotOptions {
   readonly backend: Backend;
   readonly timers: Timers;
 }
@@ -15,36 +15,38 @@ export interface ImageOptions {
  * Runs off the main thread if the backend supports that, and otherwise yields to the event loop
  * between batches. Opening or reading it rejects on a corrupt row (CorruptRecord, DamagedTable).
  */
-export async function openImage(
-  options: ImageOptions,
-): Promise<{ image: SnapshotImage; applied: AppliedPoint }> {
+export async function openBboltSnapshot(
+  options: BboltSnapshotOptions,
+): Promise<{ snapshot: SnapshotSource; applied: AppliedPoint }> {
   const { backend, timers } = options;
   await backend.commit();
-  if (backend.openImage !== undefined) {
-    const image = await backend.openImage();
-    return { image, applied: image.applied };
+  if (backend.openBboltSnapshot !== undefined) {
+    const snapshot = await backend.openBboltSnapshot();
+    return { snapshot, applied: snapshot.applied };
   }
   const turn = () => new Promise<void>((resolve) => timers.soon(resolve));
-  const image = await imageOfView(backend.openReadView(), turn);
-  return { image, applied: image.applied };
+  const snapshot = await snapshotOfView(backend.openReadView(), turn);
+  return { snapshot, applied: snapshot.applied };
 }
 
-/** As `openImage`, for an etcd member: without the alarms that concern one member only. */
-export async function openImageForEtcd(options: ImageOptions): ReturnType<typeof openImage> {
+/** As `openBboltSnapshot`, for an etcd member: without the alarms that concern one member only. */
+export async function openSnapshotForEtcd(
+  options: BboltSnapshotOptions,
+): ReturnType<typeof openBboltSnapshot> {
   const { backend, timers } = options;
   const hasHiddenAlarm = (): boolean =>
     backend
       .scan("alarm", Buffer.alloc(0), undefined, Number.POSITIVE_INFINITY)
       .some(isHiddenAlarmRow);
   if (!hasHiddenAlarm()) {
-    const opened = await openImage(options);
+    const opened = await openBboltSnapshot(options);
     if (!hasHiddenAlarm()) return opened;
-    opened.image.close();
+    opened.snapshot.close();
   }
   await backend.commit();
   const turn = () => new Promise<void>((resolve) => timers.soon(resolve));
-  const image = await imageOfView(withoutHiddenAlarms(backend.openReadView()), turn);
-  return { image, applied: image.applied };
+  const snapshot = await snapshotOfView(withoutHiddenAlarms(backend.openReadView()), turn);
+  return { snapshot, applied: snapshot.applied };
 }
 
 function withoutHiddenAlarms(view: ReadView): ReadView {
