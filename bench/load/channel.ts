@@ -2,7 +2,7 @@
 
 /** Who started a call. One object serves one call at a time, and many one after the other. */
 export interface Caller {
-  /** When true, messages are counted instead of kept: `onMessage` gets an empty piece. */
+  /** When true, messages are counted instead of kept: `onMessage` gets an empty chunk. */
   readonly discards?: boolean;
   /** `bytes[lo, hi)` is one message, borrowed. */
   onMessage(bytes: Buffer, lo: number, hi: number): void;

@@ -33,7 +33,7 @@ const LIMITS: Http2Limits = {
 /** All sockets are read on one thread, one after the other, and nothing read is kept. */
 const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
-/** Buffers for messages in pieces, used again by the next call: making large ones is slow. */
+/** Buffers for messages in chunks, used again by the next call: making large ones is slow. */
 const spares: Buffer[] = [];
 const SPARES_MAX = 64;
 const SPARE_BYTES_MIN = 1024;
@@ -56,7 +56,7 @@ class Call implements OpenStream {
   readonly caller: Caller;
   readonly #channel: Http2Channel;
   stream: Stream<Call> | undefined = undefined;
-  /** Bytes of prefix and message that came in pieces. */
+  /** Bytes of prefix and message that came in chunks. */
   held: Buffer = EMPTY;
   heldBytes = 0;
   /** Of a message that is discarded, or -1. */
@@ -306,7 +306,7 @@ function discard(call: Call, at: number, hi: number): number {
   return at + count;
 }
 
-/** Keeps the pieces of a message until it is whole. */
+/** Keeps the chunks of a message until it is whole. */
 function hold(call: Call, chunk: Buffer, at: number, hi: number): number {
   let wanted = PREFIX_BYTES;
   if (call.heldBytes >= PREFIX_BYTES) wanted += readLength(call.held, 0);

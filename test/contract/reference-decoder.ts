@@ -39,9 +39,9 @@ function varint(cursor: Cursor): bigint {
 
 function take(cursor: Cursor, count: bigint): Buffer {
   if (count > BigInt(cursor.end - cursor.pos)) throw new ReferenceRefusal("beyond the end");
-  const piece = cursor.bytes.subarray(cursor.pos, cursor.pos + Number(count));
+  const chunk = cursor.bytes.subarray(cursor.pos, cursor.pos + Number(count));
   cursor.pos += Number(count);
-  return piece;
+  return chunk;
 }
 
 function tagOf(cursor: Cursor): { field: number; wire: number } {
@@ -123,23 +123,23 @@ function readField(cursor: Cursor, message: Decoded, field: DescField, wire: num
     return true;
   }
   if (wire !== 2 || (type !== undefined && field.fieldKind !== "list")) return false;
-  const piece = take(cursor, varint(cursor));
+  const chunk = take(cursor, varint(cursor));
   const schema = field.message;
   if (schema !== undefined) {
     place(message, field, (before) => {
       const target = (before as Decoded | undefined) ?? empty(schema);
-      read({ bytes: piece, pos: 0, end: piece.length }, schema, target);
+      read({ bytes: chunk, pos: 0, end: chunk.length }, schema, target);
       return target;
     });
   } else if (type !== undefined) {
-    const packed: Cursor = { bytes: piece, pos: 0, end: piece.length };
+    const packed: Cursor = { bytes: chunk, pos: 0, end: chunk.length };
     while (packed.pos < packed.end) {
       const value = scalar(type, varint(packed));
       place(message, field, () => value);
     }
   } else {
     const isText = field.scalar === ScalarType.STRING;
-    place(message, field, () => (isText ? piece.toString("utf8") : piece));
+    place(message, field, () => (isText ? chunk.toString("utf8") : chunk));
   }
   return true;
 }

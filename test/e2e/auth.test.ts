@@ -203,7 +203,7 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
 
   test("random and mangled tokens, long names and passwords → clear errors", async () => {
     const prng = new Prng(1);
-    const pieces = [
+    const chunks = [
       ".",
       "..",
       "-1",
@@ -215,7 +215,7 @@ describe("auth: ann may use ann/, write drop/ and read news/", () => {
       "Bearer ",
     ];
     for (let count = 0; count < 200; count += 1) {
-      const token = Array.from({ length: 1 + prng.below(3) }, () => prng.pick(pieces)).join("");
+      const token = Array.from({ length: 1 + prng.below(3) }, () => prng.pick(chunks)).join("");
       assert.equal(await client.status(get("ann/a"), token.trim()), BAD_TOKEN, token);
     }
     const add = (name: string, password: string) =>

@@ -125,7 +125,7 @@ describe("CT ctl", { concurrency: false }, () => {
 
   test("CT-01 get --stream: prints the same as a plain get", async () => {
     const whole = await ctl(["--endpoints", server.address, "get", "", "--prefix", "-w", "json"]);
-    const pieces = await ctl([
+    const chunks = await ctl([
       "--endpoints",
       server.address,
       "get",
@@ -135,6 +135,6 @@ describe("CT ctl", { concurrency: false }, () => {
       "json",
       "--stream",
     ]);
-    assert.deepEqual(pieces, whole);
+    assert.deepEqual(chunks, whole);
   });
 });

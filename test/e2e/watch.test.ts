@@ -61,22 +61,22 @@ describe("watch", () => {
   });
 
   test("watch: fragment → a large history arrives complete, in fragments below the limit (WA-14)", async () => {
-    const first = await put("piece/0");
+    const first = await put("chunk/0");
     const value = "v".repeat(700_000);
-    for (let i = 1; i < 8; i++) await put(`piece/${i}`, value);
+    for (let i = 1; i < 8; i++) await put(`chunk/${i}`, value);
     const watch = client.watch();
     watch.send({
-      create: { ...prefix("piece"), startRevision: first, fragment: true, prevKv: true },
+      create: { ...prefix("chunk"), startRevision: first, fragment: true, prevKv: true },
     });
     await watch.until((received) => events(received).length === 8);
     const keys = events(watch.received).map((event) => event.kv?.key.toString());
     assert.deepEqual(
       keys,
-      Array.from({ length: 8 }, (_, i) => `piece/${i}`),
+      Array.from({ length: 8 }, (_, i) => `chunk/${i}`),
     );
     for (const response of watch.received) {
       const size = response.events.reduce((sum, event) => sum + (event.kv?.value.length ?? 0), 0);
-      assert.ok(size <= 2 * 1024 * 1024 + 700_000, `a piece of ${size} bytes`);
+      assert.ok(size <= 2 * 1024 * 1024 + 700_000, `a chunk of ${size} bytes`);
     }
     assert.equal(watch.received.at(-1)?.fragment, false);
     watch.cancel();

@@ -67,14 +67,14 @@ export class PairedConnection implements Connection {
     return bytes;
   }
 
-  /** Delivers the buffered bytes in chunks of `pieceBytes`. Returns whether there were any. */
-  deliver(pieceBytes = Number.POSITIVE_INFINITY): boolean {
+  /** Delivers the buffered bytes in chunks of `chunkBytes`. Returns whether there were any. */
+  deliver(chunkBytes = Number.POSITIVE_INFINITY): boolean {
     const { other } = this;
     if (other === undefined || other.isPaused || this.isClosed) return false;
     const bytes = this.takeWritten();
-    for (let at = 0; at < bytes.length && !other.isClosed; at += pieceBytes) {
+    for (let at = 0; at < bytes.length && !other.isClosed; at += chunkBytes) {
       // Copy, because the receiver may keep the chunk.
-      other.events.onData(Buffer.from(bytes.subarray(at, Math.min(bytes.length, at + pieceBytes))));
+      other.events.onData(Buffer.from(bytes.subarray(at, Math.min(bytes.length, at + chunkBytes))));
     }
     if (this.#needsDrain && !this.isClosed) {
       this.#needsDrain = false;

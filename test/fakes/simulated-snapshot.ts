@@ -113,11 +113,11 @@ class Transfer implements SnapshotArrival {
       const next = await this.#overWire(at, () => reading.next());
       if (next.done === true) break;
       for (let lo = 0; lo < next.value.length; lo += CHUNK_BYTES) {
-        const piece = Buffer.from(next.value.subarray(lo, lo + CHUNK_BYTES));
+        const part = Buffer.from(next.value.subarray(lo, lo + CHUNK_BYTES));
         await this.#overWire(at, () => Promise.resolve());
-        checksum.update(piece);
-        at += piece.length;
-        yield piece;
+        checksum.update(part);
+        at += part.length;
+        yield part;
       }
     }
     this.#checksum = checksum.end();

@@ -90,15 +90,15 @@ function encodeValue(field: Field, value: unknown): Buffer[] {
 }
 
 export function encode<T extends object>(schema: Schema<T>, message: Part<T>): Buffer {
-  const pieces: Buffer[] = [];
+  const chunks: Buffer[] = [];
   for (const field of schema.fields) {
     const value = (message as Record<string, unknown>)[field.name];
     if (value === undefined) continue;
     if (field.repeated) {
-      for (const item of value as unknown[]) pieces.push(...encodeValue(field, item));
-    } else if (field.optional || !isZero(value)) pieces.push(...encodeValue(field, value));
+      for (const item of value as unknown[]) chunks.push(...encodeValue(field, item));
+    } else if (field.optional || !isZero(value)) chunks.push(...encodeValue(field, value));
   }
-  return Buffer.concat(pieces);
+  return Buffer.concat(chunks);
 }
 
 class Reader {

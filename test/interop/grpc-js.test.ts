@@ -147,7 +147,7 @@ test("grpc-js client: a deadline and a cancel end the call at the server too (FR
   assert.deepEqual(await cancelled, [true]);
 });
 
-test("grpc-js client: a 20 MB response that is sent in pieces arrives whole", async (context) => {
+test("grpc-js client: a 20 MB response that is sent in chunks arrives whole", async (context) => {
   const { authority } = await startServer(context);
   const client = newClient(context, authority, { "grpc.max_receive_message_length": -1 });
   const { response } = await unary(client, "/test.Echo/Big", "20000000");

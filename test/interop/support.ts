@@ -53,9 +53,9 @@ export function testMethods(): Map<string, Method> {
           call.beginMessage(left);
           const more = (): void => {
             for (let isOpen = true; isOpen && left > 0; ) {
-              const piece = Buffer.alloc(Math.min(left, 100_000), 0x62);
-              left -= piece.length;
-              isOpen = call.sendPiece(piece);
+              const chunk = Buffer.alloc(Math.min(left, 100_000), 0x62);
+              left -= chunk.length;
+              isOpen = call.sendChunk(chunk);
             }
           };
           call.onDrain = more;

@@ -68,7 +68,7 @@ test("v2: keys survive a crash, and expire on a member without --enable-v2 too (
   assert.deepEqual([old.errorCode, old.index], [401, 3]);
 });
 
-test("v2: a slow stream ends without a gap, and a large listing is sent in pieces", async () => {
+test("v2: a slow stream ends without a gap, and a large listing is sent in chunks", async () => {
   const service = await Service.open();
   const api = apiOf(service);
   const slow = attach(

@@ -125,12 +125,12 @@ export class JsonCall implements LocalReceiver {
     });
   }
 
-  onPiece(piece: Buffer): boolean {
-    if (this.#backlog.length === 0 && piece.length <= SLICE_BYTES) {
-      this.#transcode(piece);
+  onChunk(chunk: Buffer): boolean {
+    if (this.#backlog.length === 0 && chunk.length <= SLICE_BYTES) {
+      this.#transcode(chunk);
       return !this.#isOutputFull;
     }
-    const copy = Buffer.from(piece);
+    const copy = Buffer.from(chunk);
     for (let at = 0; at === 0 || at < copy.length; at += SLICE_BYTES) {
       this.#backlog.push(() => this.#transcode(copy.subarray(at, at + SLICE_BYTES)));
     }
@@ -147,10 +147,10 @@ export class JsonCall implements LocalReceiver {
     else this.#backlog.push(step);
   }
 
-  #transcode(piece: Buffer): void {
+  #transcode(chunk: Buffer): void {
     const encoder = this.#encoder as ProtoToJson;
     const isUnary = this.#target.method.kind === "unary";
-    this.#text += encoder.push(piece);
+    this.#text += encoder.push(chunk);
     const { isComplete } = encoder;
     if (!isComplete && this.#text.length < (isUnary ? UNARY_TEXT_MAX : STREAM_TEXT_MAX)) return;
     const text = isComplete && !isUnary ? `${this.#text}}` : this.#text;

@@ -20,7 +20,7 @@ interface Frame {
 export class ProtoToJson {
   readonly #frames: Frame[];
   #text = "{";
-  /** The start of a field that the last piece cut off. */
+  /** The start of a field that the last chunk cut off. */
   #rest: Buffer = EMPTY;
   /** Offset of `#rest` in the outermost message. */
   #offset = 0;
@@ -33,9 +33,9 @@ export class ProtoToJson {
     return this.#frames.length === 0;
   }
 
-  /** The JSON text of all fields that `piece` completes. `piece` is borrowed. */
-  push(piece: Buffer): string {
-    const bytes = this.#rest.length === 0 ? piece : Buffer.concat([this.#rest, piece]);
+  /** The JSON text of all fields that `chunk` completes. `chunk` is borrowed. */
+  push(chunk: Buffer): string {
+    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     const reader = new ByteReader(bytes);
     for (let frame = this.#frames.at(-1); frame !== undefined; frame = this.#frames.at(-1)) {
       const start = reader.pos;

@@ -10,7 +10,7 @@ import type { Member, Waiter } from "#member";
 import type { Logger, Timers } from "#io";
 import { type AlarmMember, AlarmType, type ResponseHeader } from "#wire";
 import type { Access } from "./access.ts";
-import type { RangePieces } from "./range-pieces.ts";
+import type { RangeBuffers } from "./range-buffers.ts";
 
 export interface RpcOptions {
   readonly member: Member;
@@ -33,7 +33,7 @@ export interface RpcOptions {
 export interface RpcContext extends RpcOptions {
   readonly writer: ByteWriter;
   readonly access: Access;
-  readonly rangePieces: RangePieces;
+  readonly rangeBuffers: RangeBuffers;
 }
 
 export function headerOf(member: Member, revision: number): ResponseHeader {

@@ -21,9 +21,9 @@ import {
 } from "#wire";
 import { attemptNext, failCall, headerOf, refuseCall, type RpcContext } from "./context.ts";
 import { ListCursor } from "./list-cursor.ts";
-import { PIECE_BYTES } from "./range-pieces.ts";
+import { RANGE_BUFFER_BYTES } from "./range-buffers.ts";
 
-/** A slice ends here or with its piece, after about a millisecond. */
+/** A slice ends here or with its buffer, after about a millisecond. */
 const SLICE_RECORDS = 512;
 /** Most bytes that one response buffers, enough for the pages that Kubernetes asks for. */
 const HELD_BYTES_MAX = 4 * 1024 * 1024;
@@ -55,7 +55,7 @@ class LargeRange {
   /** Most records that are sent. */
   readonly #limit: number;
   #cursor: RangeCursor | undefined;
-  /** The start of the response, encoded. Each piece is released when it is sent. */
+  /** The start of the response, encoded. Each buffer is released when it is sent. */
   readonly #held: ByteWriter[] = [];
   /** The size of the response so far. */
   #bytes = 0;
@@ -102,7 +102,7 @@ class LargeRange {
   #close(): void {
     this.#cursor?.close();
     this.#cursor = undefined;
-    for (const piece of this.#held.splice(0)) this.#context.rangePieces.release(piece);
+    for (const buffer of this.#held.splice(0)) this.#context.rangeBuffers.release(buffer);
   }
 
   #later(step: () => void): void {
@@ -121,36 +121,37 @@ class LargeRange {
   #encodeSlice(): void {
     const cursor = this.#cursor;
     if (cursor === undefined) return;
-    const { member, rangePieces } = this.#context;
+    const { member, rangeBuffers } = this.#context;
     const isFirst = this.#bytes === 0;
-    const piece = this.#openPiece();
-    const start = piece.length;
-    if (isFirst) encodeRangeHead(piece, headerOf(member, this.#headerRevision));
-    const records = cursor.encode(piece, this.#wanted, Math.max(1, PIECE_BYTES - piece.length));
+    const buffer = this.#openBuffer();
+    const start = buffer.length;
+    if (isFirst) encodeRangeHead(buffer, headerOf(member, this.#headerRevision));
+    const freeBytes = Math.max(1, RANGE_BUFFER_BYTES - buffer.length);
+    const records = cursor.encode(buffer, this.#wanted, freeBytes);
     if (this.#failIfCompacted(records)) return;
     this.#records += records;
-    this.#bytes += piece.length - start;
-    const isFull = records === SLICE_RECORDS || piece.length >= PIECE_BYTES;
+    this.#bytes += buffer.length - start;
+    const isFull = records === SLICE_RECORDS || buffer.length >= RANGE_BUFFER_BYTES;
     const isLast = !isFull || this.#records >= this.#limit;
     if (isLast && isFirst) {
-      if (this.#encodeTail(piece, cursor)) this.#call.respond(piece.view());
+      if (this.#encodeTail(buffer, cursor)) this.#call.respond(buffer.view());
       return;
     }
     if (isLast) return this.#beginSending(cursor);
-    if (this.#bytes < HELD_BYTES_MAX && !rangePieces.isExhausted) {
+    if (this.#bytes < HELD_BYTES_MAX && !rangeBuffers.isExhausted) {
       return this.#later(() => this.#encodeSlice());
     }
     cursor.mark();
     this.#later(() => this.#measureSlice());
   }
 
-  /** The last held piece, or a new one if that is full. */
-  #openPiece(): ByteWriter {
+  /** The last held buffer, or a new one if that is full. */
+  #openBuffer(): ByteWriter {
     const last = this.#held.at(-1);
-    if (last !== undefined && last.length < PIECE_BYTES) return last;
-    const piece = this.#context.rangePieces.acquire();
-    this.#held.push(piece);
-    return piece;
+    if (last !== undefined && last.length < RANGE_BUFFER_BYTES) return last;
+    const buffer = this.#context.rangeBuffers.acquire();
+    this.#held.push(buffer);
+    return buffer;
   }
 
   get #wanted(): number {
@@ -192,15 +193,15 @@ class LargeRange {
   }
 
   /**
-   * Sends one piece per event-loop iteration, which a connection takes without copying it to a
+   * Sends one buffer per event-loop iteration, which a connection takes without copying it to a
    * queue. If the client is behind, `onDrain` continues.
    */
   #send(tail: Buffer): void {
-    const { writer, rangePieces } = this.#context;
-    const piece = this.#held.shift();
-    if (piece !== undefined) {
-      const isOpen = this.#call.sendPiece(piece.view());
-      rangePieces.release(piece);
+    const { writer, rangeBuffers } = this.#context;
+    const buffer = this.#held.shift();
+    if (buffer !== undefined) {
+      const isOpen = this.#call.sendChunk(buffer.view());
+      rangeBuffers.release(buffer);
       if (!isOpen) return;
       if (this.#held.length > 0) return this.#later(() => this.#send(tail));
     }
@@ -208,15 +209,15 @@ class LargeRange {
     if (this.#recordsUnsent === 0) {
       this.#close();
       this.#call.onDrain = undefined;
-      this.#call.sendPiece(tail);
+      this.#call.sendChunk(tail);
       return;
     }
     writer.reset();
     const wanted = Math.min(SLICE_RECORDS, this.#recordsUnsent);
-    const records = this.#cursor.encode(writer, wanted, PIECE_BYTES);
+    const records = this.#cursor.encode(writer, wanted, RANGE_BUFFER_BYTES);
     if (this.#failIfCompacted(records)) return;
     assert(records > 0, "both walks of a range find the same records");
     this.#recordsUnsent -= records;
-    if (this.#call.sendPiece(writer.view())) this.#later(() => this.#send(tail));
+    if (this.#call.sendChunk(writer.view())) this.#later(() => this.#send(tail));
   }
 }

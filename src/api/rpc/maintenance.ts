@@ -173,7 +173,7 @@ function defragment(context: RpcContext, call: ServerStream): void {
   });
 }
 
-/** The file in pieces, then its SHA-256 in a message of its own (MA-07). */
+/** The file in chunks, then its SHA-256 in a message of its own (MA-07). */
 async function snapshot(context: RpcContext, call: ServerStream): Promise<void> {
   let resume = () => {};
   call.onDrain = () => resume();

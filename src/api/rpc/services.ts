@@ -10,7 +10,7 @@ import { Access } from "./access.ts";
 import { authMethods } from "./auth.ts";
 import { ClientVersions } from "./client-versions.ts";
 import { Gate } from "./gate.ts";
-import { RangePieces } from "./range-pieces.ts";
+import { RangeBuffers } from "./range-buffers.ts";
 import { clusterMethods } from "./cluster.ts";
 import { concurrencyMethods } from "./concurrency.ts";
 import {
@@ -45,7 +45,7 @@ export function openRpc(options: RpcOptions): Rpc {
     ...options,
     access,
     writer: new ByteWriter(64 * 1024),
-    rangePieces: new RangePieces(),
+    rangeBuffers: new RangeBuffers(),
   };
   const health = new HealthService(
     () => quarantineErrorOf(options.member) !== errors.MemberQuarantined,

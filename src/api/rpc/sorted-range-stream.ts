@@ -17,9 +17,9 @@ function fieldPrefix(lengthBytes: number): Uint8Array {
 /** `call` as the unary handler must see it: it wraps the response and then ends the stream. */
 export function asUnaryRange(call: ServerStream): ServerStream {
   let bytesLeft = 0;
-  const sendPiece = (piece: Uint8Array, isLent?: boolean): boolean => {
-    const hasRoom = call.sendPiece(piece, isLent);
-    bytesLeft -= piece.length;
+  const sendChunk = (chunk: Uint8Array, isLent?: boolean): boolean => {
+    const hasRoom = call.sendChunk(chunk, isLent);
+    bytesLeft -= chunk.length;
     if (bytesLeft === 0) call.end();
     return hasRoom;
   };
@@ -27,13 +27,13 @@ export function asUnaryRange(call: ServerStream): ServerStream {
     const prefix = fieldPrefix(lengthBytes);
     bytesLeft = prefix.length + lengthBytes;
     call.beginMessage(bytesLeft);
-    return sendPiece(prefix);
+    return sendChunk(prefix);
   };
   const respond = (message: Uint8Array): void => {
     beginMessage(message.length);
-    sendPiece(message);
+    sendChunk(message);
   };
-  const overrides = { sendPiece, beginMessage, respond };
+  const overrides = { sendChunk, beginMessage, respond };
   return new Proxy(call, {
     get: (target, name) => {
       const value: unknown = Reflect.get(Object.hasOwn(overrides, name) ? overrides : target, name);

@@ -132,9 +132,9 @@ class WatchCall implements WatchSink {
       return this.#sent(this.#call.send(writer.view()), isFragment);
     }
     this.#call.beginMessage(writer.length + encodedEvents.length);
-    this.#call.sendPiece(writer.view());
+    this.#call.sendChunk(writer.view());
     // Watchers of the same events share this buffer.
-    return this.#sent(this.#call.sendPiece(encodedEvents, false), isFragment);
+    return this.#sent(this.#call.sendChunk(encodedEvents, false), isFragment);
   }
 
   /** Pauses requests between fragments, since no other response may come before the last one. */

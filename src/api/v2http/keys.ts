@@ -113,11 +113,11 @@ export class KeysApi {
     this.#stats.count("get", !(nodes instanceof V2Failure));
     if (nodes instanceof V2Failure) return nodes;
     const headers = this.#headers(index);
-    const pieces = listingJson(nodes, clock.wallMs());
-    const first = pieces.next();
+    const chunks = listingJson(nodes, clock.wallMs());
+    const first = chunks.next();
     if (first.done === true) return { status: 200, headers, body: first.value };
     const stream = (channel: HttpChannel): void =>
-      isHead ? channel.end() : sendPieces(channel, first.value, pieces, timers);
+      isHead ? channel.end() : sendChunks(channel, first.value, chunks, timers);
     return { status: 200, headers, body: "", stream };
   }
 
@@ -214,8 +214,8 @@ async function finish<T extends object>(task: SlicedTask<T>, timers: Timers): Pr
   }
 }
 
-/** One piece in each event-loop iteration, and only as fast as the client reads. */
-function sendPieces(
+/** One chunk in each event-loop iteration, and only as fast as the client reads. */
+function sendChunks(
   channel: HttpChannel,
   first: string,
   rest: Generator<string, string>,

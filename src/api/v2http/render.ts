@@ -3,8 +3,8 @@ import type { Key } from "#base";
 import type { HttpResponse } from "#io";
 import type { V2Code, V2Event, V2Failure, V2Node } from "#v2store";
 
-/** A listing is rendered in pieces of about this many characters: a few milliseconds each. */
-const PIECE_LENGTH = 256 * 1024;
+/** A listing is rendered in chunks of about this many characters: a few milliseconds each. */
+const CHUNK_LENGTH = 256 * 1024;
 
 const ERRORS: Readonly<Record<V2Code, readonly [status: number, message: string]>> = {
   100: [404, "Key not found"],
@@ -54,7 +54,7 @@ export function eventJson(event: V2Event, nowMs: number): string {
   return `{"action":"${action}","node":{"key":${stringJson(event.key)},${dir}${indexes}}${previous}}\n`;
 }
 
-/** Yields the pieces of a large listing, and returns the last or only one. `nodes`: depth first. */
+/** Yields the chunks of a large listing, and returns the last or only one. `nodes`: depth first. */
 export function* listingJson(nodes: readonly V2Node[], nowMs: number): Generator<string, string> {
   let text = '{"action":"get","node":';
   const open: V2Node[] = [];
@@ -70,7 +70,7 @@ export function* listingJson(nodes: readonly V2Node[], nowMs: number): Generator
     while ((open.at(-1)?.depth ?? -2) >= nextDepth) text += `]${tail(open.pop() as V2Node)}`;
     if (nextDepth < 0) break;
     text += ",";
-    if (text.length < PIECE_LENGTH) continue;
+    if (text.length < CHUNK_LENGTH) continue;
     yield text;
     text = "";
   }

@@ -12,7 +12,7 @@ export interface InitialMember {
 /** Sorted by name, and each member's URLs sorted. Throws FlagError. */
 export function parseInitialCluster(text: string): InitialMember[] {
   const urlsByName = new Map<string, string[]>();
-  for (const part of text.split(",").map((piece) => piece.trim())) {
+  for (const part of text.split(",").map((item) => item.trim())) {
     if (part === "") continue;
     const equals = part.indexOf("=");
     const name = equals < 0 ? part : part.slice(0, equals);

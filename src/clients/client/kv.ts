@@ -62,9 +62,9 @@ export class Kv {
     const request = rangeRequestOf(key, options, this.#namespace);
     const stream = await this.#core.ask(STREAMS.rangeStream, request, options);
     try {
-      const pieces: Buffer[] = [];
-      for await (const piece of stream) pieces.push(piece);
-      return this.#methods.range.decode(Buffer.concat(pieces));
+      const chunks: Buffer[] = [];
+      for await (const chunk of stream) chunks.push(chunk);
+      return this.#methods.range.decode(Buffer.concat(chunks));
     } finally {
       stream.cancel();
     }

@@ -360,7 +360,7 @@ export const STREAMS = {
   rangeStream: {
     path: "/etcdserverpb.KV/RangeStream",
     encode: (request: RangeRequest) => marshal(encodeRangeRequest, request),
-    decode: (bytes: Buffer): Buffer => rangePiece(bytes),
+    decode: (bytes: Buffer): Buffer => rangeChunk(bytes),
   },
   watch: {
     path: "/etcdserverpb.Watch/Watch",
@@ -390,13 +390,13 @@ export const STREAMS = {
 } as const satisfies Record<string, StreamMethod<never, unknown>>;
 
 /** Returns field 1 of a RangeStreamResponse, still encoded. */
-function rangePiece(bytes: Buffer): Buffer {
+function rangeChunk(bytes: Buffer): Buffer {
   const reader = new ByteReader(bytes);
-  const pieces: Buffer[] = [];
+  const chunks: Buffer[] = [];
   while (reader.pos < reader.end) {
     const tag = reader.tag();
-    if (tag === 10) pieces.push(reader.bytes());
+    if (tag === 10) chunks.push(reader.bytes());
     else reader.skip(tag);
   }
-  return Buffer.concat(pieces);
+  return Buffer.concat(chunks);
 }

@@ -27,13 +27,13 @@ test("BackupService: takes and verifies a snapshot at start, then archives the W
   assert.match(snapshots[0]?.name ?? "", /^2026-11-21T15:00:0\d\.\d{3}Z_etcd_r\d+_i41\.db$/);
   await fixture.member.write(25);
   await fixture.pass(12_000);
-  const { pieces } = await fixture.chain();
+  const { segments } = await fixture.chain();
   assert.deepEqual(
-    pieces.map(({ first, last, revision }) => [first, last, revision]),
+    segments.map(({ first, last, revision }) => [first, last, revision]),
     [[42, 66, fixture.member.position.revision]],
   );
   assert.equal(fixture.service.measures.snapshots, 1);
-  assert.equal(fixture.service.measures.pieces, 1);
+  assert.equal(fixture.service.measures.segments, 1);
   assert.equal(fixture.service.measures.archivedIndex, 66);
   assert.ok((await fixture.disk.list(DIRECTORY)).every((name) => !name.endsWith(".part")));
 });
@@ -45,10 +45,13 @@ test("BackupService: every backed-up revision restores to the HashKV that the cl
       await fixture.member.write(9);
       await fixture.pass(11_000);
     }
-    const { snapshots, pieces } = await fixture.chain();
-    assert.ok(snapshots.length >= 2 && pieces.length >= 6, `${snapshots.length}, ${pieces.length}`);
+    const { snapshots, segments } = await fixture.chain();
+    assert.ok(
+      snapshots.length >= 2 && segments.length >= 6,
+      `${snapshots.length}, ${segments.length}`,
+    );
     const oldest = snapshots[0]?.revision ?? 0;
-    const newest = pieces.at(-1)?.revision ?? 0;
+    const newest = segments.at(-1)?.revision ?? 0;
     for (let revision = oldest; revision <= newest; revision += 1) {
       const { path, revision: restored } = await fixture.restore({ revision });
       assert.equal(restored, revision);
@@ -158,8 +161,8 @@ test("BackupService: after a kill before the first WAL file, archiving resumes f
   await fixture.member.write(20);
   fixture.start();
   await fixture.pass(12_000);
-  const { snapshots, pieces } = await fixture.chain();
-  assert.deepEqual([snapshots.length, pieces[0]?.first], [1, (snapshots[0]?.index ?? 0) + 1]);
+  const { snapshots, segments } = await fixture.chain();
+  assert.deepEqual([snapshots.length, segments[0]?.first], [1, (snapshots[0]?.index ?? 0) + 1]);
   assert.equal((await fixture.restore({})).revision, fixture.member.position.revision);
 });
 
@@ -207,9 +210,9 @@ test("BackupService: expired snapshots and their WAL files are removed, but neve
     await fixture.member.write(5);
     await fixture.pass(50_000);
   }
-  const { snapshots, pieces } = await fixture.chain();
+  const { snapshots, segments } = await fixture.chain();
   assert.ok(snapshots.length >= 2 && snapshots.length <= 4, `${snapshots.length} snapshots`);
-  assert.ok(pieces.every(({ last }) => last > (snapshots[0]?.index ?? 0)));
+  assert.ok(segments.every(({ last }) => last > (snapshots[0]?.index ?? 0)));
   fixture.member.hashKv = () => Promise.reject(new Error("no new snapshot is had"));
   await fixture.pass(400_000);
   assert.equal((await fixture.chain()).snapshots.length, 1);
@@ -225,7 +228,7 @@ test("BackupService: a full location is reported, leaves no partial file, and is
   await fixture.pass(930_000);
   assert.deepEqual(await fixture.disk.list(DIRECTORY), names);
   assert.ok(fixture.service.measures.snapshotFailures > 1);
-  assert.ok(fixture.service.measures.pieceFailures > 1);
+  assert.ok(fixture.service.measures.segmentFailures > 1);
   assert.ok(
     fixture.lines.some(({ level, message }) => level === "error" && /archive/.test(message)),
   );

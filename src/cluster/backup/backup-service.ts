@@ -1,6 +1,6 @@
 /**
  * Scheduled backups of one member: takes a snapshot of the store every period, archives
- * the WAL in between (in files called "pieces"), and removes expired files. Each member backs up to
+ * the WAL in between, and removes expired files. Each member backs up to
  * its own directory, so losing one disk or member does not stop backups.
  *
  * Backups only read from the member, which never waits for them. A failed backup is logged, counted
@@ -36,8 +36,8 @@ export class BackupService {
     snapshots: 0,
     snapshotFailures: 0,
     snapshotMismatches: 0,
-    pieces: 0,
-    pieceFailures: 0,
+    segments: 0,
+    segmentFailures: 0,
     gaps: 0,
     bytesWritten: 0,
     lastSnapshot: undefined,
@@ -145,7 +145,7 @@ export class BackupService {
     const { clock, logger, settings } = this.#parts;
     // The disk may have been replaced: start over with a new archiver.
     if ((error as { code?: string }).code === "ENOENT") this.#archiver = undefined;
-    this.measures.pieceFailures += 1;
+    this.measures.segmentFailures += 1;
     this.#collectFromMs = clock.monotonicMs() + RETRY_MS;
     if (this.#isCollectFailing) return;
     this.#isCollectFailing = true;
@@ -171,7 +171,7 @@ export class BackupService {
       ...this.#parts,
       directory,
       pace: this.#logPace,
-      pieceMs: settings.logPeriodMs,
+      periodMs: settings.logPeriodMs,
       measures: this.measures,
       onGap: () => this.#gapFound(directory),
     });
@@ -345,7 +345,7 @@ export class BackupService {
   }
 
   /**
-   * Rate-limits writing `snapshot`, and closes it if writes stall for STALLED_MS. While a snapshot is
+   * Rate-limits `snapshot`, and closes it if writes stall for STALLED_MS. While a snapshot is
    * open the store cannot reuse pages, so it grows with every write.
    */
   #withStallTimeout(snapshot: SnapshotSource): Pick<Pace, "spend"> & { end(): void } {
@@ -408,9 +408,9 @@ export class BackupService {
     }
     await disk.syncDirectory(directory);
     const left = await readChain(disk, directory);
-    if (this.#archiver !== undefined) this.#archiver.pieceCount = left.pieces.length;
+    if (this.#archiver !== undefined) this.#archiver.segmentCount = left.segments.length;
     const count =
-      chain.snapshots.length + chain.pieces.length - left.snapshots.length - left.pieces.length;
+      chain.snapshots.length + chain.segments.length - left.snapshots.length - left.segments.length;
     if (count > 0) logger.info("removed old backups", { directory, count, oldest: names[0] });
   }
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Chain, planRestore, reachOf, type RestoreTarget } from "./chain.ts";
-import { PIECES_KEPT_MAX } from "./limits.ts";
-import { nameSnapshotFile, namePiece } from "./names.ts";
+import { SEGMENTS_KEPT_MAX } from "./limits.ts";
+import { nameSnapshotFile, nameSegmentFile } from "./names.ts";
 import { expiredFiles } from "./retention.ts";
 
 /** In these files the revision is the index minus 10, and the time in seconds equals the index. */
@@ -10,19 +10,25 @@ function snapshot(index: number) {
   return nameSnapshotFile({ timeMs: index * 1000, revision: index - 10, index });
 }
 
-function piece(first: number, last: number) {
-  return namePiece({ timeMs: last * 1000, revision: last - 10, first, last });
+function segment(first: number, last: number) {
+  return nameSegmentFile({ timeMs: last * 1000, revision: last - 10, first, last });
 }
 
 const CHAIN: Chain = {
   directory: "/backups/a",
   snapshots: [snapshot(100), snapshot(200)],
-  pieces: [piece(90, 120), piece(121, 150), piece(121, 140), piece(151, 190), piece(191, 230)],
+  segments: [
+    segment(90, 120),
+    segment(121, 150),
+    segment(121, 140),
+    segment(151, 190),
+    segment(191, 230),
+  ],
 };
 
 function plan(target: RestoreTarget, chain = CHAIN): unknown {
-  const { snapshot: chosen, pieces } = planRestore(chain, target);
-  return [chosen.index, ...pieces.map(({ first, last }) => [first, last])];
+  const { snapshot: chosen, segments } = planRestore(chain, target);
+  return [chosen.index, ...segments.map(({ first, last }) => [first, last])];
 }
 
 test("planRestore: picks the newest snapshot at or before the target, and the WAL files up to it", () => {
@@ -37,11 +43,13 @@ test("planRestore: picks the newest snapshot at or before the target, and the WA
 
 /** Regression: with daily snapshots and ten days of retention, each start blocked for seconds. */
 test("reachOf and planRestore: follow a chain of the maximum length quickly", () => {
-  const pieces = Array.from({ length: PIECES_KEPT_MAX }, (_, at) => piece(at + 101, at + 101));
-  const chain = { directory: "/b", snapshots: [snapshot(100)], pieces };
+  const segments = Array.from({ length: SEGMENTS_KEPT_MAX }, (_, at) =>
+    segment(at + 101, at + 101),
+  );
+  const chain = { directory: "/b", snapshots: [snapshot(100)], segments };
   const before = process.cpuUsage();
-  assert.equal(reachOf(chain), pieces.at(-1));
-  assert.equal(planRestore(chain, {}).pieces.length, PIECES_KEPT_MAX);
+  assert.equal(reachOf(chain), segments.at(-1));
+  assert.equal(planRestore(chain, {}).segments.length, SEGMENTS_KEPT_MAX);
   // CPU time, so load does not matter: about 10 ms, against 10 s with a search for each file.
   assert.ok(process.cpuUsage(before).user < 1_000_000);
 });
@@ -53,12 +61,12 @@ test("planRestore: a target outside the backups is refused, with the range that 
   );
   assert.throws(() => plan({ timeMs: 99_000 }), /later than 1970-01-01T00:01:39/);
   assert.throws(() => plan({ revision: 221 }), /reach revision 220, wanted 221/);
-  const empty = { directory: "/backups/b", snapshots: [], pieces: CHAIN.pieces };
+  const empty = { directory: "/backups/b", snapshots: [], segments: CHAIN.segments };
   assert.throws(() => plan({}, empty), /\/backups\/b holds no snapshot/);
 });
 
 test("planRestore: a missing WAL file is reported, unless the target is before the gap", () => {
-  const holed = { ...CHAIN, snapshots: [snapshot(100)], pieces: CHAIN.pieces.toSpliced(3, 1) };
+  const holed = { ...CHAIN, snapshots: [snapshot(100)], segments: CHAIN.segments.toSpliced(3, 1) };
   const message =
     /entries 151 to 190 are missing from \/backups\/a: .*_i191-230\.wal .*--to-revision 140/;
   assert.throws(() => plan({}, holed), message);
@@ -72,7 +80,7 @@ test("expiredFiles: keeps the newest snapshot as old as the retention, and expir
   const names = (nowMs: number): string[] => expiredFiles(CHAIN, { nowMs, retentionMs: 60_000 });
   // Second 199 is within the retention, and can be restored only from the first snapshot.
   assert.deepEqual(names(259_999), []);
-  const first = [CHAIN.snapshots[0]?.name, ...CHAIN.pieces.slice(0, 4).map(({ name }) => name)];
+  const first = [CHAIN.snapshots[0]?.name, ...CHAIN.segments.slice(0, 4).map(({ name }) => name)];
   assert.deepEqual(names(260_000), first);
   assert.deepEqual(names(9_000_000), first);
 });
@@ -84,11 +92,11 @@ function keptOf(timeMsOf: (at: number) => number): number[] {
   const snapshots = Array.from({ length: 960 }, (_, at) =>
     nameSnapshotFile({ timeMs: timeMsOf(at), revision: at, index: at + 1 }),
   );
-  const pieces = snapshots.map(({ index }) => piece(index, index));
-  const chain = { directory: "/b", snapshots, pieces };
+  const segments = snapshots.map(({ index }) => segment(index, index));
+  const chain = { directory: "/b", snapshots, segments };
   const gone = new Set(expiredFiles(chain, { nowMs: 960 * 900_000, retentionMs: DAY_MS }));
   const isGone = ({ name }: { readonly name: string }): boolean => gone.has(name);
-  assert.equal(pieces.filter(isGone).length, snapshots.filter(isGone).length + 1);
+  assert.equal(segments.filter(isGone).length, snapshots.filter(isGone).length + 1);
   return snapshots.filter((file) => !isGone(file)).map(({ index }) => index);
 }
 
@@ -109,12 +117,14 @@ test("expiredFiles: one snapshot with a wrong time does not affect the others", 
 
 /** Regression: with 30 days of retention, archiving stopped on the twelfth day. */
 test("expiredFiles: above the WAL file limit, the oldest snapshot and its WAL files expire", () => {
-  const pieces = Array.from({ length: PIECES_KEPT_MAX + 2 }, (_, at) => piece(at + 2, at + 2));
+  const segments = Array.from({ length: SEGMENTS_KEPT_MAX + 2 }, (_, at) =>
+    segment(at + 2, at + 2),
+  );
   const snapshots = [snapshot(1), snapshot(11), snapshot(21)];
-  const chain = { directory: "/b", snapshots, pieces };
+  const chain = { directory: "/b", snapshots, segments };
   const gone = expiredFiles(chain, { nowMs: 30_000, retentionMs: 30 * DAY_MS });
   assert.deepEqual(
     gone,
-    [snapshots[0], ...pieces.slice(0, 10)].map((file) => file?.name),
+    [snapshots[0], ...segments.slice(0, 10)].map((file) => file?.name),
   );
 });

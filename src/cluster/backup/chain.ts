@@ -1,21 +1,26 @@
 /**
  * Lists one member's backup files and plans which of them a restore needs.
  *
- * Snapshots and archived WAL files (pieces) form a chain: a snapshot covers the log up to
+ * Snapshots and archived WAL files form a chain: a snapshot covers the log up to
  * its index, and the WAL files continue from there. A chain is never followed past a gap.
  */
 import type { Disk } from "#io";
 import { BackupRefused } from "./errors.ts";
-import { type SnapshotFileName, type PieceName, readCompressedName, readName } from "./names.ts";
+import {
+  type SnapshotFileName,
+  type SegmentFileName,
+  readCompressedName,
+  readName,
+} from "./names.ts";
 
 export interface Chain {
   readonly directory: string;
   /** Sorted by index. */
   readonly snapshots: readonly SnapshotFileName[];
   /** Sorted by first index, then longest first. */
-  readonly pieces: readonly PieceName[];
+  readonly segments: readonly SegmentFileName[];
   /** Backups that someone has compressed, and that a restore cannot read. */
-  readonly compressed?: readonly (SnapshotFileName | PieceName)[];
+  readonly compressed?: readonly (SnapshotFileName | SegmentFileName)[];
 }
 
 /** The state to restore. Without a revision or a time, the latest one available. */
@@ -30,7 +35,7 @@ export interface RestorePlan {
   readonly directory: string;
   readonly snapshot: SnapshotFileName;
   /** In log order. The first may overlap the snapshot. */
-  readonly pieces: readonly PieceName[];
+  readonly segments: readonly SegmentFileName[];
   /** The highest revision in this chain; `locatePlan` widens it to the whole location. */
   readonly newestRevision: number;
 }
@@ -41,10 +46,10 @@ export async function readChain(disk: Disk, directory: string): Promise<Chain> {
   const found = names.map(readName);
   const compressed = names.flatMap((name) => readCompressedName(name) ?? []);
   const snapshots = found.filter((file) => file?.kind === "snapshot");
-  const pieces = found.filter((file) => file?.kind === "piece");
+  const segments = found.filter((file) => file?.kind === "segment");
   snapshots.sort((a, b) => a.index - b.index);
-  pieces.sort((a, b) => a.first - b.first || b.last - a.last);
-  return { directory, snapshots, pieces, ...(compressed.length > 0 && { compressed }) };
+  segments.sort((a, b) => a.first - b.first || b.last - a.last);
+  return { directory, snapshots, segments, ...(compressed.length > 0 && { compressed }) };
 }
 
 /** Throws BackupRefused if the target is unreachable, saying what is missing and what is not. */
@@ -52,16 +57,16 @@ export function planRestore(chain: Chain, target: RestoreTarget): RestorePlan {
   const snapshot = chooseSnapshot(chain, target);
   const isEnough = (revision: number): boolean =>
     target.revision !== undefined && revision >= target.revision;
-  const isLater = ({ timeMs }: PieceName): boolean => timeMs > (target.timeMs ?? Infinity);
-  const pieces: PieceName[] = [];
-  const following = piecesAfter(chain, snapshot.index);
+  const isLater = ({ timeMs }: SegmentFileName): boolean => timeMs > (target.timeMs ?? Infinity);
+  const segments: SegmentFileName[] = [];
+  const following = segmentsAfter(chain, snapshot.index);
   let index = snapshot.index;
   let revision = snapshot.revision;
   while (!isEnough(revision)) {
     const next = following.next().value;
     if (next === undefined) checkNoHole(chain, { index, revision }, target);
     if (next === undefined || isLater(next)) break;
-    pieces.push(next);
+    segments.push(next);
     index = next.last;
     revision = next.revision;
   }
@@ -71,11 +76,11 @@ export function planRestore(chain: Chain, target: RestoreTarget): RestorePlan {
         "give a lower --to-revision, or another location",
     );
   }
-  return { directory: chain.directory, snapshot, pieces, newestRevision: newestOf(chain) };
+  return { directory: chain.directory, snapshot, segments, newestRevision: newestOf(chain) };
 }
 
-function newestOf({ snapshots, pieces }: Chain): number {
-  return Math.max(...[...snapshots, ...pieces].map(({ revision }) => revision));
+function newestOf({ snapshots, segments }: Chain): number {
+  return Math.max(...[...snapshots, ...segments].map(({ revision }) => revision));
 }
 
 function chooseSnapshot(chain: Chain, { revision, timeMs }: RestoreTarget): SnapshotFileName {
@@ -97,31 +102,31 @@ function chooseSnapshot(chain: Chain, { revision, timeMs }: RestoreTarget): Snap
 }
 
 /** The last file reachable from the newest snapshot without a gap; undefined without a snapshot. */
-export function reachOf(chain: Chain): SnapshotFileName | PieceName | undefined {
-  let reach: SnapshotFileName | PieceName | undefined = chain.snapshots.at(-1);
+export function reachOf(chain: Chain): SnapshotFileName | SegmentFileName | undefined {
+  let reach: SnapshotFileName | SegmentFileName | undefined = chain.snapshots.at(-1);
   if (reach === undefined) return undefined;
-  for (const next of piecesAfter(chain, reach.index)) reach = next;
+  for (const next of segmentsAfter(chain, reach.index)) reach = next;
   return reach;
 }
 
 /** The index of the last entry that a file covers. */
-export function endOf(file: SnapshotFileName | PieceName): number {
+export function endOf(file: SnapshotFileName | SegmentFileName): number {
   return file.kind === "snapshot" ? file.index : file.last;
 }
 
 /** Yields the WAL files that follow `index` without a gap; of overlapping ones, the furthest. */
-function* piecesAfter({ pieces }: Chain, index: number): Generator<PieceName, undefined> {
+function* segmentsAfter({ segments }: Chain, index: number): Generator<SegmentFileName, undefined> {
   let end = index;
-  let best: PieceName | undefined;
-  for (const piece of pieces) {
-    if (piece.first > end + 1) {
+  let best: SegmentFileName | undefined;
+  for (const segment of segments) {
+    if (segment.first > end + 1) {
       if (best === undefined) return;
       yield best;
       end = best.last;
       best = undefined;
-      if (piece.first > end + 1) return;
+      if (segment.first > end + 1) return;
     }
-    if (piece.last > (best?.last ?? end)) best = piece;
+    if (segment.last > (best?.last ?? end)) best = segment;
   }
   if (best !== undefined) yield best;
 }
@@ -132,7 +137,7 @@ function checkNoHole(
   at: { readonly index: number; readonly revision: number },
   target: RestoreTarget,
 ): void {
-  const after = chain.pieces.find(({ first }) => first > at.index + 1);
+  const after = chain.segments.find(({ first }) => first > at.index + 1);
   if (after === undefined || after.timeMs > (target.timeMs ?? Infinity)) return;
   throw new BackupRefused(
     `entries ${at.index + 1} to ${after.first - 1} are missing from ${chain.directory}: ` +

@@ -24,7 +24,7 @@ export interface Incarnation {
 export function groupByIncarnation(chains: readonly Chain[]): Incarnation[] {
   const groups = [...Map.groupBy(chains, ({ directory }) => incarnationOf(directory))];
   const incarnations = groups.map(([id, own]): Incarnation => {
-    const files = own.flatMap(({ snapshots, pieces }) => [...snapshots, ...pieces]);
+    const files = own.flatMap(({ snapshots, segments }) => [...snapshots, ...segments]);
     const times = files.map(({ timeMs }) => timeMs).sort((a, b) => a - b);
     const revisions = files.map(({ revision }) => revision).sort((a, b) => a - b);
     return {
@@ -45,8 +45,8 @@ export function incarnationOf(directory: string): string {
   return name.replace(/(\.\d+)?-[^-]*$/, "");
 }
 
-export function lastRevisionOf({ snapshots, pieces }: Chain): number {
-  return [...snapshots, ...pieces].reduce((most, { revision }) => Math.max(most, revision), 0);
+export function lastRevisionOf({ snapshots, segments }: Chain): number {
+  return [...snapshots, ...segments].reduce((most, { revision }) => Math.max(most, revision), 0);
 }
 
 /** Whether each incarnation continues the one before it. */

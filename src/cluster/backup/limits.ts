@@ -10,7 +10,7 @@ export const COLLECT_MS = 1_000;
 /** Maximum size of one read from the log. */
 export const COLLECT_BYTES = 512 * 1024;
 /** An archived WAL file is completed at this size, even if its period has not ended. */
-export const PIECE_BYTES_MAX = 64 * 1024 * 1024;
+export const ARCHIVED_SEGMENT_BYTES_MAX = 64 * 1024 * 1024;
 /** Delay and number of retries after a failed snapshot; after that it waits for the next period. */
 export const RETRY_MS = 15_000;
 export const RETRIES_MAX = 4;
@@ -23,9 +23,9 @@ export const GAP_SNAPSHOT_MS = 60_000;
  * removed, with the WAL files that only they need.
  */
 export const SNAPSHOTS_MAX = 1_000;
-export const PIECES_KEPT_MAX = 90_000;
+export const SEGMENTS_KEPT_MAX = 90_000;
 /** Hard limit on archived WAL files. Archiving stops here until a new snapshot allows pruning. */
-export const PIECES_MAX = 100_000;
+export const SEGMENTS_MAX = 100_000;
 /** How long shutdown waits for the open WAL file to be completed. */
 export const CLOSE_MS = 1_000;
 /** A snapshot is abandoned if writing it makes no progress for this long. */

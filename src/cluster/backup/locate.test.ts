@@ -7,7 +7,7 @@ import { hostDisk } from "#host";
 import { SimulatedDisk } from "#fakes";
 import { hasBackups, locatePlan } from "./locate.ts";
 import { SAFE_BUMP } from "./limits.ts";
-import { nameSnapshotFile, namePiece } from "./names.ts";
+import { nameSnapshotFile, nameSegmentFile } from "./names.ts";
 
 /** Creates empty files: planning uses only their names. */
 async function locationWith(files: Readonly<Record<string, readonly string[]>>) {
@@ -24,13 +24,13 @@ function snapshot(index: number, timeMs = index * 1000): string {
   return nameSnapshotFile({ timeMs, revision: index, index }).name;
 }
 
-function piece(first: number, last: number, timeMs = last * 1000): string {
-  return namePiece({ timeMs, revision: last, first, last }).name;
+function segment(first: number, last: number, timeMs = last * 1000): string {
+  return nameSegmentFile({ timeMs, revision: last, first, last }).name;
 }
 
 const MEMBERS = {
-  "/b/life-1": [snapshot(100), piece(101, 130)],
-  "/b/life-2": [snapshot(110), piece(111, 125), "image.part"],
+  "/b/life-1": [snapshot(100), segment(101, 130)],
+  "/b/life-2": [snapshot(110), segment(111, 125), "image.part"],
   "/b/life-3": [],
 };
 
@@ -48,18 +48,18 @@ test("locatePlan: picks the member whose backups reach furthest, or contain the 
 test("locatePlan: picks by log index, even if a member that is behind has a later clock", async () => {
   // Regression: the latest time won even within one incarnation, losing the other member's entries.
   const disk = await locationWith({
-    "/b/life-1": [snapshot(100), piece(101, 900, 500_000)],
-    "/b/life-3": [snapshot(100), piece(101, 500, 510_000)],
+    "/b/life-1": [snapshot(100), segment(101, 900, 500_000)],
+    "/b/life-3": [snapshot(100), segment(101, 500, 510_000)],
   });
-  const { directory, pieces } = await locatePlan(disk, "/b", {});
-  assert.deepEqual([directory, pieces.at(-1)?.last], ["/b/life-1", 900]);
+  const { directory, segments } = await locatePlan(disk, "/b", {});
+  assert.deepEqual([directory, segments.at(-1)?.last], ["/b/life-1", 900]);
 });
 
 test("locatePlan: lists unrelated incarnations for the operator to choose from", async () => {
   const disk = await locationWith({
-    "/b/old-1": [snapshot(100), piece(101, 900, 500_000)],
-    "/b/new-1": [snapshot(10, 600_000), piece(11, 40, 610_000)],
-    "/b/new-2": [snapshot(10, 600_000), piece(11, 30, 620_000)],
+    "/b/old-1": [snapshot(100), segment(101, 900, 500_000)],
+    "/b/new-1": [snapshot(10, 600_000), segment(11, 40, 610_000)],
+    "/b/new-2": [snapshot(10, 600_000), segment(11, 30, 620_000)],
   });
   const listing = /incarnation old: .*08:20.000Z, revision 900,[^]*incarnation new: .*revision 40,/;
   for (const target of [{}, { revision: 500 }, { timeMs: 550_000 }]) {
@@ -85,7 +85,7 @@ test("locatePlan: never prefers an old incarnation that runs on without quorum t
   const raised = SAFE_BUMP + 900;
   const idle = [900_000, 1_800_000].map((timeMs) => snapshot(130, timeMs));
   const files = {
-    "/b/old-1": [snapshot(100), piece(101, 130), ...idle],
+    "/b/old-1": [snapshot(100), segment(101, 130), ...idle],
     "/b/new-1": [nameSnapshotFile({ timeMs: 600_000, revision: raised, index: 1 }).name],
   };
   assert.equal((await locatePlan(await locationWith(files), "/b", {})).directory, "/b/new-1");
@@ -93,7 +93,7 @@ test("locatePlan: never prefers an old incarnation that runs on without quorum t
   const pruned = { ...files, "/b/old-1": idle };
   await assert.rejects(locatePlan(await locationWith(pruned), "/b", {}), /unrelated/);
   // So does a new incarnation that was restored without a revision bump.
-  const same = { ...files, "/b/new-1": [snapshot(10, 600_000), piece(11, 40, 610_000)] };
+  const same = { ...files, "/b/new-1": [snapshot(10, 600_000), segment(11, 40, 610_000)] };
   await assert.rejects(locatePlan(await locationWith(same), "/b", {}), /unrelated/);
 });
 
@@ -101,25 +101,25 @@ test("locatePlan: never prefers an old incarnation that runs on without quorum t
 test("locatePlan: a slow clock on one member does not admit entries from after the target time", async () => {
   const archived = (behindMs: number): string[] => {
     const ends = [110, 120, 130, 140, 150, 160, 170, 180];
-    const pieces = ends.map((last) => piece(last - 9, last, last * 1000 - behindMs));
-    return [snapshot(100, 100_000 - behindMs), ...pieces];
+    const segments = ends.map((last) => segment(last - 9, last, last * 1000 - behindMs));
+    return [snapshot(100, 100_000 - behindMs), ...segments];
   };
   const disk = await locationWith({ "/b/life-1": archived(0), "/b/life-2": archived(20_000) });
   const at = async (timeMs: number) =>
-    (await locatePlan(disk, "/b", { timeMs })).pieces.at(-1)?.last;
+    (await locatePlan(disk, "/b", { timeMs })).segments.at(-1)?.last;
   assert.equal(await at(150_000), 150);
   assert.equal(await at(900_000), 180);
 });
 
 /** Regression: a week of backups from three members gave "Maximum call stack size exceeded". */
 test("locatePlan: finds an early target time among very many WAL files", async () => {
-  const later = Array.from({ length: 50_000 }, (_, at) => piece(101 + at, 101 + at));
+  const later = Array.from({ length: 50_000 }, (_, at) => segment(101 + at, 101 + at));
   const names = [snapshot(100), ...later];
   const disk = await locationWith({ "/b/life-1": [], "/b/life-2": [], "/b/life-3": [] });
   const list = disk.list.bind(disk);
   disk.list = (path) => (path.startsWith("/b/life") ? Promise.resolve(names) : list(path));
-  const { pieces } = await locatePlan(disk, "/b", { timeMs: 103_000 });
-  assert.equal(pieces.at(-1)?.last, 103);
+  const { segments } = await locatePlan(disk, "/b", { timeMs: 103_000 });
+  assert.equal(segments.at(-1)?.last, 103);
 });
 
 test("locatePlan: reports the highest revision of all backups, whichever one is restored", async () => {

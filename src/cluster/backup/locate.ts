@@ -22,7 +22,7 @@ import {
   lastRevisionOf,
 } from "./incarnations.ts";
 import { SAFE_BUMP } from "./limits.ts";
-import { type SnapshotFileName, PART_SUFFIX, type PieceName, readName } from "./names.ts";
+import { type SnapshotFileName, PART_SUFFIX, type SegmentFileName, readName } from "./names.ts";
 
 interface Candidate {
   readonly chain: Chain;
@@ -93,8 +93,8 @@ export async function hasBackups(disk: Disk, location: string): Promise<boolean>
   return chains.some((chain) => hasFiles(chain) || chain.compressed !== undefined);
 }
 
-function hasFiles({ snapshots, pieces }: Chain): boolean {
-  return snapshots.length + pieces.length > 0;
+function hasFiles({ snapshots, segments }: Chain): boolean {
+  return snapshots.length + segments.length > 0;
 }
 
 async function allChains(disk: Disk, location: string): Promise<Chain[]> {
@@ -129,7 +129,7 @@ async function chainsIn(disk: Disk, location: string, target: RestoreTarget): Pr
 
 /** Ignoring a compressed file that is newer than all others would restore an old state. */
 function refuseCompressed(chains: readonly Chain[], plainMs: number, target: RestoreTarget): void {
-  const isNeeded = ({ timeMs, revision }: SnapshotFileName | PieceName): boolean =>
+  const isNeeded = ({ timeMs, revision }: SnapshotFileName | SegmentFileName): boolean =>
     timeMs > plainMs &&
     timeMs <= (target.timeMs ?? Infinity) &&
     revision <= (target.revision ?? Infinity);
@@ -167,8 +167,8 @@ async function readSubdirectory(
   }
 }
 
-function newestMs({ snapshots, pieces }: Chain): number {
-  return Math.max(...[...snapshots, ...pieces].map(({ timeMs }) => timeMs));
+function newestMs({ snapshots, segments }: Chain): number {
+  return Math.max(...[...snapshots, ...segments].map(({ timeMs }) => timeMs));
 }
 
 /**
@@ -194,8 +194,8 @@ function furthest(
 ): RestorePlan {
   let firstLater = Infinity;
   for (const { chain } of candidates) {
-    for (const piece of chain.pieces) {
-      if (piece.timeMs > timeMs) firstLater = Math.min(firstLater, piece.last);
+    for (const segment of chain.segments) {
+      if (segment.timeMs > timeMs) firstLater = Math.min(firstLater, segment.last);
     }
   }
   const plans = candidates.map(({ plan }) => plan);
@@ -204,14 +204,14 @@ function furthest(
   return plans.find(isEarlier) ?? (plans.at(-1) as RestorePlan);
 }
 
-function lastOf({ snapshot, pieces }: RestorePlan): SnapshotFileName | PieceName {
-  return pieces.at(-1) ?? snapshot;
+function lastOf({ snapshot, segments }: RestorePlan): SnapshotFileName | SegmentFileName {
+  return segments.at(-1) ?? snapshot;
 }
 
 /** When the plan's last entry was first backed up. */
 function endMs({ chain, plan }: Candidate): number {
   const end = endOf(lastOf(plan));
-  const files = [...chain.snapshots, ...chain.pieces].filter((file) => endOf(file) === end);
+  const files = [...chain.snapshots, ...chain.segments].filter((file) => endOf(file) === end);
   return Math.min(...files.map(({ timeMs }) => timeMs));
 }
 

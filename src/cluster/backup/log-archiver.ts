@@ -1,5 +1,5 @@
 /**
- * Copies applied log entries to the backup directory, as a series of WAL files (pieces).
+ * Copies applied log entries to the backup directory, as a series of WAL files.
  *
  * The archiver pulls from the log, which retains recent entries anyway. Nothing is queued, so a
  * slow, full or missing location costs the member nothing. If the log releases entries before they
@@ -10,13 +10,13 @@
  */
 import type { AppliedPoint } from "#backend";
 import type { Clock, Disk, Logger, OpenFile } from "#io";
-import { type LogPoint, PieceReader, PieceWriter } from "#wal";
+import { type LogPoint, ArchiveReader, ArchiveWriter } from "#wal";
 import type { Entry } from "#wire";
 import { type Chain, endOf, reachOf } from "./chain.ts";
-import { COLLECT_BYTES, PIECE_BYTES_MAX, PIECES_MAX } from "./limits.ts";
-import { namePiece, PART_SUFFIX, type PieceName } from "./names.ts";
+import { COLLECT_BYTES, ARCHIVED_SEGMENT_BYTES_MAX, SEGMENTS_MAX } from "./limits.ts";
+import { nameSegmentFile, PART_SUFFIX, type SegmentFileName } from "./names.ts";
 import type { Pace } from "./pace.ts";
-import { encodeNote } from "./piece-note.ts";
+import { encodeNote } from "./segment-note.ts";
 import type { BackupMetrics, BackupSource } from "./types.ts";
 
 export interface LogArchiverOptions {
@@ -26,7 +26,7 @@ export interface LogArchiverOptions {
   readonly logger: Logger;
   readonly pace: Pick<Pace, "spend">;
   readonly directory: string;
-  readonly pieceMs: number;
+  readonly periodMs: number;
   readonly measures: BackupMetrics;
   /** Called when entries were released before they were archived, so a snapshot is needed. */
   readonly onGap: () => void;
@@ -37,9 +37,9 @@ interface Archived extends LogPoint {
   readonly revision: number;
 }
 
-interface OpenPiece {
+interface OpenSegment {
   readonly file: OpenFile;
-  readonly writer: PieceWriter;
+  readonly writer: ArchiveWriter;
   readonly first: number;
   readonly startedMs: number;
   offset: number;
@@ -54,7 +54,7 @@ export class LogArchiver {
   /** The number of completed WAL files in the directory. */
   #count = 0;
   #archived: Archived | undefined;
-  #open: OpenPiece | undefined;
+  #open: OpenSegment | undefined;
 
   constructor(options: LogArchiverOptions) {
     this.#options = options;
@@ -67,10 +67,10 @@ export class LogArchiver {
    * closed an earlier gap. Rejects on disk errors.
    */
   async resume(chain: Chain): Promise<void> {
-    this.#count = chain.pieces.length;
+    this.#count = chain.segments.length;
     const { source } = this.#options;
     const reach = reachOf(chain);
-    for (const file of [lastPiece(chain), reach]) {
+    for (const file of [lastSegment(chain), reach]) {
       // Do not resume from a file beyond a gap: the gap must be filled or reported first.
       if (file === undefined || (reach !== undefined && endOf(file) > endOf(reach))) continue;
       const index = endOf(file);
@@ -83,7 +83,7 @@ export class LogArchiver {
   }
 
   /** Updates the count after expired files were removed. */
-  set pieceCount(count: number) {
+  set segmentCount(count: number) {
     this.#count = count;
   }
 
@@ -169,9 +169,9 @@ export class LogArchiver {
     return writer.last;
   }
 
-  async #begin({ index, term }: LogPoint): Promise<OpenPiece> {
+  async #begin({ index, term }: LogPoint): Promise<OpenSegment> {
     const { disk, clock, source } = this.#options;
-    if (this.#count >= PIECES_MAX) {
+    if (this.#count >= SEGMENTS_MAX) {
       throw new Error(
         `reached the limit of ${this.#count} archived WAL files without a newer snapshot`,
       );
@@ -179,7 +179,7 @@ export class LogArchiver {
     if (await disk.exists(this.#partPath)) await disk.remove(this.#partPath);
     const revision = this.#archived?.revision ?? 0;
     const { incarnation = "" } = source;
-    const writer = new PieceWriter({
+    const writer = new ArchiveWriter({
       nodeId: source.id,
       clusterId: source.clusterId,
       after: { index, term },
@@ -194,27 +194,29 @@ export class LogArchiver {
   get #isDue(): boolean {
     const open = this.#open;
     if (open === undefined) return false;
-    const { clock, pieceMs } = this.#options;
-    return open.offset >= PIECE_BYTES_MAX || clock.monotonicMs() - open.startedMs >= pieceMs;
+    const { clock, periodMs } = this.#options;
+    return (
+      open.offset >= ARCHIVED_SEGMENT_BYTES_MAX || clock.monotonicMs() - open.startedMs >= periodMs
+    );
   }
 
   async #seal(): Promise<void> {
     const { disk, directory, measures } = this.#options;
-    const open = this.#open as OpenPiece;
+    const open = this.#open as OpenSegment;
     const { writer, file, first, timeMs, revision } = open;
     writer.end();
     const bytes = writer.take();
     await file.write(bytes, open.offset);
     await file.sync();
-    await checkPiece(file, writer.last);
+    await checkSegment(file, writer.last);
     this.#open = undefined;
     await file.close();
     const { index, term } = writer.last;
-    const { name } = namePiece({ timeMs, revision, first, last: index });
+    const { name } = nameSegmentFile({ timeMs, revision, first, last: index });
     await disk.rename(this.#partPath, `${directory}/${name}`);
     await disk.syncDirectory(directory);
     this.#count += 1;
-    measures.pieces += 1;
+    measures.segments += 1;
     measures.bytesWritten += open.offset + bytes.length;
     this.#setArchived({ index, term, revision }, timeMs);
   }
@@ -233,15 +235,15 @@ export class LogArchiver {
   }
 }
 
-function lastPiece({ pieces }: Chain): PieceName | undefined {
-  let last: PieceName | undefined;
-  for (const piece of pieces) if (piece.last > (last?.last ?? 0)) last = piece;
+function lastSegment({ segments }: Chain): SegmentFileName | undefined {
+  let last: SegmentFileName | undefined;
+  for (const segment of segments) if (segment.last > (last?.last ?? 0)) last = segment;
   return last;
 }
 
 /** Verifies an archived WAL file by reading it back. Throws WalCorrupt. */
-async function checkPiece(file: OpenFile, last: AppliedPoint): Promise<void> {
-  const reader = await PieceReader.open(file);
+async function checkSegment(file: OpenFile, last: AppliedPoint): Promise<void> {
+  const reader = await ArchiveReader.open(file);
   let { index } = reader.head.after;
   for await (const entries of reader.batches()) index = entries.at(-1)?.index ?? index;
   if (index !== last.index)

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "#base";
 import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
-import { type PieceHead, PieceReader, PieceWriter } from "#wal";
+import { type ArchiveHead, ArchiveReader, ArchiveWriter } from "#wal";
 import type { Entry } from "#wire";
-import type { PieceName } from "./names.ts";
+import type { SegmentFileName } from "./names.ts";
 
 async function backedUp(member?: FakeMember): Promise<Fixture> {
   const fixture =
@@ -17,8 +17,8 @@ async function backedUp(member?: FakeMember): Promise<Fixture> {
 }
 
 async function pathsOf(fixture: Fixture): Promise<string[]> {
-  const { snapshots, pieces } = await fixture.chain();
-  return [...snapshots, ...pieces].map(({ name }) => `${DIRECTORY}/${name}`);
+  const { snapshots, segments } = await fixture.chain();
+  return [...snapshots, ...segments].map(({ name }) => `${DIRECTORY}/${name}`);
 }
 
 async function overwrite(fixture: Fixture, path: string, bytes: Buffer): Promise<void> {
@@ -58,9 +58,9 @@ test("materialize: any truncated or bit-flipped file is refused by name", async 
 
 test("materialize: a file with the content of another is refused by name", async () => {
   const fixture = await backedUp();
-  const { pieces } = await fixture.chain();
-  const path = ({ name }: PieceName): string => `${DIRECTORY}/${name}`;
-  const [, second, third] = pieces as [PieceName, PieceName, PieceName];
+  const { segments } = await fixture.chain();
+  const path = ({ name }: SegmentFileName): string => `${DIRECTORY}/${name}`;
+  const [, second, third] = segments as [SegmentFileName, SegmentFileName, SegmentFileName];
   const bytes = await fixture.disk.readFile(path(third));
   await overwrite(fixture, path(second), bytes);
   await assert.rejects(fixture.restore({}), named(path(second)));
@@ -83,11 +83,11 @@ test("materialize: a WAL file from another incarnation or another log is refused
     const others = await backedUp(other);
     const from = others.settings.location;
     const directory = `${from}/${(await others.disk.list(from))[0]}`;
-    const { pieces } = await fixture.chain();
-    const piece = pieces[1] as PieceName;
+    const { segments } = await fixture.chain();
+    const segment = segments[1] as SegmentFileName;
     const strange = (await others.disk.list(directory)).filter((name) => name.endsWith(".wal"));
     const bytes = await others.disk.readFile(`${directory}/${strange[1]}`);
-    const path = `${DIRECTORY}/${piece.name}`;
+    const path = `${DIRECTORY}/${segment.name}`;
     await overwrite(fixture, path, bytes);
     await assert.rejects(fixture.restore({}), named(path));
   }
@@ -96,16 +96,16 @@ test("materialize: a WAL file from another incarnation or another log is refused
 /** Rewrites the last WAL file with a changed header or fewer entries, and returns its path. */
 async function rewriteLast(
   fixture: Fixture,
-  change: (head: PieceHead) => PieceHead,
+  change: (head: ArchiveHead) => ArchiveHead,
   dropped = 0,
 ): Promise<string> {
-  const { pieces } = await fixture.chain();
-  const path = `${DIRECTORY}/${pieces.at(-1)?.name}`;
+  const { segments } = await fixture.chain();
+  const path = `${DIRECTORY}/${segments.at(-1)?.name}`;
   const file = await fixture.disk.open(path, "read");
-  const reader = await PieceReader.open(file);
+  const reader = await ArchiveReader.open(file);
   const entries: Entry[] = [];
   for await (const batch of reader.batches()) entries.push(...batch);
-  const writer = new PieceWriter(change(reader.head));
+  const writer = new ArchiveWriter(change(reader.head));
   writer.add(entries.slice(0, entries.length - dropped));
   writer.end();
   await overwrite(fixture, path, writer.take());
@@ -145,8 +145,8 @@ test("materialize: checks the digests in the log, and names the file with a mism
   fixture.member.isLying = true;
   await fixture.member.write(6);
   await fixture.pass(12_000);
-  const { pieces } = await fixture.chain();
-  await assert.rejects(fixture.restore({}), named(`${DIRECTORY}/${pieces.at(-1)?.name}`));
+  const { segments } = await fixture.chain();
+  await assert.rejects(fixture.restore({}), named(`${DIRECTORY}/${segments.at(-1)?.name}`));
 });
 
 test("materialize: after a power loss at any step of a backup, every named file restores", async () => {

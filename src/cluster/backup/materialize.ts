@@ -15,13 +15,13 @@ import { DigestingBackend } from "#integrity";
 import { importStore, openBboltSnapshot, Replay, requestOf } from "#datadir";
 import type { Digests, Disk, OpenFile, Timers } from "#io";
 import { verifySnapshotFile } from "#snapshot";
-import { type LogPoint, PieceReader } from "#wal";
+import { type LogPoint, ArchiveReader } from "#wal";
 import { type Entry, EntryType, readStamp } from "#wire";
 import type { RestorePlan, RestoreTarget } from "./chain.ts";
 import { BackupRefused } from "./errors.ts";
 import { writeSnapshotFile } from "./snapshot-file.ts";
-import type { PieceName } from "./names.ts";
-import { decodeNote } from "./piece-note.ts";
+import type { SegmentFileName } from "./names.ts";
+import { decodeNote } from "./segment-note.ts";
 
 export interface MaterializeOptions {
   readonly disk: Disk;
@@ -54,7 +54,7 @@ export async function materialize(options: MaterializeOptions): Promise<Material
   const { disk, plan, scratch } = options;
   const snapshotPath = `${plan.directory}/${plan.snapshot.name}`;
   await checkIntact(options, snapshotPath);
-  if (plan.pieces.length === 0) {
+  if (plan.segments.length === 0) {
     return { path: snapshotPath, revision: plan.snapshot.revision, entries: 0, digestsCompared: 0 };
   }
   if (await disk.exists(scratch)) await disk.remove(scratch);
@@ -105,13 +105,13 @@ class Rebuild {
     const replay = await Replay.open(this.#backend, turn);
     checkRevision(snapshotPath, replay.revision, plan.snapshot.revision);
     let revision = plan.snapshot.revision;
-    for (const piece of plan.pieces) {
-      await this.#apply(replay, piece, revision);
-      revision = piece.revision;
+    for (const segment of plan.segments) {
+      await this.#apply(replay, segment, revision);
+      revision = segment.revision;
     }
     if (target.revision !== undefined) {
       checkRevision(
-        `${plan.directory}/${plan.pieces.at(-1)?.name}`,
+        `${plan.directory}/${plan.segments.at(-1)?.name}`,
         replay.revision,
         target.revision,
       );
@@ -137,12 +137,12 @@ class Rebuild {
     };
   }
 
-  async #apply(replay: Replay, piece: PieceName, revisionBefore: number): Promise<void> {
+  async #apply(replay: Replay, segment: SegmentFileName, revisionBefore: number): Promise<void> {
     const { disk, plan, target } = this.#options;
-    const file = await disk.open(`${plan.directory}/${piece.name}`, "read");
+    const file = await disk.open(`${plan.directory}/${segment.name}`, "read");
     try {
-      const reader = await PieceReader.open(file);
-      this.#checkHead(file, reader, piece, revisionBefore);
+      const reader = await ArchiveReader.open(file);
+      this.#checkHead(file, reader, segment, revisionBefore);
       let last: LogPoint = reader.head.after;
       this.#checkSameTerm(file, last);
       for await (const entries of reader.batches()) {
@@ -153,13 +153,13 @@ class Rebuild {
         this.#entries += this.#backend.applied.index - before;
         for (const entry of entries) this.#checkDigest(file, entry);
       }
-      if (last.index !== piece.last) {
+      if (last.index !== segment.last) {
         throw new BackupRefused(
-          `backup ${file.path} ends at entry ${last.index}, its name says ${piece.last}`,
+          `backup ${file.path} ends at entry ${last.index}, its name says ${segment.last}`,
         );
       }
       if (replay.revision === target.revision) return;
-      checkRevision(file.path, replay.revision, piece.revision);
+      checkRevision(file.path, replay.revision, segment.revision);
     } finally {
       await file.close();
     }
@@ -167,8 +167,8 @@ class Rebuild {
 
   #checkHead(
     file: OpenFile,
-    { head }: PieceReader,
-    piece: PieceName,
+    { head }: ArchiveReader,
+    segment: SegmentFileName,
     revisionBefore: number,
   ): void {
     const note = decodeNote(head.note);
@@ -185,9 +185,9 @@ class Rebuild {
           `${this.#options.plan.snapshot.name} to "${known}": they cannot be combined`,
       );
     }
-    if (head.after.index + 1 !== piece.first) {
+    if (head.after.index + 1 !== segment.first) {
       throw new BackupRefused(
-        `backup ${file.path} begins with entry ${head.after.index + 1}, its name says ${piece.first}`,
+        `backup ${file.path} begins with entry ${head.after.index + 1}, its name says ${segment.first}`,
       );
     }
     // If the file overlaps what is already applied, it may start at a lower revision.

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nameSnapshotFile, namePiece, readName } from "./names.ts";
+import { nameSnapshotFile, nameSegmentFile, readName } from "./names.ts";
 
 const TIME_MS = Date.parse("2026-11-21T15:04:05.123Z");
 
-test("readName: parses what nameSnapshotFile and namePiece produce", () => {
+test("readName: parses what nameSnapshotFile and nameSegmentFile produce", () => {
   const snapshot = nameSnapshotFile({ timeMs: TIME_MS, revision: 300_001, index: 300_017 });
   assert.equal(snapshot.name, "2026-11-21T15:04:05.123Z_etcd_r300001_i300017.db");
   assert.deepEqual(readName(snapshot.name), snapshot);
-  const piece = namePiece({ timeMs: TIME_MS, revision: 5, first: 7, last: 9 });
-  assert.equal(piece.name, "2026-11-21T15:04:05.123Z_log_r5_i7-9.wal");
-  assert.deepEqual(readName(piece.name), piece);
+  const segment = nameSegmentFile({ timeMs: TIME_MS, revision: 5, first: 7, last: 9 });
+  assert.equal(segment.name, "2026-11-21T15:04:05.123Z_log_r5_i7-9.wal");
+  assert.deepEqual(readName(segment.name), segment);
 });
 
 test("readName: returns undefined for any other file name", () => {

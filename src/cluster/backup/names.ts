@@ -3,7 +3,7 @@
  * name only when it is complete, synced and verified.
  *
  *   2026-11-21T15:04:05.123Z_etcd_r300001_i300017.db          a snapshot
- *   2026-11-21T15:04:15.482Z_log_r300451_i300018-300468.wal   an archived WAL file (piece)
+ *   2026-11-21T15:04:15.482Z_log_r300451_i300018-300468.wal   an archived WAL file
  *
  * The time and revision (r) are those of the state at the end of the file. The log indices (i) are
  * the last one in a snapshot, or the first and last in a WAL file.
@@ -16,8 +16,8 @@ export interface SnapshotFileName {
   readonly index: number;
 }
 
-export interface PieceName {
-  readonly kind: "piece";
+export interface SegmentFileName {
+  readonly kind: "segment";
   readonly name: string;
   readonly timeMs: number;
   /** The revision after its last entry. */
@@ -31,21 +31,21 @@ export const PART_SUFFIX = ".part";
 
 const TIME = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z)_/;
 const SNAPSHOT = /^_etcd_r(\d{1,16})_i(\d{1,16})\.db$/;
-const PIECE = /^_log_r(\d{1,16})_i(\d{1,16})-(\d{1,16})\.wal$/;
+const SEGMENT = /^_log_r(\d{1,16})_i(\d{1,16})-(\d{1,16})\.wal$/;
 
 export function nameSnapshotFile(given: Omit<SnapshotFileName, "kind" | "name">): SnapshotFileName {
   const name = `${formatTime(given.timeMs)}_etcd_r${given.revision}_i${given.index}.db`;
   return { kind: "snapshot", name, ...given };
 }
 
-export function namePiece(given: Omit<PieceName, "kind" | "name">): PieceName {
+export function nameSegmentFile(given: Omit<SegmentFileName, "kind" | "name">): SegmentFileName {
   const { timeMs, revision, first, last } = given;
   const name = `${formatTime(timeMs)}_log_r${revision}_i${first}-${last}.wal`;
-  return { kind: "piece", name, ...given };
+  return { kind: "segment", name, ...given };
 }
 
 /** Parses a backup's file name. Returns undefined for any other name. */
-export function readName(name: string): SnapshotFileName | PieceName | undefined {
+export function readName(name: string): SnapshotFileName | SegmentFileName | undefined {
   const time = TIME.exec(name)?.[1];
   const timeMs = time === undefined ? Number.NaN : Date.parse(time);
   if (time === undefined || Number.isNaN(timeMs)) return undefined;
@@ -59,10 +59,10 @@ export function readName(name: string): SnapshotFileName | PieceName | undefined
       revision: Number(snapshot[1]),
       index: Number(snapshot[2]),
     };
-  const piece = PIECE.exec(rest);
-  if (piece === null) return undefined;
-  const [revision, first, last] = piece.slice(1).map(Number) as [number, number, number];
-  return first <= last ? { kind: "piece", name, timeMs, revision, first, last } : undefined;
+  const segment = SEGMENT.exec(rest);
+  if (segment === null) return undefined;
+  const [revision, first, last] = segment.slice(1).map(Number) as [number, number, number];
+  return first <= last ? { kind: "segment", name, timeMs, revision, first, last } : undefined;
 }
 
 function formatTime(timeMs: number): string {
@@ -70,7 +70,7 @@ function formatTime(timeMs: number): string {
 }
 
 /** For a backup's name with the suffix of a compression program; `name` keeps the suffix. */
-export function readCompressedName(name: string): SnapshotFileName | PieceName | undefined {
+export function readCompressedName(name: string): SnapshotFileName | SegmentFileName | undefined {
   const plain = /^(.+)\.(?:gz|zst|xz|bz2|lz4|zip)$/.exec(name)?.[1];
   const found = plain === undefined ? undefined : readName(plain);
   return found && { ...found, name };

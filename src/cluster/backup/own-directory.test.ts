@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedDisk } from "#fakes";
 import { DIRECTORY, FakeMember, Fixture, SETTINGS } from "../../../test/fixtures/backup.ts";
 import { locatePlan } from "./locate.ts";
-import { nameSnapshotFile, namePiece } from "./names.ts";
+import { nameSnapshotFile, nameSegmentFile } from "./names.ts";
 import { ownDirectory } from "./own-directory.ts";
 
 const SECOND = "/backups/00112233445566aa.2-8e9e";
@@ -72,7 +72,7 @@ test("ownDirectory: a restored member gets a new directory even if quorum return
   await back.pass(24_000);
   const plan = await locatePlan(back.disk, "/backups", {});
   assert.equal(plan.directory, SECOND);
-  assert.equal(plan.pieces.at(-1)?.last ?? plan.snapshot.index, member.position.applied.index);
+  assert.equal(plan.segments.at(-1)?.last ?? plan.snapshot.index, member.position.applied.index);
 });
 
 /** Regression: the same happened when one copy was bad and a new host replaced that member. */
@@ -84,15 +84,15 @@ test("ownDirectory: a member that joins restored members uses their new history"
   };
   const snapshot = (index: number, timeMs: number) =>
     nameSnapshotFile({ timeMs, revision: index, index });
-  const piece = (first: number, last: number, timeMs: number) =>
-    namePiece({ timeMs, revision: last, first, last });
-  await put(DIRECTORY, [snapshot(100, 100), piece(101, 900, 500)]);
-  await put(SECOND, [snapshot(100, 600), piece(101, 300, 700)]);
+  const segment = (first: number, last: number, timeMs: number) =>
+    nameSegmentFile({ timeMs, revision: last, first, last });
+  await put(DIRECTORY, [snapshot(100, 100), segment(101, 900, 500)]);
+  await put(SECOND, [snapshot(100, 600), segment(101, 300, 700)]);
   const source = Object.assign(await FakeMember.open(), { id: 0x4n });
   const own = await ownDirectory({ disk, source, location: "/backups", knownIndex: 250 });
-  await put(own, [snapshot(250, 650), piece(251, 310, 710)]);
-  const { directory, pieces } = await locatePlan(disk, "/backups", {});
-  assert.deepEqual([directory, pieces.at(-1)?.last], [own, 310]);
+  await put(own, [snapshot(250, 650), segment(251, 310, 710)]);
+  const { directory, segments } = await locatePlan(disk, "/backups", {});
+  assert.deepEqual([directory, segments.at(-1)?.last], [own, 310]);
 });
 
 function nameOf(path: string): string {

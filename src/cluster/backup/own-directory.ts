@@ -7,7 +7,7 @@
  */
 import { formatId } from "#datadir";
 import type { Disk } from "#io";
-import { PieceReader, WalCorrupt } from "#wal";
+import { ArchiveReader, WalCorrupt } from "#wal";
 import type { Entry } from "#wire";
 import { type Chain, endOf, readChain } from "./chain.ts";
 import type { BackupSource } from "./types.ts";
@@ -48,9 +48,9 @@ async function isOwnHistory(
   { disk, source }: OwnDirectoryOptions,
   knownIndex: number,
 ): Promise<boolean> {
-  const ends = [...chain.snapshots, ...chain.pieces].map(endOf);
+  const ends = [...chain.snapshots, ...chain.segments].map(endOf);
   if (Math.max(0, ...ends) > knownIndex) return false;
-  const last = chain.pieces.toSorted((a, b) => a.last - b.last).at(-1);
+  const last = chain.segments.toSorted((a, b) => a.last - b.last).at(-1);
   if (last === undefined) return true;
   const { appliedLog } = source;
   const termBefore = appliedLog.term(last.last - 1) ?? 0;
@@ -66,7 +66,7 @@ async function isOwnHistory(
 async function lastEntry(disk: Disk, path: string): Promise<Entry | undefined> {
   const file = await disk.open(path, "read");
   try {
-    const reader = await PieceReader.open(file);
+    const reader = await ArchiveReader.open(file);
     let last: Entry | undefined;
     for await (const entries of reader.batches()) last = entries.at(-1) ?? last;
     return last;

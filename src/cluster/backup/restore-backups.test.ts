@@ -86,10 +86,10 @@ test("restoreBackups: writes only inside the data directory, and refuses a non-e
 test("restoreBackups: a refused restore leaves nothing behind", async () => {
   const fixture = await backedUp();
   await assert.rejects(restore(fixture, { revision: 100_000 }), /reach revision/);
-  const { pieces } = await fixture.chain();
-  const path = `${(await fixture.chain()).directory}/${pieces.at(-1)?.name}`;
+  const { segments } = await fixture.chain();
+  const path = `${(await fixture.chain()).directory}/${segments.at(-1)?.name}`;
   fixture.disk.flip(path, 200, 3);
-  await assert.rejects(restore(fixture, {}), new RegExp(pieces.at(-1)?.name ?? "?"));
+  await assert.rejects(restore(fixture, {}), new RegExp(segments.at(-1)?.name ?? "?"));
   assert.equal(await fixture.disk.exists("/new/restore.scratch"), false);
   assert.equal(await fixture.disk.exists("/new/member"), false);
 });

@@ -1,6 +1,6 @@
 /** The retention policy: which files of a chain can be removed. */
 import type { Chain } from "./chain.ts";
-import { SNAPSHOTS_MAX, PIECES_KEPT_MAX } from "./limits.ts";
+import { SNAPSHOTS_MAX, SEGMENTS_KEPT_MAX } from "./limits.ts";
 
 /**
  * Returns the names of expired files, snapshots first. Keeps the newest snapshot that is at least
@@ -8,14 +8,14 @@ import { SNAPSHOTS_MAX, PIECES_KEPT_MAX } from "./limits.ts";
  * exceeds the limits on file counts. The newest snapshot is always kept.
  */
 export function expiredFiles(
-  { snapshots, pieces }: Chain,
+  { snapshots, segments }: Chain,
   limits: { readonly nowMs: number; readonly retentionMs: number },
 ): string[] {
   const oldestMs = limits.nowMs - limits.retentionMs;
   let first = Math.max(
     0,
     snapshots.length - SNAPSHOTS_MAX,
-    firstWithinPieceLimit({ snapshots, pieces }),
+    firstWithinSegmentLimit({ snapshots, segments }),
   );
   let newestMs = 0;
   for (const [at, { timeMs }] of snapshots.entries()) {
@@ -28,14 +28,17 @@ export function expiredFiles(
   const firstIndex = snapshots[first]?.index ?? 0;
   const expired = [
     ...snapshots.slice(0, first),
-    ...pieces.filter(({ last }) => last <= firstIndex),
+    ...segments.filter(({ last }) => last <= firstIndex),
   ];
   return expired.map(({ name }) => name);
 }
 
-/** The position of the oldest snapshot that is followed by at most PIECES_KEPT_MAX WAL files. */
-function firstWithinPieceLimit({ snapshots, pieces }: Pick<Chain, "images" | "pieces">): number {
-  const excess = pieces.at(-PIECES_KEPT_MAX - 1)?.last ?? 0;
+/** The position of the oldest snapshot that is followed by at most SEGMENTS_KEPT_MAX WAL files. */
+function firstWithinSegmentLimit({
+  snapshots,
+  segments,
+}: Pick<Chain, "snapshots" | "segments">): number {
+  const excess = segments.at(-SEGMENTS_KEPT_MAX - 1)?.last ?? 0;
   const at = snapshots.findIndex(({ index }) => index >= excess);
   return at < 0 ? snapshots.length - 1 : at;
 }

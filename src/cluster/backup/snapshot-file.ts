@@ -30,7 +30,7 @@ export interface WriteSnapshotOptions {
   readonly path: string;
 }
 
-/** Resolves with the byte count once the file is synced. The caller still has to close `snapshot`. */
+/** Resolves with the byte count once the file is synced. The caller must close `snapshot`. */
 export async function writeSnapshotFile(
   snapshot: SnapshotSource,
   options: WriteSnapshotOptions,
@@ -41,11 +41,11 @@ export async function writeSnapshotFile(
   try {
     const sha256 = digests.sha256();
     let offset = 0;
-    for await (const piece of snapshot.read(0)) {
-      sha256.update(piece);
-      await file.write(piece, offset);
-      offset += piece.length;
-      await pace.spend(piece.length);
+    for await (const chunk of snapshot.read(0)) {
+      sha256.update(chunk);
+      await file.write(chunk, offset);
+      offset += chunk.length;
+      await pace.spend(chunk.length);
     }
     const checksum = sha256.digest();
     await file.write(checksum, offset);
@@ -66,8 +66,8 @@ export interface CheckSnapshotOptions {
 }
 
 /**
- * Verifies a snapshot file and returns its revision. Throws SnapshotMismatch if it does not match the
- * member, and rethrows errors from the reader and from the member's HashKV.
+ * Verifies a snapshot file and returns its revision. Throws SnapshotMismatch if it does not match
+ * the member, and rethrows errors from the reader and from the member's HashKV.
  */
 export async function checkSnapshotFile(options: CheckSnapshotOptions): Promise<number> {
   const { path, reader, applied, wanted } = options;

@@ -9,10 +9,10 @@ import { ThreadSnapshotReader } from "./thread-reader.ts";
 
 async function snapshotOf(member: FakeMember): Promise<Buffer> {
   const { snapshot } = await member.maintenance.openBboltSnapshot();
-  const pieces: Buffer[] = [];
-  for await (const piece of snapshot.read(0)) pieces.push(piece);
+  const chunks: Buffer[] = [];
+  for await (const chunk of snapshot.read(0)) chunks.push(chunk);
   snapshot.close();
-  const bytes = Buffer.concat(pieces);
+  const bytes = Buffer.concat(chunks);
   return Buffer.concat([bytes, createHash("sha256").update(bytes).digest()]);
 }
 

@@ -69,8 +69,8 @@ export interface BackupMetrics {
   snapshotFailures: number;
   /** Snapshots that failed verification against the running member. */
   snapshotMismatches: number;
-  pieces: number;
-  pieceFailures: number;
+  segments: number;
+  segmentFailures: number;
   /** How often the log released entries before they were archived. */
   gaps: number;
   bytesWritten: number;

@@ -70,20 +70,20 @@ export class BodyStream {
 
   /** Reads exactly `count` bytes and leaves the rest queued. Rejects if the body ends first. */
   async read(count: number): Promise<Buffer> {
-    const pieces: Buffer[] = [];
+    const parts: Buffer[] = [];
     let missing = count;
     while (missing > 0) {
       const chunk = await this.next();
       if (chunk === undefined) throw new Error("unexpected end of the body");
-      const piece = chunk.subarray(0, missing);
-      pieces.push(piece);
-      missing -= piece.length;
-      if (piece.length === chunk.length) continue;
-      const rest = chunk.subarray(piece.length);
+      const part = chunk.subarray(0, missing);
+      parts.push(part);
+      missing -= part.length;
+      if (part.length === chunk.length) continue;
+      const rest = chunk.subarray(part.length);
       this.#queue.unshift(rest);
       this.#bytes += rest.length;
     }
-    return pieces.length === 1 ? (pieces[0] as Buffer) : Buffer.concat(pieces, count);
+    return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts, count);
   }
 
   /**

@@ -98,8 +98,8 @@ test("peer TLS: a snapshot arrives intact (PE-04)", async (t) => {
   const b = await secure(t, 0xbn, files("two"));
   join2(a, b);
   await Promise.all([connected(a, b), connected(b, a)]);
-  const pieces = [1, 2, 3, 4].map((byte) => Buffer.alloc(1024 * 1024, byte));
-  const bytes = Buffer.concat(pieces);
+  const parts = [1, 2, 3, 4].map((byte) => Buffer.alloc(1024 * 1024, byte));
+  const bytes = Buffer.concat(parts);
   const arrived = Promise.withResolvers<Buffer>();
   b.handler.onSnapshot = async ({ chunks }) => {
     const kept: Buffer[] = [];

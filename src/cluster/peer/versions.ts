@@ -48,7 +48,7 @@ export const HEADER = {
   snapshotFormat: "x-holdfast-format",
 } as const;
 
-/** The native store file (datadir/native-snapshot.ts). Bump when the file or record format changes. */
+/** The native format (datadir/native-snapshot.ts). Bump when the file or record format changes. */
 export const STORE_FORMAT = "store-1";
 
 export function takesStores(headers: HttpHeaders): boolean {

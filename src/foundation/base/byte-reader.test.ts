@@ -38,8 +38,8 @@ test("ByteReader: rejects a length beyond the input", () => {
   refuses("05616263", (from) => from.bytes(), "length beyond the input");
   refuses("ffffffff0f", (from) => from.latin1(), "length beyond the input");
   refuses("ffffffffffffffffff01", (from) => from.utf8(), "length beyond the input");
-  const piece = new ByteReader(Buffer.from("0361626300", "hex"), 0, 3);
-  assert.throws(() => piece.bytes(), MalformedError);
+  const chunk = new ByteReader(Buffer.from("0361626300", "hex"), 0, 3);
+  assert.throws(() => chunk.bytes(), MalformedError);
   assert.throws(() => new ByteReader(Buffer.alloc(2), 0, 3), MalformedError);
   assert.throws(() => new ByteReader(Buffer.alloc(2), 2, 1), MalformedError);
 });

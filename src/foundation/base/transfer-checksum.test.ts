@@ -6,9 +6,9 @@ import { TransferChecksum } from "./transfer-checksum.ts";
 
 const MiB = 1024 * 1024;
 
-function checksumOf(...pieces: Buffer[]): string {
+function checksumOf(...chunks: Buffer[]): string {
   const checksum = new TransferChecksum(systemDigests);
-  for (const piece of pieces) checksum.update(piece);
+  for (const chunk of chunks) checksum.update(chunk);
   return checksum.end().toString("hex");
 }
 
@@ -55,8 +55,8 @@ test("TransferChecksum: after repeated rewinds it equals the checksum of the byt
 
 test("TransferChecksum: rewinding past the oldest kept link restarts at offset 0", () => {
   const checksum = new TransferChecksum(systemDigests);
-  const piece = Buffer.alloc(MiB);
-  for (let count = 0; count < 257; count += 1) checksum.update(piece);
+  const chunk = Buffer.alloc(MiB);
+  for (let count = 0; count < 257; count += 1) checksum.update(chunk);
   assert.equal(checksum.rewound(2 * MiB).offset, 2 * MiB);
   assert.equal(checksum.rewound(MiB).offset, 0);
 });

@@ -39,10 +39,10 @@ export class TransferChecksum {
 
   update(bytes: Uint8Array): this {
     for (let lo = 0; lo < bytes.length; ) {
-      const piece = bytes.subarray(lo, lo + LINK_BYTES - (this.offset % LINK_BYTES));
-      this.#next.update(piece);
-      lo += piece.length;
-      this.offset += piece.length;
+      const part = bytes.subarray(lo, lo + LINK_BYTES - (this.offset % LINK_BYTES));
+      this.#next.update(part);
+      lo += part.length;
+      this.offset += part.length;
       if (this.offset % LINK_BYTES !== 0) break;
       this.#links.push({ offset: this.offset, digest: this.#next.digest() });
       if (this.#links.length > LINKS_MAX) this.#links.shift();

@@ -41,15 +41,15 @@ test("encodeRangeResponse: incremental encoding gives the same bytes and the pre
     const kvs = pairs(count, valueBytes);
     const whole = new ByteWriter();
     encodeRangeResponse(whole, header, { revision: 9, kvs, more: true, count: 1000 });
-    const pieces = new ByteWriter();
-    encodeRangeHead(pieces, header);
+    const parts = new ByteWriter();
+    encodeRangeHead(parts, header);
     let framed = 0;
     for (const kv of kvs) {
-      encodePair(pieces, kv);
+      encodePair(parts, kv);
       framed += sizeFramedPair(kv.length);
     }
-    encodeRangeTail(pieces, true, 1000);
-    assert.equal(pieces.view().equals(whole.view()), true);
+    encodeRangeTail(parts, true, 1000);
+    assert.equal(parts.view().equals(whole.view()), true);
     assert.equal(sizeFramedPairs(kvs), framed);
     assert.equal(sizeRangeResponse(header, framed, true, 1000), whole.length);
     assert.equal(sizeHeaderField(header), whole.length - framed - 2 - 3);

@@ -44,7 +44,7 @@ export function readRangeResponse(reader: ByteReader, response: RangeResponse): 
   }
 }
 
-/* In pieces */
+/* In chunks */
 
 export function encodeRangeHead(writer: ByteWriter, header: ResponseHeader): void {
   encodeHeaderField(writer, header); // 1

@@ -63,9 +63,9 @@ async function snapshotAt(path: string, addRows?: (backend: MemoryBackend) => vo
   backend.setApplied({ index: 999, term: 44 });
   await backend.commit();
   const snapshot = await snapshotOfView(backend.openReadView(), () => Promise.resolve());
-  const pieces: Buffer[] = [];
-  for await (const piece of snapshot.read(0)) pieces.push(piece);
-  writeFileSync(path, Buffer.concat(pieces));
+  const chunks: Buffer[] = [];
+  for await (const chunk of snapshot.read(0)) chunks.push(chunk);
+  writeFileSync(path, Buffer.concat(chunks));
 }
 
 test("utl: snapshot status prints simple, json, fields and table, refuses others (UT-00, UT-02)", async (t) => {

@@ -184,12 +184,12 @@ function restoreFrom(
     ...member,
     ...backups,
     ...how,
-    onPlan: ({ directory, snapshot, pieces }) =>
+    onPlan: ({ directory, snapshot, segments }) =>
       log("restoring from backups", {
         directory,
         snapshot: snapshot.name,
-        "log-files": pieces.length,
-        "last-file": (pieces.at(-1) ?? snapshot).name,
+        "log-files": segments.length,
+        "last-file": (segments.at(-1) ?? snapshot).name,
       }),
     onState: ({ revision, entries, digestsCompared, revisionBump }) => {
       log("replayed backups", {

@@ -44,9 +44,9 @@ async function makeStore(t: TestContext) {
   const snapshot = join(root, "snap.db");
   const file = await hostDisk.open(snapshot, "create");
   let offset = 0;
-  for await (const piece of source.read(0)) {
-    await file.write(piece, offset);
-    offset += piece.length;
+  for await (const chunk of source.read(0)) {
+    await file.write(chunk, offset);
+    offset += chunk.length;
   }
   await file.close();
   source.close();

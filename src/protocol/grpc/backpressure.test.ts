@@ -183,7 +183,7 @@ test("GrpcServer: unfinished requests are buffered only up to the connection's l
   assert.deepEqual(answered(), [41]);
 });
 
-test("GrpcServer: a response sent in pieces arrives as one message, with a bounded queue", () => {
+test("GrpcServer: a response sent in chunks arrives as one message, with a bounded queue", () => {
   const lengthBytes = 3_000_000;
   let mostQueued = 0;
   const world = new World({
@@ -191,12 +191,12 @@ test("GrpcServer: a response sent in pieces arrives as one message, with a bound
       kind: "unary",
       handle: (call) => {
         let sent = 0;
-        const piece = Buffer.alloc(50_000, 7);
+        const chunk = Buffer.alloc(50_000, 7);
         const more = (): void => {
           let isOpen = true;
           while (isOpen && sent < lengthBytes) {
-            sent += piece.length;
-            isOpen = call.sendPiece(piece);
+            sent += chunk.length;
+            isOpen = call.sendChunk(chunk);
             mostQueued = Math.max(mostQueued, call.queuedBytes);
           }
         };
@@ -218,7 +218,7 @@ test("GrpcServer: a failure in the middle of a message resets the stream", () =>
       kind: "unary",
       handle: (call) => {
         call.beginMessage(10);
-        call.sendPiece(Buffer.alloc(5));
+        call.sendChunk(Buffer.alloc(5));
         call.fail(Code.UNAVAILABLE, "gone");
       },
     },

@@ -23,13 +23,13 @@ function open(method: Method, hasRoom = true) {
   return { call, seen, stats };
 }
 
-test("LocalCall: a unary response in pieces ends the call once, and is counted", () => {
+test("LocalCall: a unary response in chunks ends the call once, and is counted", () => {
   const { call, seen, stats } = open({
     kind: "unary",
     handle: (served, request) => {
       served.beginMessage(request.length + 6);
-      served.sendPiece(request);
-      served.sendPiece(Buffer.from(served.metadata("token") ?? ""));
+      served.sendChunk(request);
+      served.sendChunk(Buffer.from(served.metadata("token") ?? ""));
       served.fail(Code.INTERNAL, "too late");
     },
   });

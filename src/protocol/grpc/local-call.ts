@@ -19,10 +19,10 @@ export interface Caller {
 
 /** Receives what the handler sends. Its methods run inside the handler's own calls. */
 export interface LocalReceiver {
-  /** A message starts. At least one piece follows, and their lengths sum to `lengthBytes`. */
+  /** A message starts. At least one chunk follows, and their lengths sum to `lengthBytes`. */
   onMessageStart(lengthBytes: number): void;
-  /** `piece` is borrowed. False asks the handler to wait until `drained` is called. */
-  onPiece(piece: Buffer): boolean;
+  /** `chunk` is borrowed. False asks the handler to wait until `drained` is called. */
+  onChunk(chunk: Buffer): boolean;
   /** Once, last. An error may come in the middle of a message. */
   onStatus(code: Code, message: string): void;
 }
@@ -47,7 +47,7 @@ export class LocalCall implements ServerStream {
   readonly #receiver: LocalReceiver;
   readonly #stats: MethodStats | undefined;
   #releases: (() => void)[] = [];
-  #pieceBytesLeft = 0;
+  #messageBytesLeft = 0;
   #isFull = false;
 
   constructor(
@@ -131,29 +131,29 @@ export class LocalCall implements ServerStream {
 
   send(message: Uint8Array): boolean {
     this.beginMessage(message.length);
-    return message.length === 0 ? this.hasRoom() : this.sendPiece(message);
+    return message.length === 0 ? this.hasRoom() : this.sendChunk(message);
   }
 
   beginMessage(lengthBytes: number): boolean {
     if (this.isOver) return true;
     if (this.#stats !== undefined) this.#stats.messagesSent += 1;
-    this.#pieceBytesLeft = lengthBytes;
+    this.#messageBytesLeft = lengthBytes;
     this.#receiver.onMessageStart(lengthBytes);
     if (lengthBytes === 0) this.#deliver(EMPTY);
     return this.hasRoom();
   }
 
-  sendPiece(piece: Uint8Array): boolean {
-    if (!this.isOver && piece.length > 0) {
-      this.#deliver(Buffer.from(piece.buffer, piece.byteOffset, piece.length));
+  sendChunk(chunk: Uint8Array): boolean {
+    if (!this.isOver && chunk.length > 0) {
+      this.#deliver(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length));
     }
     return this.hasRoom();
   }
 
-  #deliver(piece: Buffer): void {
-    this.#pieceBytesLeft -= piece.length;
-    if (!this.#receiver.onPiece(piece)) this.#isFull = true;
-    if (this.#pieceBytesLeft === 0 && this.#method.kind === "unary") this.end();
+  #deliver(chunk: Buffer): void {
+    this.#messageBytesLeft -= chunk.length;
+    if (!this.#receiver.onChunk(chunk)) this.#isFull = true;
+    if (this.#messageBytesLeft === 0 && this.#method.kind === "unary") this.end();
   }
 
   end(): void {
@@ -199,8 +199,8 @@ export function wholeMessages(
       message = Buffer.allocUnsafe(lengthBytes);
       filled = 0;
     },
-    onPiece: (piece) => {
-      filled += piece.copy(message, filled);
+    onChunk: (chunk) => {
+      filled += chunk.copy(message, filled);
       return filled < message.length || onMessage(message);
     },
     onStatus,

@@ -73,7 +73,7 @@ export class Call implements Exchange, ServerStream {
   #hasHeaders = false;
   #releases: (() => void)[] | undefined = undefined;
   /** Left to send of the message that `beginMessage` announced. */
-  #pieceBytesLeft = 0;
+  #messageBytesLeft = 0;
   #extraHeaders: string[] | undefined = undefined;
   #extraTrailers: string[] | undefined = undefined;
 
@@ -145,7 +145,7 @@ export class Call implements Exchange, ServerStream {
   #write(message: Uint8Array): boolean {
     const length = message.length;
     if (!this.canSend(length)) return false;
-    assert(this.#pieceBytesLeft === 0, "a message inside a message that is sent in pieces");
+    assert(this.#messageBytesLeft === 0, "no message starts while another is being sent");
     const { http2 } = this.#host;
     if (!this.#hasHeaders) this.#sendHeaders();
     const at = http2.reserveData(this.#stream, MESSAGE_PREFIX_BYTES + length, false);
@@ -178,10 +178,10 @@ export class Call implements Exchange, ServerStream {
   beginMessage(lengthBytes: number): boolean {
     if (this.isOver) return true;
     if (!this.canSend(lengthBytes)) return true;
-    assert(this.#pieceBytesLeft === 0, "a message inside a message that is sent in pieces");
+    assert(this.#messageBytesLeft === 0, "no message starts while another is being sent");
     if (!this.#hasHeaders) this.#sendHeaders();
     this.#entry.stats.messagesSent += 1;
-    this.#pieceBytesLeft = lengthBytes;
+    this.#messageBytesLeft = lengthBytes;
     const prefix = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES);
     writePrefix(prefix, 0, lengthBytes);
     const isOpen = this.#host.http2.sendData(this.#stream, prefix, false);
@@ -189,16 +189,16 @@ export class Call implements Exchange, ServerStream {
     return isOpen;
   }
 
-  sendPiece(piece: Uint8Array, isLent = true): boolean {
+  sendChunk(chunk: Uint8Array, isLent = true): boolean {
     if (this.isOver) return true;
     assert(
-      piece.length <= this.#pieceBytesLeft,
-      "more pieces than the message was announced to have",
+      chunk.length <= this.#messageBytesLeft,
+      "chunks do not exceed the announced message length",
     );
-    this.#pieceBytesLeft -= piece.length;
+    this.#messageBytesLeft -= chunk.length;
     const isOpen =
-      piece.length === 0 || this.#host.http2.sendData(this.#stream, asBuffer(piece), false, isLent);
-    if (this.#pieceBytesLeft === 0) this.#endUnary();
+      chunk.length === 0 || this.#host.http2.sendData(this.#stream, asBuffer(chunk), false, isLent);
+    if (this.#messageBytesLeft === 0) this.#endUnary();
     return isOpen;
   }
 
@@ -208,13 +208,13 @@ export class Call implements Exchange, ServerStream {
 
   end(): void {
     if (this.isOver) return;
-    assert(this.#pieceBytesLeft === 0, "the end inside a message");
+    assert(this.#messageBytesLeft === 0, "a call does not end in the middle of a message");
     this.#finish(Code.OK, "");
   }
 
   fail(code: Code, message: string): void {
     if (this.isOver) return;
-    if (this.#pieceBytesLeft > 0) {
+    if (this.#messageBytesLeft > 0) {
       // The announced message can no longer be completed, so a status after it would not be read.
       this.#done(code);
       this.#host.http2.resetStream(this.#stream, ErrorCode.INTERNAL_ERROR);
@@ -420,7 +420,7 @@ export class Call implements Exchange, ServerStream {
 
   expire(): void {
     if (this.isOver) return;
-    if (this.#stream.queuedBytes > 0 || this.#pieceBytesLeft > 0) {
+    if (this.#stream.queuedBytes > 0 || this.#messageBytesLeft > 0) {
       // A status would be stuck behind data that the client has not read, so reset the stream.
       this.#done(Code.DEADLINE_EXCEEDED);
       this.#host.http2.resetStream(this.#stream, ErrorCode.CANCEL);

@@ -102,8 +102,8 @@ function act(prng: Prng, call: ServerStream, isStream: boolean): void {
       break;
     case 4:
       call.beginMessage(9);
-      call.sendPiece(prng.bytes(4));
-      call.sendPiece(prng.bytes(5));
+      call.sendChunk(prng.bytes(4));
+      call.sendChunk(prng.bytes(5));
       break;
     default:
       if (isStream) call.send(prng.bytes(prng.below(prng.chance(0.1) ? 100_000 : 100)));

@@ -45,12 +45,12 @@ export interface ServerCall {
   /** Streaming: sends a copy of one message. False: the queue is full, so wait for `onDrain`. */
   send(message: Uint8Array): boolean;
   /**
-   * Sends one message of known length in pieces, so that it is never in memory whole: call
-   * `beginMessage(n)`, then `sendPiece` with lengths that sum to n. Also works for unary calls.
-   * Queued bytes are copied, unless `isLent` is false: then the piece must never be modified.
+   * Sends one message of known length in chunks, so that it is never in memory whole: call
+   * `beginMessage(n)`, then `sendChunk` with lengths that sum to n. Also works for unary calls.
+   * Queued bytes are copied, unless `isLent` is false: then the chunk must never be modified.
    */
   beginMessage(lengthBytes: number): boolean;
-  sendPiece(piece: Uint8Array, isLent?: boolean): boolean;
+  sendChunk(chunk: Uint8Array, isLent?: boolean): boolean;
   /** Streaming: status OK after all that was sent. */
   end(): void;
   /** Bytes accepted by `send` and not yet given to the connection (flow control holds them). */
@@ -76,7 +76,7 @@ export interface ServerStream extends ServerCall {
 
 export type Method =
   /**
-   * `call.onDrain` may be set too (a large answer in pieces). `request` belongs to the handler.
+   * `call.onDrain` may be set too (a large answer in chunks). `request` belongs to the handler.
    */
   | {
       readonly kind: "unary" | "server_stream";

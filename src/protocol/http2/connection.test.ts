@@ -465,7 +465,7 @@ test("Http2Connection: refills a half-used connection window, even if the stream
   const bench = server({ connectionWindowBytes: 70_000, streamWindowBytes: 1_000_000 });
   bench.send(request(1, 0));
   bench.http2.pauseStream(bench.stream(1));
-  for (let piece = 0; piece < 3; piece += 1) bench.send(rawFrame(DATA, 0, 1, Buffer.alloc(16_000)));
+  for (let chunk = 0; chunk < 3; chunk += 1) bench.send(rawFrame(DATA, 0, 1, Buffer.alloc(16_000)));
   const updates = bench.frames().filter((frame) => frame.type === WINDOW_UPDATE);
   assert.deepEqual(
     updates.map((frame) => [frame.streamId, frame.payload.readUInt32BE(0)]),
@@ -477,7 +477,7 @@ test("Http2Connection: stream window updates are batched, and withheld while pau
   const bench = server({ streamWindowBytes: 10_000 });
   bench.send(request(1, 0));
   const stream = bench.stream(1);
-  for (let piece = 0; piece < 4; piece += 1) bench.send(rawFrame(DATA, 0, 1, Buffer.alloc(1_000)));
+  for (let chunk = 0; chunk < 4; chunk += 1) bench.send(rawFrame(DATA, 0, 1, Buffer.alloc(1_000)));
   assert.deepEqual(bench.frames(), []);
   bench.http2.pauseStream(stream);
   bench.send(rawFrame(DATA, 0, 1, Buffer.alloc(2_000)));

@@ -1162,11 +1162,11 @@ export class Http2Connection<C> {
     let at = offset;
     const end = offset + length;
     while (at < end) {
-      const piece = queue[stream.queueHead] as Buffer;
-      const hi = Math.min(piece.length, stream.queueOffset + end - at);
-      at += piece.copy(buffer, at, stream.queueOffset, hi);
+      const chunk = queue[stream.queueHead] as Buffer;
+      const hi = Math.min(chunk.length, stream.queueOffset + end - at);
+      at += chunk.copy(buffer, at, stream.queueOffset, hi);
       stream.queueOffset = hi;
-      if (hi === piece.length) {
+      if (hi === chunk.length) {
         stream.queueOffset = 0;
         stream.queueHead += 1;
       }

@@ -111,10 +111,10 @@ test("Http2Connection: endless CONTINUATION frames (CVE-2024-27316) cause ENHANC
     [Buffer.alloc(0), continuationFramesMax + 1],
     [Buffer.alloc(16_000, 0x82), Math.ceil(headerBlockBytesMax / 16_000)],
   ];
-  for (const [piece, framesMax] of cases) {
+  for (const [chunk, framesMax] of cases) {
     const { http2, recorder } = server();
     http2.receive(rawFrame(HEADERS, 0, 1, GET), 0);
-    const sent = flood(http2, () => rawFrame(CONTINUATION, 0, 1, piece));
+    const sent = flood(http2, () => rawFrame(CONTINUATION, 0, 1, chunk));
     assert.equal(recorder.closed?.code, ErrorCode.ENHANCE_YOUR_CALM);
     assert.ok(sent <= framesMax, String(sent));
   }

@@ -40,7 +40,7 @@ export class Output {
     return this.#fullBytes + this.#at - this.#start;
   }
 
-  /** Room for `bytes` in one piece: returns its offset in `buffer`. The caller fills all of it. */
+  /** Reserves contiguous space and returns its offset in `buffer`. The caller fills all of it. */
   reserve(bytes: number): number {
     if (!this.#isSignalled) {
       this.#isSignalled = true;

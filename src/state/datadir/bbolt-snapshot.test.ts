@@ -15,9 +15,9 @@ test("openBboltSnapshot: includes applied but uncommitted writes, with either ba
     fill(backend, 1000, { index: 7, term: 2 });
     const { snapshot, applied } = await openBboltSnapshot({ backend, timers });
     assert.deepEqual(applied, { index: 7, term: 2 });
-    const pieces: Buffer[] = [];
-    for await (const piece of snapshot.read(0)) pieces.push(piece);
-    const bytes = Buffer.concat(pieces);
+    const chunks: Buffer[] = [];
+    for await (const chunk of snapshot.read(0)) chunks.push(chunk);
+    const bytes = Buffer.concat(chunks);
     assert.equal(bytes.length, snapshot.sizeBytes);
     files.push(bytes);
     snapshot.close();

@@ -65,8 +65,8 @@ test("openNativeSnapshot: a cold store arrives intact without entering either pa
 
 test("openNativeSnapshot: a cold store can be read from an unaligned offset", async (t) => {
   const { snapshot, path } = await snapshotOf(t, "cold");
-  const pieces: Buffer[] = [];
-  for await (const piece of snapshot.read(100_001)) pieces.push(Buffer.from(piece));
+  const chunks: Buffer[] = [];
+  for await (const chunk of snapshot.read(100_001)) chunks.push(Buffer.from(chunk));
   const wanted = readFileSync(path).subarray(100_001, snapshot.sizeBytes - FOOTER_BYTES);
-  assert.ok(Buffer.concat(pieces).subarray(0, -FOOTER_BYTES).equals(wanted));
+  assert.ok(Buffer.concat(chunks).subarray(0, -FOOTER_BYTES).equals(wanted));
 });

@@ -56,10 +56,10 @@ async function snapshotOf({ source, directory }: Stage, offset = 0): Promise<Buf
   const { snapshot, applied } = opened;
   assert.deepEqual(applied, source.applied);
   assert.equal(snapshot.format, "store");
-  const pieces: Buffer[] = [];
-  for await (const piece of snapshot.read(offset)) pieces.push(Buffer.from(piece));
+  const chunks: Buffer[] = [];
+  for await (const chunk of snapshot.read(offset)) chunks.push(Buffer.from(chunk));
   snapshot.close();
-  const bytes = Buffer.concat(pieces);
+  const bytes = Buffer.concat(chunks);
   assert.equal(bytes.length, snapshot.sizeBytes - offset);
   return bytes;
 }
@@ -117,9 +117,9 @@ test("openNativeSnapshot: writes made while it is read are not included", async 
   const before = rowsOf(source);
   const opened = await openNativeSnapshot({ backend: source, disk, directory });
   assert.ok(opened !== undefined);
-  const pieces: Buffer[] = [];
-  for await (const piece of opened.snapshot.read(0)) {
-    pieces.push(Buffer.from(piece));
+  const chunks: Buffer[] = [];
+  for await (const chunk of opened.snapshot.read(0)) {
+    chunks.push(Buffer.from(chunk));
     // Use several transactions, so that pages freed in one would be reused in the next.
     for (let batch = 0; batch < 4; batch += 1) {
       for (let count = 0; count < 200; count += 1, at += 1) {
@@ -131,8 +131,8 @@ test("openNativeSnapshot: writes made while it is read are not included", async 
     }
   }
   opened.snapshot.close();
-  assert.ok(pieces.length > 5, `${pieces.length} pieces`);
-  await writeFile(stage.snapshotPath, Buffer.concat(pieces));
+  assert.ok(chunks.length > 5, `${chunks.length} chunks`);
+  await writeFile(stage.snapshotPath, Buffer.concat(chunks));
   await takeStore(optionsOf(stage));
   const backend = await openLmdb(stage.incoming);
   assert.deepEqual(rowsOf(backend), before);

@@ -1,5 +1,5 @@
 /**
- * Builds a store from a snapshot in the native format (native-snapshot.ts): moves the file into place,
+ * Builds a store from a native snapshot (native-snapshot.ts): moves the file into place,
  * opens it, and drops the rows that were local to the sender.
  *
  * The file comes from a cluster member and has passed the transfer checksum. This checks what

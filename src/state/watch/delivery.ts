@@ -81,7 +81,7 @@ export class Delivery {
     else if (!stream.sink.events(watch.id, revision, whole, false)) stream.hasRoom = false;
   }
 
-  /** The events of `part` in one piece; undefined when they are to go out in fragments. */
+  /** The events of `part` in one buffer; undefined when they are to go out in fragments. */
   #whole(watch: Watch, part: EventPart, list: EventList): Buffer | undefined {
     const isLarge = part.refs.length > 1 && part.bytes >= this.fragmentedBytes;
     if (isLarge && watch.isFragmenting) return undefined;

@@ -107,8 +107,8 @@ export function encodeAll(
   return join(refs.map((ref) => ref.encoded(store, hasPrevKv)));
 }
 
-export function join(pieces: readonly Buffer[]): Buffer {
-  return pieces.length === 1 ? (pieces[0] as Buffer) : Buffer.concat(pieces);
+export function join(chunks: readonly Buffer[]): Buffer {
+  return chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks);
 }
 
 export function refsOf(revisions: readonly RevisionChanges[]): ChangeRef[] {

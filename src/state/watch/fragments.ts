@@ -48,25 +48,25 @@ export class Fragments {
   /** One fragment of `refs` from `start` on; returns where the next one begins. */
   #sendNext(response: FragmentedResponse, refs: readonly ChangeRef[], start: number): number {
     const { id, group, stream } = response.watch;
-    const pieces: Buffer[] = [];
+    const encodedEvents: Buffer[] = [];
     let bytes = OVERHEAD_BYTES;
     let at = start;
-    for (; at < refs.length && pieces.length < response.eventsLeft; at += 1) {
+    for (; at < refs.length && encodedEvents.length < response.eventsLeft; at += 1) {
       const ref = refs[at] as ChangeRef;
       if (!group.holds(ref.change.key) || !group.sees(ref)) continue;
-      const piece = ref.encoded(this.#store, group.shape.hasPrevKv);
-      if (pieces.length > 0 && bytes + piece.length >= this.#bytesMax) break;
-      pieces.push(piece);
-      bytes += piece.length;
+      const encoded = ref.encoded(this.#store, group.shape.hasPrevKv);
+      if (encodedEvents.length > 0 && bytes + encoded.length >= this.#bytesMax) break;
+      encodedEvents.push(encoded);
+      bytes += encoded.length;
     }
     const last = refs[at - 1] as ChangeRef;
     response.main = last.revision;
     response.sub = last.change.sub + 1;
-    response.eventsLeft -= pieces.length;
-    if (pieces.length === 0) return at;
+    response.eventsLeft -= encodedEvents.length;
+    if (encodedEvents.length === 0) return at;
     const isFragment = response.eventsLeft > 0;
     if (!isFragment) stream.fragmented = undefined;
-    const hasRoom = stream.sink.events(id, response.revision, join(pieces), isFragment);
+    const hasRoom = stream.sink.events(id, response.revision, join(encodedEvents), isFragment);
     if (!hasRoom) stream.hasRoom = false;
     return at;
   }

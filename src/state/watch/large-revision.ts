@@ -19,12 +19,12 @@ interface Collector {
   needsWhole: boolean;
   first: ChangeRef | undefined;
   count: number;
-  /** Total size of `chunks` and `pieces`. */
+  /** Total size of `chunks` and `encodedEvents`. */
   bytes: number;
   /** Events of earlier slices; undefined once it is clear that they go out in fragments. */
   chunks: Buffer[] | undefined;
   /** Events of the current slice. */
-  pieces: Buffer[];
+  encodedEvents: Buffer[];
 }
 
 export interface LargeRevisionOptions {
@@ -101,10 +101,10 @@ export class LargeRevision {
     collector.first ??= ref;
     collector.count += 1;
     if (collector.chunks === undefined) return;
-    const piece = ref.encoded(this.#options.store, hasPrevKv);
-    collector.pieces.push(piece);
-    collector.bytes += piece.length;
-    this.#bytes += piece.length;
+    const encoded = ref.encoded(this.#options.store, hasPrevKv);
+    collector.encodedEvents.push(encoded);
+    collector.bytes += encoded.length;
+    this.#bytes += encoded.length;
     if (collector.needsWhole || !this.#isFragmented(collector)) return;
     // Fragments are read from the history again when the client has room for them.
     this.#bytes -= collector.bytes;
@@ -117,8 +117,8 @@ export class LargeRevision {
   }
 
   #endSlice(collector: Collector): void {
-    collector.chunks?.push(join(collector.pieces));
-    collector.pieces = [];
+    collector.chunks?.push(join(collector.encodedEvents));
+    collector.encodedEvents = [];
   }
 
   /** False when only the first watch's group holds anything. */
@@ -144,5 +144,5 @@ export class LargeRevision {
 }
 
 function newCollector(): Collector {
-  return { needsWhole: false, first: undefined, count: 0, bytes: 0, chunks: [], pieces: [] };
+  return { needsWhole: false, first: undefined, count: 0, bytes: 0, chunks: [], encodedEvents: [] };
 }

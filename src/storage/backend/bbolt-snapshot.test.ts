@@ -39,9 +39,9 @@ async function open(backend: Backend): Promise<BboltSnapshot> {
 }
 
 async function bytesOf(snapshot: BboltSnapshot, offset = 0): Promise<Buffer> {
-  const pieces: Buffer[] = [];
-  for await (const piece of snapshot.read(offset)) pieces.push(piece);
-  return Buffer.concat(pieces);
+  const chunks: Buffer[] = [];
+  for await (const chunk of snapshot.read(offset)) chunks.push(chunk);
+  return Buffer.concat(chunks);
 }
 
 test("openBboltSnapshot: produces the same bytes as snapshotOfView, with the announced size (MA-07)", async (t) => {
@@ -68,8 +68,8 @@ test("openBboltSnapshot: repeated, concurrent and offset reads return the same b
     assert.ok((await bytesOf(snapshot, offset)).equals(bytes.subarray(offset)), `from ${offset}`);
   }
   // Abandon a read partway.
-  for await (const piece of snapshot.read(0)) {
-    assert.ok(piece.length > 0);
+  for await (const chunk of snapshot.read(0)) {
+    assert.ok(chunk.length > 0);
     break;
   }
   assert.ok((await bytesOf(snapshot)).equals(bytes));

@@ -2,7 +2,7 @@
  * Store snapshots ("images"): the whole store as a bbolt file, read from one consistent view while
  * writes continue.
  *
- * `snapshotOfView` works for any backend, in slices on the main thread. lmdb-snapshot.ts uses a worker.
+ * `snapshotOfView` works for any backend, on the main thread. lmdb-snapshot.ts uses a worker.
  */
 import { BboltPlanner, BboltWriter, type BboltPlan } from "#snapshot";
 import { CLUSTER_VERSION_KEY, withStorageVersion } from "./storage-version.ts";
@@ -35,7 +35,7 @@ export async function snapshotOfView(
     return {
       applied: view.applied,
       sizeBytes: plan.sizeBytes,
-      read: (offset) => piecesFrom(offset, fileOf(view, plan, turn)),
+      read: (offset) => chunksFrom(offset, fileOf(view, plan, turn)),
       close: () => view.close(),
     };
   } catch (error) {
@@ -77,13 +77,13 @@ async function* slices(view: ReadView, table: Table, turn: () => Promise<void>) 
 }
 
 /** Skips the first `offset` bytes, since the file can only be generated from its start. */
-async function* piecesFrom(
+async function* chunksFrom(
   offset: number,
-  pieces: AsyncIterable<Buffer>,
+  chunks: AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer, void, void> {
   let left = offset;
-  for await (const piece of pieces) {
-    if (left < piece.length) yield left === 0 ? piece : piece.subarray(left);
-    left = Math.max(0, left - piece.length);
+  for await (const chunk of chunks) {
+    if (left < chunk.length) yield left === 0 ? chunk : chunk.subarray(left);
+    left = Math.max(0, left - chunk.length);
   }
 }

@@ -40,7 +40,7 @@ export type SnapshotReply =
   | { readonly kind: "viewed"; readonly applied: AppliedPoint }
   | { readonly kind: "planned"; readonly sizeBytes: number }
   /** `bytes` is undefined at the end of the file. */
-  | { readonly kind: "piece"; readonly reading: number; readonly bytes: Uint8Array | undefined }
+  | { readonly kind: "chunk"; readonly reading: number; readonly bytes: Uint8Array | undefined }
   | { readonly kind: "failed"; readonly reading: number | undefined; readonly fault: ThreadFault };
 
 const port = parentPort as MessagePort;
@@ -173,7 +173,7 @@ function handle(request: SnapshotRequest): void {
     return;
   }
   try {
-    sendPiece(reading, request.offset);
+    sendChunk(reading, request.offset);
   } catch (error) {
     // Requests that are already queued must not restart the read.
     readings.set(reading, [].values());
@@ -181,30 +181,30 @@ function handle(request: SnapshotRequest): void {
   }
 }
 
-function sendPiece(reading: number, offset: number): void {
+function sendChunk(reading: number, offset: number): void {
   if (plan === undefined) throw new Error("cannot compute the layout of the snapshot");
-  let pieces = readings.get(reading);
-  if (pieces === undefined) {
-    pieces = from(offset, fileOf(plan));
-    readings.set(reading, pieces);
+  let chunks = readings.get(reading);
+  if (chunks === undefined) {
+    chunks = from(offset, fileOf(plan));
+    readings.set(reading, chunks);
   }
-  const step = pieces.next();
+  const step = chunks.next();
   if (step.done === true) {
-    port.postMessage({ kind: "piece", reading, bytes: undefined } satisfies SnapshotReply);
+    port.postMessage({ kind: "chunk", reading, bytes: undefined } satisfies SnapshotReply);
     return;
   }
   const bytes = step.value;
-  const message: SnapshotReply = { kind: "piece", reading, bytes };
+  const message: SnapshotReply = { kind: "chunk", reading, bytes };
   port.postMessage(message, [bytes.buffer as ArrayBuffer]);
 }
 
-function* from(offset: number, pieces: Iterable<Buffer>): Generator<Buffer, void, void> {
+function* from(offset: number, chunks: Iterable<Buffer>): Generator<Buffer, void, void> {
   let left = offset;
-  for (const piece of pieces) {
+  for (const chunk of chunks) {
     // Use the length before yielding: transferring a chunk to the main thread detaches it.
-    const skipped = Math.min(left, piece.length);
+    const skipped = Math.min(left, chunk.length);
     left -= skipped;
-    if (skipped < piece.length) yield skipped === 0 ? piece : piece.subarray(skipped);
+    if (skipped < chunk.length) yield skipped === 0 ? chunk : chunk.subarray(skipped);
   }
 }
 

@@ -13,10 +13,10 @@ import type {
 import type { BboltSnapshot, AppliedPoint } from "./types.ts";
 
 /** Chunks requested ahead, so that the worker builds one while another is sent. */
-const PIECES_AHEAD = 3;
+const CHUNKS_AHEAD = 3;
 
 interface Reading {
-  piece(bytes: Buffer | undefined): void;
+  chunk(bytes: Buffer | undefined): void;
   fail(error: Error): void;
 }
 
@@ -95,7 +95,7 @@ class SnapshotThread implements BboltSnapshot, StartedSnapshot {
     let failure: Error | undefined;
     let wake = (): void => {};
     this.#readings.set(reading, {
-      piece: (bytes) => {
+      chunk: (bytes) => {
         arrived.push(bytes);
         wake();
       },
@@ -106,7 +106,7 @@ class SnapshotThread implements BboltSnapshot, StartedSnapshot {
     });
     this.#worker.ref();
     try {
-      for (let ahead = 0; ahead < PIECES_AHEAD; ahead += 1) this.#ask(reading, offset);
+      for (let ahead = 0; ahead < CHUNKS_AHEAD; ahead += 1) this.#ask(reading, offset);
       for (;;) {
         if (arrived.length === 0) {
           if (failure !== undefined) throw failure;
@@ -156,13 +156,13 @@ class SnapshotThread implements BboltSnapshot, StartedSnapshot {
         this.#worker.unref();
         this.#settle.planned();
         return;
-      case "piece": {
+      case "chunk": {
         const { bytes } = reply;
-        const piece =
+        const chunk =
           bytes === undefined
             ? undefined
             : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-        this.#readings.get(reply.reading)?.piece(piece);
+        this.#readings.get(reply.reading)?.chunk(chunk);
         return;
       }
       case "failed": {

@@ -7,7 +7,7 @@
 import { closeSync, openSync } from "node:fs";
 import { checkHeader } from "./lmdb-header.ts";
 import { TABLE_NAMES } from "./overlay.ts";
-import { DiskPageFile, LARGE_PIECE_BYTES, type PageFile } from "./page-file.ts";
+import { DiskPageFile, LARGE_CHUNK_BYTES, type PageFile } from "./page-file.ts";
 import {
   fail,
   FREE,
@@ -55,10 +55,10 @@ interface MetaPage {
 export function checkFile(path: string, check: PageCheck): void {
   const pageBytes = checkHeader(path);
   if (pageBytes === undefined) return;
-  const pieceBytes = check === "whole" ? LARGE_PIECE_BYTES : pageBytes;
+  const chunkBytes = check === "whole" ? LARGE_CHUNK_BYTES : pageBytes;
   const descriptor = openSync(path, "r");
   try {
-    checkPages(new DiskPageFile(descriptor, pageBytes, pieceBytes), check);
+    checkPages(new DiskPageFile(descriptor, pageBytes, chunkBytes), check);
   } finally {
     closeSync(descriptor);
   }

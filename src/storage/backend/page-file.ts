@@ -9,20 +9,20 @@ export interface PageFile {
 }
 
 /** Chunk size for callers that read most pages. */
-export const LARGE_PIECE_BYTES = 256 * 1024;
+export const LARGE_CHUNK_BYTES = 256 * 1024;
 /** Number of most recently loaded chunks to cache. */
-const PIECES_MAX = 32;
+const CHUNKS_MAX = 32;
 
 export class DiskPageFile implements PageFile {
   readonly pageBytes: number;
   readonly sizeBytes: number;
   readonly #descriptor: number;
-  readonly #pieceBytes: number;
-  readonly #pieces = new Map<number, Buffer>();
+  readonly #chunkBytes: number;
+  readonly #chunks = new Map<number, Buffer>();
 
-  /** `pieceBytes` is the read size, a multiple of `pageBytes`. The caller keeps the descriptor. */
-  constructor(descriptor: number, pageBytes: number, pieceBytes: number) {
-    this.#pieceBytes = pieceBytes;
+  /** `chunkBytes` is the read size, a multiple of `pageBytes`. The caller keeps the descriptor. */
+  constructor(descriptor: number, pageBytes: number, chunkBytes: number) {
+    this.#chunkBytes = chunkBytes;
     this.#descriptor = descriptor;
     this.pageBytes = pageBytes;
     this.sizeBytes = fstatSync(this.#descriptor).size;
@@ -31,22 +31,22 @@ export class DiskPageFile implements PageFile {
   read(page: number): Buffer | undefined {
     const at = page * this.pageBytes;
     if (at + this.pageBytes > this.sizeBytes) return undefined;
-    const number = Math.floor(at / this.#pieceBytes);
-    const piece = this.#pieces.get(number) ?? this.#readPiece(number);
-    const offset = at - number * this.#pieceBytes;
-    const bytes = piece.subarray(offset, offset + this.pageBytes);
+    const number = Math.floor(at / this.#chunkBytes);
+    const chunk = this.#chunks.get(number) ?? this.#readChunk(number);
+    const offset = at - number * this.#chunkBytes;
+    const bytes = chunk.subarray(offset, offset + this.pageBytes);
     return bytes.length === this.pageBytes ? bytes : undefined;
   }
 
-  #readPiece(number: number): Buffer {
-    const piece = Buffer.allocUnsafeSlow(this.#pieceBytes);
-    const count = readSync(this.#descriptor, piece, 0, piece.length, number * piece.length);
-    for (const oldest of this.#pieces.keys()) {
-      if (this.#pieces.size < PIECES_MAX) break;
-      this.#pieces.delete(oldest);
+  #readChunk(number: number): Buffer {
+    const chunk = Buffer.allocUnsafeSlow(this.#chunkBytes);
+    const count = readSync(this.#descriptor, chunk, 0, chunk.length, number * chunk.length);
+    for (const oldest of this.#chunks.keys()) {
+      if (this.#chunks.size < CHUNKS_MAX) break;
+      this.#chunks.delete(oldest);
     }
-    const read = piece.subarray(0, count);
-    this.#pieces.set(number, read);
+    const read = chunk.subarray(0, count);
+    this.#chunks.set(number, read);
     return read;
   }
 }

@@ -14,11 +14,11 @@ import {
 import { TreeBuilder } from "./tree-builder.ts";
 import type { BucketRow, BucketSource } from "./types.ts";
 
-async function bytesOf(buckets: readonly BucketSource[], pieceBytes?: number): Promise<Buffer> {
+async function bytesOf(buckets: readonly BucketSource[], chunkBytes?: number): Promise<Buffer> {
   const plan = await planBboltFile(buckets);
-  const pieces: Buffer[] = [];
-  for await (const piece of writeBboltFile(buckets, plan, pieceBytes)) pieces.push(piece);
-  const bytes = Buffer.concat(pieces);
+  const chunks: Buffer[] = [];
+  for await (const chunk of writeBboltFile(buckets, plan, chunkBytes)) chunks.push(chunk);
+  const bytes = Buffer.concat(chunks);
   assert.equal(bytes.length, plan.sizeBytes);
   return bytes;
 }
@@ -71,7 +71,7 @@ test("writeBboltFile: rejects rows that changed since planning", async () => {
   });
   const plan = await planBboltFile(sourceOf(few));
   const consume = async (): Promise<void> => {
-    for await (const piece of writeBboltFile(sourceOf(many), plan)) assert.ok(piece.length > 0);
+    for await (const chunk of writeBboltFile(sourceOf(many), plan)) assert.ok(chunk.length > 0);
   };
   await assert.rejects(consume(), /changed while its snapshot was written/);
 });
@@ -111,8 +111,8 @@ test("writeBboltFile: buffers less than 1 MB while writing 200 000 rows", async 
   const plan = await planBboltFile([source]);
   read = 0;
   let written = 0;
-  for await (const piece of writeBboltFile([source], plan)) {
-    written += piece.length;
+  for await (const chunk of writeBboltFile([source], plan)) {
+    written += chunk.length;
     // Bytes read but not yet emitted.
     most = Math.max(most, read * 290 - written);
   }

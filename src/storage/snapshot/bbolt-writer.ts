@@ -70,19 +70,19 @@ export class BboltPlanner {
   }
 }
 
-/** Produces a planned file, in chunks of `pieceBytes` (the last may be shorter). */
+/** Produces a planned file, in chunks of `chunkBytes` (the last may be shorter). */
 export class BboltWriter {
   readonly #plan: BboltPlan;
-  readonly #out: PieceWriter;
+  readonly #out: ChunkWriter;
   #pageCount = FIRST_FREE_PAGE;
   #leafFlags = 0;
   readonly #roots: { name: Buffer; header: Buffer }[] = [];
   #name: Buffer | undefined;
   #bucket: TreeBuilder | undefined;
 
-  constructor(plan: BboltPlan, pieceBytes: number) {
+  constructor(plan: BboltPlan, chunkBytes: number) {
     this.#plan = plan;
-    this.#out = new PieceWriter(pieceBytes);
+    this.#out = new ChunkWriter(chunkBytes);
     writeHead(this.#out, plan);
   }
 
@@ -155,15 +155,15 @@ export async function planBboltFile(buckets: readonly BucketSource[]): Promise<B
 }
 
 /**
- * Yields the file in chunks of `pieceBytes` (the last may be shorter), which the caller owns.
+ * Yields the file in chunks of `chunkBytes` (the last may be shorter), which the caller owns.
  * Throws if the rows do not match the plan.
  */
 export async function* writeBboltFile(
   buckets: readonly BucketSource[],
   plan: BboltPlan,
-  pieceBytes = 32 * 1024,
+  chunkBytes = 32 * 1024,
 ): AsyncGenerator<Buffer, void, void> {
-  const writer = new BboltWriter(plan, pieceBytes);
+  const writer = new BboltWriter(plan, chunkBytes);
   for (const bucket of buckets) {
     writer.beginBucket(bucket.name);
     const cursor = bucket.open();
@@ -185,7 +185,7 @@ function bucketHeader(rootPage: number): Buffer {
   return header;
 }
 
-function writeHead(out: PieceWriter, plan: BboltPlan): void {
+function writeHead(out: ChunkWriter, plan: BboltPlan): void {
   const page = Buffer.alloc(PAGE_BYTES);
   const meta = {
     pageBytes: PAGE_BYTES,
@@ -203,7 +203,7 @@ function writeHead(out: PieceWriter, plan: BboltPlan): void {
   out.write(page);
 }
 
-function writePage(out: PieceWriter, id: number, page: PageDraft, leafFlags: number): void {
+function writePage(out: ChunkWriter, id: number, page: PageDraft, leafFlags: number): void {
   const { count, isLeaf, elements, data, dataBytes } = page;
   const header = Buffer.alloc(PAGE_HEADER_BYTES);
   const flags = isLeaf ? PageFlag.LEAF : PageFlag.BRANCH;
@@ -223,21 +223,21 @@ function writePage(out: PieceWriter, id: number, page: PageDraft, leafFlags: num
 }
 
 /** Splits the output into fixed-size chunks. */
-class PieceWriter {
-  readonly #pieceBytes: number;
+class ChunkWriter {
+  readonly #chunkBytes: number;
   #full: Buffer[] = [];
-  #piece: Buffer;
+  #chunk: Buffer;
   #used = 0;
 
-  constructor(pieceBytes: number) {
-    this.#pieceBytes = pieceBytes;
-    this.#piece = Buffer.allocUnsafeSlow(pieceBytes);
+  constructor(chunkBytes: number) {
+    this.#chunkBytes = chunkBytes;
+    this.#chunk = Buffer.allocUnsafeSlow(chunkBytes);
   }
 
   write(bytes: Buffer, end = bytes.length): void {
     let done = 0;
     while (done < end) {
-      const count = bytes.copy(this.#piece, this.#used, done, end);
+      const count = bytes.copy(this.#chunk, this.#used, done, end);
       done += count;
       this.#advance(count);
     }
@@ -245,8 +245,8 @@ class PieceWriter {
 
   zeros(count: number): void {
     for (let left = count; left > 0; ) {
-      const take = Math.min(left, this.#pieceBytes - this.#used);
-      this.#piece.fill(0, this.#used, this.#used + take);
+      const take = Math.min(left, this.#chunkBytes - this.#used);
+      this.#chunk.fill(0, this.#used, this.#used + take);
       left -= take;
       this.#advance(take);
     }
@@ -254,9 +254,9 @@ class PieceWriter {
 
   #advance(count: number): void {
     this.#used += count;
-    if (this.#used < this.#pieceBytes) return;
-    this.#full.push(this.#piece);
-    this.#piece = Buffer.allocUnsafeSlow(this.#pieceBytes);
+    if (this.#used < this.#chunkBytes) return;
+    this.#full.push(this.#chunk);
+    this.#chunk = Buffer.allocUnsafeSlow(this.#chunkBytes);
     this.#used = 0;
   }
 
@@ -268,7 +268,7 @@ class PieceWriter {
 
   takeAll(): Buffer[] {
     const all = this.takeFull();
-    if (this.#used > 0) all.push(this.#piece.subarray(0, this.#used));
+    if (this.#used > 0) all.push(this.#chunk.subarray(0, this.#used));
     this.#used = 0;
     return all;
   }

@@ -1,6 +1,6 @@
 export { WalCorrupt } from "./errors.ts";
 export { brokenPath, type CreateWalOptions, createWal, resumeWal } from "./open.ts";
-export { type PieceHead, PieceReader, PieceWriter } from "./piece.ts";
+export { type ArchiveHead, ArchiveReader, ArchiveWriter } from "./archive.ts";
 export { type LogPoint, readSnapshots, readWal, WalReader } from "./reader.ts";
 export { type GrowingLog, RangeReader } from "./range-reader.ts";
 export type { WalMetadata, WalSnapshot } from "./record.ts";

@@ -170,8 +170,8 @@ async function copyUsed(file: OpenFile, copy: OpenFile): Promise<void> {
   let offset = 0;
   for (let count = bytes.length; count === bytes.length; offset += count) {
     count = await file.read(bytes, offset);
-    const piece = bytes.subarray(0, count);
-    if (!piece.equals(zeros.subarray(0, count))) await copy.write(piece, offset);
+    const chunk = bytes.subarray(0, count);
+    if (!chunk.equals(zeros.subarray(0, count))) await copy.write(chunk, offset);
   }
   await copy.truncate(offset);
   await copy.sync();

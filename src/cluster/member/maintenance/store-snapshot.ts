@@ -36,10 +36,10 @@ async function* chunksOf(options: SnapshotOptions): AsyncGenerator<SnapshotChunk
   const hash = options.digests.sha256();
   let remainingBytes = snapshot.sizeBytes;
   try {
-    for await (const piece of snapshot.read(0)) {
-      hash.update(piece);
-      for (let lo = 0; lo < piece.length; lo += CHUNK_BYTES) {
-        const blob = piece.subarray(lo, lo + CHUNK_BYTES);
+    for await (const chunk of snapshot.read(0)) {
+      hash.update(chunk);
+      for (let lo = 0; lo < chunk.length; lo += CHUNK_BYTES) {
+        const blob = chunk.subarray(lo, lo + CHUNK_BYTES);
         remainingBytes -= blob.length;
         yield { remainingBytes, blob };
       }

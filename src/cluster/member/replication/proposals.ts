@@ -116,10 +116,10 @@ export class Proposals {
     this.#waiting = at === this.#waiting.length ? [] : this.#waiting.slice(at);
     let taken = 0;
     for (; taken < this.#forwarded.length && hasCapacity(data.length, bytes); taken += 1) {
-      const piece = this.#forwarded[taken] as Forwarded;
-      bytes += piece.data.length;
-      this.#forwardedBytes -= piece.data.length;
-      data.push(piece.data);
+      const proposal = this.#forwarded[taken] as Forwarded;
+      bytes += proposal.data.length;
+      this.#forwardedBytes -= proposal.data.length;
+      data.push(proposal.data);
     }
     const forwarded = this.#forwarded.slice(0, taken);
     this.#forwarded = taken === this.#forwarded.length ? [] : this.#forwarded.slice(taken);

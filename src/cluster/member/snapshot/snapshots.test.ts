@@ -25,7 +25,7 @@ class FileBackend extends MemoryBackend {
 /** Fakes only the parts of a member that sending needs. */
 function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true) {
   const told = Promise.withResolvers<boolean>();
-  const snapshots: ((source: SnapshotSource) => void)[] = [];
+  const waiters: ((source: SnapshotSource) => void)[] = [];
   const messages: Message[] = [];
   const member = {
     state: {
@@ -44,7 +44,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
       takesStores: () => takesStores,
       sendSnapshot: (message: Message, source: SnapshotSource) => {
         messages.push(message);
-        snapshots.shift()?.(source);
+        waiters.shift()?.(source);
       },
     },
   };
@@ -59,7 +59,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
   } as unknown as SnapshotsOptions;
   const snapshots = new Snapshots(options);
   const next = async (): Promise<string> => {
-    const sent = new Promise<SnapshotSource>((resolve) => snapshots.push(resolve));
+    const sent = new Promise<SnapshotSource>((resolve) => waiters.push(resolve));
     snapshots.send({ ...emptyRaftMessage(), to: 7n });
     const source = await sent;
     source.close();
@@ -67,7 +67,7 @@ function sending(backend: MemoryBackend, takesStores: boolean, isAttested = true
   };
   /** Sends a second snapshot while the first is in flight, and resolves to its outcome. */
   const second = (): Promise<string> => {
-    const sent = new Promise<string>((resolve) => snapshots.push(() => resolve("sent")));
+    const sent = new Promise<string>((resolve) => waiters.push(() => resolve("sent")));
     snapshots.send({ ...emptyRaftMessage(), to: 7n });
     return Promise.race([sent, told.promise.then(() => "refused")]);
   };
@@ -185,10 +185,10 @@ async function healing() {
   const paths = await openDataDirectory(disk, "/data");
   const sender = new MemoryBackend();
   sender.setApplied(APPLIED);
-  const { source } = await openBboltSnapshot({ backend: sender, timers });
-  const pieces: Buffer[] = [];
-  for await (const piece of source.read(0)) pieces.push(Buffer.from(piece));
-  disk.place("/data/source", Buffer.concat(pieces));
+  const { snapshot } = await openBboltSnapshot({ backend: sender, timers });
+  const chunks: Buffer[] = [];
+  for await (const chunk of snapshot.read(0)) chunks.push(Buffer.from(chunk));
+  disk.place("/data/snapshot", Buffer.concat(chunks));
   const steps: string[] = [];
   const reached = Promise.withResolvers<void>();
   const opening = Promise.withResolvers<void>();
@@ -215,7 +215,7 @@ async function healing() {
     clock: { monotonicMs: () => 0 },
     logger: { info: () => undefined, warn: () => undefined },
     storage: { isFull: false },
-    inbox: { receive: async () => "/data/source", remove: () => Promise.resolve() },
+    inbox: { receive: async () => "/data/snapshot", remove: () => Promise.resolve() },
     openBackend: () => Promise.resolve(new MemoryBackend()),
     openStore: async () => {
       opening.resolve();

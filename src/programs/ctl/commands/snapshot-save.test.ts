@@ -8,17 +8,17 @@ function snapshot(bytes: number): Buffer {
   return Buffer.concat([store, createHash("sha256").update(store).digest()]);
 }
 
-function check(file: Buffer, pieceBytes: number): void {
+function check(file: Buffer, chunkBytes: number): void {
   const digest = new TrailingDigest();
-  for (let at = 0; at < file.length; at += pieceBytes) {
-    digest.take(file.subarray(at, at + pieceBytes));
+  for (let at = 0; at < file.length; at += chunkBytes) {
+    digest.take(file.subarray(at, at + chunkBytes));
   }
   digest.verify();
 }
 
 test("TrailingDigest: accepts a valid snapshot for any chunk size (CT-20)", () => {
   const file = snapshot(4_096);
-  for (const pieceBytes of [1, 31, 32, 33, 512, 4_096, 10_000]) check(file, pieceBytes);
+  for (const chunkBytes of [1, 31, 32, 33, 512, 4_096, 10_000]) check(file, chunkBytes);
 });
 
 test("TrailingDigest: rejects a corrupt or truncated snapshot with exit code 5 (CT-20)", () => {

@@ -4,7 +4,7 @@ import { callerOf, exactWords } from "./caller.ts";
 
 const joined = (...entries: string[]) => entries.map((entry) => `${entry}\0`).join("");
 
-test("callerOf: takes the launcher's record, with the environment from all its pieces", () => {
+test("callerOf: takes the launcher's record, with the environment from all its chunks", () => {
   const encoded = Buffer.from(joined("a.b=\xff", "X="), "latin1").toString("base64");
   const record = {
     ENV_1: encoded.slice(4),

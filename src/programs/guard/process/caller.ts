@@ -21,14 +21,14 @@ export function callerOf(environ: string): { state: CallerState; env: string[] }
   const own = splitAtNul(environ);
   const recorded = (name: string): string | undefined =>
     own.find((entry) => entry.startsWith(`${PREFIX}${name}=`))?.slice(`${PREFIX}${name}=`.length);
-  // Base64, in pieces, because Linux limits one variable to 128 KiB.
-  const pieces: string[] = [];
+  // Base64, in chunks, because Linux limits one variable to 128 KiB.
+  const chunks: string[] = [];
   for (
-    let piece = recorded("ENV_0");
-    piece !== undefined;
-    piece = recorded(`ENV_${pieces.length}`)
+    let chunk = recorded("ENV_0");
+    chunk !== undefined;
+    chunk = recorded(`ENV_${chunks.length}`)
   ) {
-    pieces.push(piece);
+    chunks.push(chunk);
   }
   const limit = Number(recorded("FILES"));
   return {
@@ -39,8 +39,8 @@ export function callerOf(environ: string): { state: CallerState; env: string[] }
       openFilesLimit: limit > 0 ? limit : undefined,
     },
     env:
-      pieces.length > 0
-        ? splitAtNul(Buffer.from(pieces.join(""), "base64").toString("latin1"))
+      chunks.length > 0
+        ? splitAtNul(Buffer.from(chunks.join(""), "base64").toString("latin1"))
         : own.filter((entry) => !entry.startsWith(PREFIX)),
   };
 }

@@ -16,8 +16,8 @@ export function backupMetrics(metrics: BackupMetrics | undefined): MetricSource[
       "Backup snapshots that did not match the store.",
       () => metrics.snapshotMismatches,
     ),
-    one("log_pieces", "WAL segments archived.", () => metrics.pieces),
-    one("log_failures", "Failed attempts to archive the WAL.", () => metrics.pieceFailures),
+    one("log_pieces", "WAL segments archived.", () => metrics.segments),
+    one("log_failures", "Failed attempts to archive the WAL.", () => metrics.segmentFailures),
     one("log_gaps", "Times the WAL was purged before it was archived.", () => metrics.gaps),
     one("written_bytes", "Bytes of completed backup files.", () => metrics.bytesWritten),
     now(

@@ -25,15 +25,15 @@ async function backUp(location: string): Promise<string> {
   const backend = new MemoryBackend();
   backend.setApplied({ index: 9, term: 2 });
   const { snapshot } = await openBboltSnapshot({ backend, timers: systemTimers });
-  const pieces: Uint8Array[] = [];
-  for await (const piece of snapshot.read(0)) pieces.push(Buffer.from(piece));
+  const segments: Uint8Array[] = [];
+  for await (const segment of snapshot.read(0)) segments.push(Buffer.from(segment));
   snapshot.close();
   const sha256 = systemDigests.sha256();
-  for (const piece of pieces) sha256.update(piece);
+  for (const segment of segments) sha256.update(segment);
   const directory = join(location, "00112233445566aa-8e9e");
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const name = "2026-11-21T15:04:05.123Z_etcd_r1_i9.db";
-  writeFileSync(join(directory, name), Buffer.concat([...pieces, sha256.digest()]));
+  writeFileSync(join(directory, name), Buffer.concat([...segments, sha256.digest()]));
   return directory;
 }
 

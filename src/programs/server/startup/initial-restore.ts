@@ -54,12 +54,12 @@ export async function restoreInitially(config: ServerConfig, logger: Logger): Pr
     timers: systemTimers,
     digests: systemDigests,
     openBackend: (directory) => openLmdbBackend({ directory }),
-    onPlan: ({ directory, snapshot, pieces }) =>
+    onPlan: ({ directory, snapshot, segments }) =>
       logger.info("restoring from backups", {
         directory,
         snapshot: snapshot.name,
-        "log-files": pieces.length,
-        "last-file": (pieces.at(-1) ?? snapshot).name,
+        "log-files": segments.length,
+        "last-file": (segments.at(-1) ?? snapshot).name,
       }),
     onState: ({ revision, entries, digestsCompared }) =>
       logger.info("replayed backups", {

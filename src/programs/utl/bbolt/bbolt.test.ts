@@ -37,9 +37,9 @@ async function writeSnapshotFile(path: string): Promise<void> {
   backend.setApplied({ index: 999, term: 44 });
   await backend.commit();
   const snapshot = await snapshotOfView(backend.openReadView(), () => Promise.resolve());
-  const pieces: Buffer[] = [];
-  for await (const piece of snapshot.read(0)) pieces.push(piece);
-  writeFileSync(path, Buffer.concat(pieces));
+  const chunks: Buffer[] = [];
+  for await (const chunk of snapshot.read(0)) chunks.push(chunk);
+  writeFileSync(path, Buffer.concat(chunks));
 }
 
 /** What bbolt v1.4.3 printed for this file. */

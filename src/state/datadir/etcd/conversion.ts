@@ -47,18 +47,18 @@ export function stagedPath(paths: DataDirectory, area: Area, name: string): stri
   return `${directoryOf(paths, area)}/${name}${STAGED}`;
 }
 
-/** Writes a new file durably. Each buffer of `pieces` may be reused once the next is requested. */
+/** Writes a new file durably. Each buffer of `chunks` may be reused once the next is requested. */
 export async function stageFile(
   disk: Disk,
   path: string,
-  pieces: Iterable<Buffer> | AsyncIterable<Buffer>,
+  chunks: Iterable<Buffer> | AsyncIterable<Buffer>,
 ): Promise<void> {
   const file = await disk.open(path, "create");
   try {
     let offset = 0;
-    for await (const piece of pieces) {
-      await file.write(piece, offset);
-      offset += piece.length;
+    for await (const chunk of chunks) {
+      await file.write(chunk, offset);
+      offset += chunk.length;
     }
     await file.sync();
   } finally {

@@ -5,13 +5,13 @@ import { SimulatedDisk } from "#fakes";
 import type { Entry } from "#wire";
 import { WalCorrupt } from "./errors.ts";
 import { entries, METADATA } from "../../../test/fixtures/wal.ts";
-import { type PieceHead, PieceReader, PieceWriter } from "./piece.ts";
+import { type ArchiveHead, ArchiveReader, ArchiveWriter } from "./archive.ts";
 
-const HEAD: PieceHead = { ...METADATA, after: { index: 4, term: 1 }, note: '{"revision":7}' };
-const PATH = "/piece";
+const HEAD: ArchiveHead = { ...METADATA, after: { index: 4, term: 1 }, note: '{"revision":7}' };
+const PATH = "/segment";
 
-function pieceBytes(list: readonly Entry[]): Buffer {
-  const writer = new PieceWriter(HEAD);
+function segmentBytes(list: readonly Entry[]): Buffer {
+  const writer = new ArchiveWriter(HEAD);
   const parts: Buffer[] = [];
   for (let lo = 0; lo < list.length; lo += 7) {
     writer.add(list.slice(lo, lo + 7));
@@ -22,49 +22,49 @@ function pieceBytes(list: readonly Entry[]): Buffer {
   return Buffer.concat(parts);
 }
 
-async function read(bytes: Buffer): Promise<{ head: PieceHead; found: Entry[] }> {
+async function read(bytes: Buffer): Promise<{ head: ArchiveHead; found: Entry[] }> {
   const disk = new SimulatedDisk();
   const file = await disk.open(PATH, "create");
   await file.write(bytes, 0);
-  const reader = await PieceReader.open(file);
+  const reader = await ArchiveReader.open(file);
   const found: Entry[] = [];
   for await (const batch of reader.batches()) found.push(...batch);
   return { head: reader.head, found };
 }
 
-test("PieceReader: reads back the header and entries that were written in chunks", async () => {
+test("ArchiveReader: reads back the header and entries that were written in chunks", async () => {
   const list = entries(5, 40);
-  const { head, found } = await read(pieceBytes(list));
+  const { head, found } = await read(segmentBytes(list));
   assert.deepEqual(head, HEAD);
   assert.deepEqual(found, list);
 });
 
-test("PieceReader: rejects a file truncated at any length, and names it", async () => {
-  const bytes = pieceBytes(entries(5, 12));
+test("ArchiveReader: rejects a file truncated at any length, and names it", async () => {
+  const bytes = segmentBytes(entries(5, 12));
   for (let length = 0; length < bytes.length; length += 1) {
     await assert.rejects(read(bytes.subarray(0, length)), (error) => {
       assert.ok(error instanceof WalCorrupt, `cut to ${length}: ${error}`);
-      assert.match(error.message, /\/piece/);
+      assert.match(error.message, /\/segment/);
       return true;
     });
   }
 });
 
-test("PieceReader: rejects trailing bytes", async () => {
-  const bytes = pieceBytes(entries(5, 12));
+test("ArchiveReader: rejects trailing bytes", async () => {
+  const bytes = segmentBytes(entries(5, 12));
   await assert.rejects(read(Buffer.concat([bytes, Buffer.alloc(512)])), WalCorrupt);
   await assert.rejects(read(Buffer.concat([bytes, bytes])), WalCorrupt);
 });
 
-test("PieceReader: rejects a missing or duplicate entry", async () => {
+test("ArchiveReader: rejects a missing or duplicate entry", async () => {
   const list = entries(5, 12);
-  await assert.rejects(read(pieceBytes(list.toSpliced(3, 1))), /entry 9 .* wanted entry 8/);
-  await assert.rejects(read(pieceBytes(list.toSpliced(3, 0, ...list.slice(2, 3)))), WalCorrupt);
+  await assert.rejects(read(segmentBytes(list.toSpliced(3, 1))), /entry 9 .* wanted entry 8/);
+  await assert.rejects(read(segmentBytes(list.toSpliced(3, 0, ...list.slice(2, 3)))), WalCorrupt);
 });
 
-test("PieceReader: rejects any flipped bit", async () => {
+test("ArchiveReader: rejects any flipped bit", async () => {
   const list = entries(5, 30);
-  const bytes = pieceBytes(list);
+  const bytes = segmentBytes(list);
   const prng = new Prng(11);
   for (let run = 0; run < 400; run += 1) {
     const damaged = Buffer.from(bytes);

@@ -1,5 +1,5 @@
 /**
- * Archived WAL segments ("pieces"): the entries that a backup keeps between two snapshots.
+ * Archived WAL segments: the entries that a backup keeps between two snapshots.
  *
  * Format: an etcd segment (WL-02 to WL-05) with a CRC record, metadata, a snapshot record for the
  *   position before the first entry, the entries, and a final hard state that commits the last
@@ -29,7 +29,7 @@ import { SegmentReader } from "./segment-reader.ts";
 const NOTE_TAG = 100 * 8 + 2;
 
 /** The header of an archived segment. */
-export interface PieceHead extends WalMetadata {
+export interface ArchiveHead extends WalMetadata {
   /** The position before the first entry, which has index `after.index + 1`. */
   readonly after: LogPoint;
   /** Free text chosen by the writer. */
@@ -37,12 +37,12 @@ export interface PieceHead extends WalMetadata {
 }
 
 /** Encodes an archived segment in chunks, holding only one chunk in memory. */
-export class PieceWriter {
+export class ArchiveWriter {
   readonly #records = new RecordBuffer();
   #crc: number;
   #last: LogPoint;
 
-  constructor(head: PieceHead) {
+  constructor(head: ArchiveHead) {
     this.#records.addCrc(0);
     this.#crc = this.#records.addRecord(RecordType.METADATA, 0, marshalHead(head));
     this.#crc = this.#records.addRecord(
@@ -79,7 +79,7 @@ export class PieceWriter {
   }
 }
 
-function marshalHead({ note, ...metadata }: PieceHead): Buffer {
+function marshalHead({ note, ...metadata }: ArchiveHead): Buffer {
   const writer = new ByteWriter(256);
   writer.uint(NOTE_TAG);
   writer.utf8(note);
@@ -87,19 +87,19 @@ function marshalHead({ note, ...metadata }: PieceHead): Buffer {
 }
 
 /** Reads an archived segment from its start. */
-export class PieceReader {
-  readonly head: PieceHead;
+export class ArchiveReader {
+  readonly head: ArchiveHead;
   readonly #segment: SegmentReader;
   readonly #file: OpenFile;
 
-  private constructor(file: OpenFile, segment: SegmentReader, head: PieceHead) {
+  private constructor(file: OpenFile, segment: SegmentReader, head: ArchiveHead) {
     this.#file = file;
     this.#segment = segment;
     this.head = head;
   }
 
   /** Reads the header. Throws WalCorrupt or a disk error. */
-  static async open(file: OpenFile): Promise<PieceReader> {
+  static async open(file: OpenFile): Promise<ArchiveReader> {
     const segment = new SegmentReader(file, { isLast: false, crc: undefined });
     await segment.open();
     await expect(segment, file, RecordType.CRC, "a crc record");
@@ -111,7 +111,7 @@ export class PieceReader {
     const after = readSnapshot(segment.window, dataLo, dataHi);
     if (after === undefined) throw segment.fault("no point", "index and term");
     const { index, term } = after;
-    return new PieceReader(file, segment, { ...metadata, after: { index, term } });
+    return new ArchiveReader(file, segment, { ...metadata, after: { index, term } });
   }
 
   /**
@@ -187,7 +187,7 @@ async function expect(
   throw new WalCorrupt({ path: file.path, offset: segment.offset, found: shown, wanted });
 }
 
-function readHead(data: Buffer): Omit<PieceHead, "after"> | undefined {
+function readHead(data: Buffer): Omit<ArchiveHead, "after"> | undefined {
   let nodeId: bigint | undefined;
   let clusterId: bigint | undefined;
   let note: string | undefined;

@@ -1,0 +1,42 @@
+/**
+ * The buffers that hold encoded range responses until they are sent. They are reused: with a new
+ * allocation each time, major GCs take a third of a list's CPU time.
+ */
+import { assert, ByteWriter } from "#base";
+
+/** A buffer is full from this size on. The record that fills it may end beyond. */
+export const RANGE_BUFFER_BYTES = 256 * 1024;
+const CAPACITY_BYTES = RANGE_BUFFER_BYTES + 32 * 1024;
+/** Once the buffers in use reach this size, responses stop buffering after their current slice. */
+const IN_USE_BYTES_MAX = 16 * 1024 * 1024;
+/** Enough for a few pages of Kubernetes objects at once. */
+const FREE_MAX = 16;
+
+export class RangeBuffers {
+  readonly #free: ByteWriter[] = [];
+  readonly #inUse = new Set<ByteWriter>();
+
+  get isExhausted(): boolean {
+    let bytes = 0;
+    for (const { buffer } of this.#inUse) {
+      bytes += buffer.length;
+      if (bytes >= IN_USE_BYTES_MAX) return true;
+    }
+    return false;
+  }
+
+  /** An empty writer, even when exhausted. The caller must `release` it. */
+  acquire(): ByteWriter {
+    const writer = this.#free.pop() ?? new ByteWriter(CAPACITY_BYTES);
+    this.#inUse.add(writer);
+    return writer;
+  }
+
+  /** No view of `writer` may be used afterwards. */
+  release(writer: ByteWriter): void {
+    assert(this.#inUse.delete(writer), "a buffer is released once");
+    if (this.#free.length >= FREE_MAX || writer.buffer.length > CAPACITY_BYTES) return;
+    writer.reset();
+    this.#free.push(writer);
+  }
+}
