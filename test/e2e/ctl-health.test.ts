@@ -150,14 +150,14 @@ describe("health of three members", { timeout: 120_000 }, () => {
     await poll("another leader", async () => (await last.status())?.leader !== 0n, 20_000);
     await last.server.ready();
     const two = await holdfast("health", "-w", "json", "--endpoints", all());
-    const { verdict, spare, members } = JSON.parse(two.stdout) as {
+    const { verdict, failureTolerance, members } = JSON.parse(two.stdout) as {
       verdict: string;
-      spare: number;
+      failureTolerance: number;
       members: { name: string; role: string }[];
     };
     assert.deepEqual(
-      { code: two.code, verdict, spare },
-      { code: 5, verdict: "degraded", spare: 0 },
+      { code: two.code, verdict, failureTolerance },
+      { code: 5, verdict: "degraded", failureTolerance: 0 },
     );
     assert.equal(members.find(({ name }) => name === gone.name)?.role, "silent");
 

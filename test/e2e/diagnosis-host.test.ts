@@ -1,4 +1,4 @@
-/** What `holdfast health` says of real members whose host, disk or network is in trouble. */
+/** What `holdfast health` says of real members whose host, disk or network is faulty. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";

@@ -1,6 +1,6 @@
 /** Selects the states defined in diagnosis/ that apply to the status collected from a cluster. */
 import { diagnose, type Finding } from "#runbook";
-import type { Look, MemberLook } from "./look.ts";
+import type { ClusterPoll, MemberPoll } from "./poll.ts";
 import type { MetricsPage } from "./metrics-page.ts";
 import { CLOCK_METRIC, type MemberRow, secondsText } from "./member-row.ts";
 
@@ -21,14 +21,14 @@ const SELF_REPORTED_CHECKS = /^(time_travel|incarnation):/;
 const COVERED_ERRORS = /alarm|no leader|NOSPACE|CORRUPT|TIME_TRAVEL/i;
 
 export interface Voting {
-  readonly spare: number;
+  readonly failureTolerance: number;
   readonly voters: number;
   readonly hasMissing: boolean;
   readonly hasLeader: boolean;
 }
 
-export function clusterFindings(look: Look, voting: Voting): Finding[] {
-  const reported = look.members.flatMap(({ report }) => report?.findings ?? []);
+export function clusterFindings(poll: ClusterPoll, voting: Voting): Finding[] {
+  const reported = poll.members.flatMap(({ report }) => report?.findings ?? []);
   // Every member reports a conflict, each with its own latest figures.
   const conflicts = Map.groupBy(
     reported.filter(({ member }) => member === undefined),
@@ -40,21 +40,22 @@ export function clusterFindings(look: Look, voting: Voting): Finding[] {
   // The members' own advice is more exact than "start them, or recover from a disaster".
   const isExplained =
     longest.length > 0 || reported.some(({ state }) => state.endsWith("-no-quorum"));
-  return [...longest, ...(isExplained ? [] : quorumFindings(voting)), ...ownerlessAlarms(look)];
+  return [...longest, ...(isExplained ? [] : quorumFindings(voting)), ...ownerlessAlarms(poll)];
 }
 
-function quorumFindings({ spare, voters, hasMissing, hasLeader }: Voting): Finding[] {
+function quorumFindings({ failureTolerance, voters, hasMissing, hasLeader }: Voting): Finding[] {
   const name = "";
-  if (spare < 0) return [diagnose("no-quorum", { name, missing: -spare, voters })];
+  if (failureTolerance < 0)
+    return [diagnose("no-quorum", { name, missing: -failureTolerance, voters })];
   return [
     ...(hasLeader ? [] : [diagnose("no-leader", { name })]),
     // Two healthy voters tolerate no failure either, but then nobody is missing.
-    ...(spare === 0 && hasMissing ? [diagnose("no-fault-tolerance", { name })] : []),
+    ...(failureTolerance === 0 && hasMissing ? [diagnose("no-fault-tolerance", { name })] : []),
   ];
 }
 
 /** Alarms for all members, and those of removed members. */
-function ownerlessAlarms({ members, alarms }: Look): Finding[] {
+function ownerlessAlarms({ members, alarms }: ClusterPoll): Finding[] {
   const name = "";
   return alarms
     .filter(({ memberId }) => !members.some(({ member }) => member.id === memberId))
@@ -75,9 +76,9 @@ export interface Surroundings {
   readonly before: MetricsPage | undefined;
 }
 
-export function memberFindings(look: MemberLook, row: MemberRow, around: Surroundings): Finding[] {
+export function memberFindings(poll: MemberPoll, row: MemberRow, around: Surroundings): Finding[] {
   const { name, lagEntries = 0, quotaShare = 0 } = row;
-  const { report, notReady, status } = look;
+  const { report, notReady, status } = poll;
   const own = report?.findings.filter(({ member }) => member !== undefined) ?? [];
   const isSelfReported = (check: string) =>
     report !== undefined && SELF_REPORTED_CHECKS.test(check);
@@ -85,24 +86,24 @@ export function memberFindings(look: MemberLook, row: MemberRow, around: Surroun
     ...notReady
       .filter((check) => !COVERED_CHECKS.test(check) && !isSelfReported(check))
       .map((check) => `not ready: ${check}`),
-    ...(own.length === 0 ? unexplainedReadFailure(look, row) : []),
+    ...(own.length === 0 ? unexplainedReadFailure(poll, row) : []),
     ...(status?.errors.filter((error) => !COVERED_ERRORS.test(error)) ?? []),
   ];
   const percent = Math.round(quotaShare * 100);
   return [
     ...own,
-    ...presenceFindings(look, row),
+    ...presenceFindings(poll, row),
     ...row.alarms.flatMap((alarm) => alarmFindings(alarm, row, own)),
     ...details.map((detail) => diagnose("check-failed", { name, detail })),
     ...(lagEntries > LAG_ENTRIES_MAX ? [diagnose("lagging", { name, entries: lagEntries })] : []),
     ...(quotaShare > SHARE_MAX ? [diagnose("quota-nearly-used", { name, percent })] : []),
-    ...resourceFindings(look, row, around),
+    ...resourceFindings(poll, row, around),
     ...(report?.warnings ?? []),
   ];
 }
 
 /** Reads are expected to fail without a leader, on a learner and under an alarm. */
-function unexplainedReadFailure({ notReady }: MemberLook, { role, alarms }: MemberRow): string[] {
+function unexplainedReadFailure({ notReady }: MemberPoll, { role, alarms }: MemberRow): string[] {
   const failed = notReady.find((check) => READ_CHECKS.test(check));
   const shouldServe = (role === "leader" || role === "follower") && alarms.length === 0;
   return failed !== undefined && shouldServe
@@ -110,13 +111,13 @@ function unexplainedReadFailure({ notReady }: MemberLook, { role, alarms }: Memb
     : [];
 }
 
-function presenceFindings(look: MemberLook, { id, name, role }: MemberRow): Finding[] {
-  const { health, member, tlsTrouble, stranger, report } = look;
+function presenceFindings(poll: MemberPoll, { id, name, role }: MemberRow): Finding[] {
+  const { health, member, tlsProblem, foreignMember, report } = poll;
   if (health.verdict === "unpublished") {
     return [diagnose("never-started", { name, peerUrls: member.peerUrls })];
   }
-  if (tlsTrouble !== undefined) return [diagnose("tls-rejected", { name, remedy: tlsTrouble })];
-  if (stranger !== undefined) return [diagnose("address-taken", { name, stranger })];
+  if (tlsProblem !== undefined) return [diagnose("tls-rejected", { name, remedy: tlsProblem })];
+  if (foreignMember !== undefined) return [diagnose("address-taken", { name, foreignMember })];
   if (health.verdict === "unreachable" && report === undefined) {
     return [diagnose("unreachable", { name, id })];
   }
@@ -138,7 +139,7 @@ function alarmFindings(alarm: string, row: MemberRow, own: readonly Finding[]): 
 }
 
 function resourceFindings(
-  { metrics }: MemberLook,
+  { metrics }: MemberPoll,
   row: MemberRow,
   around: Surroundings,
 ): Finding[] {

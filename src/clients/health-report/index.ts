@@ -2,16 +2,16 @@
 export { type Assessment, assess } from "./assess.ts";
 export { bytesText, type MemberRow, secondsText } from "./member-row.ts";
 export {
-  type MemberLook,
-  type Look,
-  type Asker,
-  lookAt,
+  type MemberPoll,
+  type ClusterPoll,
+  type ClusterReader,
+  pollCluster,
   listByFirst,
   listByMajority,
   waitingMembers,
-} from "./look.ts";
+} from "./poll.ts";
 export { checkMember, clusterVerdict } from "./member-check.ts";
 export { MetricsPage } from "./metrics-page.ts";
 export { careRows, type RepairEventRow } from "./repair-events.ts";
 export { parseSelfReport } from "./self-report.ts";
-export { tlsHintOf } from "./tls-trouble.ts";
+export { tlsHintOf } from "./tls-problem.ts";

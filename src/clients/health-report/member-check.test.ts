@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterMember } from "#client";
-import { checkMember, clusterVerdict, type Verdict } from "./member-check.ts";
+import { checkMember, clusterVerdict, type HealthStatus } from "./member-check.ts";
 
 const MEMBER: ClusterMember = {
   id: 0x7432a80b1896e97n,
@@ -80,7 +80,7 @@ test("checkMember: never started → no available published client urls", async 
 });
 
 test("clusterVerdict: one healthy member is enough up to etcdctl 3.2, and all are needed since 3.3", () => {
-  const cases: [Verdict[], string, string][] = [
+  const cases: [HealthStatus[], string, string][] = [
     [["healthy", "healthy"], "healthy", "healthy"],
     [["healthy", "unreachable"], "healthy", "degraded"],
     [["healthy", "unpublished", "unhealthy"], "healthy", "degraded"],

@@ -5,11 +5,11 @@
  */
 import type { ClusterMember, StatusResponse } from "#client";
 
-export type Verdict = "healthy" | "unhealthy" | "unreachable" | "unpublished";
+export type HealthStatus = "healthy" | "unhealthy" | "unreachable" | "unpublished";
 
 export interface MemberHealth {
   readonly member: ClusterMember;
-  readonly verdict: Verdict;
+  readonly verdict: HealthStatus;
   /** etcdctl's output lines, each ending in a newline. */
   readonly lines: readonly string[];
 }
@@ -84,7 +84,7 @@ function goGetText(url: string, error: Error, minor: number): string {
 
 /** The summary line, and whether the cluster is healthy (exit code 0, otherwise 5). */
 export function clusterVerdict(
-  verdicts: readonly Verdict[],
+  verdicts: readonly HealthStatus[],
   minor: number,
 ): { readonly line: string; readonly isHealthy: boolean } {
   const healthy = verdicts.filter((verdict) => verdict === "healthy").length;

@@ -1,6 +1,6 @@
 /** One member's line in the table that `holdfast health` prints. */
 import { humanBytes } from "#base";
-import type { Look, MemberLook } from "./look.ts";
+import type { ClusterPoll, MemberPoll } from "./poll.ts";
 
 export type Role =
   | "leader"
@@ -39,16 +39,16 @@ const FSYNC = "etcd_disk_wal_fsync_duration_seconds";
 export const CLOCK_METRIC = "holdfast_peer_clock_difference_seconds";
 const RECOVERING = /^(rolled-back|diverged|empty|duplicate-member)/;
 
-function nameOf(member: MemberLook["member"]): string {
+function nameOf(member: MemberPoll["member"]): string {
   return member.name === "" ? member.id.toString(16) : member.name;
 }
 
 export function rowOf(
-  look: MemberLook,
-  { alarms }: Look,
-  { committed, before }: { committed: number | undefined; before: MemberLook["metrics"] },
+  poll: MemberPoll,
+  { alarms }: ClusterPoll,
+  { committed, before }: { committed: number | undefined; before: MemberPoll["metrics"] },
 ): MemberRow {
-  const { member, status, metrics } = look;
+  const { member, status, metrics } = poll;
   const clocks = metrics?.values(CLOCK_METRIC).map(Math.abs) ?? [];
   const quota = status?.dbSizeQuotaBytes ?? 0;
   const since = (metrics?.count(FSYNC) ?? 0) - (before?.count(FSYNC) ?? 0);
@@ -56,7 +56,7 @@ export function rowOf(
   return {
     id: member.id.toString(16),
     name: nameOf(member),
-    role: roleOf(look),
+    role: roleOf(poll),
     version: status?.version,
     term: status?.raftTerm,
     lagEntries:
@@ -73,8 +73,8 @@ export function rowOf(
   };
 }
 
-function roleOf({ member, status, tlsTrouble, report }: MemberLook): Role {
-  if (tlsTrouble !== undefined) return "unknown";
+function roleOf({ member, status, tlsProblem, report }: MemberPoll): Role {
+  if (tlsProblem !== undefined) return "unknown";
   if (report?.findings.some(({ state }) => RECOVERING.test(state))) return "recovering";
   // A member serves gRPC only once it has had a leader.
   if (status === undefined && report !== undefined) return "no leader";

@@ -10,7 +10,7 @@ import { fetchCluster, fetchDowngradeEnabled, fetchVersions } from "./index.ts";
 import { FORWARDED_CONCURRENCY } from "./limits.ts";
 import { decodeMembers, encodeMembers } from "./members-json.ts";
 
-async function asker(t: TestContext): Promise<[TestMember, TestMember]> {
+async function startPair(t: TestContext): Promise<[TestMember, TestMember]> {
   const a = await startTestMember(t, 0xan);
   const b = await startTestMember(t, 0xbn);
   a.peers.network.add(b.id, [b.url]);
@@ -37,7 +37,7 @@ async function ask(
 }
 
 test("ForwardedRequests: keepAlive returns the TTL or the peer's error (PE-09)", async (t) => {
-  const [a, b] = await asker(t);
+  const [a, b] = await startPair(t);
   const leases: bigint[] = [];
   b.handler.renew = (leaseId) => {
     leases.push(leaseId);
@@ -73,7 +73,7 @@ test("ForwardedRequests: keepAlive returns the TTL or the peer's error (PE-09)",
 test("ForwardedRequests: 1,000 simultaneous renewals all succeed, with limited concurrency (PE-09)", async (t) => {
   // Regression: each renewal opened a connection, and the leader accepts only 128. Renewals sent
   // through a follower timed out and the leases expired.
-  const [a, b] = await asker(t);
+  const [a, b] = await startPair(t);
   const held: ((ttlSeconds: number) => void)[] = [];
   b.handler.renew = () => new Promise((answer) => held.push(answer));
   const renewals = () => Array.from({ length: 1_000 }, () => a.peers.network.keepAlive(b.id, 1n));
@@ -92,7 +92,7 @@ test("ForwardedRequests: 1,000 simultaneous renewals all succeed, with limited c
 });
 
 test("ForwardedRequests: leaseTimes returns TTLs and binary keys, or LeaseNotFound (PE-10)", async (t) => {
-  const [a, b] = await asker(t);
+  const [a, b] = await startPair(t);
   assert.deepEqual(await a.peers.network.leaseTimes(b.id, 5n, true), b.handler.lease);
   b.handler.lease = { ttlSeconds: -1, grantedTtlSeconds: 0, keys: [] };
   await assert.rejects(
@@ -104,14 +104,14 @@ test("ForwardedRequests: leaseTimes returns TTLs and binary keys, or LeaseNotFou
 // Regression: 5 MB of key names exceeded the response limit. The follower retried until its client
 // timed out, and the leader rebuilt the list each time.
 test("ForwardedRequests: leaseTimes returns all keys of a very large lease (PE-10)", async (t) => {
-  const [a, b] = await asker(t);
+  const [a, b] = await startPair(t);
   const keys = Array.from({ length: 5_000 }, (_, at) => String(at).padStart(1_000, "k"));
   b.handler.lease = { ttlSeconds: 7, grantedTtlSeconds: 60, keys };
   assert.deepEqual(await a.peers.network.leaseTimes(b.id, 5n, true), b.handler.lease);
 });
 
 test("ForwardedRequests: promote returns the members or the leader's error (PE-07)", async (t) => {
-  const [a, b] = await asker(t);
+  const [a, b] = await startPair(t);
   assert.deepEqual(await a.peers.network.promote(b.id, 2n ** 64n - 1n), b.handler.members());
   for (const refusal of [
     errors.MemberNotFound,
@@ -129,7 +129,7 @@ test("ForwardedRequests: promote returns the members or the leader's error (PE-0
 });
 
 test("ForwardedRequests: replace carries the lost member and its learner flags", async (t) => {
-  const [a, b] = await asker(t);
+  const [a, b] = await startPair(t);
   const lost = { id: 2n ** 64n - 3n, peerUrls: ["http://lost"], isLearner: true };
   const [first, ...others] = b.handler.members() as [PeerMember, ...PeerMember[]];
   const asked: LostMember[] = [];
@@ -151,7 +151,7 @@ test("ForwardedRequests: replace carries the lost member and its learner flags",
 });
 
 test("ForwardedRequests: hashKv returns the hash, or a revision or cluster ID error (PE-08)", async (t) => {
-  const [a, b] = await asker(t);
+  const [a, b] = await startPair(t);
   const answer = await a.peers.network.hashKv(b.id, 8);
   assert.deepEqual(answer, { hash: 42, revision: 9, compactRevision: 3, hashRevision: 8 });
   for (const refusal of [errors.Compacted, errors.FutureRev]) {
@@ -168,7 +168,7 @@ test("ForwardedRequests: hashKv returns the hash, or a revision or cluster ID er
 });
 
 test("fetchCluster, fetchVersions: return what the first reachable member reports (PE-06, PE-11, PE-12, PV-02, PV-04)", async (t) => {
-  const [a, b] = await asker(t);
+  const [a, b] = await startPair(t);
   assert.deepEqual(await a.peers.network.versions(b.id), { server: "3.7.1", cluster: "3.7.0" });
   const http = openHttpClient();
   t.after(() => http.close());
@@ -217,7 +217,7 @@ test("Prober: measures round-trip time and clock difference, and warns of skew (
 });
 
 test("Router: an unknown path gets 404, and a wrong method 405 with an Allow header", async (t) => {
-  const [, b] = await asker(t);
+  const [, b] = await startPair(t);
   assert.equal((await ask(t, b.url, { target: "/v3/kv/range" })).status, 404);
   const refused = await ask(t, b.url, { method: "POST", target: "/members" });
   assert.deepEqual([refused.status, refused.headers["allow"]], [405, "GET"]);

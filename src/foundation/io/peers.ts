@@ -70,7 +70,7 @@ export function parseOrigin(text: unknown): ClusterOrigin | undefined {
   return text === "empty" || text === "restored" ? text : undefined;
 }
 
-/** What a member tells anyone who asks at its peer URL, whatever cluster the asker is in. */
+/** What a member tells anyone who asks at its peer URL, whatever cluster they are in. */
 export interface PeerReport {
   readonly clusterId: bigint;
   /** 0n from etcd, which does not say. */

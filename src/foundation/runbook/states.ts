@@ -242,9 +242,9 @@ const CLUSTER_STATES = {
     ),
   "tls-rejected": ({ remedy }: Facts<{ remedy: string }>) =>
     warning("it is running, but the TLS handshake fails", "its health is unknown", remedy),
-  "address-taken": ({ stranger }: Facts<{ stranger: string }>) =>
+  "address-taken": ({ foreignMember }: Facts<{ foreignMember: string }>) =>
     error(
-      `${stranger} responds at its address`,
+      `${foreignMember} responds at its address`,
       "clients of that address reach another cluster",
       "stop the process that does not belong there; if it should be this member, correct its " +
         "--initial-cluster-token and --initial-cluster, and move its data directory aside",

@@ -7,8 +7,8 @@ import { clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
 function observation(atMs: number, ...pages: string[]): Observation {
   const members = pages.map((page, id) => ({ member: { id }, metrics: new MetricsPage(page) }));
   const rows = pages.map((_, id) => ({ id: String(id) }));
-  const assessment = { rows, findings: [], spare: -1, voters: 3, answeringVoters: 1 };
-  return { atMs, look: { members, alarms: [] }, assessment } as unknown as Observation;
+  const assessment = { rows, findings: [], failureTolerance: -1, voters: 3, answeringVoters: 1 };
+  return { atMs, poll: { members, alarms: [] }, assessment } as unknown as Observation;
 }
 
 test("cluster view: reads add up, writes count once, and a restart is no negative rate", () => {

@@ -1,22 +1,25 @@
 /** Turns the assessment that `holdfast health` makes into the cluster page. Pure. */
-import type { Assessment, Look, MemberLook, MetricsPage } from "#health-report";
+import type { Assessment, ClusterPoll, MemberPoll, MetricsPage } from "#health-report";
 import type { ClusterView, FleetView, Sample } from "./api.ts";
 
 export interface Observation {
   readonly atMs: number;
-  readonly look: Look;
+  readonly poll: ClusterPoll;
   readonly assessment: Assessment;
 }
 
 export type ClusterState = Omit<ClusterView, "samples">;
 
-export function clusterStateOf(seen: Observation, fleet: FleetView | undefined): ClusterState {
-  const { atMs, look, assessment } = seen;
-  const { rows, findings, isHealthy, spare, leader } = assessment;
-  const metric = (name: string) => largest(look.members.map((one) => one.metrics?.value(name)));
-  const isDown = spare < 0 || leader === undefined;
+export function clusterStateOf(
+  observation: Observation,
+  fleet: FleetView | undefined,
+): ClusterState {
+  const { atMs, poll, assessment } = observation;
+  const { rows, findings, isHealthy, failureTolerance, leader } = assessment;
+  const metric = (name: string) => largest(poll.members.map((one) => one.metrics?.value(name)));
+  const isDown = failureTolerance < 0 || leader === undefined;
   const hasError = findings.some(({ severity }) => severity === "error");
-  const isHoldfast = look.members.some(({ report }) => report !== undefined);
+  const isHoldfast = poll.members.some(({ report }) => report !== undefined);
   const isGood = isHealthy && findings.length === 0;
   return {
     atMs,
@@ -25,7 +28,7 @@ export function clusterStateOf(seen: Observation, fleet: FleetView | undefined):
     // Errors come before warnings.
     findings: findings.toSorted((a, b) => a.severity.localeCompare(b.severity)),
     members: rows.map(({ id, name, role, version, lagEntries, dbBytes, alarms }, at) => {
-      const { status, metrics } = look.members[at] as MemberLook;
+      const { status, metrics } = poll.members[at] as MemberPoll;
       const expiries = metrics?.values("holdfast_tls_certificate_expiry_seconds") ?? [];
       const known = expiries.filter((seconds) => seconds > 0);
       return {
@@ -35,8 +38,8 @@ export function clusterStateOf(seen: Observation, fleet: FleetView | undefined):
         certificateExpiresMs: known.length === 0 ? undefined : Math.min(...known) * 1000,
       };
     }),
-    alarms: [...new Set(look.alarms.map(({ alarm }) => alarm.toUpperCase()))],
-    revision: largest(look.members.map(({ status }) => status?.header.revision)),
+    alarms: [...new Set(poll.alarms.map(({ alarm }) => alarm.toUpperCase()))],
+    revision: largest(poll.members.map(({ status }) => status?.header.revision)),
     keys: metric("etcd_debugging_mvcc_keys_total"),
     backupAtMs:
       milliseconds(metric("holdfast_backup_last_image_timestamp_seconds")) ??
@@ -44,21 +47,29 @@ export function clusterStateOf(seen: Observation, fleet: FleetView | undefined):
   };
 }
 
-function summaryOf({ verdict, spare, voters, answeringVoters, leader }: Assessment): string {
+function summaryOf({
+  verdict,
+  failureTolerance,
+  voters,
+  answeringVoters,
+  leader,
+}: Assessment): string {
   const responding = `${answeringVoters} of ${voters} voting members respond`;
   if (verdict === "unknown") return "The members cannot be queried, so their health is unknown.";
-  if (spare < 0) return `The cluster has lost its quorum: ${responding}.`;
+  if (failureTolerance < 0) return `The cluster has lost its quorum: ${responding}.`;
   if (leader === undefined) return `The cluster has no leader: ${responding}.`;
-  const failures = spare === 1 ? "1 member failure" : `${spare} member failures`;
-  const tolerance = spare === 0 ? "cannot tolerate a member failure" : `can tolerate ${failures}`;
-  const link = spare === 0 && verdict === "healthy" ? "but" : "and";
+  const failures =
+    failureTolerance === 1 ? "1 member failure" : `${failureTolerance} member failures`;
+  const tolerance =
+    failureTolerance === 0 ? "cannot tolerate a member failure" : `can tolerate ${failures}`;
+  const link = failureTolerance === 0 && verdict === "healthy" ? "but" : "and";
   return `The cluster is ${verdict} ${link} ${tolerance}.`;
 }
 
 /** Rates and latencies between two observations, from the members that responded to both. */
 export function sampleOf(now: Observation, before: Observation): Sample {
-  const pairs = now.look.members.flatMap(({ member, metrics }) => {
-    const earlier = before.look.members.find((one) => one.member.id === member.id)?.metrics;
+  const pairs = now.poll.members.flatMap(({ member, metrics }) => {
+    const earlier = before.poll.members.find((one) => one.member.id === member.id)?.metrics;
     return metrics === undefined || earlier === undefined ? [] : [{ metrics, earlier }];
   });
   const seconds = (now.atMs - before.atMs) / 1000;

@@ -1,7 +1,7 @@
 /** Observes the cluster in the background, so that charts and events have a past. */
 import { type Client, isRefusal, type TlsOptions } from "#client";
 import { httpGet } from "#cli/http-get";
-import { type Asker, assess, listByFirst, lookAt, tlsHintOf } from "#health-report";
+import { type ClusterReader, assess, listByFirst, pollCluster, tlsHintOf } from "#health-report";
 import type { ClusterView, FleetView, Sample } from "./api.ts";
 import { type ClusterState, clusterStateOf, type Observation, sampleOf } from "./cluster-view.ts";
 import { isDenied, Refusal, refusalOf } from "./request.ts";
@@ -67,16 +67,17 @@ export class Monitor {
     const carePages = new Map<string, string>();
     const atMs = Date.now();
     const failures: unknown[] = [];
-    const look = await lookAt(this.#asker(carePages, failures), this.#client.endpoints).finally(
-      () => {
-        // Members that refuse the console's credentials would otherwise look as if they were down.
-        const refused = failures.find(isAboutCredentials);
-        if (refused !== undefined) throw refusalOf(refused);
-      },
-    );
+    const poll = await pollCluster(
+      this.#reader(carePages, failures),
+      this.#client.endpoints,
+    ).finally(() => {
+      // Members that refuse the console's credentials would otherwise appear as if they were down.
+      const refused = failures.find(isAboutCredentials);
+      if (refused !== undefined) throw refusalOf(refused);
+    });
     const before = this.#last;
-    const now = { atMs, look, assessment: assess(look, ETCDCTL_MINOR, before?.look) };
-    for (const { member } of look.members) {
+    const now = { atMs, poll, assessment: assess(poll, ETCDCTL_MINOR, before?.poll) };
+    for (const { member } of poll.members) {
       const page = member.clientUrls.map((url) => carePages.get(`${url}/care`)).find(Boolean);
       if (page !== undefined) this.timeline.addRepairs(page, member.name);
     }
@@ -91,8 +92,8 @@ export class Monitor {
   }
 
   /** Any agent responds with the leader's view. Without agents the page does not exist. */
-  async #readFleet({ look }: Observation): Promise<void> {
-    const running = look.members.filter(({ status, report }) => (status ?? report) !== undefined);
+  async #readFleet({ poll }: Observation): Promise<void> {
+    const running = poll.members.filter(({ status, report }) => (status ?? report) !== undefined);
     const pages = running.map(async ({ member }) => {
       const { status, body } = await this.#get(`${member.clientUrls[0]}/fleet/status`);
       return status === 200 ? (JSON.parse(body) as FleetView) : undefined;
@@ -109,7 +110,7 @@ export class Monitor {
     return httpGet(url, { tls: this.#tls, timeoutMs: MEMBER_TIMEOUT_MS, signal, headers });
   }
 
-  #asker(carePages: Map<string, string>, failures: unknown[]): Asker {
+  #reader(carePages: Map<string, string>, failures: unknown[]): ClusterReader {
     const record = (error: unknown): never => {
       failures.push(...(error instanceof AggregateError ? error.errors : [error]));
       throw error;

@@ -3,13 +3,13 @@ import type { ClusterMember } from "#client";
 import { CliError, CliExit, Exit, textFlag } from "#cli";
 import type { Command } from "../command.ts";
 import {
-  type Asker,
+  type ClusterReader,
   careRows,
   listByFirst,
   parseSelfReport,
   type RepairEventRow,
 } from "#health-report";
-import { askerOf } from "../health/asker.ts";
+import { clusterReaderOf } from "../health/cluster-reader.ts";
 import { quote } from "#base";
 
 const PAGE_MS_MAX = 5_000;
@@ -40,8 +40,8 @@ export const repairEvents: Command = {
       ({ name, id }) => wanted === "" || name === wanted || id.toString(16) === wanted,
     );
     if (asked.length === 0) throw new CliError(`member ${quote(wanted)} not found`);
-    const asker = askerOf(context, client, PAGE_MS_MAX);
-    const results = await Promise.allSettled(asked.map((member) => rowsOf(asker, member)));
+    const reader = clusterReaderOf(context, client, PAGE_MS_MAX);
+    const results = await Promise.allSettled(asked.map((member) => rowsOf(reader, member)));
     const rows = results.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
     rows.sort((a, b) => (a.at < b.at ? -1 : a.at > b.at ? 1 : 0));
     context.out(format === "json" ? `${JSON.stringify(rows)}\n` : careText(rows));
@@ -51,11 +51,11 @@ export const repairEvents: Command = {
   },
 };
 
-async function rowsOf(asker: Asker, member: ClusterMember): Promise<RepairEventRow[]> {
+async function rowsOf(reader: ClusterReader, member: ClusterMember): Promise<RepairEventRow[]> {
   const name = member.name || member.id.toString(16);
   const failed = (why: string): Error => new Error(`cannot get the events of ${name}: ${why}`);
   if (member.clientUrls.length === 0) throw failed("it was never started");
-  const page = await Promise.any(member.clientUrls.map((url) => asker.get(`${url}/care`))).catch(
+  const page = await Promise.any(member.clientUrls.map((url) => reader.get(`${url}/care`))).catch(
     ({ errors }: AggregateError) => {
       throw failed((errors[0] as Error).message);
     },

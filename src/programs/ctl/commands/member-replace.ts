@@ -57,13 +57,13 @@ async function optionsOf(context: Context, args: readonly string[], flags: Flags
   const peerUrls = urls === "" ? [] : peerUrlList(urls);
   const client = await context.client();
   const clusterId = await reachAll(client, context.timeoutMs);
-  const asker = operatorOf(context, client);
+  const reader = operatorOf(context, client);
   const file = `replace-${clusterId.toString(16)}-${oldId.toString(16)}.json`;
   const { io, timeoutMs: callMs } = context;
   return {
     io,
-    asker,
-    hands: handsOf(client, asker, callMs),
+    reader,
+    hands: handsOf(client, reader, callMs),
     changes: memberChangesOf(client, callMs),
     timeoutMs: flags.durationMs("timeout"),
     oldId,

@@ -62,13 +62,13 @@ export const rollingRestart: Command = {
 async function optionsOf(context: Context, flags: Flags) {
   const client = await context.client();
   const clusterId = await reachAll(client, context.timeoutMs);
-  const asker = operatorOf(context, client);
+  const reader = operatorOf(context, client);
   const name = `rolling-restart-${clusterId.toString(16)}.json`;
   const { io } = context;
   return {
     io,
-    asker,
-    hands: handsOf(client, asker, context.timeoutMs),
+    reader,
+    hands: handsOf(client, reader, context.timeoutMs),
     timeoutMs: flags.durationMs("timeout"),
     exec: flags.text("exec"),
     expectVersion: flags.text("expect-version"),

@@ -7,16 +7,16 @@ import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
 import { isPausedFor } from "../pause.ts";
 import {
-  type Asker,
+  type ClusterReader,
   assess,
   type Assessment,
-  type Look,
-  lookAt,
+  type ClusterPoll,
+  pollCluster,
   tlsHintOf,
   waitingMembers,
 } from "#health-report";
-import { askerOf } from "./asker.ts";
-import { changes, glanceText, healthJson } from "./show.ts";
+import { clusterReaderOf } from "./cluster-reader.ts";
+import { changes, reportText, healthJson } from "./show.ts";
 
 const EXIT_LIST_FAILED = 4;
 const EXIT_NOT_HEALTHY = Exit.INTERRUPTED;
@@ -48,13 +48,13 @@ export const health: Command = {
   run: async (context, _, flags) => {
     const format = formatOf(context);
     const client = await context.client();
-    const asker = askerOf(context, client, flags.durationMs("timeout"));
-    const look = await checkOrExit(context, asker, client.endpoints);
-    const found = assess(look, context.minor);
+    const reader = clusterReaderOf(context, client, flags.durationMs("timeout"));
+    const poll = await checkOrExit(context, reader, client.endpoints);
+    const found = assess(poll, context.minor);
     if (format === "json") context.out(healthJson(found));
-    else printReport(context, flags, look, found);
+    else printReport(context, flags, poll, found);
     if (flags.on("watch"))
-      return await watch(context, flags, asker, { look, found, endpoints: client.endpoints });
+      return await watch(context, flags, reader, { poll, found, endpoints: client.endpoints });
     if (!found.isHealthy) throw new CliExit(EXIT_NOT_HEALTHY);
   },
 };
@@ -67,15 +67,15 @@ function formatOf(context: Context): "simple" | "json" {
 
 async function checkOrExit(
   context: Context,
-  asker: Asker,
+  reader: ClusterReader,
   endpoints: readonly string[],
-): Promise<Look> {
+): Promise<ClusterPoll> {
   try {
-    return await lookAt(asker, endpoints);
+    return await pollCluster(reader, endpoints);
   } catch (error) {
     const failures = (error instanceof AggregateError ? error.errors : [error]) as Error[];
-    const waiting = await Promise.all(endpoints.map((url) => waitingMembers(asker, [url])));
-    // An endpoint that has answered over HTTP has no trouble with TLS.
+    const waiting = await Promise.all(endpoints.map((url) => waitingMembers(reader, [url])));
+    // An endpoint that has answered over HTTP has no TLS problem.
     const isExplained = waiting.every((lines) => lines.length > 0);
     const errors = failures.map(({ message }) => message + (isExplained ? "" : tlsHintOf(message)));
     errors.push(...waiting.flat());
@@ -87,14 +87,14 @@ async function checkOrExit(
   }
 }
 
-function printReport(context: Context, flags: Flags, look: Look, found: Assessment): void {
-  const lines = look.members.flatMap(({ health: { lines: told } }) => told).join("");
+function printReport(context: Context, flags: Flags, poll: ClusterPoll, found: Assessment): void {
+  const lines = poll.members.flatMap(({ health: { lines: told } }) => told).join("");
   const seed = `${lines}cluster is ${found.verdict}\n`;
-  context.out(flags.on("brief") ? seed : `${seed}\n${glance(context, found)}`);
+  context.out(flags.on("brief") ? seed : `${seed}\n${styledReport(context, found)}`);
 }
 
-function glance({ io }: Context, found: Assessment): string {
-  return glanceText(found, {
+function styledReport({ io }: Context, found: Assessment): string {
+  return reportText(found, {
     hasColours: io.isTerminal && (io.env["NO_COLOR"] ?? "") === "",
     // A terminal of unknown width reports 0 columns.
     columns: (io.isTerminal && io.columns) || Number.MAX_SAFE_INTEGER,
@@ -103,12 +103,17 @@ function glance({ io }: Context, found: Assessment): string {
 
 interface Seen {
   readonly endpoints: readonly string[];
-  readonly look: Look;
+  readonly poll: ClusterPoll;
   readonly found: Assessment;
 }
 
 /** Repeats the check until Ctrl-C, which is not an error. A failed check does not end it. */
-async function watch(context: Context, flags: Flags, asker: Asker, first: Seen): Promise<void> {
+async function watch(
+  context: Context,
+  flags: Flags,
+  reader: ClusterReader,
+  first: Seen,
+): Promise<void> {
   const isLive = context.io.isTerminal && formatOf(context) === "simple";
   const pauseMs = flags.durationMs("interval");
   let seen = first;
@@ -117,7 +122,7 @@ async function watch(context: Context, flags: Flags, asker: Asker, first: Seen):
   const unhook = context.io.onInterrupt(() => stop.abort());
   try {
     while (await isPausedFor(pauseMs, stop.signal)) {
-      const now = await checkAgain(context, asker, seen).catch((error: unknown) => {
+      const now = await checkAgain(context, reader, seen).catch((error: unknown) => {
         if (!hasFailed) context.err(`${(error as Error).message}\n`);
         hasFailed = true;
       });
@@ -133,15 +138,15 @@ async function watch(context: Context, flags: Flags, asker: Asker, first: Seen):
   }
 }
 
-async function checkAgain({ minor }: Context, asker: Asker, before: Seen): Promise<Seen> {
-  const look = await lookAt(asker, before.endpoints);
-  return { ...before, look, found: assess(look, minor, before.look) };
+async function checkAgain({ minor }: Context, reader: ClusterReader, before: Seen): Promise<Seen> {
+  const poll = await pollCluster(reader, before.endpoints);
+  return { ...before, poll, found: assess(poll, minor, before.poll) };
 }
 
-function redrawn(context: Context, flags: Flags, { look, found }: Seen): string {
+function redrawn(context: Context, flags: Flags, { poll, found }: Seen): string {
   const text = flags.on("brief")
-    ? look.members.flatMap(({ health: { lines } }) => lines).join("")
-    : glance(context, found);
+    ? poll.members.flatMap(({ health: { lines } }) => lines).join("")
+    : styledReport(context, found);
   const head = `${new Date().toISOString()}  cluster is ${found.verdict}`;
   return `${head}\n\n${text}`;
 }

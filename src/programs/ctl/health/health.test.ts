@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberAlarm, StatusResponse } from "#client";
 import { diagnose } from "#runbook";
-import { type Asker, assess, lookAt, tlsHintOf, waitingMembers } from "#health-report";
-import { changes, glanceText, healthJson } from "./show.ts";
+import { type ClusterReader, assess, pollCluster, tlsHintOf, waitingMembers } from "#health-report";
+import { changes, reportText, healthJson } from "./show.ts";
 
 interface Fake {
   readonly id: bigint;
@@ -52,7 +52,10 @@ function statusOf(fake: Fake): StatusResponse {
   };
 }
 
-function askerOf(fakes: readonly Fake[], alarms: readonly MemberAlarm[] = []): Asker {
+function clusterReaderOf(
+  fakes: readonly Fake[],
+  alarms: readonly MemberAlarm[] = [],
+): ClusterReader {
   const find = (url: string): Fake => {
     const fake = fakes.find(({ name }) => url.startsWith(`http://${name}:`));
     if (fake === undefined || fake.state === "down") throw new Error("refused");
@@ -85,10 +88,10 @@ function askerOf(fakes: readonly Fake[], alarms: readonly MemberAlarm[] = []): A
 }
 
 const found = async (fakes: readonly Fake[], alarms: readonly MemberAlarm[] = []) =>
-  assess(await lookAt(askerOf(fakes, alarms)), 7);
+  assess(await pollCluster(clusterReaderOf(fakes, alarms)), 7);
 
-const problems = ({ troubles }: { troubles: readonly string[] }): string[] =>
-  troubles.map((trouble) => trouble.replace(/\. Risk: .*/, ""));
+const listedProblems = ({ problems }: { problems: readonly string[] }): string[] =>
+  problems.map((problem) => problem.replace(/\. Risk: .*/, ""));
 
 /** The default members, with overrides for the one called `name`. */
 const but = (name: string, other: Partial<Fake>): Fake[] =>
@@ -96,23 +99,23 @@ const but = (name: string, other: Partial<Fake>): Fake[] =>
 
 test("health: asks for credentials if there is no leader and /care requires a user", async () => {
   const page = JSON.stringify({ clusterId: "1", revision: 1, findings: [], needs: "user" });
-  const asker: Asker = {
-    ...askerOf([]),
+  const reader: ClusterReader = {
+    ...clusterReaderOf([]),
     list: () => Promise.reject(new Error("context deadline exceeded")),
     get: () => Promise.resolve(page),
   };
-  await assert.rejects(lookAt(asker, ["http://a:2379"]), /needs credentials; pass --user/);
+  await assert.rejects(pollCluster(reader, ["http://a:2379"]), /needs credentials; pass --user/);
 });
 
 test("health: three healthy members have no problems and tolerate one failure", async () => {
-  const { verdict, leader, spare, troubles, rows } = await found(PLAIN);
+  const { verdict, leader, failureTolerance, problems, rows } = await found(PLAIN);
   assert.deepEqual(
-    { verdict, leader, spare, troubles },
+    { verdict, leader, failureTolerance, problems },
     {
       verdict: "healthy",
       leader: "a",
-      spare: 1,
-      troubles: [],
+      failureTolerance: 1,
+      problems: [],
     },
   );
   assert.deepEqual(
@@ -122,67 +125,75 @@ test("health: three healthy members have no problems and tolerate one failure", 
 });
 
 test("health: with one member down, reports degraded, names it, and tolerates no failure", async () => {
-  const { verdict, spare, troubles, rows } = await found(but("b", { state: "down" }));
+  const { verdict, failureTolerance, problems, rows } = await found(but("b", { state: "down" }));
   assert.deepEqual(
-    { verdict, spare, role: rows[1]?.role },
+    { verdict, failureTolerance, role: rows[1]?.role },
     {
       verdict: "degraded",
-      spare: 0,
+      failureTolerance: 0,
       role: "silent",
     },
   );
-  assert.match(troubles.join("\n"), /^no further voter may fail.*\nb: it does not respond/);
+  assert.match(problems.join("\n"), /^no further voter may fail.*\nb: it does not respond/);
 });
 
 // Regression: it responds, so one failure seemed tolerable, but stopping another lost quorum.
 test("health: a member partitioned from its peers leaves no failure tolerance", async () => {
-  const { spare, answeringVoters, troubles } = await found(but("b", { state: "alone" }));
-  assert.deepEqual({ spare, answeringVoters }, { spare: 0, answeringVoters: 3 });
-  assert.match(troubles.join("\n"), /^no further voter may fail.*\nb: it has no leader/);
+  const { failureTolerance, answeringVoters, problems } = await found(but("b", { state: "alone" }));
+  assert.deepEqual(
+    { failureTolerance, answeringVoters },
+    { failureTolerance: 0, answeringVoters: 3 },
+  );
+  assert.match(problems.join("\n"), /^no further voter may fail.*\nb: it has no leader/);
 });
 
 // Regression: a survivor was forced into a new cluster and the others came back as the old one. The
 // result was "cluster is healthy", with two leaders.
 test("health: a server of another cluster at a member's address is reported, not counted", async () => {
-  const { verdict, spare, rows, troubles } = await found(but("b", { clusterId: 0xbadn }));
-  assert.deepEqual([verdict, spare, rows[1]?.role], ["degraded", 0, "silent"]);
+  const { verdict, failureTolerance, rows, problems } = await found(
+    but("b", { clusterId: 0xbadn }),
+  );
+  assert.deepEqual([verdict, failureTolerance, rows[1]?.role], ["degraded", 0, "silent"]);
   assert.match(
-    troubles[1] ?? "",
+    problems[1] ?? "",
     /^b: member 2 of cluster bad responds at its address.* stop the process/,
   );
 });
 
 // Regression: it advised replacing a missing member, although none was missing.
 test("health: two healthy voters tolerate no failure, but have no problems", async () => {
-  const { verdict, spare, troubles } = await found(PLAIN.slice(0, 2));
-  assert.deepEqual({ verdict, spare, troubles }, { verdict: "healthy", spare: 0, troubles: [] });
+  const { verdict, failureTolerance, problems } = await found(PLAIN.slice(0, 2));
+  assert.deepEqual(
+    { verdict, failureTolerance, problems },
+    { verdict: "healthy", failureTolerance: 0, problems: [] },
+  );
 });
 
 test("health: with two of three down, reports unavailable and how many must return", async () => {
-  const { verdict, spare, troubles } = await found([
+  const { verdict, failureTolerance, problems } = await found([
     { id: 1n, name: "a", state: "down" },
     { id: 2n, name: "b", state: "alone" },
     { id: 3n, name: "c", state: "down" },
   ]);
-  assert.deepEqual({ verdict, spare }, { verdict: "unavailable", spare: -1 });
-  assert.match(troubles[0] ?? "", /^no quorum: 1 more of the 3 voters/);
-  assert.ok(troubles.some((trouble) => trouble.startsWith("b: it has no leader")));
+  assert.deepEqual({ verdict, failureTolerance }, { verdict: "unavailable", failureTolerance: -1 });
+  assert.match(problems[0] ?? "", /^no quorum: 1 more of the 3 voters/);
+  assert.ok(problems.some((problem) => problem.startsWith("b: it has no leader")));
 });
 
 test("health: an alarm makes the cluster unavailable despite quorum, and gives advice", async () => {
   const alarms = [{ memberId: 2n, alarm: "nospace" }] as const;
   const full = but("b", { inUseBytes: 1_000_000 });
-  const { verdict, spare, troubles, rows } = await found(full, alarms);
-  assert.deepEqual({ verdict, spare }, { verdict: "unavailable", spare: 1 });
+  const { verdict, failureTolerance, problems, rows } = await found(full, alarms);
+  assert.deepEqual({ verdict, failureTolerance }, { verdict: "unavailable", failureTolerance: 1 });
   assert.deepEqual(rows[1]?.alarms, ["NOSPACE"]);
-  assert.match(troubles.join("\n"), /^b: alarm NOSPACE: the storage quota is used up.*compaction/);
+  assert.match(problems.join("\n"), /^b: alarm NOSPACE: the storage quota is used up.*compaction/);
 });
 
 // Regression: other files had filled a member's disk. The advice was to compact and disarm, after
 // which the alarm came back each time.
 test("health: NOSPACE below the quota points to a full disk", async () => {
-  const { troubles } = await found(PLAIN, [{ memberId: 2n, alarm: "nospace" }]);
-  assert.match(troubles.join("\n"), /^b: alarm NOSPACE although .* its disk may be nearly full/);
+  const { problems } = await found(PLAIN, [{ memberId: 2n, alarm: "nospace" }]);
+  assert.match(problems.join("\n"), /^b: alarm NOSPACE although .* its disk may be nearly full/);
 });
 
 // Regression: without the cluster's certificates, a healthy cluster was reported as having lost
@@ -192,11 +203,11 @@ test("health: a TLS failure names the flag to pass, and is not reported as lost 
   const closed = await found(PLAIN.map((fake) => ({ ...fake, tlsCode })));
   assert.equal(closed.verdict, "unknown");
   assert.deepEqual(
-    closed.troubles.map((trouble) => trouble.replace(/ but the TLS .* with /, " ... ")),
+    closed.problems.map((problem) => problem.replace(/ but the TLS .* with /, " ... ")),
     ["a", "b", "c"].map((name) => `${name}: it is running, ... --cacert`),
   );
   assert.match(
-    glanceText(closed, { hasColours: false, columns: 200 }),
+    reportText(closed, { hasColours: false, columns: 200 }),
     /^0 of 3 voters respond, 3 could not be checked; problems:$/m,
   );
   const lost = await found([
@@ -204,69 +215,72 @@ test("health: a TLS failure names the flag to pass, and is not reported as lost 
     { id: 2n, name: "b", state: "down" },
     { id: 3n, name: "c", tlsCode },
   ]);
-  assert.match(lost.troubles[0] ?? "", /^no quorum: 1 more of the 3 voters/);
+  assert.match(lost.problems[0] ?? "", /^no quorum: 1 more of the 3 voters/);
 });
 
 // Regression: a healthy leader was reported as unreachable because it served HTTP elsewhere
 // (--listen-client-http-urls).
 test("health: uses Status if the client URLs serve no HTTP", async () => {
   const hasNoPages = true;
-  const { verdict, troubles } = await found(PLAIN.map((fake) => ({ ...fake, hasNoPages })));
-  assert.deepEqual({ verdict, troubles }, { verdict: "healthy", troubles: [] });
+  const { verdict, problems } = await found(PLAIN.map((fake) => ({ ...fake, hasNoPages })));
+  assert.deepEqual({ verdict, problems }, { verdict: "healthy", problems: [] });
   const alone = await found(but("b", { hasNoPages, state: "alone" }));
   assert.equal(alone.verdict, "degraded");
-  assert.deepEqual(problems(alone).slice(1), ["b: it has no leader"]);
+  assert.deepEqual(listedProblems(alone).slice(1), ["b: it has no leader"]);
 });
 
 test("health: a member is unhealthy if /health hangs while Status responds", async () => {
   const stuck = await found(but("b", { isStuck: true }));
   assert.equal(stuck.verdict, "degraded");
-  assert.deepEqual(problems(stuck), [
+  assert.deepEqual(listedProblems(stuck), [
     "b: it has a leader, but its reads fail (linearizable_read: no response from /health)",
   ]);
 });
 
 // Regression: only per-member alarms were checked, so no problem was shown while requests failed.
 test("health: reports cluster-wide alarms and those of removed members, with advice", async () => {
-  const { verdict, troubles } = await found(PLAIN, [
+  const { verdict, problems } = await found(PLAIN, [
     { memberId: 0n, alarm: "corrupt" },
     { memberId: 77n, alarm: "nospace" },
     { memberId: 78n, alarm: "time_travel" },
   ]);
   assert.equal(verdict, "unavailable");
-  assert.equal(troubles.length, 3);
+  assert.equal(problems.length, 3);
   assert.match(
-    troubles[0] ?? "",
+    problems[0] ?? "",
     /^alarm CORRUPT for all members: .* member remove.* alarm disarm/,
   );
-  assert.match(troubles[1] ?? "", /^alarm NOSPACE of removed member 4d.*alarm disarm/);
+  assert.match(problems[1] ?? "", /^alarm NOSPACE of removed member 4d.*alarm disarm/);
   assert.match(
-    troubles[2] ?? "",
+    problems[2] ?? "",
     /^alarm TIME_TRAVEL of removed member 4e.*Risk: none.*alarm disarm/,
   );
 });
 
 test("health: says where to start a member that was added but never started", async () => {
-  const { troubles, rows } = await found(but("c", { state: "unstarted" }));
+  const { problems, rows } = await found(but("c", { state: "unstarted" }));
   assert.equal(rows[2]?.role, "unstarted");
   assert.match(
-    troubles.join("\n"),
+    problems.join("\n"),
     /^3: it was added but has never .* start it at http:..c:2380$/m,
   );
 });
 
 test("health: a learner does not count towards quorum", async () => {
-  const { voters, spare, rows } = await found([...PLAIN, { id: 4n, name: "d", isLearner: true }]);
+  const { voters, failureTolerance, rows } = await found([
+    ...PLAIN,
+    { id: 4n, name: "d", isLearner: true },
+  ]);
   assert.deepEqual(
-    { voters, spare, role: rows[3]?.role },
-    { voters: 3, spare: 1, role: "learner" },
+    { voters, failureTolerance, role: rows[3]?.role },
+    { voters: 3, failureTolerance: 1, role: "learner" },
   );
 });
 
 test("health: reports a member's lag and the errors in its status", async () => {
-  const { troubles, rows } = await found(but("b", { applied: 10, errors: ["memory is low"] }));
+  const { problems, rows } = await found(but("b", { applied: 10, errors: ["memory is low"] }));
   assert.equal(rows[1]?.lagEntries, 4_990);
-  assert.deepEqual(problems({ troubles }), [
+  assert.deepEqual(listedProblems({ problems }), [
     "b: memory is low",
     "b: 4990 entries behind the leader",
   ]);
@@ -275,12 +289,12 @@ test("health: reports a member's lag and the errors in its status", async () => 
 test("health: reports a disk rollback with its alarm and the member's reason", async () => {
   const why = "it acknowledged index 31, and its log ends at 18";
   const readyz = `[-]time_travel failed: ${why}\n[-]linearizable_read failed: no leader\n[+]x ok\n`;
-  const { troubles } = await found(but("b", { readyz }), [{ memberId: 2n, alarm: "time_travel" }]);
+  const { problems } = await found(but("b", { readyz }), [{ memberId: 2n, alarm: "time_travel" }]);
   assert.match(
-    troubles[0] ?? "",
+    problems[0] ?? "",
     /^b: disk rollback .* \(alarm TIME_TRAVEL\); it is being replaced/,
   );
-  assert.deepEqual(problems({ troubles }).slice(1), [`b: not ready: time_travel: ${why}`]);
+  assert.deepEqual(listedProblems({ problems }).slice(1), [`b: not ready: time_travel: ${why}`]);
 });
 
 // Regression: with one wrong clock, every member or a correct one was blamed.
@@ -293,8 +307,8 @@ test("health: reports quota use, slow disk, clock skew, a lost peer and descript
     "os_fd_used 900",
     "os_fd_limit 1000",
   ].join("\n");
-  const { troubles } = await found(but("b", { metrics, inUseBytes: 900_000 }));
-  assert.deepEqual(problems({ troubles }), [
+  const { problems } = await found(but("b", { metrics, inUseBytes: 900_000 }));
+  assert.deepEqual(listedProblems({ problems }), [
     "b: 90 % of the storage quota is in use",
     "b: slow disk: the 99th percentile of WAL fsync latency is 500 ms",
     "b: its clock differs from that of a by 2.5 s",
@@ -306,19 +320,19 @@ test("health: reports quota use, slow disk, clock skew, a lost peer and descript
 test("health: a member that is down is not also reported as a lost peer connection", async () => {
   const metrics = 'etcd_network_active_peers{Local="1",Remote="2"} 0\n';
   const fakes = but("b", { state: "down" }).map((fake) => ({ ...fake, metrics }));
-  assert.ok((await found(fakes)).troubles.every((trouble) => !trouble.includes("no connection")));
+  assert.ok((await found(fakes)).problems.every((problem) => !problem.includes("no connection")));
 });
 
 test("health: reports heartbeats that were sent late since the previous check", async () => {
   const name = "etcd_server_heartbeat_send_failures_total";
-  const before = await lookAt(askerOf(but("a", { metrics: `${name} 5\n` })));
-  const now = await lookAt(askerOf(but("a", { metrics: `${name} 8\n` })));
-  assert.deepEqual(assess(now, 7).troubles, []);
-  assert.match(assess(now, 7, before).troubles[0] ?? "", /^a: 3 heartbeats were sent late/);
+  const before = await pollCluster(clusterReaderOf(but("a", { metrics: `${name} 5\n` })));
+  const now = await pollCluster(clusterReaderOf(but("a", { metrics: `${name} 8\n` })));
+  assert.deepEqual(assess(now, 7).problems, []);
+  assert.match(assess(now, 7, before).problems[0] ?? "", /^a: 3 heartbeats were sent late/);
 });
 
-test("glanceText: prints one row per member, cut at the terminal's width", async () => {
-  const text = glanceText(await found(but("b", { state: "down" })), {
+test("reportText: prints one row per member, cut at the terminal's width", async () => {
+  const text = reportText(await found(but("b", { state: "down" })), {
     hasColours: false,
     columns: 30,
   });
@@ -343,6 +357,13 @@ test("healthJson: lists the members, and replaces Infinity with a finite number"
     ["a leader", "b follower", "c follower"],
   );
   assert.equal(members[1]?.fsyncSeconds, Number.MAX_VALUE);
+});
+
+test("healthJson: spare and troubles are aliases of failureTolerance and problems", async () => {
+  const json = JSON.parse(healthJson(await found(but("b", { state: "down" }))));
+  assert.deepEqual([json.failureTolerance, json.spare], [0, 0]);
+  assert.match(json.problems[0], /^no further voter may fail/);
+  assert.deepEqual(json.troubles, json.problems);
 });
 
 test("changes: prints one line for each difference between two checks", async () => {
@@ -372,7 +393,7 @@ test("health: the endpoint is a standby → ask a voter, instead of starting mem
   const page = '{"health":"false","reason":"this host is a standby and has no member"}';
   const get = (url: string): Promise<string> =>
     url.endsWith("/health") ? Promise.resolve(page) : Promise.reject(new Error("503"));
-  assert.deepEqual(await waitingMembers({ ...askerOf([]), get }, ["http://a:1"]), [
+  assert.deepEqual(await waitingMembers({ ...clusterReaderOf([]), get }, ["http://a:1"]), [
     "http://a:1 is a standby and serves no clients; " +
       "add the voters to --endpoints (`holdfast ctl fleet status` lists them)",
   ]);
@@ -386,9 +407,9 @@ test("waitingMembers: reports members that are running but waiting for a quorum"
   };
   const get = (url: string): Promise<string> =>
     pages[url] === undefined ? Promise.reject(new Error("refused")) : Promise.resolve(pages[url]);
-  const asker = { ...askerOf([]), get };
+  const reader = { ...clusterReaderOf([]), get };
   const urls = ["http://a:1", "http://b:1", "http://c:1", "http://d:1"];
-  assert.deepEqual(await waitingMembers(asker, urls), [
+  assert.deepEqual(await waitingMembers(reader, urls), [
     "http://a:1 is running and waiting for a quorum: RAFT NO LEADER; start the other members",
     // As if all members had been restored from old disk copies and started.
     "http://d:1 is running and waiting for a quorum: " +
@@ -398,25 +419,25 @@ test("waitingMembers: reports members that are running but waiting for a quorum"
 
 test("health: a leaderless member of another cluster at a member's address → reported as such", async () => {
   const withCarePage = async (page: object) => {
-    const asker = askerOf(but("b", { state: "alone" }));
+    const reader = clusterReaderOf(but("b", { state: "alone" }));
     const isB = (url: string): boolean => url.startsWith("http://b:");
     const care = JSON.stringify({ revision: 1, findings: [], ...page });
-    const look = await lookAt({
-      ...asker,
+    const poll = await pollCluster({
+      ...reader,
       // A member serves no gRPC until it has had a leader.
-      status: (url) => (isB(url) ? Promise.reject(new Error("timeout")) : asker.status(url)),
-      get: async (url) => (isB(url) && url.endsWith("/care") ? care : await asker.get(url)),
+      status: (url) => (isB(url) ? Promise.reject(new Error("timeout")) : reader.status(url)),
+      get: async (url) => (isB(url) && url.endsWith("/care") ? care : await reader.get(url)),
     });
-    return assess(look, 7);
+    return assess(poll, 7);
   };
   const foreign = await withCarePage({ clusterId: "bad" });
   assert.equal(foreign.answeringVoters, 2);
   assert.match(
-    foreign.troubles[1] ?? "",
+    foreign.problems[1] ?? "",
     /^b: a member of cluster bad responds at its address.*--initial-cluster-token/,
   );
-  assert.equal(problems(await withCarePage({ clusterId: "9" }))[1], "b: it has no leader");
+  assert.equal(listedProblems(await withCarePage({ clusterId: "9" }))[1], "b: it has no leader");
   const finding = diagnose("stranded", { name: "b", incarnation: "1" });
   const explained = await withCarePage({ clusterId: "bad", findings: [finding] });
-  assert.match(explained.troubles[1] ?? "", /--join-incarnation=1/);
+  assert.match(explained.problems[1] ?? "", /--join-incarnation=1/);
 });

@@ -9,14 +9,14 @@ const RED = "31";
 const GREEN = "32";
 const YELLOW = "33";
 
-export interface GlanceStyle {
+export interface ReportStyle {
   readonly hasColours: boolean;
   /** The terminal width, at which the table and the summary are cut. */
   readonly columns: number;
 }
 
 /** The member table, the failure tolerance and the list of problems. */
-export function glanceText(found: Assessment, style: GlanceStyle): string {
+export function reportText(found: Assessment, style: ReportStyle): string {
   const cells = found.rows.map(cellsOf);
   const widths = HEAD.map((head, at) => {
     return Math.max(head.length, ...cells.map((row) => (row[at] as string).length));
@@ -35,8 +35,15 @@ export function glanceText(found: Assessment, style: GlanceStyle): string {
     paint(BOLD, cut(line(HEAD))),
     ...rows,
     "",
-    paint(found.spare < 0 ? RED : found.spare === 0 && found.voters > 1 ? YELLOW : "", summary),
-    ...found.troubles.map((trouble) => paint(YELLOW, `${MARK}${trouble}`)),
+    paint(
+      found.failureTolerance < 0
+        ? RED
+        : found.failureTolerance === 0 && found.voters > 1
+          ? YELLOW
+          : "",
+      summary,
+    ),
+    ...found.problems.map((problem) => paint(YELLOW, `${MARK}${problem}`)),
     "",
   ].join("\n");
 }
@@ -68,15 +75,18 @@ function colourOf({ role, alarms }: MemberRow): string {
 }
 
 function summaryOf(found: Assessment): string {
-  const { answeringVoters, unknownVoters, voters, spare, leader, troubles } = found;
+  const { answeringVoters, unknownVoters, voters, failureTolerance, leader, problems } = found;
   const answer = `${answeringVoters} of ${voters} voters respond`;
   const lead = leader === undefined ? "no leader" : `the leader is ${leader}`;
-  const toDo = troubles.length === 0 ? "no problems found" : "problems:";
-  if (unknownVoters > 0 && spare >= 0) {
+  const toDo = problems.length === 0 ? "no problems found" : "problems:";
+  if (unknownVoters > 0 && failureTolerance >= 0) {
     const known = leader === undefined ? "" : `; ${lead}`;
     return `${answer}, ${unknownVoters} could not be checked${known}; ${toDo}`;
   }
-  const tolerance = spare < 0 ? "no quorum" : `${spare === 0 ? "no" : spare} more may fail`;
+  const tolerance =
+    failureTolerance < 0
+      ? "no quorum"
+      : `${failureTolerance === 0 ? "no" : failureTolerance} more may fail`;
   return `${answer}, ${tolerance}; ${lead}; ${toDo}`;
 }
 
@@ -87,7 +97,9 @@ export function healthJson(found: Assessment): string {
   };
   const members = found.rows.map((row) => ({ ...row, fsyncSeconds: finite(row.fsyncSeconds) }));
   const { rows: _, ...rest } = found;
-  return `${JSON.stringify({ ...rest, members })}\n`;
+  // The names of these fields up to 0.2.0.
+  const aliases = { spare: found.failureTolerance, troubles: found.problems };
+  return `${JSON.stringify({ ...rest, members, ...aliases })}\n`;
 }
 
 /** One line for each change between two assessments, prefixed with the time `at`. */
@@ -105,7 +117,7 @@ export function changes(before: Assessment, now: Assessment, at: string): string
     roles.delete(row.id);
   }
   for (const gone of roles.values()) lines.push(`${gone.name} was removed`);
-  const known = new Set(before.troubles);
-  for (const trouble of now.troubles) if (!known.has(trouble)) lines.push(`${MARK}${trouble}`);
+  const known = new Set(before.problems);
+  for (const problem of now.problems) if (!known.has(problem)) lines.push(`${MARK}${problem}`);
   return lines.map((line) => `${at} ${line}\n`).join("");
 }

@@ -7,7 +7,7 @@ import type { Client, ClusterMember, MemberAlarm } from "#client";
 import { array } from "#schema";
 import { memberReplace } from "../commands/member-replace.ts";
 import { rollingRestart } from "../commands/rolling-restart.ts";
-import { type Asker, listByMajority } from "#health-report";
+import { type ClusterReader, listByMajority } from "#health-report";
 import type { CliIo } from "#cli";
 import { hostCommand, hostOf } from "./host-command.ts";
 import { Notes } from "./notes.ts";
@@ -44,7 +44,7 @@ class World {
   hasPages = true;
   /** Steps left before the command is killed. */
   steps = Number.POSITIVE_INFINITY;
-  caughtUpPerLook = 10;
+  caughtUpPerPoll = 10;
   /** What `--exec` does. */
   exec = (member: FakeMember): void => this.restart(member);
 
@@ -104,7 +104,7 @@ class World {
     } as Partial<CliIo> as CliIo;
   }
 
-  get asker(): Asker {
+  get reader(): ClusterReader {
     const find = (url: string): FakeMember => {
       const found = this.members.find(({ id }) => url.startsWith(`http://h${id}:`));
       if (found?.isUp !== true) throw new Error("refused");
@@ -122,7 +122,7 @@ class World {
       status: async (url) => {
         const found = find(url);
         // Each status call advances its catch-up.
-        found.applied = Math.min(this.committed, found.applied + this.caughtUpPerLook);
+        found.applied = Math.min(this.committed, found.applied + this.caughtUpPerPoll);
         const { id, applied, isLearner, version } = found;
         return {
           ...{ header: { ...header, memberId: id }, version, isLearner, raftTerm: 4 },
@@ -154,17 +154,17 @@ function memberOf({ id, name, isLearner }: FakeMember): ClusterMember {
 
 function rolling(world: World, path: string, more: { expectVersion?: string } = {}) {
   const notes = new Notes<RollingNotes>(path, ROLLING_NOTES);
-  const { io, asker, hands } = world;
+  const { io, reader, hands } = world;
   const exec = "restart %n on %h";
   return new RollingRestart({
-    ...{ io, asker, hands, exec, notes, timeoutMs: 1_000, expectVersion: "" },
+    ...{ io, reader, hands, exec, notes, timeoutMs: 1_000, expectVersion: "" },
     ...more,
   });
 }
 
 test("RollingRestart: restarts followers, then transfers leadership and restarts the leader", async () => {
   const world = new World(3);
-  world.caughtUpPerLook = 2;
+  world.caughtUpPerPoll = 2;
   await rolling(world, newPath()).run();
   assert.deepEqual(world.did, ["exec m2", "exec m3", "move to m2", "exec m1"]);
   assert.match(world.text, /-> m2 \(follower\): restart m2 on h2\n {3}m2 is back/);
@@ -312,9 +312,9 @@ test("RollingRestart: rejects a state file that is invalid or from another comma
 });
 
 function replacing(world: World, path: string, more: { exec?: string; oldId?: bigint } = {}) {
-  const { io, asker, hands } = world;
+  const { io, reader, hands } = world;
   return new Replacement({
-    ...{ io, asker, hands, timeoutMs: 1_000, oldId: 3n, peerUrls: [], name: "", isVoter: false },
+    ...{ io, reader, hands, timeoutMs: 1_000, oldId: 3n, peerUrls: [], name: "", isVoter: false },
     ...{ exec: "start %n of %c", notes: new Notes<ReplaceNotes>(path, REPLACE_NOTES) },
     changes: {
       remove: async (id) =>

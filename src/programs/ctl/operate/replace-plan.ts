@@ -50,7 +50,7 @@ export function nextStep(view: ClusterView, wish: ReplaceWish): ReplaceStep {
 }
 
 /** Explains why the other voters lack the quorum to remove `old`; undefined if they have it. */
-export function quorumTrouble(view: ClusterView, old: MemberView): string | undefined {
+export function quorumProblem(view: ClusterView, old: MemberView): string | undefined {
   const voters = votersOf(view);
   const others = voters.filter((one) => one !== old);
   const serving = others.filter((one) => isServing(view, one));

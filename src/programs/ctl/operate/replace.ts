@@ -9,7 +9,7 @@ import { hostCommand, hostOf, runOnHost } from "./host-command.ts";
 import type { Notes } from "./notes.ts";
 import {
   nextStep,
-  quorumTrouble,
+  quorumProblem,
   type ReplaceNotes,
   type ReplaceStep,
   startVariables,
@@ -73,7 +73,7 @@ export class Replacement {
 
   /** Describes the remaining steps, without changing anything. */
   async plan(): Promise<string> {
-    const view = await viewOf(this.#options.asker);
+    const view = await viewOf(this.#options.reader);
     const wanted = this.#resolveWanted(view);
     const step = this.#step(view, wanted);
     if (step.is === "remove") await this.#untilQuorum();
@@ -96,10 +96,10 @@ export class Replacement {
 
   /** Throws CliError at the first failure. Running it again resumes. */
   async run(): Promise<void> {
-    const { asker, io, notes } = this.#options;
-    const wanted = this.#resolveWanted(await viewOf(asker));
+    const { reader, io, notes } = this.#options;
+    const wanted = this.#resolveWanted(await viewOf(reader));
     for (;;) {
-      const view = await viewOf(asker);
+      const view = await viewOf(reader);
       const step = this.#step(view, wanted);
       if (step.is === "done") {
         notes.remove();
@@ -171,25 +171,25 @@ export class Replacement {
 
   /** Waits briefly for quorum: if the lost member was the leader, an election is under way. */
   async #untilQuorum(): Promise<void> {
-    const { io, asker, oldId, timeoutMs } = this.#options;
+    const { io, reader, oldId, timeoutMs } = this.#options;
     const hint = "restart them; if they are permanently lost, see `holdfast disaster --help`";
     const limits = { timeoutMs: Math.min(timeoutMs, ELECTION_MS), hint };
     await waitFor(io, { what: "waiting for a majority", ...limits }, async () => {
-      const view = await viewOf(asker);
+      const view = await viewOf(reader);
       const old = view.members.find(({ member }) => member.id === oldId);
-      const why = old === undefined ? undefined : quorumTrouble(view, old);
+      const why = old === undefined ? undefined : quorumProblem(view, old);
       return why === undefined ? { is: "done", value: undefined } : { is: "waiting", why };
     });
   }
 
   /** Retries a membership change. It is refused until members have been connected for 5 s. */
   async #change(is: "remove" | "add", change: () => Promise<void>): Promise<void> {
-    const { io, asker, oldId, timeoutMs } = this.#options;
+    const { io, reader, oldId, timeoutMs } = this.#options;
     const hint = "see `holdfast health`; run the same command to resume";
     const wanted = this.#wanted as ReplaceNotes;
     await waitFor(io, { what: `waiting to ${is}`, timeoutMs, hint }, async () => {
       // An earlier attempt may have been applied although it got no response.
-      const view = await viewOf(asker);
+      const view = await viewOf(reader);
       const now = nextStep(view, { oldId, ...wanted, isCaughtUp: false });
       if (now.is !== is) return { is: "done", value: undefined };
       try {
@@ -224,7 +224,7 @@ export class Replacement {
 
   async #catchUp(id: bigint, name: string): Promise<void> {
     const arrival = new Arrival();
-    await this.#wait(name, id, (view, now) => arrival.look(this.#options, view, now));
+    await this.#wait(name, id, (view, now) => arrival.check(this.#options, view, now));
   }
 
   async #promote({ member, name }: MemberView): Promise<void> {
@@ -243,16 +243,16 @@ export class Replacement {
   async #wait(
     name: string,
     id: bigint,
-    look: (view: ClusterView, now: MemberView) => Found<MemberView> | Promise<Found<MemberView>>,
+    check: (view: ClusterView, now: MemberView) => Found<MemberView> | Promise<Found<MemberView>>,
   ): Promise<void> {
-    const { io, asker, timeoutMs } = this.#options;
+    const { io, reader, timeoutMs } = this.#options;
     const hint = "check its log; run the same command to resume";
     await waitFor(io, { what: `waiting for ${name}`, timeoutMs, hint }, async () => {
-      const view = await viewOf(asker);
+      const view = await viewOf(reader);
       const now = view.members.find(({ member }) => member.id === id);
       if (now === undefined)
         throw new CliError(`${name} is no longer a member; start the replacement again`);
-      return await look(view, now);
+      return await check(view, now);
     });
   }
 }

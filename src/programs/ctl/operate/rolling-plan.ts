@@ -54,22 +54,22 @@ export function inOrder({ leader }: ClusterView, members: readonly MemberView[])
 
 /** Throws CliError with advice if a member other than `turn` is unhealthy. */
 export function checkOthers(view: ClusterView, turn: MemberView | undefined): void {
-  const trouble = troubleOfOthers(view, turn);
-  if (trouble === undefined) return;
+  const problem = problemOfOthers(view, turn);
+  if (problem === undefined) return;
   throw new CliError(
-    `nothing is restarted while the cluster is not healthy: ${trouble}. ` +
+    `nothing is restarted while the cluster is not healthy: ${problem}. ` +
       "Fix that first (see `holdfast health`), then run the same command to resume",
   );
 }
 
-export function troubleOfOthers(
+export function problemOfOthers(
   view: ClusterView,
   turn: MemberView | undefined,
 ): string | undefined {
   const others = view.members.filter((one) => one !== turn);
-  const troubles = others.flatMap((one) => problemsOf(view, one));
-  if (view.leader === undefined && troubles.length === 0) troubles.push("there is no leader");
-  return troubles.length === 0 ? undefined : troubles.join("; ");
+  const problems = others.flatMap((one) => problemsOf(view, one));
+  if (view.leader === undefined && problems.length === 0) problems.push("there is no leader");
+  return problems.length === 0 ? undefined : problems.join("; ");
 }
 
 /** Throws CliError if the voters other than `turn` are not a quorum. */

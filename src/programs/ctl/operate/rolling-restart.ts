@@ -10,7 +10,7 @@ import {
   NOTES_MS_MAX,
   notesOfTurn,
   type RollingNotes,
-  troubleOfOthers,
+  problemOfOthers,
 } from "./rolling-plan.ts";
 import { Arrival, moveLeadership, type Operation, tell } from "./steps.ts";
 import { type ClusterView, type MemberView, viewOf } from "./view.ts";
@@ -35,7 +35,7 @@ export class RollingRestart {
 
   /** The plan as it would be carried out now; nothing is changed. */
   async plan(): Promise<string> {
-    const view = await viewOf(this.#options.asker);
+    const view = await viewOf(this.#options.reader);
     const notes = this.#notes(view);
     const { turns, done } = await this.#turns(view, notes);
     checkOthers(view, unfinished(view, notes));
@@ -51,8 +51,8 @@ export class RollingRestart {
 
   /** Throws CliError at the first failure. Running it again resumes. */
   async run(): Promise<void> {
-    const { asker, io } = this.#options;
-    let notes = this.#notes(await viewOf(asker));
+    const { reader, io } = this.#options;
+    let notes = this.#notes(await viewOf(reader));
     const restarted: string[] = [];
     for (;;) {
       const { view, done, turn } = await this.#next(notes);
@@ -82,14 +82,14 @@ export class RollingRestart {
 
   /** Picks the next member once the others are healthy. Throws CliError on timeout. */
   async #next(notes: RollingNotes) {
-    const { io, asker, timeoutMs } = this.#options;
+    const { io, reader, timeoutMs } = this.#options;
     const hint = "run the same command to resume";
     const limits = { timeoutMs: Math.min(timeoutMs, SETTLE_MS), hint };
     return await waitFor(io, { what: "waiting for the others", ...limits }, async () => {
-      const view = await viewOf(asker);
+      const view = await viewOf(reader);
       const { turns, done } = await this.#turns(view, notes);
       const turn = unfinished(view, notes) ?? turns[0];
-      const why = troubleOfOthers(view, turn?.id === notes.current ? turn : undefined);
+      const why = problemOfOthers(view, turn?.id === notes.current ? turn : undefined);
       if (turn !== undefined && why !== undefined) return { is: "waiting", why };
       return { is: "done", value: { view, done, turn } };
     });
@@ -184,7 +184,7 @@ export class RollingRestart {
     notes: RollingNotes,
     arrival: Arrival,
   ): Promise<Found<MemberView>> {
-    const view = await viewOf(this.#options.asker);
+    const view = await viewOf(this.#options.reader);
     const now = view.members.find(({ id }) => id === turn.id);
     if (now === undefined) throw new CliError(`${turn.name} is no longer a member`);
     const isDone = await this.#isDone(notes, now);
@@ -192,7 +192,7 @@ export class RollingRestart {
       const began = new Date((notes.startSeconds[turn.id] ?? 0) * 1000).toISOString();
       return { is: "waiting", why: `${turn.name} is still the process that started at ${began}` };
     }
-    const found = await arrival.look(this.#options, view, now);
+    const found = await arrival.check(this.#options, view, now);
     if (found.is === "waiting" || isDone) return found;
     throw new CliError(
       `${turn.name} came back with version ${now.status?.version}, ` +

@@ -2,15 +2,15 @@
 import { type Client, isRefusal } from "#client";
 import type { Context } from "../context.ts";
 import { CliError, type CliIo } from "#cli";
-import { askerOf } from "../health/asker.ts";
-import { type Asker, listByMajority } from "#health-report";
+import { clusterReaderOf } from "../health/cluster-reader.ts";
+import { type ClusterReader, listByMajority } from "#health-report";
 import { type ClusterView, isServing, lagOf, type MemberView, viewOf, votersOf } from "./view.ts";
 import { type Found, waitFor } from "./wait.ts";
 
 /** The dependencies of a command that replaces or restarts members. */
 export interface Operation {
   readonly io: CliIo;
-  readonly asker: Asker;
+  readonly reader: ClusterReader;
   readonly hands: Hands;
   /** The timeout of each wait and of each `--exec` command. */
   readonly timeoutMs: number;
@@ -32,12 +32,12 @@ export interface Hands {
 /** A short timeout, so that a dead member does not delay polling the others. */
 const POLL_TIMEOUT_MS = 2_000;
 
-export function operatorOf(context: Context, client: Client): Asker {
+export function operatorOf(context: Context, client: Client): ClusterReader {
   const list = () => listByMajority(client, POLL_TIMEOUT_MS);
-  return { ...askerOf(context, client, POLL_TIMEOUT_MS), list };
+  return { ...clusterReaderOf(context, client, POLL_TIMEOUT_MS), list };
 }
 
-export function handsOf(client: Client, asker: Asker, timeoutMs: number): Hands {
+export function handsOf(client: Client, reader: ClusterReader, timeoutMs: number): Hands {
   return {
     moveLeader: async (endpoint, target) => {
       await client.at(endpoint).moveLeader(target, { timeoutMs });
@@ -50,7 +50,7 @@ export function handsOf(client: Client, asker: Asker, timeoutMs: number): Hands 
         if (!isRefusal(error, "PermissionDenied")) throw error;
       }
     },
-    releaseAt: async (endpoint) => releaseOf(await asker.get(`${endpoint}/version`)),
+    releaseAt: async (endpoint) => releaseOf(await reader.get(`${endpoint}/version`)),
   };
 }
 
@@ -97,12 +97,12 @@ export async function moveLeadership(
   if (leader === undefined || target === undefined) {
     throw new CliError("cannot transfer leadership: no other voting member responds");
   }
-  const { io, asker, hands, timeoutMs } = operation;
+  const { io, reader, hands, timeoutMs } = operation;
   let tries = 0;
   const hint = "an election may be in progress; run the same command to resume";
   const what = `waiting for ${target.name} to lead`;
   await waitFor(io, { what, timeoutMs, hint }, async () => {
-    const now = await viewOf(asker);
+    const now = await viewOf(reader);
     const voters = votersOf(now).filter(({ status }) => status !== undefined);
     const isDone =
       now.leader !== undefined &&
@@ -124,14 +124,14 @@ export async function moveLeadership(
 
 /**
  * Tracks a member's catch-up to the commit index at the time it first followed the leader. Create
- * one each time a member starts, and poll `look`.
+ * one each time a member starts, and poll `check`.
  */
 export class Arrival {
   #target: number | undefined;
   #from = 0;
 
   /** A voter must also serve a linearizable read. A learner cannot, so it is exempt. */
-  async look(
+  async check(
     { hands }: Operation,
     view: ClusterView,
     member: MemberView,

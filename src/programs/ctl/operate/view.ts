@@ -3,7 +3,7 @@
  * MemberList, Status, Alarm, and `process_start_time_seconds` from /metrics.
  */
 import type { ClusterMember, MemberAlarm, StatusResponse } from "#client";
-import { type Asker, lookAt, type MemberLook } from "#health-report";
+import { type ClusterReader, pollCluster, type MemberPoll } from "#health-report";
 
 export interface MemberView {
   readonly member: ClusterMember;
@@ -27,16 +27,16 @@ export interface ClusterView {
 }
 
 /** Rejects when no endpoint can list the members. */
-export async function viewOf(asker: Asker): Promise<ClusterView> {
-  const { members: looks, alarms } = await lookAt(asker);
-  const members = looks.map((look) => memberView(look, alarms));
+export async function viewOf(reader: ClusterReader): Promise<ClusterView> {
+  const { members: polls, alarms } = await pollCluster(reader);
+  const members = polls.map((poll) => memberView(poll, alarms));
   const leaders = members.filter(({ status, member }) => status?.leader === member.id);
   const leader = leaders.sort((a, b) => termOf(b) - termOf(a))[0];
   return { members, leader, committed: leader?.status?.raftIndex ?? 0 };
 }
 
 function memberView(
-  { member, status, metrics }: MemberLook,
+  { member, status, metrics }: MemberPoll,
   alarms: readonly MemberAlarm[],
 ): MemberView {
   const id = member.id.toString(16);

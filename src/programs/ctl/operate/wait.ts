@@ -27,20 +27,20 @@ export interface WaitOptions {
 }
 
 /**
- * Polls `look` until it is done. A CliError from `look` is rethrown; any other error counts as
+ * Polls `check` until it is done. A CliError from `check` is rethrown; any other error counts as
  * still waiting. Throws CliError on timeout.
  */
 export async function waitFor<T>(
   io: CliIo,
   options: WaitOptions,
-  look: () => Promise<Found<T>>,
+  check: () => Promise<Found<T>>,
 ): Promise<T> {
   const now = (): number => performance.now();
   const endMs = now() + options.timeoutMs;
   const progress = new Progress(io, { what: options.what, total: 0, unit: "things", now });
   try {
     for (;;) {
-      const found: Found<T> = await look().catch(asWaiting);
+      const found: Found<T> = await check().catch(asWaiting);
       if (found.is === "done") return found.value;
       progress.show(found.done ?? 0, found.total ?? 0);
       if (now() >= endMs) {

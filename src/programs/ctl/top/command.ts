@@ -2,8 +2,8 @@
 import { CliError, Exit, type Flags, switchFlag } from "#cli";
 import type { Command } from "../command.ts";
 import type { Context } from "../context.ts";
-import { askerOf } from "../health/asker.ts";
-import { type Asker, type Look, lookAt } from "#health-report";
+import { clusterReaderOf } from "../health/cluster-reader.ts";
+import { type ClusterReader, type ClusterPoll, pollCluster } from "#health-report";
 import { isPausedFor } from "../pause.ts";
 import { topPage } from "./page.ts";
 
@@ -32,29 +32,29 @@ export const top: Command = {
     if (context.format !== "simple") {
       throw new CliError(`${context.format} not supported as output format`, Exit.BAD_FEATURE);
     }
-    const asker = askerOf(context, await context.client(), POLL_TIMEOUT_MS);
-    await show(context, flags, asker);
+    const reader = clusterReaderOf(context, await context.client(), POLL_TIMEOUT_MS);
+    await show(context, flags, reader);
   },
 };
 
-async function show(context: Context, flags: Flags, asker: Asker): Promise<void> {
+async function show(context: Context, flags: Flags, reader: ClusterReader): Promise<void> {
   const { io, minor } = context;
   const isLive = io.isTerminal && !flags.on("once");
   const stop = new AbortController();
   const unhook = io.onInterrupt(() => stop.abort());
   const stopReading = isLive ? io.onTyped((text) => isQuitKey(text) && stop.abort()) : undefined;
   try {
-    let before = await takeSample(asker);
+    let before = await takeSample(reader);
     do {
       if (!(await isPausedFor(flags.durationMs("interval"), stop.signal))) return;
-      const now = await takeSample(asker).catch((error: unknown) => {
+      const now = await takeSample(reader).catch((error: unknown) => {
         if (!isLive) throw error;
         context.out("\x1b[H\x1b[Jno endpoint responds\n");
       });
       if (now === undefined) continue;
       const page = topPage({
-        now: now.look,
-        before: before.look,
+        now: now.poll,
+        before: before.poll,
         seconds: (now.atMs - before.atMs) / 1000,
         minor,
         title: new Date().toISOString(),
@@ -69,9 +69,11 @@ async function show(context: Context, flags: Flags, asker: Asker): Promise<void>
   }
 }
 
-async function takeSample(asker: Asker): Promise<{ readonly look: Look; readonly atMs: number }> {
-  const look = await lookAt(asker);
-  return { look, atMs: performance.now() };
+async function takeSample(
+  reader: ClusterReader,
+): Promise<{ readonly poll: ClusterPoll; readonly atMs: number }> {
+  const poll = await pollCluster(reader);
+  return { poll, atMs: performance.now() };
 }
 
 /** q or Ctrl-C, which arrives as a character in raw mode. */

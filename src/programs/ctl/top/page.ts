@@ -3,15 +3,15 @@ import { columns } from "#cli";
 import {
   assess,
   bytesText,
-  type Look,
+  type ClusterPoll,
   type MemberRow,
   type MetricsPage,
   secondsText,
 } from "#health-report";
 
 export interface TopPage {
-  readonly now: Look;
-  readonly before: Look;
+  readonly now: ClusterPoll;
+  readonly before: ClusterPoll;
   /** The time between the two samples. */
   readonly seconds: number;
   readonly minor: number;
@@ -55,7 +55,7 @@ export function topPage({ now, before, seconds, minor, title, columns }: TopPage
   const head = `${title}  cluster is ${found.verdict}; ${lead}; term ${term}, revision ${revision}`;
   const sums = `all: ${total(0)} puts/s, ${total(1)} ranges/s, ${total(2)} txns/s`;
   const lines = [head, sums, "", ...aligned([HEAD, ...rows]), ""];
-  const told = found.troubles.map((trouble) => `! ${trouble}`);
+  const told = found.problems.map((problem) => `! ${problem}`);
   return [...lines, ...told].map((line) => `${line.slice(0, columns)}\n`).join("");
 }
 

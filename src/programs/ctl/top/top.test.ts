@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterMember, StatusResponse } from "#client";
-import { type Look, lookAt } from "#health-report";
+import { type ClusterPoll, pollCluster } from "#health-report";
 import { top } from "./command.ts";
 import { topPage } from "./page.ts";
 
-function look(puts: readonly (number | undefined)[]): Promise<Look> {
+function poll(puts: readonly (number | undefined)[]): Promise<ClusterPoll> {
   const header = { clusterId: 9n, memberId: 1n, revision: 70, raftTerm: 4 };
   const members: ClusterMember[] = puts.map((_, at) => ({
     ...{ id: BigInt(at + 1), name: `m${at + 1}`, isLearner: false },
     ...{ peerUrls: [], clientUrls: [`http://${at}`] },
   }));
   const at = (url: string): number => Number(url.split("/")[2]);
-  return lookAt({
+  return pollCluster({
     minor: 7,
     list: async () => ({ header, members }),
     alarms: async () => [{ memberId: 2n, alarm: "nospace" }],
@@ -36,7 +36,7 @@ function look(puts: readonly (number | undefined)[]): Promise<Look> {
 }
 
 test("topPage: shows rates, lag and sizes, and handles a counter reset", async () => {
-  const [before, now] = [await look([100, 500, undefined]), await look([300, 30, 7])];
+  const [before, now] = [await poll([100, 500, undefined]), await poll([300, 30, 7])];
   const page = (columns: number): string[] =>
     topPage({ now, before, seconds: 2, minor: 7, title: "12:00", columns }).split("\n");
   const lines = page(500);

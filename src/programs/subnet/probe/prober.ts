@@ -66,11 +66,11 @@ export class Prober {
     const peers = new Map(leases.map((lease) => [lease.v4.text, lease]));
     for (const peer of this.#failing) if (!peers.has(peer)) this.#failing.delete(peer);
     const self = local?.subnets.v4.text ?? "";
-    const askers = [...this.#board.read()]
+    const requesters = [...this.#board.read()]
       .filter(([peer, { asks }]) => peers.has(peer) && asks.includes(self))
       .map(([peer]) => peer)
       .slice(0, ASKERS_MAX);
-    const probes = this.#sample([...peers.keys()], askers).flatMap((peer) => {
+    const probes = this.#sample([...peers.keys()], requesters).flatMap((peer) => {
       const lease = peers.get(peer);
       return lease && local ? [this.#probe(local, lease).then((one) => [peer, one] as const)] : [];
     });
@@ -81,7 +81,7 @@ export class Prober {
       return lease && local && this.#senders.hears(local.config, lease);
     });
     const verdict = judge(self, outcomes, heard, this.#board.read());
-    this.#record(self, outcomes, { askers, heard }, verdict);
+    this.#record(self, outcomes, { requesters, heard }, verdict);
     this.#raise(local, peers, outcomes, verdict);
     return local === undefined ? STARTING_MS : ROUND_MS;
   }
@@ -137,13 +137,13 @@ export class Prober {
    * Hosts that responded last time stay in, so that a run of dead hosts does not look like
    * isolation.
    */
-  #sample(peers: readonly string[], askers: readonly string[]): string[] {
+  #sample(peers: readonly string[], requesters: readonly string[]): string[] {
     const start = (this.#cursor ??= this.#ports.entropy.bytes(2).readUInt16BE());
     this.#cursor += SAMPLE_SIZE;
     const inTurn = peers.slice(0, SAMPLE_SIZE).map((_, at) => peers[(start + at) % peers.length]);
     const [retried] = this.#failing;
     const asked = this.#report?.report.asks ?? [];
-    const all = [...this.#reached, ...this.#witnesses, ...asked, ...askers, ...inTurn, retried];
+    const all = [...this.#reached, ...this.#witnesses, ...asked, ...requesters, ...inTurn, retried];
     return [...new Set(all)].filter((peer) => peer !== undefined);
   }
 
@@ -167,7 +167,7 @@ export class Prober {
   #record(
     self: string,
     outcomes: ReadonlyMap<string, Outcome>,
-    { askers, heard }: Record<"askers" | "heard", readonly string[]>,
+    { requesters, heard }: Record<"requesters" | "heard", readonly string[]>,
     { witnesses, isAtFault }: Verdict,
   ): void {
     for (const [peer, outcome] of outcomes) {
@@ -189,9 +189,9 @@ export class Prober {
     const asks = isIsolated && this.#wasIsolated ? wanted.slice(0, SAMPLE_SIZE).sort() : [];
     this.#wasIsolated = isIsolated;
     if (asks.join() !== before.join()) this.#askedMs = this.#now;
-    const failed = askers.filter((peer) => this.#failing.has(peer));
+    const failed = requesters.filter((peer) => this.#failing.has(peer));
     const hears = failed.filter((peer) => heard.includes(peer));
-    const isNeeded = asks.length + askers.length > 0;
+    const isNeeded = asks.length + requesters.length > 0;
     this.#report = isNeeded ? { self, report: { asks, failed, hears, reaches } } : undefined;
   }
 

@@ -14,25 +14,25 @@ import { findingText } from "#runbook";
 import { checkMember, healthByStatus, type MemberHealth } from "./member-check.ts";
 import { MetricsPage } from "./metrics-page.ts";
 import { parseSelfReport, type SelfReport } from "./self-report.ts";
-import { tlsTroubleOf } from "./tls-trouble.ts";
+import { tlsProblemOf } from "./tls-problem.ts";
 
-export interface MemberLook {
+export interface MemberPoll {
   readonly member: ClusterMember;
   readonly health: MemberHealth;
   /** Undefined if the member did not respond. */
   readonly status: StatusResponse | undefined;
   /** The remedy if the member runs but the TLS handshake fails. Undefined if Status responded. */
-  readonly tlsTrouble: string | undefined;
+  readonly tlsProblem: string | undefined;
   /** Describes the member of another cluster that responds at this member's address, if any. */
-  readonly stranger?: string;
+  readonly foreignMember?: string;
   readonly metrics: MetricsPage | undefined;
   readonly report?: SelfReport | undefined;
   /** Its failing /readyz checks, each with the reason: `time_travel: it acknowledged ...`. */
   readonly notReady: readonly string[];
 }
 
-export interface Look {
-  readonly members: readonly MemberLook[];
+export interface ClusterPoll {
+  readonly members: readonly MemberPoll[];
   /** The alarms of all members, from the first member that responded. */
   readonly alarms: readonly MemberAlarm[];
 }
@@ -47,8 +47,8 @@ class CredentialsNeeded extends Error {
   }
 }
 
-/** The requests that `lookAt` makes. Tests supply their own implementation. */
-export interface Asker {
+/** The requests that `pollCluster` makes. Tests supply their own implementation. */
+export interface ClusterReader {
   readonly minor: number;
   /** The member list from the first endpoint that responds. Rejects if none does. */
   list(): Promise<MemberListResponse>;
@@ -62,38 +62,41 @@ export interface Asker {
  * Rejects only if the members cannot be listed. A member that has had no leader since it started
  * serves no gRPC; in that case the list comes from the status pages of `endpoints`.
  */
-export async function lookAt(asker: Asker, endpoints: readonly string[] = []): Promise<Look> {
-  const { clusterId, members } = await listMembers(asker, endpoints);
+export async function pollCluster(
+  reader: ClusterReader,
+  endpoints: readonly string[] = [],
+): Promise<ClusterPoll> {
+  const { clusterId, members } = await listMembers(reader, endpoints);
   const urls = members.flatMap(({ clientUrls }) => clientUrls);
-  const alarms = Promise.any(urls.map((url) => asker.alarms(url))).catch(() => []);
-  const first = await Promise.all(members.map((member) => lookAtMember(asker, member, clusterId)));
+  const alarms = Promise.any(urls.map((url) => reader.alarms(url))).catch(() => []);
+  const first = await Promise.all(members.map((member) => pollMember(reader, member, clusterId)));
   // A member that is listed as unstarted may be running, with another incarnation.
   const foreign = first.flatMap(({ report }) => report?.foreign ?? []);
-  const looks = first.map(async (look) => {
-    const { member } = look;
+  const polls = first.map(async (poll) => {
+    const { member } = poll;
     const known = foreign.find(({ peerUrls }) =>
       peerUrls.some((url) => member.peerUrls.includes(url)),
     );
-    if (member.clientUrls.length > 0 || known === undefined) return look;
-    return await lookAtMember(asker, { ...member, ...known }, clusterId);
+    if (member.clientUrls.length > 0 || known === undefined) return poll;
+    return await pollMember(reader, { ...member, ...known }, clusterId);
   });
-  return { members: await Promise.all(looks), alarms: await alarms };
+  return { members: await Promise.all(polls), alarms: await alarms };
 }
 
 async function listMembers(
-  asker: Asker,
+  reader: ClusterReader,
   endpoints: readonly string[],
 ): Promise<Pick<SelfReport, "clusterId" | "members">> {
   try {
-    const { header, members } = await asker.list();
+    const { header, members } = await reader.list();
     return { clusterId: header.clusterId, members };
   } catch (error) {
     const failures: unknown[] = error instanceof AggregateError ? error.errors : [error];
     if (failures.some((failure) => isRefusal(failure, "UserEmpty"))) throw new CredentialsNeeded();
-    // Every other call would be refused too, and the members would look as if they had no leader.
+    // Every other call would be refused too, and the members would appear as if they had no leader.
     if (failures.some(isOfWrongCredentials)) throw error;
     const pages = endpoints.map((url) =>
-      asker.get(`${url}/care`).then(parseSelfReport, () => undefined),
+      reader.get(`${url}/care`).then(parseSelfReport, () => undefined),
     );
     const reports = (await Promise.all(pages)).flatMap((report) => report ?? []);
     const [newest] = reports
@@ -108,22 +111,22 @@ function isOfWrongCredentials(error: unknown): boolean {
   return isRefusal(error, "AuthFailed") || isRefusal(error, "InvalidAuthToken");
 }
 
-async function lookAtMember(
-  asker: Asker,
+async function pollMember(
+  reader: ClusterReader,
   member: ClusterMember,
   clusterId: bigint,
-): Promise<MemberLook> {
-  let tlsTrouble: string | undefined;
+): Promise<MemberPoll> {
+  let tlsProblem: string | undefined;
   const get = (url: string): Promise<string> =>
-    asker.get(url).catch((error: Error) => {
-      tlsTrouble ??= tlsTroubleOf(error);
+    reader.get(url).catch((error: Error) => {
+      tlsProblem ??= tlsProblemOf(error);
       throw error;
     });
   const page = (path: string): Promise<string> =>
     Promise.any(member.clientUrls.map((url) => get(`${url}${path}`)));
   const [checked, status, metrics, notReady, report] = await Promise.all([
-    checkMember(member, { minor: asker.minor, get }),
-    Promise.any(member.clientUrls.map((url) => asker.status(url))).catch(() => undefined),
+    checkMember(member, { minor: reader.minor, get }),
+    Promise.any(member.clientUrls.map((url) => reader.status(url))).catch(() => undefined),
     page("/metrics")
       .then((text) => new MetricsPage(text))
       .catch(() => undefined),
@@ -133,37 +136,37 @@ async function lookAtMember(
   if (status === undefined) {
     // A member that has never had a leader serves no gRPC. Its own findings, if any, say more.
     if (report !== undefined && report.clusterId !== clusterId && report.findings.length === 0) {
-      return lookAtForeignMember(member, `a member of cluster ${report.clusterId.toString(16)}`);
+      return foreignMemberPoll(member, `a member of cluster ${report.clusterId.toString(16)}`);
     }
-    return { member, health: checked, status, tlsTrouble, metrics, notReady, report };
+    return { member, health: checked, status, tlsProblem, metrics, notReady, report };
   }
   const { header } = status;
   if (header.clusterId !== clusterId) {
-    const stranger = `member ${header.memberId.toString(16)} of cluster ${header.clusterId.toString(16)}`;
-    return lookAtForeignMember(member, stranger);
+    const foreignMember = `member ${header.memberId.toString(16)} of cluster ${header.clusterId.toString(16)}`;
+    return foreignMemberPoll(member, foreignMember);
   }
-  const look = { member, status, tlsTrouble: undefined, metrics, notReady, report };
-  if (checked.verdict !== "unreachable") return { ...look, health: checked };
-  if (metrics === undefined) return { ...look, health: healthByStatus(member, status) };
+  const poll = { member, status, tlsProblem: undefined, metrics, notReady, report };
+  if (checked.verdict !== "unreachable") return { ...poll, health: checked };
+  if (metrics === undefined) return { ...poll, health: healthByStatus(member, status) };
   // It serves HTTP, so its /health must be blocked on a read, which Status does not reveal.
   const why = "no response from /health";
   const line = `member ${member.id.toString(16)} is unhealthy: ${why}\n`;
   return {
-    ...look,
+    ...poll,
     health: { member, verdict: "unhealthy", lines: [...checked.lines.slice(0, -1), line] },
     notReady: [...notReady, `linearizable_read: ${why}`],
   };
 }
 
 /** The responder belongs to another cluster, so its status is discarded. */
-function lookAtForeignMember(member: ClusterMember, stranger: string): MemberLook {
-  const line = `member ${member.id.toString(16)} is unreachable: ${stranger} answers in its place\n`;
+function foreignMemberPoll(member: ClusterMember, foreignMember: string): MemberPoll {
+  const line = `member ${member.id.toString(16)} is unreachable: ${foreignMember} answers in its place\n`;
   return {
     member,
     health: { member, verdict: "unreachable", lines: [line] },
     status: undefined,
-    tlsTrouble: undefined,
-    stranger,
+    tlsProblem: undefined,
+    foreignMember,
     metrics: undefined,
     notReady: [],
   };
@@ -207,18 +210,18 @@ export async function listByMajority(
 
 /** Describes members that are running but cannot list the cluster because they lack a quorum. */
 export async function waitingMembers(
-  asker: Asker,
+  reader: ClusterReader,
   endpoints: readonly string[],
 ): Promise<string[]> {
   const messages = endpoints.map(async (url) => {
-    const page = await asker.get(`${url}/health`).catch(() => "");
+    const page = await reader.get(`${url}/health`).catch(() => "");
     const reason = /"reason":"([^"]+)"/.exec(page)?.[1];
     if (reason === undefined) return [];
     if (reason.startsWith("this host is a standby")) {
       const next = "add the voters to --endpoints (`holdfast ctl fleet status` lists them)";
       return [`${url} is a standby and serves no clients; ${next}`];
     }
-    const report = await asker.get(`${url}/care`).then(parseSelfReport, () => undefined);
+    const report = await reader.get(`${url}/care`).then(parseSelfReport, () => undefined);
     const findings = report?.findings.map(findingText) ?? [];
     if (findings.length > 0) return findings;
     // The others may all be running, with too many of them rolled back.

@@ -1,16 +1,16 @@
 /** Recognizes TLS failures, which often mean wrong client flags rather than an unhealthy server. */
 
 /** OpenSSL's codes for a server certificate that does not chain to a trusted CA. */
-const UNKNOWN_AUTHORITY = /SELF_SIGNED_CERT|UNABLE_TO_GET_ISSUER|UNABLE_TO_VERIFY_LEAF|UNTRUSTED/;
+const UNKNOWN_CA = /SELF_SIGNED_CERT|UNABLE_TO_GET_ISSUER|UNABLE_TO_VERIFY_LEAF|UNTRUSTED/;
 /** Alerts that a server sends when the client's certificate is missing or untrusted. */
 const REFUSED_BY_SERVER = /_ALERT_(.*CERTIFICATE|UNKNOWN_CA|HANDSHAKE_FAILURE|ACCESS_DENIED)/;
 /** The server's certificate is invalid, for example expired or issued for another name. */
 const NOT_VALID = /^CERT_|ALTNAME_INVALID/;
 
 /** The flag to pass or the certificate's problem. Undefined if the error is not about TLS. */
-export function tlsTroubleOf(error: Error & { code?: string }): string | undefined {
+export function tlsProblemOf(error: Error & { code?: string }): string | undefined {
   const code = error.code ?? "";
-  if (UNKNOWN_AUTHORITY.test(code)) {
+  if (UNKNOWN_CA.test(code)) {
     return "its certificate is not trusted; pass its CA with --cacert";
   }
   if (REFUSED_BY_SERVER.test(code)) {
@@ -26,6 +26,6 @@ export function tlsHintOf(message: string): string {
     return "; if it uses TLS, use an https:// endpoint with --cacert, --cert and --key";
   }
   const code = /(\w+)"$/.exec(message)?.[1] ?? "";
-  const trouble = tlsTroubleOf(Object.assign(new Error(), { code }));
-  return trouble ? `; ${trouble}` : "";
+  const problem = tlsProblemOf(Object.assign(new Error(), { code }));
+  return problem ? `; ${problem}` : "";
 }

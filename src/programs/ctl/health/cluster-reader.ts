@@ -3,10 +3,14 @@ import type { Client } from "#client";
 import type { Context } from "../context.ts";
 import { httpGet } from "#cli/http-get";
 import { tlsOf } from "#cli/open-client";
-import { type Asker, listByFirst } from "#health-report";
+import { type ClusterReader, listByFirst } from "#health-report";
 
 /** `timeoutMs` is for each member. */
-export function askerOf(context: Context, client: Client, timeoutMs: number): Asker {
+export function clusterReaderOf(
+  context: Context,
+  client: Client,
+  timeoutMs: number,
+): ClusterReader {
   const tls = tlsOf(context.flags, client.endpoints);
   const options = { timeoutMs, failFast: true };
   return {
