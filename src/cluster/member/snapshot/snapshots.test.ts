@@ -185,9 +185,9 @@ async function healing() {
   const paths = await openDataDirectory(disk, "/data");
   const sender = new MemoryBackend();
   sender.setApplied(APPLIED);
-  const { snapshot } = await openBboltSnapshot({ backend: sender, timers });
+  const { snapshot: source } = await openBboltSnapshot({ backend: sender, timers });
   const chunks: Buffer[] = [];
-  for await (const chunk of snapshot.read(0)) chunks.push(Buffer.from(chunk));
+  for await (const chunk of source.read(0)) chunks.push(Buffer.from(chunk));
   disk.place("/data/snapshot", Buffer.concat(chunks));
   const steps: string[] = [];
   const reached = Promise.withResolvers<void>();
