@@ -25,11 +25,11 @@ const profile = {
   timeDeltas: [500, 100, 200, 50, 150],
 };
 
-test("profile summary: samples of two profiles → self time by room, file and function", () => {
+test("profile summary: samples of two profiles → self time by module, file and function", () => {
   const summary = summarize([profile, profile]);
   assert.equal(summary.busyMicros, 1_000);
   assert.equal(summary.idleMicros, 1_000);
-  assert.deepEqual(summary.rooms, [
+  assert.deepEqual(summary.modules, [
     ["wal", 700],
     ["writeBuffer", 300],
   ]);
@@ -50,10 +50,10 @@ test("profile summary: samples of two profiles → self time by room, file and f
 test("profile summary: the beginning skipped → only what comes after it", () => {
   const summary = summarize([profile], 0.0008);
   assert.equal(summary.busyMicros, 200);
-  assert.deepEqual(summary.rooms[0], ["writeBuffer", 150]);
+  assert.deepEqual(summary.modules[0], ["writeBuffer", 150]);
 });
 
-test("profile summary: URLs of a checkout, a package and Node → file and room", () => {
+test("profile summary: URLs of a checkout, a package and Node → file and module", () => {
   assert.equal(fileOf("file:///srv/holdfast/src/state/mvcc/index.ts"), "src/state/mvcc/index.ts");
   assert.equal(fileOf("node:internal/timers"), "node:internal/timers");
   assert.equal(moduleOf("src/state/mvcc/index.ts"), "mvcc");

@@ -2,7 +2,7 @@
  * Where a program spent its time: `node bench/profile-summary.ts FILE.cpuprofile ... [--top N]
  * [--skip S]`.
  *
- * Reads what `node --cpu-prof` writes and prints self time per room (folder), per file and per
+ * Reads what `node --cpu-prof` writes and prints self time per module, per file and per
  * function, as shares of the time that the thread was not idle. `--skip` leaves out the first S
  * seconds of each profile, in which a server mostly loads its modules.
  */
@@ -37,13 +37,13 @@ export interface ProfileSummary {
   readonly busyMicros: number;
   readonly idleMicros: number;
   /** Self time in us by name, largest first. */
-  readonly rooms: readonly (readonly [string, number])[];
+  readonly modules: readonly (readonly [string, number])[];
   readonly files: readonly (readonly [string, number])[];
   readonly functions: readonly (readonly [string, number])[];
 }
 
 export function summarize(profiles: readonly CpuProfile[], skipSeconds = 0): ProfileSummary {
-  const rooms = new Map<string, number>();
+  const modules = new Map<string, number>();
   const files = new Map<string, number>();
   const functions = new Map<string, number>();
   let busyMicros = 0;
@@ -67,13 +67,13 @@ export function summarize(profiles: readonly CpuProfile[], skipSeconds = 0): Pro
       const place = frame.url === "" ? name : `${name} ${file}:${frame.lineNumber + 1}`;
       add(functions, place, micros);
       add(files, frame.url === "" ? name : file, micros);
-      add(rooms, frame.url === "" ? name : moduleOf(file), micros);
+      add(modules, frame.url === "" ? name : moduleOf(file), micros);
     }
   }
   return {
     busyMicros,
     idleMicros,
-    rooms: sorted(rooms),
+    modules: sorted(modules),
     files: sorted(files),
     functions: sorted(functions),
   };
@@ -137,7 +137,7 @@ export function showSummary(summary: ProfileSummary, top: number): string {
   const busy = total === 0 ? 0 : (summary.busyMicros / total) * 100;
   return [
     `busy ${(summary.busyMicros / 1e6).toFixed(2)} s, ${busy.toFixed(0)} % of the time profiled`,
-    table(["room", "self", "ms"], rows(summary.rooms)),
+    table(["module", "self", "ms"], rows(summary.modules)),
     table(["file", "self", "ms"], rows(summary.files)),
     table(["function", "self", "ms"], rows(summary.functions)),
   ].join("\n\n");

@@ -128,7 +128,7 @@ export class Http2Channel implements Channel, Http2Events<Call> {
     return stream.context;
   }
 
-  /** Whether a call may be made: the connection is there and has room for a stream. */
+  /** Whether a call may be made: the connection is there and has capacity for a stream. */
   get isOpen(): boolean {
     return this.#http2.canOpenStream;
   }

@@ -24,7 +24,7 @@ class CountingSink implements WatchSink {
   events_ = 0;
   bytes = 0;
 
-  hasRoom(): boolean {
+  hasCapacity(): boolean {
     return true;
   }
 

@@ -209,7 +209,7 @@ export class MemberEndpoint implements Endpoint {
       return !isFull();
     };
     const stream = member.kv.openWatchStream({
-      hasRoom: () => true,
+      hasCapacity: () => true,
       created: (_id, revision) => {
         if (isOpen) handlers.created(revision);
         return true;

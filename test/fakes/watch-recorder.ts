@@ -36,11 +36,11 @@ export type Recorded =
 export class WatchRecorder {
   readonly log: Recorded[] = [];
   /** How many more responses it accepts before it signals back-pressure. */
-  room = Number.POSITIVE_INFINITY;
+  capacity = Number.POSITIVE_INFINITY;
   /** Runs after each response. */
   onResponse: (response: Recorded) => void = () => {};
 
-  hasRoom(): boolean {
+  hasCapacity(): boolean {
     return true;
   }
 
@@ -72,9 +72,9 @@ export class WatchRecorder {
 
   #take(response: Recorded): boolean {
     this.log.push(response);
-    this.room -= 1;
+    this.capacity -= 1;
     this.onResponse(response);
-    return this.room > 0;
+    return this.capacity > 0;
   }
 }
 

@@ -277,17 +277,17 @@ export class SimulatedFleet implements World {
 
   #mayInject(kind: Fault, host: SimulatedHost): boolean {
     const { bootstrapExpect } = this.settings;
-    const room = HOSTS_MAX - this.hosts.length;
+    const freeSlots = HOSTS_MAX - this.hosts.length;
     const isEstablished = this.#unaware.size === 0;
     switch (kind) {
       case "wipe":
       case "lose":
         return this.#mayLose(host);
       case "clone":
-        return room > 0 && (isEstablished || this.#clusters.size === 0);
+        return freeSlots > 0 && (isEstablished || this.#clusters.size === 0);
       case "clone-disk":
         // A copy that starts out of the original's sight is a disk rollback, as in test/sim.
-        return room > 0 && isEstablished && this.#cut.size === 0 && this.#isListedVoter(host);
+        return freeSlots > 0 && isEstablished && this.#cut.size === 0 && this.#isListedVoter(host);
       case "same-id":
         return isEstablished;
       case "scale":

@@ -20,7 +20,7 @@ function unpack(release: string): string {
 }
 
 async function start(t: TestContext, directory: string, names: readonly string[]) {
-  // A member that starts with room in its quota clears its NOSPACE alarm, which is to be compared.
+  // A member that starts with space in its quota clears its NOSPACE alarm, which is to be compared.
   const servers = await startMembers({ directory, names, flags: ["--quota-backend-bytes=1"] });
   t.after(() => Promise.all(servers.map((server) => server.dispose())));
   return servers;

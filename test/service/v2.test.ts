@@ -33,13 +33,13 @@ function ask(
   return service.until(response as Promise<HttpResponse>);
 }
 
-function attach(response: HttpResponse, hasRoom: boolean) {
-  const client = { chunks: [] as string[], hasRoom, isEnded: false };
+function attach(response: HttpResponse, hasCapacity: boolean) {
+  const client = { chunks: [] as string[], hasCapacity, isEnded: false };
   const channel: HttpChannel = {
     onDrain: undefined,
     onClose: undefined,
     onMessage: undefined,
-    write: (text) => client.chunks.push(text) > 0 && client.hasRoom,
+    write: (text) => client.chunks.push(text) > 0 && client.hasCapacity,
     pause() {},
     resume() {},
     end: () => void (client.isEnded = true),
@@ -80,7 +80,7 @@ test("v2: a slow stream ends without a gap, and a large listing is sent in chunk
     (_, count) => `/d/${count}?value=${"x".repeat(1_000)}`,
   );
   for (const write of writes) await ask(service, api, "PUT", write);
-  slow.client.hasRoom = true;
+  slow.client.hasCapacity = true;
   slow.channel.onDrain?.();
   const indexes = slow.client.chunks.map((line) => JSON.parse(line).node.modifiedIndex);
   assert.deepEqual(

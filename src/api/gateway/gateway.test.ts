@@ -40,16 +40,16 @@ function gatewayOf(path: string, method: Method) {
   return { time, ask };
 }
 
-/** A client that reads nothing until `hasRoom` is set. */
+/** A client that reads nothing until `hasCapacity` is set. */
 function attach(response: HttpResponse) {
-  const client = { text: "", hasRoom: false, end: "" };
+  const client = { text: "", hasCapacity: false, end: "" };
   const channel: HttpChannel = {
     onDrain: undefined,
     onClose: undefined,
     onMessage: undefined,
     write: (text) => {
       client.text += text;
-      return client.hasRoom;
+      return client.hasCapacity;
     },
     pause: () => undefined,
     resume: () => undefined,
@@ -93,7 +93,7 @@ test("gateway: a large response waits for a slow client, and arrives whole", asy
   const { client, channel } = attach(await ask("/v3/maintenance/snapshot"));
   for (let turn = 0; turn < 20; turn += 1) time.turn();
   assert.equal(client.end, "", "the handler is held back");
-  client.hasRoom = true;
+  client.hasCapacity = true;
   channel.onDrain?.();
   for (let turn = 0; turn < 20; turn += 1) time.turn();
   assert.equal(client.end, "ended");

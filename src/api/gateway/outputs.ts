@@ -6,7 +6,7 @@ import { type ErrorFormat, errorJson, httpStatusOf } from "./status.ts";
 export const JSON_HEADERS = { "content-type": "application/json" };
 
 export interface Output {
-  /** Called when there is room again. */
+  /** Called when there is capacity again. */
   onDrain: () => void;
   /** A message, or a part of a large one. False: wait for `onDrain`. */
   write(text: string, endsMessage: boolean): boolean;

@@ -78,7 +78,7 @@ export class CallerClient {
   /**
    * Watches until `isDone` returns true for an event, or until the start revision turns out to be
    * compacted; the caller then reads the current state again. Events wait while the client's call
-   * has no room. One call of this method at a time.
+   * has no capacity. One call of this method at a time.
    */
   async watchUntil(
     ranges: readonly WatchedRange[],
@@ -94,7 +94,7 @@ export class CallerClient {
       isOver = compactRevision > 0 || events.some((event) => isDone(event, header.revision));
       if (isOver) resolve();
       else if (canceled) reject(new EtcdError("WatchCanceled", Code.UNKNOWN, cancelReason));
-      return this.#call.hasRoom();
+      return this.#call.hasCapacity();
     };
     const onStatus = (code: Code, text: string): void => reject(statusError(code, text));
     const watch = this.#open("Watch/Watch", wholeMessages(onMessage, onStatus));

@@ -226,7 +226,7 @@ function respondTxn(context: RpcContext, call: ServerStream, response: TxnRespon
 
 /** Returns true if the connection is full; `again` is then called when it drains. */
 function mustWait(context: RpcContext, call: ServerStream, again: () => void): boolean {
-  if (call.hasRoom()) return false;
+  if (call.hasCapacity()) return false;
   call.onDrain = () => attempt(context, call, again);
   return true;
 }

@@ -18,10 +18,10 @@ function fieldPrefix(lengthBytes: number): Uint8Array {
 export function asUnaryRange(call: ServerStream): ServerStream {
   let bytesLeft = 0;
   const sendChunk = (chunk: Uint8Array, isLent?: boolean): boolean => {
-    const hasRoom = call.sendChunk(chunk, isLent);
+    const hasCapacity = call.sendChunk(chunk, isLent);
     bytesLeft -= chunk.length;
     if (bytesLeft === 0) call.end();
-    return hasRoom;
+    return hasCapacity;
   };
   const beginMessage = (lengthBytes: number): boolean => {
     const prefix = fieldPrefix(lengthBytes);

@@ -96,8 +96,8 @@ class WatchCall implements WatchSink {
     this.#cancelReason = "";
   }
 
-  hasRoom(): boolean {
-    return this.#call.hasRoom();
+  hasCapacity(): boolean {
+    return this.#call.hasCapacity();
   }
 
   created(watchId: WatchId, revision: number): boolean {
@@ -138,12 +138,12 @@ class WatchCall implements WatchSink {
   }
 
   /** Pauses requests between fragments, since no other response may come before the last one. */
-  #sent(hasRoom: boolean, isFragment: boolean): boolean {
+  #sent(hasCapacity: boolean, isFragment: boolean): boolean {
     const wasInFragments = this.#isInFragments;
     this.#isInFragments = isFragment;
     if (isFragment) this.#call.pauseMessages();
-    else if (wasInFragments && hasRoom) this.#call.resumeMessages();
-    return hasRoom;
+    else if (wasInFragments && hasCapacity) this.#call.resumeMessages();
+    return hasCapacity;
   }
 
   #respond(
@@ -168,9 +168,9 @@ class WatchCall implements WatchSink {
       fragment: false,
       events: [],
     });
-    const hasRoom = this.#call.send(writer.view());
+    const hasCapacity = this.#call.send(writer.view());
     // Take no more requests from a client that does not read its responses.
-    if (!hasRoom) this.#call.pauseMessages();
-    return this.#sent(hasRoom, false);
+    if (!hasCapacity) this.#call.pauseMessages();
+    return this.#sent(hasCapacity, false);
   }
 }

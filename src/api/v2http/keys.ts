@@ -225,10 +225,10 @@ function sendChunks(
   const next = (): void => {
     if (isOver) return;
     const { done, value } = rest.next();
-    const hasRoom = channel.write(value);
+    const hasCapacity = channel.write(value);
     isOver = done === true;
     if (isOver) channel.end();
-    else if (hasRoom) timers.soon(next);
+    else if (hasCapacity) timers.soon(next);
   };
   channel.onClose = () => void (isOver = true);
   channel.onDrain = () => timers.soon(next);

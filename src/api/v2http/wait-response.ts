@@ -11,7 +11,7 @@ export class WaitResponse {
   readonly #onGone: () => void;
   readonly #backlog: TimedEvent[] = [];
   #channel: HttpChannel | undefined;
-  #hasRoom = true;
+  #hasCapacity = true;
   #isEnding = false;
 
   constructor(isStream: boolean, onGone: () => void) {
@@ -23,7 +23,7 @@ export class WaitResponse {
     this.#channel = channel;
     channel.onClose = this.#onGone;
     channel.onDrain = () => {
-      this.#hasRoom = true;
+      this.#hasCapacity = true;
       this.#flush();
     };
     this.#flush();
@@ -45,9 +45,9 @@ export class WaitResponse {
   #flush(): void {
     const channel = this.#channel;
     if (channel === undefined) return;
-    while (this.#hasRoom && this.#backlog.length > 0) {
+    while (this.#hasCapacity && this.#backlog.length > 0) {
       const { event, atMs } = this.#backlog.shift() as TimedEvent;
-      this.#hasRoom = channel.write(eventJson(event, atMs));
+      this.#hasCapacity = channel.write(eventJson(event, atMs));
     }
     if (this.#isEnding && this.#backlog.length === 0) channel.end();
   }

@@ -51,7 +51,7 @@ export class ByteWriter {
     return copy;
   }
 
-  /** Makes room for `count` more bytes. */
+  /** Makes space for `count` more bytes. */
   ensure(count: number): void {
     if (this.length + count > this.buffer.length) this.#grow(count);
   }

@@ -11,11 +11,11 @@ const CALLER = {
   deadlineMs: Number.POSITIVE_INFINITY,
 };
 
-function open(method: Method, hasRoom = true) {
+function open(method: Method, hasCapacity = true) {
   const seen: string[] = [];
   const stats = new MethodStats("/s/m", method.kind);
   const receiver = wholeMessages(
-    (message) => seen.push(message.toString()) > 0 && hasRoom,
+    (message) => seen.push(message.toString()) > 0 && hasCapacity,
     (code) => seen.push(`status ${code}`),
   );
   const call = new LocalCall({ path: "/s/m", method, stats }, CALLER, receiver);
@@ -43,7 +43,7 @@ test("LocalCall: a full receiver blocks the handler, and cancel runs its atEnd c
   const handle: Method = {
     kind: "stream",
     handle: (served) => {
-      served.onMessage = (message) => events.push(`room: ${served.send(message)}`);
+      served.onMessage = (message) => events.push(`capacity: ${served.send(message)}`);
       served.onDrain = () => events.push("drain");
       served.atEnd(() => events.push("released"));
     },
@@ -53,6 +53,6 @@ test("LocalCall: a full receiver blocks the handler, and cancel runs its atEnd c
   call.drained();
   call.cancel();
   call.request(Buffer.from("ignored"));
-  assert.deepEqual(events, ["room: false", "drain", "released"]);
+  assert.deepEqual(events, ["capacity: false", "drain", "released"]);
   assert.deepEqual(seen, ["", "status 1"]);
 });

@@ -120,7 +120,7 @@ export class LocalCall implements ServerStream {
     return !this.isOver;
   }
 
-  hasRoom(): boolean {
+  hasCapacity(): boolean {
     return this.isOver || !this.#isFull;
   }
 
@@ -131,7 +131,7 @@ export class LocalCall implements ServerStream {
 
   send(message: Uint8Array): boolean {
     this.beginMessage(message.length);
-    return message.length === 0 ? this.hasRoom() : this.sendChunk(message);
+    return message.length === 0 ? this.hasCapacity() : this.sendChunk(message);
   }
 
   beginMessage(lengthBytes: number): boolean {
@@ -140,14 +140,14 @@ export class LocalCall implements ServerStream {
     this.#messageBytesLeft = lengthBytes;
     this.#receiver.onMessageStart(lengthBytes);
     if (lengthBytes === 0) this.#deliver(EMPTY);
-    return this.hasRoom();
+    return this.hasCapacity();
   }
 
   sendChunk(chunk: Uint8Array): boolean {
     if (!this.isOver && chunk.length > 0) {
       this.#deliver(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length));
     }
-    return this.hasRoom();
+    return this.hasCapacity();
   }
 
   #deliver(chunk: Buffer): void {

@@ -163,8 +163,8 @@ export class Call implements Exchange, ServerStream {
     return true;
   }
 
-  hasRoom(): boolean {
-    return this.isOver || this.#host.http2.hasRoom(this.#stream);
+  hasCapacity(): boolean {
+    return this.isOver || this.#host.http2.hasCapacity(this.#stream);
   }
 
   canSend(lengthBytes: number): boolean {

@@ -36,7 +36,7 @@ export interface ServerCall {
    * Whether a large response may be sent now. False if too much data is queued on the connection;
    * `onDrain` follows.
    */
-  hasRoom(): boolean;
+  hasCapacity(): boolean;
   /** Unary and client streaming: the one response. `message` is copied before this returns. */
   respond(message: Uint8Array): void;
   /** Ends the call with a status other than OK, at any time. */

@@ -138,7 +138,7 @@ export class Http2Connection<C> {
   /** Received since the last WINDOW_UPDATE of the connection. */
   #receivedBytes = 0;
   #queuedBytes = 0;
-  /** Streams for which `hasRoom` returned false, and which are owed an `onDrain`. */
+  /** Streams for which `hasCapacity` returned false, and which are owed an `onDrain`. */
   readonly #awaitingCapacity = new Set<Stream<C>>();
   /** Round-robin queue of streams that have queued data and window. Starts at `#waitingHead`. */
   #waiting: Stream<C>[] = [];
@@ -893,7 +893,7 @@ export class Http2Connection<C> {
    * Whether a response of any size may be sent on `stream` now. False if too much data is queued on
    * the connection; `onDrain` follows.
    */
-  hasRoom(stream: Stream<C>): boolean {
+  hasCapacity(stream: Stream<C>): boolean {
     if (stream.isClosed || this.#queuedBytes * 2 < this.#limits.queuedBytesMax) return true;
     this.#awaitingCapacity.add(stream);
     return false;

@@ -5,7 +5,7 @@
 import { OUTPUT_CHUNK_BYTES_MAX, OUTPUT_CHUNK_BYTES_MIN } from "./limits.ts";
 
 const EMPTY = Buffer.alloc(0);
-/** A chunk with less room than this is not worth keeping. */
+/** A chunk with less space than this is not worth keeping. */
 const REMAINDER_BYTES_MIN = 128;
 /** Chunks that one connection keeps for `recycle`; more are left to the garbage collector. */
 const RETIRED_CHUNKS_MAX = 16;

@@ -21,7 +21,7 @@ import {
   CHECKPOINT_LAST_SHARE,
   CHECKPOINT_PACE,
   CHECKPOINT_REVISIONS_SHARE,
-  CHECKPOINT_ROOM_SHARE,
+  CHECKPOINT_SPACE_SHARE,
 } from "./limits.ts";
 
 /** Key of the row in table `local` that names the valid file. */
@@ -149,7 +149,7 @@ export class CheckpointFile {
     let sizeBytes = 0;
     try {
       sizeBytes = await this.#writeBlocks(file, encoder, {
-        bytesMax: freeBytes * CHECKPOINT_ROOM_SHARE,
+        bytesMax: freeBytes * CHECKPOINT_SPACE_SHARE,
         pacing,
       });
     } finally {

@@ -32,7 +32,7 @@ export const CHECKPOINT_KEYS_SHARE = 0.5;
  */
 export const CHECKPOINT_PACE = 20;
 /** Share of the free disk space that a checkpoint may use. A larger one is abandoned. */
-export const CHECKPOINT_ROOM_SHARE = 0.5;
+export const CHECKPOINT_SPACE_SHARE = 0.5;
 /**
  * At a clean shutdown, or for a joining member, a checkpoint is due at this share of the keys:
  * replaying a record takes as long as writing ten keys (docs/design/replication.md).

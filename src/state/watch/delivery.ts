@@ -78,7 +78,7 @@ export class Delivery {
     if (stream.sentRevision < revision) stream.sentRevision = revision;
     this.eventsSent += count;
     if (whole === undefined) stream.beginFragments(watch, first, count, revision);
-    else if (!stream.sink.events(watch.id, revision, whole, false)) stream.hasRoom = false;
+    else if (!stream.sink.events(watch.id, revision, whole, false)) stream.hasCapacity = false;
   }
 
   /** The events of `part` in one buffer; undefined when they are to go out in fragments. */

@@ -39,7 +39,7 @@ export class Fragments {
       return 1;
     }
     let at = 0;
-    while (at < refs.length && stream.hasRoom && stream.fragmented === response) {
+    while (at < refs.length && stream.hasCapacity && stream.fragmented === response) {
       at = this.#sendNext(response, refs, at);
     }
     return refs.length;
@@ -66,8 +66,8 @@ export class Fragments {
     if (encodedEvents.length === 0) return at;
     const isFragment = response.eventsLeft > 0;
     if (!isFragment) stream.fragmented = undefined;
-    const hasRoom = stream.sink.events(id, response.revision, join(encodedEvents), isFragment);
-    if (!hasRoom) stream.hasRoom = false;
+    const hasCapacity = stream.sink.events(id, response.revision, join(encodedEvents), isFragment);
+    if (!hasCapacity) stream.hasCapacity = false;
     return at;
   }
 }

@@ -113,7 +113,7 @@ class Client {
         this.#checkProgress(response.watchId, response.revision);
         break;
     }
-    this.isFull = this.recorder.room <= 0;
+    this.isFull = this.recorder.capacity <= 0;
   }
 
   #checkCreated(watchId: WatchId, revision: number): void {
@@ -260,7 +260,7 @@ class Run {
     else if (choice < 60) {
       client.asked = this.store.currentRevision;
       client.stream.requestProgress();
-    } else if (choice < 75) client.recorder.room = prng.below(3);
+    } else if (choice < 75) client.recorder.capacity = prng.below(3);
     else if (choice < 98) this.#drain(client, 1 + prng.below(20));
     else {
       client.isClosed = true;
@@ -268,9 +268,9 @@ class Run {
     }
   }
 
-  #drain(client: Client, room: number): void {
+  #drain(client: Client, capacity: number): void {
     if (client.isClosed) return;
-    client.recorder.room = room;
+    client.recorder.capacity = capacity;
     client.isFull = false;
     client.stream.ready();
   }

@@ -211,7 +211,7 @@ function slowReader() {
   const { sink, stream, put, settle } = made;
   stream.create(watchOf({}));
   settle();
-  sink.room = 1;
+  sink.capacity = 1;
   put("a", "2");
   assert.deepEqual(texts(settle()), ["0:2 put a=2@2"]);
   put("a", "3");
@@ -227,7 +227,7 @@ test("WatchHub: a watch that just fell behind loses nothing to a compaction (WA-
   store.compact(4);
   put("a", "5");
   store.compact(5);
-  sink.room = 100;
+  sink.capacity = 100;
   stream.ready();
   assert.deepEqual(texts(settle()), ["0:5 put a=3@3 put a=4@4 put a=5@5"]);
   put("a", "6");
@@ -249,7 +249,7 @@ test("WatchHub: a watch is canceled once its next revision is both evicted and c
   for (let bytes = 0; bytes <= KEPT_BYTES_MAX; bytes += LARGE.length) put("b", LARGE);
   const revision = store.currentRevision;
   store.compact(revision);
-  sink.room = 100;
+  sink.capacity = 100;
   stream.ready();
   assert.deepEqual(texts(settle()), [`canceled 0:${revision} compact ${revision}`]);
 });
@@ -405,13 +405,13 @@ test("WatchHub: a progress response never overtakes the events up to its revisio
 test("WatchHub: a progress request on a full sink is answered once the sink is ready (WA-13, DV-07)", () => {
   const { sink, stream, put, settle } = bench();
   stream.create(watchOf({}));
-  sink.room = 1;
+  sink.capacity = 1;
   put("a", "1");
   settle();
   put("a", "2");
   stream.requestProgress();
   assert.deepEqual(settle(), []);
-  sink.room = 100;
+  sink.capacity = 100;
   stream.ready();
   assert.deepEqual(texts(settle()), ["0:3 put a=2@3", "progress -1:3"]);
 });
@@ -468,7 +468,7 @@ test("WatchHub: fragments obey flow control, and nothing else is sent between th
   put("z", "1");
   stream.requestProgress();
   for (const name of names) {
-    sink.room = 1;
+    sink.capacity = 1;
     stream.ready();
     const [response, ...more] = settle();
     assert.deepEqual(more, []);
@@ -476,7 +476,7 @@ test("WatchHub: fragments obey flow control, and nothing else is sent between th
     assert.deepEqual([response.revision, response.isFragment], [8, name !== "a5"]);
     assert.deepEqual([response.events.length, response.events[0]?.key], [1, name]);
   }
-  sink.room = 100;
+  sink.capacity = 100;
   stream.ready();
   assert.deepEqual(texts(settle()), ["1:8 put z=1@8", "progress -1:8"]);
 });
@@ -486,13 +486,13 @@ test("WatchHub: a compaction between two fragments cancels the watch (WA-06, WA-
   for (const name of ["a1", "a2"]) put(name, "v".repeat(600));
   stream.create(watchOf({ key: "a", rangeEnd: "b", fragment: true, prevKv: true }));
   settle();
-  sink.room = 1;
+  sink.capacity = 1;
   remove("a", "b");
   assert.equal(settle().length, 1);
   for (let bytes = 0; bytes <= KEPT_BYTES_MAX; bytes += LARGE.length) put("b", LARGE);
   const revision = store.currentRevision;
   store.compact(revision);
-  sink.room = 100;
+  sink.capacity = 100;
   stream.ready();
   assert.deepEqual(texts(settle()), [`canceled 0:${revision} compact ${revision}`]);
 });
@@ -514,7 +514,7 @@ test("WatchHub: the responses of a batch are not all built in advance", () => {
     sink.log.length = 0;
     most = Math.max(most, process.memoryUsage().arrayBuffers - before);
     left -= 1;
-    sink.room = left;
+    sink.capacity = left;
   };
   const tx = store.begin();
   for (const name of names) tx.put(name, Buffer.alloc(25_000, 120), 0n);
@@ -552,14 +552,14 @@ test("WatchHub: many revisions are split into responses of about 1 MiB, which re
   settle();
   const value = "v".repeat(100_000);
   for (let at = 0; at < 30; at += 1) put("a", value);
-  sink.room = 1;
+  sink.capacity = 1;
   const shapeOf = (response: Recorded) => {
     assert.ok(response.kind === "events");
     const { events, revision } = response;
     return [events[0]?.modRevision, events.at(-1)?.modRevision, revision];
   };
   assert.deepEqual(settle().map(shapeOf), [[2, 12, 12]]);
-  sink.room = 100;
+  sink.capacity = 100;
   stream.ready();
   assert.deepEqual(settle().map(shapeOf), [
     [13, 23, 23],
@@ -609,14 +609,14 @@ test("WatchHub: a full sink delays no other stream and misses no events", () => 
   stream.create(watchOf({}));
   settle();
   other.take();
-  sink.room = 1;
+  sink.capacity = 1;
   for (let at = 0; at < 5; at += 1) {
     put("a", String(at));
     settle();
   }
   assert.equal(other.take().length, 5);
   assert.equal(hub.stats.slowWatchers, 1);
-  sink.room = 100;
+  sink.capacity = 100;
   stream.ready();
   assert.deepEqual(texts(settle()), ["0:6 put a=1@3 put a=2@4 put a=3@5 put a=4@6"]);
   assert.equal(hub.stats.slowWatchers, 0);
@@ -739,13 +739,13 @@ test("WatchHub: onWork is called only once until a step finishes all work", () =
   put("a", "2");
   assert.equal(calls, 1);
   while (hub.step(WORK));
-  sink.room = 1;
+  sink.capacity = 1;
   put("a", "3");
   assert.equal(calls, 2);
   while (hub.step(WORK));
   put("a", "4");
   while (hub.step(WORK));
-  sink.room = 1;
+  sink.capacity = 1;
   calls = 0;
   stream.ready();
   assert.equal(calls, 1);

@@ -219,7 +219,7 @@ class Hub implements WatchHub, StreamHost {
 
   #progress(stream: HubStream, watchId: WatchId, revision: number): void {
     stream.sentRevision = revision;
-    if (!stream.sink.progress(watchId, revision)) stream.hasRoom = false;
+    if (!stream.sink.progress(watchId, revision)) stream.hasCapacity = false;
   }
 
   #tickStream(stream: HubStream, nowMs: number): void {

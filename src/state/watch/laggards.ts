@@ -72,7 +72,7 @@ export class Laggards {
 
   /** Queues a stream if it is writable and has catching up to do. */
   enqueue(stream: HubStream): void {
-    if (stream.isQueued || !stream.hasRoom || stream.isClosed) return;
+    if (stream.isQueued || !stream.hasCapacity || stream.isClosed) return;
     if (stream.behind.length === 0 && stream.fragmented === undefined) return;
     stream.isQueued = true;
     this.#queue.push(stream);
@@ -179,7 +179,7 @@ export class Laggards {
   }
 
   #continueFragments(stream: HubStream, response: FragmentedResponse): number {
-    if (!stream.hasRoom) return 1;
+    if (!stream.hasCapacity) return 1;
     // Requeue first, because the read may throw.
     this.enqueue(stream);
     return 1 + this.#fragments.send(response);

@@ -106,7 +106,7 @@ export class LargeRevision {
     collector.bytes += encoded.length;
     this.#bytes += encoded.length;
     if (collector.needsWhole || !this.#isFragmented(collector)) return;
-    // Fragments are read from the history again when the client has room for them.
+    // Fragments are read from the history again when the client has capacity for them.
     this.#bytes -= collector.bytes;
     collector.bytes = 0;
     collector.chunks = undefined;

@@ -45,7 +45,7 @@ export class HubStream implements WatchStream, WatchOwner {
   readonly behind: Watch[] = [];
   /** Watches with progress_notify. */
   readonly progressing = new Set<Watch>();
-  #hasRoom = true;
+  #hasCapacity = true;
   isClosed = false;
   /** In the hub's queue of streams with watches behind. */
   isQueued = false;
@@ -66,13 +66,13 @@ export class HubStream implements WatchStream, WatchOwner {
   }
 
   /** False: no events until `ready`. */
-  get hasRoom(): boolean {
-    if (this.#hasRoom && !this.isClosed && !this.sink.hasRoom()) this.#hasRoom = false;
-    return this.#hasRoom;
+  get hasCapacity(): boolean {
+    if (this.#hasCapacity && !this.isClosed && !this.sink.hasCapacity()) this.#hasCapacity = false;
+    return this.#hasCapacity;
   }
 
-  set hasRoom(hasRoom: boolean) {
-    this.#hasRoom = hasRoom;
+  set hasCapacity(hasCapacity: boolean) {
+    this.#hasCapacity = hasCapacity;
   }
 
   /** A response whose last fragment is still to come. */
@@ -88,7 +88,7 @@ export class HubStream implements WatchStream, WatchOwner {
 
   /** Nothing but answers to the client's requests may be sent now. */
   get isBlocked(): boolean {
-    return !this.hasRoom || this.fragmented !== undefined;
+    return !this.hasCapacity || this.fragmented !== undefined;
   }
 
   get watchCount(): number {
@@ -176,8 +176,8 @@ export class HubStream implements WatchStream, WatchOwner {
   }
 
   ready(): void {
-    if (this.isClosed || this.#hasRoom) return;
-    this.#hasRoom = true;
+    if (this.isClosed || this.#hasCapacity) return;
+    this.#hasCapacity = true;
     this.#host.wake(this);
   }
 
@@ -242,8 +242,8 @@ export class HubStream implements WatchStream, WatchOwner {
     if (watch.group.watchCount === 0) this.#host.dropGroup(watch.group);
   }
 
-  #answered(hasRoom: boolean): void {
-    if (!hasRoom) this.hasRoom = false;
+  #answered(hasCapacity: boolean): void {
+    if (!hasCapacity) this.hasCapacity = false;
   }
 }
 

@@ -11,7 +11,7 @@ import type { WatchCreateRequest, WatchId } from "#wire";
 /**
  * The hub's output for one client Watch stream.
  *
- * Each method but `hasRoom` writes exactly one WatchResponse, which it must always accept. It
+ * Each method but `hasCapacity` writes exactly one WatchResponse, which it must always accept. It
  * returns whether the sink can take more: after `false`, no events come until
  * `WatchStream.ready()`. Replies to the client's requests (created, refused, canceled) still come,
  * one per request, so the API layer bounds them by not reading from a client that does not read its
@@ -20,7 +20,7 @@ import type { WatchCreateRequest, WatchId } from "#wire";
  */
 export interface WatchSink {
   /** Checked before sending events. After false, the sink must call `WatchStream.ready()`. */
-  hasRoom(): boolean;
+  hasCapacity(): boolean;
   /** created=true, header.revision=`revision` (the store's current one). */
   created(watchId: WatchId, revision: number): boolean;
   /** created=true, canceled=true, watch_id=-1, cancel_reason=`reason`: no watch was created. */
@@ -51,7 +51,7 @@ export interface WatchStream {
   cancel(watchId: WatchId): void;
   /** Answers by `progress(-1)` as soon as every watch of the stream has caught up (DV-07). */
   requestProgress(): void;
-  /** The sink has room again. */
+  /** The sink has capacity again. */
   ready(): void;
   /** Drops the watches; no sink method is called after it. */
   close(): void;

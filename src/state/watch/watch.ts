@@ -33,7 +33,7 @@ export interface FragmentedResponse {
 export interface WatchOwner {
   readonly sink: WatchSink;
   readonly isBlocked: boolean;
-  hasRoom: boolean;
+  hasCapacity: boolean;
   sentRevision: number;
   fragmented: FragmentedResponse | undefined;
   beginFragments(watch: Watch, first: ChangeRef, count: number, revision: number): void;

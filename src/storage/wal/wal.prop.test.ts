@@ -166,6 +166,6 @@ test("Wal: all acknowledged entries survive crashes at any moment, in order (WL-
     }
     survived += world.acknowledged;
   }
-  assert.ok(survived > SEEDS * 20, "the crashes leave room for work");
+  assert.ok(survived > SEEDS * 20, "enough entries survive the crashes");
   assert.ok(torn > 0, "some tails were torn");
 });

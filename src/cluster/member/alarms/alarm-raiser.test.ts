@@ -74,34 +74,34 @@ test("AlarmRaiser: corruption raises this member's CORRUPT, even if another memb
 // Regression: disk space came back before the alarm was applied, and the alarm then stayed.
 test("AlarmRaiser: a NOSPACE in flight when disk space returns is awaited, then cleared (QU-02)", () => {
   const { proposed, alarms, raiser } = setUp();
-  raiser.noRoom(false);
-  assert.equal(raiser.roomBack(), false);
+  raiser.diskLow(false);
+  assert.equal(raiser.diskRecovered(), false);
   alarms.rows = [{ memberId: 1n, alarm: AlarmType.NOSPACE }];
   proposed[0]?.waiter.done({ kind: "leaseCheckpoint" });
-  assert.equal(raiser.roomBack(), false);
+  assert.equal(raiser.diskRecovered(), false);
   const alarm = { action: AlarmAction.DEACTIVATE, memberId: 1n, alarm: AlarmType.NOSPACE };
   assert.deepEqual(proposed[1]?.operation, { kind: "alarm", alarm });
   alarms.rows = [];
   proposed[1]?.waiter.done({ kind: "leaseCheckpoint" });
-  assert.equal(raiser.roomBack(), true);
+  assert.equal(raiser.diskRecovered(), true);
 });
 
 // Regression: a member that restarted under NOSPACE with free disk space went on to clear every
 // alarm that the quota raised.
 test("AlarmRaiser: free disk space does not clear a NOSPACE raised by the quota (QU-02)", () => {
   const { proposed, alarms, raiser } = setUp();
-  assert.equal(raiser.roomBack(), true);
+  assert.equal(raiser.diskRecovered(), true);
   raiser.noSpace(100, 90);
-  assert.equal(raiser.roomBack(), true);
+  assert.equal(raiser.diskRecovered(), true);
   alarms.rows = [{ memberId: 1n, alarm: AlarmType.NOSPACE }];
   proposed[0]?.waiter.done({ kind: "leaseCheckpoint" });
-  assert.equal(raiser.roomBack(), true);
+  assert.equal(raiser.diskRecovered(), true);
   assert.equal(proposed.length, 1);
   alarms.rows = [];
-  raiser.noRoom(false);
+  raiser.diskLow(false);
   alarms.rows = [{ memberId: 1n, alarm: AlarmType.NOSPACE }];
   proposed[1]?.waiter.done({ kind: "leaseCheckpoint" });
-  assert.equal(raiser.roomBack(), false, "the disk's own");
+  assert.equal(raiser.diskRecovered(), false, "the disk's own");
 });
 
 test("AlarmRaiser: a full disk's alarm can change its scope, but the quota's cannot", () => {
@@ -115,14 +115,14 @@ test("AlarmRaiser: a full disk's alarm can change its scope, but the quota's can
     alarms.rows = [{ memberId: 1n, alarm: alarm.alarm, isScoped: alarm.isScoped ?? false }];
     return alarm.isScoped ?? false;
   };
-  const looks = [true, true, false, false, true].map((isSpared) => {
-    raiser.noRoom(isSpared);
+  const looks = [true, true, false, false, true].map((isScoped) => {
+    raiser.diskLow(isScoped);
     return raised();
   });
   assert.deepEqual(looks, [["cleared", true], "nothing", false, "nothing", ["cleared", true]]);
   raiser.noSpace(100, 90);
   assert.equal(raised(), false);
-  raiser.noRoom(true);
+  raiser.diskLow(true);
   assert.equal(raised(), "nothing");
 });
 

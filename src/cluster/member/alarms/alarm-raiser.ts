@@ -39,7 +39,7 @@ export class AlarmRaiser {
    * The disk is nearly full. `isScoped` limits the alarm to this member, for when the others can
    * continue without it. May be called repeatedly.
    */
-  noRoom(isScoped: boolean): void {
+  diskLow(isScoped: boolean): void {
     const { id } = this.#options;
     const known = this.#noSpaceRow;
     if (this.#isRaising(AlarmType.NOSPACE, id)) return;
@@ -79,7 +79,7 @@ export class AlarmRaiser {
   }
 
   /** Disk space is back. Returns true once the disk's alarm is gone; until then, call it again. */
-  roomBack(): boolean {
+  diskRecovered(): boolean {
     const { id } = this.#options;
     if (this.#needsOperator) return true;
     // A proposal in flight could activate the alarm after it was reported gone.

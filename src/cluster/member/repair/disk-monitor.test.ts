@@ -24,7 +24,7 @@ function setUp(before: { kind: string }[] = []) {
     hasAlarm: false,
     isCleared: true,
     isAlone: false,
-    isSpared: false,
+    isDispensable: false,
     done: [] as string[],
   };
   const monitor = new DiskMonitor({
@@ -36,14 +36,14 @@ function setUp(before: { kind: string }[] = []) {
       get hasNoSpace() {
         return state.hasAlarm;
       },
-      noRoom: (isSpared: boolean) => void state.done.push(isSpared ? "raise for one" : "raise"),
-      roomBack: () => {
+      diskLow: (isScoped: boolean) => void state.done.push(isScoped ? "raise for one" : "raise"),
+      diskRecovered: () => {
         state.done.push("clear");
         return state.isCleared;
       },
     } as unknown as AlarmRaiser,
     hasQuota: () => state.hasQuota,
-    isDispensable: () => state.isSpared,
+    isDispensable: () => state.isDispensable,
     stepAside: () => Promise.resolve(void state.done.push("step aside")),
     isAlone: () => state.isAlone,
     electionTimeoutMs: 1_000,
@@ -88,13 +88,13 @@ test("DiskMonitor: a nearly full disk raises NOSPACE and logs one event, and fre
 // Regression: one full disk made the whole cluster reject writes. With etcd the other two go on.
 test("DiskMonitor: if a quorum remains without this member, the alarm is member-scoped and leadership is transferred", async () => {
   const { monitor, space, check, state } = setUp();
-  state.isSpared = true;
+  state.isDispensable = true;
   space.freeBytes = 0;
   assert.deepEqual(await check(), ["space", "raise for one", "step aside"]);
   assert.deepEqual(await check(), ["raise for one"]);
-  state.isSpared = false;
+  state.isDispensable = false;
   assert.deepEqual(await check(), ["raise"], "another one is gone");
-  state.isSpared = true;
+  state.isDispensable = true;
   state.hasQuota = false;
   assert.deepEqual(await check(), ["raise"], "the quota is used up as well");
   monitor.close();

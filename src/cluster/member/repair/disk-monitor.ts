@@ -20,7 +20,7 @@ export interface DiskMonitorOptions {
   readonly paths: readonly string[];
   readonly timers: Timers;
   readonly driver: Pick<Driver, "committed" | "heldSinceMs" | "isLeader" | "leader" | "ownMatch">;
-  readonly alarms: Pick<AlarmRaiser, "hasNoSpace" | "needsOperator" | "noRoom" | "roomBack">;
+  readonly alarms: Pick<AlarmRaiser, "hasNoSpace" | "needsOperator" | "diskLow" | "diskRecovered">;
   /** Whether the store is within its quota. If not, this monitor must not clear NOSPACE. */
   readonly hasQuota: () => boolean;
   /** Whether a quorum remains if this member can accept no more writes. */
@@ -73,7 +73,7 @@ export class DiskMonitor {
   #clear(nowMs: number): void {
     const { alarms, driver } = this.#options;
     // Without a leader, a pending alarm proposal can stay uncommitted indefinitely.
-    if (!alarms.roomBack() || driver.leader === NONE) {
+    if (!alarms.diskRecovered() || driver.leader === NONE) {
       this.#goneSinceMs = undefined;
       return;
     }
@@ -144,7 +144,7 @@ export class DiskMonitor {
           : "the NOSPACE alarm is raised: writes that need space are rejected",
       });
     }
-    alarms.noRoom(isMemberScoped);
+    alarms.diskLow(isMemberScoped);
     // The member exits if the disk fills up. Transfer leadership now to avoid an election then.
     if (isMemberScoped && driver.isLeader && this.#mayTransfer) this.#transferLeadership();
   }

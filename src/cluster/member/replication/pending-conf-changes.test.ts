@@ -86,7 +86,7 @@ test("PendingConfChanges: a change dropped by the uncommitted size limit is retr
   work();
   node.propose(Buffer.alloc(100, "x"));
   changes.add(changeOf(7n));
-  assert.equal(changes.propose(), false, "there is no room, it waits");
+  assert.equal(changes.propose(), false, "there is no capacity, it waits");
   work();
   assert.equal(changes.propose(), true);
   assert.deepEqual(work(), ["7"]);

@@ -27,7 +27,7 @@ function setUp() {
   const backend = new MemoryBackend();
   const quota = new Quota(backend, 0);
   quota.admits = () => !world.isFull;
-  const current = { quota, backend, hasRoomForLease: true };
+  const current = { quota, backend, hasLeaseCapacity: true };
   const proposer = new Proposer({
     id: ID,
     wallMs: WALL_MS,
@@ -147,7 +147,7 @@ test("Proposer: writes the caller's identity into the header, anonymous by defau
 
 test("Proposer: at the lease limit, refuses grants but not revocations", () => {
   const { current, propose, answers, proposals, time } = setUp();
-  current.hasRoomForLease = false;
+  current.hasLeaseCapacity = false;
   propose({ kind: "leaseGrant", leaseGrant: { id: 2n, ttlSeconds: 60 } });
   propose();
   time.turn();

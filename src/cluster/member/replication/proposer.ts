@@ -26,7 +26,7 @@ export interface ProposerOptions {
   /** Wall time at startup. It seeds request ids, so that those of an earlier run do not repeat. */
   readonly wallMs: number;
   readonly requestBytesMax: number;
-  readonly state: CurrentState<"quota" | "backend" | "hasRoomForLease">;
+  readonly state: CurrentState<"quota" | "backend" | "hasLeaseCapacity">;
   readonly hasClusterVersion: () => boolean;
   readonly driver: Pick<Driver, "nowMs" | "proposals" | "wake">;
   readonly lifecycle: Pick<Lifecycle, "isStopped">;
@@ -88,7 +88,7 @@ export class Proposer {
         return this.#refuse(waiter, errors.NoSpace);
       }
     }
-    if (operation.kind === "leaseGrant" && !state.current.hasRoomForLease) {
+    if (operation.kind === "leaseGrant" && !state.current.hasLeaseCapacity) {
       return this.#refuse(waiter, TOO_MANY_LEASES);
     }
     const { proposals } = driver;

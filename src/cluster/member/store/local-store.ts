@@ -80,7 +80,7 @@ export class LocalStore {
   readonly pacer: CommitPacer;
   readonly compactionWorker: CompactionWorker;
   readonly checkpointer: IndexCheckpointer;
-  /** Most leases, and most keys in one response, that the V8 heap has room for. */
+  /** Most leases, and most keys in one response, that the V8 heap has space for. */
   readonly #objectsMax: number;
   readonly #options: LocalStoreOptions;
   readonly #atomic: AtomicEntryBackend;
@@ -218,7 +218,7 @@ export class LocalStore {
     }
   }
 
-  get hasRoomForLease(): boolean {
+  get hasLeaseCapacity(): boolean {
     return this.lessor.size < this.#objectsMax;
   }
 
