@@ -6,14 +6,14 @@ import { CommitPacer } from "./commit-pacer.ts";
 
 const INTERVAL_MS = 700;
 
-function setUp(rhythm = { intervalMs: INTERVAL_MS, operations: 0 }) {
+function setUp(interval = { intervalMs: INTERVAL_MS, operations: 0 }) {
   const time = new ManualTime();
   const backend = new MemoryBackend();
   const durable: number[] = [];
   const fatal: Error[] = [];
   const pacer = new CommitPacer({
     backend,
-    rhythm,
+    interval,
     timers: time,
     clock: time,
     onDurable: (point) => durable.push(point.index),

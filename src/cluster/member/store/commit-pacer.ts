@@ -15,7 +15,7 @@ import { exponentialBounds, Histogram, toError } from "#base";
 export interface CommitPacerOptions {
   readonly backend: Backend;
   /** A field that is 0 takes the backend's default. */
-  readonly rhythm: CommitInterval;
+  readonly interval: CommitInterval;
   readonly timers: Timers;
   readonly clock: Clock;
   /** Changes up to `point` are on stable storage. */
@@ -39,8 +39,8 @@ export class CommitPacer {
   constructor(options: CommitPacerOptions) {
     this.#backend = options.backend;
     this.#interval = {
-      intervalMs: options.rhythm.intervalMs || COMMIT_INTERVAL.intervalMs,
-      operations: options.rhythm.operations || COMMIT_INTERVAL.operations,
+      intervalMs: options.interval.intervalMs || COMMIT_INTERVAL.intervalMs,
+      operations: options.interval.operations || COMMIT_INTERVAL.operations,
     };
     this.#clock = options.clock;
     this.#onDurable = options.onDurable;

@@ -142,7 +142,7 @@ export class LocalStore {
     this.quota = new Quota(backend, settings.quotaBytes);
     this.pacer = new CommitPacer({
       backend,
-      rhythm: settings.commitInterval,
+      interval: settings.commitInterval,
       timers,
       clock,
       onDurable: (point) => this.#listener?.durable(point),
