@@ -206,11 +206,11 @@ function isVerified({ member }: ClusterNode): boolean {
 }
 
 /** Corrupts a running member, waits long enough for a verification pass, then kills it. */
-async function underIt(cluster: Cluster, node: ClusterNode, rot: () => void): Promise<void> {
+async function underIt(cluster: Cluster, node: ClusterNode, corrupt: () => void): Promise<void> {
   await cluster.settled(node.start());
   await cluster.untilEven();
   assert.equal(node.running.measures.care?.verifiedBytes, 0);
-  rot();
+  corrupt();
   await cluster.put("k3", "under it");
   await cluster.run(VERIFIED_MS);
   if (node.isRunning) node.kill();
@@ -218,7 +218,7 @@ async function underIt(cluster: Cluster, node: ClusterNode, rot: () => void): Pr
 
 export async function flipped(place: Place, flip: ByteOf, when: When): Promise<Outcome> {
   const { cluster, node } = restored(place, when);
-  const rot = (): void => node.disk.flip(flip.path, flip.offset, flip.bit);
+  const corrupt = (): void => node.disk.flip(flip.path, flip.offset, flip.bit);
   try {
     const written: Written = new Map([...place.written].map(([key, all]) => [key, [...all]]));
     const others = cluster.nodes.filter((other) => other !== node);
@@ -226,11 +226,11 @@ export async function flipped(place: Place, flip: ByteOf, when: When): Promise<O
     await cluster.untilLeader();
     let id: bigint | undefined = cluster.founderId(node);
     if (when === "down") {
-      rot();
+      corrupt();
       id = undefined;
     } else {
       written.get("k3")?.push("under it");
-      await underIt(cluster, node, rot);
+      await underIt(cluster, node, corrupt);
     }
     await put(cluster, written, "k1", "while it was down");
     let starts = 0;

@@ -187,7 +187,7 @@ export class Follower {
     this.moves += 1;
   }
 
-  /** The start revision was compacted: the next `mend` resumes after the compact revision. */
+  /** The start revision was compacted: the next `resume` resumes after the compact revision. */
   #canceled(compactRevision: number): void {
     this.#life = undefined;
     this.#compacted = compactRevision;
@@ -199,7 +199,7 @@ export class Follower {
   }
 
   /** Resumes on a live member if the watch has ended. */
-  mend(): void {
+  resume(): void {
     const [node] = this.#cluster.live;
     if (!this.isFollowing && node !== undefined) this.follow(node);
   }

@@ -27,13 +27,13 @@ test("apply: a transaction hits a corrupt record midway → no partial effects a
   await cluster.run(10_000);
   const { currentRevision } = node.running;
   node.mayFail = true;
-  node.rotStore(cluster.prng);
+  node.corruptStore(cluster.prng);
   await writeAndRead(cluster, node);
   // Flush pending writes, as the periodic commit would.
   await cluster.settled(node.running.parts.state.current.pacer.flush());
   node.crash();
   // The disk can be read again.
-  node.mendStore();
+  node.repairStore();
   await cluster.settled(node.start());
   await cluster.untilEven();
   for (const { running } of cluster.live) {

@@ -22,7 +22,7 @@ type Misapply = (
   request: RaftRequest,
 ) => ApplyOutcome;
 
-const WRONG_VALUE = Buffer.from("rotten");
+const WRONG_VALUE = Buffer.from("broken");
 
 function withWrongValue(operation: RaftOperation): RaftOperation {
   if (operation.kind === "put") {

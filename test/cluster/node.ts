@@ -70,8 +70,8 @@ export interface NodeImage {
 }
 
 const DATA = "/data/member.etcd";
-/** Maximum number of records that `rotStore` corrupts. */
-const ROTTEN_MAX = 20;
+/** Maximum number of records that `corruptStore` corrupts. */
+const CORRUPTED_RECORDS_MAX = 20;
 const MEDIUM_FILE = "simulated-medium";
 /** The directory of the active store; other store directories hold pending replacements. */
 const STORE = `${DATA}/member/store`;
@@ -422,16 +422,16 @@ export class ClusterNode {
   }
 
   /** Corrupts the newest records of the store, and returns how many. */
-  rotStore(prng: Prng): number {
-    return this.#serving?.damageNewest("key", 1 + prng.below(ROTTEN_MAX)) ?? 0;
+  corruptStore(prng: Prng): number {
+    return this.#serving?.damageNewest("key", 1 + prng.below(CORRUPTED_RECORDS_MAX)) ?? 0;
   }
 
-  get isRotten(): boolean {
+  get isStoreCorrupt(): boolean {
     return (this.#serving?.damaged.size ?? 0) > 0;
   }
 
   /** Makes corrupted records readable again. */
-  mendStore(): void {
+  repairStore(): void {
     for (const medium of this.#media) medium.damaged.clear();
   }
 

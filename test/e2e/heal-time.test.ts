@@ -20,10 +20,10 @@ const HEALED_MS_MAX = 120_000;
 const HEALED_MS_WANTED = 10_000;
 const SLOWER_MAX = 2;
 /** Bytes that occur in exactly one value. */
-const MARK = Buffer.from("this one is going to rot");
+const MARK = Buffer.from("this one gets corrupted");
 
 /** Flips a bit in every occurrence of MARK, and returns their number. */
-function rot(path: string): number {
+function corrupt(path: string): number {
   const file = openSync(path, "r+");
   const window = Buffer.alloc(1 << 20);
   let count = 0;
@@ -82,7 +82,7 @@ async function fill({ client }: ClusterMember): Promise<void> {
 
 /** Whether the victim serves the right value, and no member has an alarm. */
 async function isWell(cluster: Cluster, victim: ClusterMember): Promise<boolean> {
-  const query = { key: Buffer.from("rots"), serializable: true };
+  const query = { key: Buffer.from("damaged"), serializable: true };
   const answer = await victim.client.call(METHODS.range, query);
   if (!answer.ok) return false;
   assert.equal(answer.value.kvs[0]?.value.toString(), MARK.toString());
@@ -99,8 +99,8 @@ test(`repair time: a value is corrupted in a ${MEGABYTES} MB store → the membe
     const leader = await cluster.leader();
     const [victim] = (await cluster.followers()) as [ClusterMember];
     await fill(leader);
-    await leader.client.must(METHODS.put, { key: Buffer.from("rots"), value: MARK });
-    await victim.client.must(METHODS.range, { key: Buffer.from("rots") });
+    await leader.client.must(METHODS.put, { key: Buffer.from("damaged"), value: MARK });
+    await victim.client.must(METHODS.range, { key: Buffer.from("damaged") });
     // Defragment, so that the value is in the file and not cached in memory.
     const options = { deadlineMs: HEALED_MS_MAX };
     const moved = await victim.client.call(METHODS.defragment, {}, options);
@@ -111,10 +111,10 @@ test(`repair time: a value is corrupted in a ${MEGABYTES} MB store → the membe
     await normal.end();
 
     const sizeMb = statSync(storeFileOf(victim)).size / 1_000_000;
-    assert.ok(rot(storeFileOf(victim)) > 0);
+    assert.ok(corrupt(storeFileOf(victim)) > 0);
     const meanwhile = writer(leader);
     const sinceMs = performance.now();
-    const refused = await victim.client.call(METHODS.range, { key: Buffer.from("rots") });
+    const refused = await victim.client.call(METHODS.range, { key: Buffer.from("damaged") });
     assert.ok(!refused.ok, "the damage is met");
     await poll("the member to be well", () => isWell(cluster, victim), HEALED_MS_MAX);
     const tookMs = performance.now() - sinceMs;

@@ -150,7 +150,7 @@ export class SimulatedNetwork implements NetworkFabric {
   }
 
   /** Restores one direction of a link. */
-  mendOneWay(from: string, to: string): void {
+  restoreOneWay(from: string, to: string): void {
     this.#setCut(this.link(from, to), false);
   }
 

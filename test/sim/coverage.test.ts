@@ -21,7 +21,7 @@ after(() => aside.close());
 async function effectsOf(kind: FaultKind, seed: number): Promise<string[]> {
   const planned = makePlan({ seed, members: 3, simulatedMs: SIMULATED_MS, faults: [kind] });
   // A corrupt record is only detected when it is read.
-  const profile = kind === "storeRot" ? "mixed" : "put";
+  const profile = kind === "storeCorruption" ? "mixed" : "put";
   // Steady writes reset a follower's election timer, however fast its clock runs.
   const restMaxMs = kind === "clockDrift" ? 1_000 : 60;
   const traffic = { ...planned.traffic, profile, restMaxMs, timeoutMs: 1_000 };

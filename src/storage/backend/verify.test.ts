@@ -77,7 +77,7 @@ test("LmdbBackend.verify: a slice can end between large values of one leaf page"
   assert.deepEqual(await pass(backend), Array(3).fill(KEY_BYTES + 200_000));
 });
 
-const MARK = "this one rots";
+const MARK = "to be damaged";
 const RECORD = /^corrupt record in .*data-000001\.mdb, table "key", key /;
 const CORRUPTIONS = [
   { what: "a value", valueBytes: 100, place: (at: number) => at, text: RECORD },

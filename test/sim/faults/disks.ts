@@ -4,7 +4,7 @@ import { anyNode, type FaultRun } from "./run.ts";
 /** The call that fails is chosen among this many upcoming calls of its kind. */
 const CALLS_MAX = 8;
 /** Minimum duration of store corruption, so that some read is likely to hit it. */
-const ROT_MIN_MS = 3_000;
+const CORRUPTION_MIN_MS = 3_000;
 /** Weighted towards durable writes, which are most of the WAL's I/O. */
 const OPERATIONS = [
   "writeDurable",
@@ -18,10 +18,10 @@ const OPERATIONS = [
 ] as const;
 
 /** Ends a disk fault with a power failure, then restarts the member. */
-function endWithCrash(run: FaultRun, node: ReturnType<typeof anyNode>, mend: () => void): void {
+function endWithCrash(run: FaultRun, node: ReturnType<typeof anyNode>, repair: () => void): void {
   run.hosts.beginDiskFault(node);
   run.later(run.lengthMs, () => {
-    mend();
+    repair();
     if (node.isRunning) node.crash();
     else node.disk.crash(run.prng);
     run.hosts.endDiskFault(node);
@@ -97,15 +97,15 @@ export const disks = {
    * others. It may fail or refuse to start, but must never serve those records. Only one member is
    * hit at a time, since data that two members lose may be gone for good.
    */
-  storeRot: (run: FaultRun) => {
+  storeCorruption: (run: FaultRun) => {
     const node = anyNode(run);
-    if (!run.hosts.mayRot(node)) return;
+    if (!run.hosts.mayCorruptStore(node)) return;
     run.hosts.beginDiskFault(node);
-    run.cluster.note(`${node.host} store: ${node.rotStore(run.prng)} records rot`);
+    run.cluster.note(`${node.host} store: ${node.corruptStore(run.prng)} records corrupted`);
     if (run.prng.chance(0.5) && node.isRunning) node.kill();
     run.later(run.lengthMs / 2, () => run.hosts.restart([node]));
-    run.later(run.lengthMs + ROT_MIN_MS, () => {
-      node.mendStore();
+    run.later(run.lengthMs + CORRUPTION_MIN_MS, () => {
+      node.repairStore();
       run.hosts.endDiskFault(node);
       run.hosts.restart([node]);
     });

@@ -38,7 +38,7 @@ interface Look {
 function isRight(node: ClusterNode, damage: Damage): boolean {
   const { member, counts } = node;
   if (member === undefined || counts.starts < damage.startsMin) return false;
-  if (node.isArmed || node.isAstray || node.isRotten) return false;
+  if (node.isArmed || node.isAstray || node.isStoreCorrupt) return false;
   return !member.isQuarantined && member.status().leader !== 0n;
 }
 
@@ -95,7 +95,7 @@ export class Hosts {
   }
 
   /** Like `mayDamage`, for corrupt records. Recovery needs no restart. */
-  mayRot(node: ClusterNode): boolean {
+  mayCorruptStore(node: ClusterNode): boolean {
     return this.#mayHurt(node, 0);
   }
 
@@ -294,14 +294,14 @@ export class Hosts {
     const reason = error instanceof Error ? error.message : String(error);
     this.#cluster.note(`${node.host} did not start: ${reason}`);
     const isItsLatest = node.counts.starts === start;
-    if (isItsLatest && !node.isRunning && this.mend(node)) this.restart([node]);
+    if (isItsLatest && !node.isRunning && this.undoFlips(node)) this.restart([node]);
   }
 
   /**
    * Undoes the bit flips on a host that cannot start, as an operator would from a copy of the disk.
    * Returns false if nothing was flipped.
    */
-  mend(node: ClusterNode): boolean {
+  undoFlips(node: ClusterNode): boolean {
     const flips = this.#flips.get(node) ?? [];
     if (flips.length === 0) return false;
     this.#flips.set(node, []);
@@ -315,7 +315,7 @@ export class Hosts {
   }
 
   /** Called before the final healing: undoes the bit flips on all hosts that are down. */
-  mendStopped(): void {
-    for (const node of this.#cluster.nodes) if (!node.isRunning) this.mend(node);
+  undoFlipsOfStopped(): void {
+    for (const node of this.#cluster.nodes) if (!node.isRunning) this.undoFlips(node);
   }
 }

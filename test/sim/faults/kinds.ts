@@ -36,7 +36,7 @@ export const FAULT_EFFECTS = {
   fullDisk: ["failures", "startsRefused", "diskFull"],
   slowDisk: ["leaderships", "refusals"],
   bitFlip: ["careNotes", "startsRefused", "failures"],
-  storeRot: ["storesReplaced"],
+  storeCorruption: ["storesReplaced"],
   putBack: ["comebacks"],
   /* applies.ts */
   leftOut: ["storesReplaced"],
@@ -74,7 +74,7 @@ const BETWEEN_MEMBERS: ReadonlySet<FaultKind> = new Set<FaultKind>([
   "fallBehind",
   "moveLeader",
   "replaceMember",
-  "storeRot",
+  "storeCorruption",
   "putBack",
   "leftOut",
   "wrongValue",

@@ -33,7 +33,7 @@ export class Links {
         const name = `${from}>${to}`;
         const left = (this.#cuts.get(name) ?? 1) - 1;
         this.#cuts.set(name, left);
-        if (left === 0) network.mendOneWay(from, to);
+        if (left === 0) network.restoreOneWay(from, to);
       }
     };
     later(lengthMs, end);
@@ -164,10 +164,10 @@ function fallBehind(run: FaultRun): void {
   const { snapshotCount, snapshotCatchUpEntries } = cluster.settings;
   const gap = Math.min(400, snapshotCount + snapshotCatchUpEntries + 10);
   const startIndex = node.running.status().raftIndex;
-  const mend = run.links.cut(run, bothWays([node.host], othersOf(run, node)));
+  const repair = run.links.cut(run, bothWays([node.host], othersOf(run, node)));
   const look = (): void => {
     const index = cluster.leader()?.running.status().raftIndex ?? 0;
-    if (index > startIndex + gap) mend();
+    if (index > startIndex + gap) repair();
   };
   for (let ms = 100; ms < run.lengthMs; ms += 100) run.later(ms, look);
 }

@@ -69,7 +69,7 @@ export class Schedule {
     await cluster.run(ms);
     await cluster.until(() => this.#pending === 0, "the faults to end");
     cluster.note(`faults are over after ${Math.round(cluster.nowMs - startMs)} ms`);
-    this.#hosts.mendStopped();
+    this.#hosts.undoFlipsOfStopped();
   }
 
   observe(): Observations {

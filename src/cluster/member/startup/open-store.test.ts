@@ -11,7 +11,7 @@ import type { LocalStore } from "../store/local-store.ts";
 import { openStore } from "./open-store.ts";
 
 const VOTERS = { ...emptyConfState(), voters: [1n, 2n, 3n] };
-const DAMAGE = new DamagedTable("key", "rotten");
+const DAMAGE = new DamagedTable("key", "broken");
 
 /** A member whose store cannot be opened; `write` fills its log. */
 async function setUp(write: (wal: Wal) => Promise<void>) {

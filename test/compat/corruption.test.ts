@@ -25,7 +25,7 @@ function storeFiles(member: ClusterMember): string[] {
 }
 
 /** Corrupts the value on a follower, and returns what serializable reads there then give. */
-async function readAfterRot(
+async function readAfterCorruption(
   kind: Kind,
 ): Promise<{ answers: string[]; refusals: string[]; isWritable: boolean }> {
   const cluster = await Cluster.start(kind, { members: 3, flags: ["--snapshot-count", "10"] });
@@ -71,14 +71,14 @@ async function readAfterRot(
 }
 
 test("store corruption: etcd serves the corrupt value", { skip }, async () => {
-  const { answers } = await readAfterRot("etcd");
+  const { answers } = await readAfterCorruption("etcd");
   assert.deepEqual(answers, [WRONG.toString()]);
 });
 
 test("store corruption: Holdfast refuses reads until it has repaired the value; writes go on", {
   skip,
 }, async () => {
-  const { answers, refusals, isWritable } = await readAfterRot("holdfast");
+  const { answers, refusals, isWritable } = await readAfterCorruption("holdfast");
   assert.deepEqual(answers, [RIGHT.toString()]);
   for (const text of refusals) assert.match(text, /member is quarantined/);
   assert.equal(isWritable, true);
