@@ -34,21 +34,22 @@ const LIMITS: Http2Limits = {
 const readBuffer = Buffer.allocUnsafeSlow(READ_BYTES);
 
 /** Buffers for messages in chunks, used again by the next call: making large ones is slow. */
-const spares: Buffer[] = [];
-const SPARES_MAX = 64;
-const SPARE_BYTES_MIN = 1024;
+const freeBuffers: Buffer[] = [];
+const FREE_BUFFERS_MAX = 64;
+const BUFFER_BYTES_MIN = 1024;
 
-function takeSpare(wantedBytes: number): Buffer {
-  const spare = spares.at(-1);
-  if (spare === undefined || spare.length < wantedBytes) {
-    return Buffer.allocUnsafeSlow(Math.max(wantedBytes, SPARE_BYTES_MIN));
+function acquireBuffer(wantedBytes: number): Buffer {
+  const buffer = freeBuffers.at(-1);
+  if (buffer === undefined || buffer.length < wantedBytes) {
+    return Buffer.allocUnsafeSlow(Math.max(wantedBytes, BUFFER_BYTES_MIN));
   }
-  spares.pop();
-  return spare;
+  freeBuffers.pop();
+  return buffer;
 }
 
-function giveSpare(buffer: Buffer): void {
-  if (buffer.length >= SPARE_BYTES_MIN && spares.length < SPARES_MAX) spares.push(buffer);
+function releaseBuffer(buffer: Buffer): void {
+  if (buffer.length >= BUFFER_BYTES_MIN && freeBuffers.length < FREE_BUFFERS_MAX)
+    freeBuffers.push(buffer);
 }
 
 /** A call under way: what has come of its current message. */
@@ -247,7 +248,7 @@ export class Http2Channel implements Channel, Http2Events<Call> {
   #end(stream: Stream<Call>, call: Call, code: number, text: string): void {
     stream.context = undefined;
     call.stream = undefined;
-    giveSpare(call.held);
+    releaseBuffer(call.held);
     call.held = EMPTY;
     call.caller.onEnd(code, text);
   }
@@ -311,9 +312,9 @@ function hold(call: Call, chunk: Buffer, at: number, hi: number): number {
   let wanted = PREFIX_BYTES;
   if (call.heldBytes >= PREFIX_BYTES) wanted += readLength(call.held, 0);
   if (call.held.length < wanted) {
-    const larger = takeSpare(wanted);
+    const larger = acquireBuffer(wanted);
     call.held.copy(larger, 0, 0, call.heldBytes);
-    giveSpare(call.held);
+    releaseBuffer(call.held);
     call.held = larger;
   }
   const count = Math.min(wanted - call.heldBytes, hi - at);

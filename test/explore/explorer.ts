@@ -143,8 +143,8 @@ class Explorer {
       if (this.#breach !== undefined) return;
       // With empty disks the members are symmetric, so only the first needs to campaign first.
       const isAlike = this.#options.disks.length === 0;
-      const mayStand = state.parent !== undefined || at === 0 || !isAlike;
-      if (view.role !== "leader" && view.term < this.#options.termMax && mayStand) {
+      const mayCampaign = state.parent !== undefined || at === 0 || !isAlike;
+      if (view.role !== "leader" && view.term < this.#options.termMax && mayCampaign) {
         this.#happen(state, at, "campaign", { kind: "campaign" });
       }
       if (view.role === "leader" && left.proposals > 0) {

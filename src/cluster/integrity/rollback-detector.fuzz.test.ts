@@ -116,7 +116,7 @@ class Host {
   }
 
   campaign(): void {
-    if (!this.detector.mayStand) return;
+    if (!this.detector.mayCampaign) return;
     if (!this.detector.mayVote) this.#world.stoodEarly += 1;
     this.node.campaign();
   }

@@ -154,7 +154,7 @@ export class RollbackDetector {
 
   /** It may not campaign yet: too few handshakes are done, or its log is behind those peers'. */
   get isSuspect(): boolean {
-    return !this.#isQuarantined && !this.mayStand;
+    return !this.#isQuarantined && !this.mayCampaign;
   }
 
   /**
@@ -206,7 +206,7 @@ export class RollbackDetector {
   }
 
   /** Whether it may campaign. With `strict`, the rule for voting for any candidate applies. */
-  get mayStand(): boolean {
+  get mayCampaign(): boolean {
     if (this.mayVote) return true;
     const view = this.#options.view();
     return this.#mayVoteAt({ ...view, term: view.term + 1 });
@@ -248,7 +248,7 @@ export class RollbackDetector {
 
   /** Whether to accept a vote request or a MsgTimeoutNow. */
   #mayHelpElect({ type, term, logTerm, index }: Message): boolean {
-    if (type === TIMEOUT_NOW) return this.mayStand;
+    if (type === TIMEOUT_NOW) return this.mayCampaign;
     return this.mayVote || this.#mayVoteAt({ term, lastTerm: logTerm, lastIndex: index });
   }
 

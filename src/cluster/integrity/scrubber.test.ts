@@ -17,7 +17,7 @@ async function setUp(rows: number, firstPassMs?: number) {
   const time = new ManualTime();
   const disk = new SimulatedDisk();
   await disk.makeDirectory("/wal");
-  const options = { clock: time, zeroAheadBytes: 0, segmentBytes: 8192 };
+  const options = { clock: time, preallocateBytes: 0, segmentBytes: 8192 };
   const log = await createWal(disk, "/wal", { nodeId: 1n, clusterId: 2n }, options);
   const backend = new MemoryBackend();
   for (let number = 0; number < rows; number += 1) {

@@ -274,8 +274,8 @@ export class MemberParts {
       isRead: () => watch.hub.hasWatchers || reads.isRecent,
       digests: stateRepair.consistency,
       filter: {
-        get mayStand() {
-          return detector.mayStand;
+        get mayCampaign() {
+          return detector.mayCampaign;
         },
         takes: (message) => detector.takes(message),
         sends: (message) => detector.sends(this.#withClaim(message)),

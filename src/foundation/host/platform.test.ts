@@ -14,14 +14,14 @@ import { withSocketPath } from "./socket-path.ts";
 
 test("disk: a file is renamed and another takes its name → durable writes reach the first", async () => {
   const directory = temporaryDirectory("platform");
-  const [spare, segment] = [join(directory, "0.tmp"), join(directory, "1.wal")];
-  const file = await hostDisk.open(spare, "create");
-  await hostDisk.rename(spare, segment);
-  await (await hostDisk.open(spare, "create")).close();
+  const [preallocated, segment] = [join(directory, "0.tmp"), join(directory, "1.wal")];
+  const file = await hostDisk.open(preallocated, "create");
+  await hostDisk.rename(preallocated, segment);
+  await (await hostDisk.open(preallocated, "create")).close();
   await file.writeDurable(Buffer.from("a"), 0);
   await file.writeUncached?.(Buffer.from("b"), 1);
   await file.close();
-  assert.deepEqual([readFileSync(segment, "utf8"), readFileSync(spare, "utf8")], ["ab", ""]);
+  assert.deepEqual([readFileSync(segment, "utf8"), readFileSync(preallocated, "utf8")], ["ab", ""]);
 });
 
 test("socket path: a directory with a long path → the socket is created in it and reached", async (t) => {

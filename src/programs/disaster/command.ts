@@ -23,7 +23,7 @@ import { finishRecovery, recover } from "./recover.ts";
 import { quote, rejoinText } from "./rejoin.ts";
 import { recoveredText, survivorText, verdictText } from "./report.ts";
 import { inspectSurvivor, type Place, readSurvivor, type Survivor, takeLock } from "./survivor.ts";
-import { type IntactSurvivor, isIntact, judge, type Verdict } from "./verdict.ts";
+import { type IntactSurvivor, isIntact, assessSurvivors, type Verdict } from "./verdict.ts";
 import { AGENT_DATA_DIRECTORY } from "./agent-socket.ts";
 import { recoverThroughAgent } from "./with-agent.ts";
 
@@ -187,7 +187,7 @@ async function inspect(wanted: readonly Place[], io: DisasterIo): Promise<number
     io.stdout(`To finish the recovery, run:\n\n  ${commandFor(unfinished)}\n`);
     return Exit.SUCCESS;
   }
-  const verdict = judge(survivors, await compareHashes(survivors));
+  const verdict = assessSurvivors(survivors, await compareHashes(survivors));
   io.stdout(verdictText(verdict));
   if (verdict.chosen === undefined || verdict.refusals.length > 0) return Exit.REFUSED;
   io.stdout(
@@ -232,7 +232,7 @@ async function recoverOne(wanted: readonly Place[], io: DisasterIo): Promise<num
     io.stdout(`${marked.directory} was already recovered and has not been started since.\n\n`);
     return printRecovered(marked, io);
   }
-  const verdict = judge(survivors, await compareHashes(survivors));
+  const verdict = assessSurvivors(survivors, await compareHashes(survivors));
   const { chosen } = verdict;
   if (chosen === undefined || verdict.refusals.length > 0) return refuse(survivors, verdict, io);
   io.stdout(`${survivorText(chosen)}\n${verdictText(verdict)}`);

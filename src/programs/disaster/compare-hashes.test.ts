@@ -32,7 +32,7 @@ test("compareHashes: compares stores with different compaction revisions", async
   const wrong = await survivorOf(`${root}/3`, [put("WRONG"), COMPACTION, put("later")], 3n);
   assert.equal(await compareHashes([first, second]), undefined);
   assert.equal((await compareHashes([first, wrong]))?.revision, 22);
-  assert.equal(await compareHashes([first, { ...wrong, accused: [3n] }]), undefined);
+  assert.equal(await compareHashes([first, { ...wrong, divergent: [3n] }]), undefined);
 });
 
 test("hashAt: returns undefined for a corrupt store or a compacted revision", async (t) => {

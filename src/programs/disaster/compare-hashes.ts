@@ -2,7 +2,7 @@
 import { type Backend, openStoreReadOnly } from "#backend";
 import { hashRows } from "#mvcc";
 import { type Survivor, turn } from "./survivor.ts";
-import { accusedIn, type HashDisagreement, isIntact } from "./verdict.ts";
+import { divergentIn, type HashDisagreement, isIntact } from "./verdict.ts";
 
 const SCAN_ROWS = 1_000;
 const SCAN_BYTES = 4 * 1024 * 1024;
@@ -15,8 +15,8 @@ export async function compareHashes(
   survivors: readonly Survivor[],
 ): Promise<HashDisagreement | undefined> {
   const intact = survivors.filter(isIntact);
-  const accused = accusedIn(intact);
-  const trusted = intact.filter(({ log }) => !accused.has(log.memberId));
+  const divergent = divergentIn(intact);
+  const trusted = intact.filter(({ log }) => !divergent.has(log.memberId));
   if (trusted.length < 2) return undefined;
   const revision = Math.min(...trusted.map(({ store }) => store.revision));
   // HashKV depends on the compaction revision, so hash all stores at the highest one.

@@ -34,12 +34,12 @@ function megabytes(bytes: number): string {
 
 /**
  * Durably copies the newest store file in `source` to `target`, creating that directory. Throws
- * NoSpace unless `spareBytes` stay free after the copy. `onBytes` reports progress.
+ * NoSpace unless `reserveBytes` stay free after the copy. `onBytes` reports progress.
  */
 export async function copyStore(
   source: string,
   target: string,
-  spareBytes: number,
+  reserveBytes: number,
   onBytes: (done: number, of: number) => void,
 ): Promise<void> {
   mkdirSync(target, { recursive: true, mode: 0o700 });
@@ -49,9 +49,9 @@ export async function copyStore(
   const into = storeFileOf(target, sequence);
   if (tryReflink(from, into)) {
     await chmod(into, MODE);
-    checkSpace(target, spareBytes);
+    checkSpace(target, reserveBytes);
   } else {
-    checkSpace(target, statSync(from).size + spareBytes);
+    checkSpace(target, statSync(from).size + reserveBytes);
     await copyBytes(from, into, onBytes);
   }
   const file = await hostDisk.open(into, "write");

@@ -12,7 +12,7 @@ import {
 } from "../../../test/fixtures/disaster.ts";
 import { finishRecovery, recover, REVISION_BUMP } from "./recover.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
-import { type IntactSurvivor, isIntact, judge } from "./verdict.ts";
+import { type IntactSurvivor, isIntact, assessSurvivors } from "./verdict.ts";
 
 const PUTS = 20;
 const IS_LONG = process.env["LONG_SUITE"] === "1";
@@ -133,7 +133,7 @@ test("recover: a pending rejoin note is moved aside, so it cannot displace the r
   const before = await intact(place);
   assert.equal(before.care.isRejoining, true);
   assert.match(
-    judge([before], undefined).warnings.join(),
+    assessSurvivors([before], undefined).warnings.join(),
     /was being rebuilt from the other members/,
   );
   await recoverAt(place);

@@ -62,7 +62,7 @@ import type { IntactSurvivor } from "./verdict.ts";
 export const REVISION_BUMP = 1_000_000_000;
 
 /** Space needed besides the store's copy: one WAL segment, plus growth from replaying the WAL. */
-const SPARE_BYTES = SEGMENT_BYTES + 64_000_000;
+const RESERVE_BYTES = SEGMENT_BYTES + 64_000_000;
 
 const DRAFT = "disaster.draft";
 
@@ -187,7 +187,7 @@ async function copyStores(
 ): Promise<void> {
   for (const name of ["store", "incoming", "replaced"] as const) {
     if (!(await disk.exists(own[name]))) continue;
-    await copyStore(own[name], made[name], SPARE_BYTES, (done, of) => {
+    await copyStore(own[name], made[name], RESERVE_BYTES, (done, of) => {
       onStep(`copying the store: ${Math.floor((done / of) * 100)} %`);
     });
   }

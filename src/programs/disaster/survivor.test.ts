@@ -76,7 +76,7 @@ test("inspectSurvivor: finds members marked as corrupt, in the store and in the 
   for (const unapplied of [0, 3]) {
     const healed = [...more, alarm(DEACTIVATE, 2n, false)];
     await makeMember(`${root}/${unapplied}`, { more: healed, unapplied });
-    assert.deepEqual((await inspect(`${root}/${unapplied}`)).accused, [1n], `${unapplied}`);
+    assert.deepEqual((await inspect(`${root}/${unapplied}`)).divergent, [1n], `${unapplied}`);
   }
 });
 

@@ -93,7 +93,7 @@ export interface Survivor extends Place {
   /** The cluster's members as this one last knew them, sorted by ID. */
   readonly members: readonly MemberRecord[];
   /** The IDs of members marked as corrupt, as far as this one knows. */
-  readonly accused: readonly bigint[];
+  readonly divergent: readonly bigint[];
   /** The path of the store that was read; undefined if there is none. */
   readonly storeDirectory: string | undefined;
 }
@@ -153,7 +153,7 @@ function unread(place: Place, ...faults: string[]): Survivor {
     store: undefined,
     care: NOTHING_KNOWN,
     members: [],
-    accused: [],
+    divergent: [],
     storeDirectory: undefined,
   };
 }
@@ -163,7 +163,7 @@ class Inspection {
   readonly #paths: DataDirectory;
   readonly #faults: string[] = [];
   readonly #members = new Map<bigint, MemberRecord>();
-  readonly #accused = new Set<bigint>();
+  readonly #divergent = new Set<bigint>();
   #store: StoreFacts | undefined;
   #log: LogFacts | undefined;
   #repair = NOTHING_KNOWN;
@@ -186,7 +186,7 @@ class Inspection {
     for (const candidate of candidates) {
       this.#faults.length = 0;
       this.#members.clear();
-      this.#accused.clear();
+      this.#divergent.clear();
       this.#storeDirectory = candidate;
       await this.#try(() => this.#readStore(candidate));
       await this.#try(() => this.#readLog());
@@ -204,7 +204,7 @@ class Inspection {
       store: this.#store,
       care: this.#repair,
       members: [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
-      accused: [...this.#accused],
+      divergent: [...this.#divergent],
       storeDirectory: this.#storeDirectory,
     };
   }
@@ -225,7 +225,7 @@ class Inspection {
       const store = await openStore(backend, { yieldToLoop: turn });
       const outcome = await store.hashKv(0);
       const alarms = openAlarms(backend);
-      for (const id of alarms.scoped) this.#accused.add(id);
+      for (const id of alarms.scoped) this.#divergent.add(id);
       this.#store = {
         applied: backend.applied,
         revision: store.currentRevision,
@@ -316,8 +316,8 @@ class Inspection {
 
   #followAlarm({ action, alarm, memberId, isScoped }: AlarmRequest): void {
     if (alarm !== AlarmType.CORRUPT) return;
-    if (action === AlarmAction.DEACTIVATE) this.#accused.delete(memberId);
-    if (action === AlarmAction.ACTIVATE && isScoped === true) this.#accused.add(memberId);
+    if (action === AlarmAction.DEACTIVATE) this.#divergent.delete(memberId);
+    if (action === AlarmAction.ACTIVATE && isScoped === true) this.#divergent.add(memberId);
   }
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { MemberRecord } from "#apply";
 import { verdictText } from "./report.ts";
 import type { Survivor } from "./survivor.ts";
-import { judge, type Missing, type Verdict } from "./verdict.ts";
+import { assessSurvivors, type Missing, type Verdict } from "./verdict.ts";
 
 interface Given {
   readonly id: bigint;
@@ -15,7 +15,7 @@ interface Given {
   readonly faults?: readonly string[];
   readonly clusterId?: bigint;
   readonly committed?: number;
-  readonly accused?: readonly bigint[];
+  readonly divergent?: readonly bigint[];
   readonly quarantine?: string;
 }
 
@@ -34,7 +34,7 @@ function survivor(given: Given): Survivor {
     isUnfinished: false,
     care: { committed: given.committed ?? 0, quarantine: given.quarantine, isRejoining: false },
     members: rows,
-    accused: given.accused ?? [],
+    divergent: given.divergent ?? [],
     storeDirectory: `/data/m${id}/member/store`,
     log: {
       memberId: id,
@@ -62,7 +62,7 @@ function survivor(given: Given): Survivor {
 }
 
 function missingOf(...given: Given[]): Missing {
-  const { missing } = judge(given.map(survivor), undefined);
+  const { missing } = assessSurvivors(given.map(survivor), undefined);
   assert.ok(missing !== undefined);
   return missing;
 }
@@ -71,9 +71,9 @@ function directoryOf({ chosen }: Verdict): string | undefined {
   return chosen?.directory;
 }
 
-test("judge: ranks by last term, then last index, then commit index", () => {
+test("assessSurvivors: ranks by last term, then last index, then commit index", () => {
   const five = { members: 5 };
-  const of = (...given: Given[]) => directoryOf(judge(given.map(survivor), undefined));
+  const of = (...given: Given[]) => directoryOf(assessSurvivors(given.map(survivor), undefined));
   assert.equal(
     of({ id: 1n, term: 3, index: 900, ...five }, { id: 2n, term: 4, index: 100, ...five }),
     "/data/m2",
@@ -88,7 +88,7 @@ test("judge: ranks by last term, then last index, then commit index", () => {
   );
 });
 
-test("judge: writes may be missing when a majority of the voters is lost", () => {
+test("assessSurvivors: writes may be missing when a majority of the voters is lost", () => {
   const one = missingOf({ id: 2n, index: 100, commit: 96 });
   assert.deepEqual(one, {
     voters: 3,
@@ -111,54 +111,57 @@ test("judge: writes may be missing when a majority of the voters is lost", () =>
   assert.deepEqual([learner.voters, learner.present, learner.mayBeMissing], [3, 1, true]);
 });
 
-test("judge: counts entries that are known to be committed but that no survivor has", () => {
+test("assessSurvivors: counts entries that are known to be committed but that no survivor has", () => {
   const [first, second] = [
     { id: 1n, members: 4 },
     { id: 2n, members: 4, index: 90, committed: 130 },
   ];
   const missing = missingOf(first, second);
   assert.deepEqual([missing.mayBeMissing, missing.known], [true, 30]);
-  const text = verdictText(judge([survivor(first), survivor(second)], undefined));
+  const text = verdictText(assessSurvivors([survivor(first), survivor(second)], undefined));
   assert.match(text, /At least 30 entries are missing: index 130 is known to have been/);
 });
 
-test("judge: refuses when the survivors are a majority or a single-member cluster", () => {
-  const both = judge([survivor({ id: 1n }), survivor({ id: 2n })], undefined);
+test("assessSurvivors: refuses when the survivors are a majority or a single-member cluster", () => {
+  const both = assessSurvivors([survivor({ id: 1n }), survivor({ id: 2n })], undefined);
   assert.match(both.refusals.join(), /2 of 3 voting members, a majority: no recovery is needed/);
-  const alone = judge([survivor({ id: 1n, members: 1 })], undefined);
+  const alone = assessSurvivors([survivor({ id: 1n, members: 1 })], undefined);
   assert.match(alone.refusals.join(), /already a single-member cluster/);
-  assert.deepEqual(judge([survivor({ id: 1n })], undefined).refusals, []);
+  assert.deepEqual(assessSurvivors([survivor({ id: 1n })], undefined).refusals, []);
 });
 
-test("judge: refuses different clusters, the same member twice, and differing data", () => {
+test("assessSurvivors: refuses different clusters, the same member twice, and differing data", () => {
   const strangers = [
     survivor({ id: 1n, members: 5 }),
     survivor({ id: 2n, members: 5, clusterId: 8n }),
   ];
-  assert.match(judge(strangers, undefined).refusals.join(), /belong to different clusters/);
+  assert.match(
+    assessSurvivors(strangers, undefined).refusals.join(),
+    /belong to different clusters/,
+  );
   const twins = [survivor({ id: 1n, members: 5 }), survivor({ id: 1n, members: 5 })];
-  assert.match(judge(twins, undefined).refusals.join(), /belong to the same member/);
+  assert.match(assessSurvivors(twins, undefined).refusals.join(), /belong to the same member/);
   const others = [survivor({ id: 1n, members: 5 }), survivor({ id: 2n, members: 5 })];
   const hashes = new Map(others.map((other, at) => [other, at]));
-  const refusals = judge(others, { revision: 40, hashes }).refusals.join();
+  const refusals = assessSurvivors(others, { revision: 40, hashes }).refusals.join();
   assert.match(refusals, /at revision 40 the data differs between members/);
 });
 
-test("judge: skips a more advanced but damaged survivor, with a warning", () => {
+test("assessSurvivors: skips a more advanced but damaged survivor, with a warning", () => {
   const damaged = { id: 2n, index: 140, faults: ["corrupt record"], members: 5 };
-  const verdict = judge([survivor({ id: 1n, members: 5 }), survivor(damaged)], undefined);
+  const verdict = assessSurvivors([survivor({ id: 1n, members: 5 }), survivor(damaged)], undefined);
   assert.equal(directoryOf(verdict), "/data/m1");
   assert.match(
     verdict.warnings.join(),
     /m2 is more advanced .* 40 entries of its log are not recovered/,
   );
-  const none = judge([survivor(damaged)], undefined);
+  const none = assessSurvivors([survivor(damaged)], undefined);
   assert.equal(none.chosen, undefined);
   assert.match(none.refusals.join(), /none of the directories can be used/);
 });
 
 test("verdictText: shows the last index, the lost members and the time of the last write", () => {
-  const text = verdictText(judge([survivor({ id: 2n, commit: 97 })], undefined));
+  const text = verdictText(assessSurvivors([survivor({ id: 2n, commit: 97 })], undefined));
   assert.match(text, /Most advanced: \/data\/m2 \(last term 3, index 100\)/);
   assert.match(text, /every acknowledged write after index 100: 2 of 3 .* are lost \(m1, m3\)/);
   assert.match(text, /the last entry here was written at 1970-01-01T00:00:01Z/);
@@ -169,32 +172,32 @@ test("verdictText: shows the last index, the lost members and the time of the la
  * Regression: a member marked as corrupt keeps appending to its log, so it was often the most
  * advanced, and was recovered instead of a healthy one.
  */
-test("judge: chooses a member marked as corrupt only if no other is left, with a warning", () => {
-  const wrong = { id: 1n, members: 5, index: 104, commit: 103, accused: [1n] };
+test("assessSurvivors: chooses a member marked as corrupt only if no other is left, with a warning", () => {
+  const wrong = { id: 1n, members: 5, index: 104, commit: 103, divergent: [1n] };
   const sound = { id: 2n, members: 5 };
-  const both = judge([survivor(wrong), survivor(sound)], undefined);
+  const both = assessSurvivors([survivor(wrong), survivor(sound)], undefined);
   assert.equal(directoryOf(both), "/data/m2");
   assert.match(
     both.warnings.join(),
     /m1 is more advanced .*marked it as corrupt: 4 entries .* not recovered/,
   );
   assert.deepEqual([both.missing?.mayBeMissing, both.missing?.known], [true, 3]);
-  const alone = judge([survivor(wrong)], undefined);
+  const alone = assessSurvivors([survivor(wrong)], undefined);
   assert.equal(directoryOf(alone), "/data/m1");
   assert.match(
     alone.warnings.join(),
     /had marked \/data\/m1 as corrupt .* no other survivor is left/,
   );
   // Repaired since, which the older log does not know yet.
-  const healed = judge(
-    [survivor({ ...wrong, accused: [] }), survivor({ ...sound, accused: [1n] })],
+  const healed = assessSurvivors(
+    [survivor({ ...wrong, divergent: [] }), survivor({ ...sound, divergent: [1n] })],
     undefined,
   );
   assert.equal(directoryOf(healed), "/data/m1");
 });
 
 /** Regression: it counted as having all that it acknowledged, so nothing seemed to be missing. */
-test("judge: a quarantined survivor counts as lost, with a warning", () => {
+test("assessSurvivors: a quarantined survivor counts as lost, with a warning", () => {
   const given: Given[] = [
     {
       id: 1n,
@@ -206,6 +209,6 @@ test("judge: a quarantined survivor counts as lost, with a warning", () => {
   ];
   const { mayBeMissing, present, lost } = missingOf(...given);
   assert.deepEqual([mayBeMissing, present, lost], [true, 1, ["m1", "m3", "m4"]]);
-  const { warnings } = judge(given.map(survivor), undefined);
+  const { warnings } = assessSurvivors(given.map(survivor), undefined);
   assert.match(warnings.join(), /m1 was quarantined and counts as lost: it ack/);
 });

@@ -62,15 +62,15 @@ function noneText(survivors: readonly Survivor[]): string {
   );
 }
 
-export function judge(
+export function assessSurvivors(
   survivors: readonly Survivor[],
   disagreement: HashDisagreement | undefined,
 ): Verdict {
   const intact = survivors.filter(isIntact);
   const refusals = [...refuseMixedDirectories(survivors), ...refuseDisagreement(disagreement)];
-  const accused = accusedIn(intact);
+  const divergent = divergentIn(intact);
   const ranked = intact.toSorted(byProgress);
-  const chosen = ranked.find(({ log }) => !accused.has(log.memberId)) ?? ranked[0];
+  const chosen = ranked.find(({ log }) => !divergent.has(log.memberId)) ?? ranked[0];
   if (chosen === undefined) {
     return {
       chosen,
@@ -82,15 +82,15 @@ export function judge(
   const missing = missingFrom(chosen, intact);
   const majority = quorumSize(missing.voters);
   if (missing.present >= majority) refusals.push(noNeed(missing));
-  return { chosen, refusals, warnings: warningsOf(chosen, survivors, accused), missing };
+  return { chosen, refusals, warnings: warningsOf(chosen, survivors, divergent), missing };
 }
 
 /**
  * The members marked as corrupt, according to the most advanced log. An older log may still list a
  * member that has since been repaired.
  */
-export function accusedIn(intact: readonly IntactSurvivor[]): ReadonlySet<bigint> {
-  return new Set(intact.toSorted(byProgress)[0]?.accused);
+export function divergentIn(intact: readonly IntactSurvivor[]): ReadonlySet<bigint> {
+  return new Set(intact.toSorted(byProgress)[0]?.divergent);
 }
 
 export function isIntact(survivor: Survivor): survivor is IntactSurvivor {
@@ -145,9 +145,11 @@ function refuseMixedDirectories(survivors: readonly Survivor[]): string[] {
   for (const { log, directory } of survivors) {
     if (log === undefined) continue;
     clusters.set(log.clusterId, directory);
-    const twin = members.get(log.memberId);
-    if (twin !== undefined) {
-      refusals.push(`${twin} and ${directory} belong to the same member: give only the newer one`);
+    const duplicate = members.get(log.memberId);
+    if (duplicate !== undefined) {
+      refusals.push(
+        `${duplicate} and ${directory} belong to the same member: give only the newer one`,
+      );
     }
     members.set(log.memberId, directory);
   }
@@ -170,20 +172,20 @@ function refuseDisagreement(disagreement: HashDisagreement | undefined): string[
 function warningsOf(
   chosen: IntactSurvivor,
   survivors: readonly Survivor[],
-  accused: ReadonlySet<bigint>,
+  divergent: ReadonlySet<bigint>,
 ): string[] {
   const warnings: string[] = [];
   for (const { directory, log } of survivors) {
     // Only a survivor that is damaged or marked as corrupt can be ahead of the chosen one.
     if (log === undefined || compareProgress(log, chosen.log) <= 0) continue;
     const entries = log.lastIndex - chosen.log.lastIndex;
-    const reason = accused.has(log.memberId) ? "its cluster had marked it as corrupt" : "damaged";
+    const reason = divergent.has(log.memberId) ? "its cluster had marked it as corrupt" : "damaged";
     warnings.push(
       `${directory} is more advanced (last term ${log.lastTerm}, index ${log.lastIndex}), but ${reason}: ` +
         (entries > 0 ? `${entries} entries of its log are not recovered` : "it is not used"),
     );
   }
-  if (accused.has(chosen.log.memberId)) {
+  if (divergent.has(chosen.log.memberId)) {
     warnings.push(
       `the cluster had marked ${chosen.directory} as corrupt (alarm CORRUPT), and no other survivor is ` +
         "left: look for another survivor or a backup first, and compare its hash with theirs",

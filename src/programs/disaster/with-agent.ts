@@ -4,7 +4,7 @@ import { askAgent } from "./agent-socket.ts";
 import { recover } from "./recover.ts";
 import { recoveredText } from "./report.ts";
 import { type Place, readSurvivor } from "./survivor.ts";
-import { isIntact, judge } from "./verdict.ts";
+import { isIntact, assessSurvivors } from "./verdict.ts";
 
 export interface Dialog {
   stdout(text: string): void;
@@ -39,7 +39,7 @@ export async function recoverThroughAgent(
 /** The agent holds the lock and has stopped its member. Returns the report. */
 export async function recoverStopped(place: Place): Promise<string> {
   const survivor = await readSurvivor(place);
-  const { chosen, refusals } = judge([survivor], undefined);
+  const { chosen, refusals } = assessSurvivors([survivor], undefined);
   if (chosen === undefined || refusals.length > 0) {
     throw new Error([...survivor.faults, ...refusals].join("; "));
   }

@@ -185,17 +185,17 @@ export class Raft {
 
   /* Time */
 
-  /** With `mayStand` false, an election timeout forgets the leader instead of campaigning. */
-  tick(mayStand = true): void {
+  /** With `mayCampaign` false, an election timeout forgets the leader instead of campaigning. */
+  tick(mayCampaign = true): void {
     if (this.role === "leader") this.#tickLeader();
-    else this.#tickElection(mayStand);
+    else this.#tickElection(mayCampaign);
   }
 
-  #tickElection(mayStand: boolean): void {
+  #tickElection(mayCampaign: boolean): void {
     this.#electionElapsed += 1;
     if (!this.isPromotable || this.#electionElapsed < this.#randomizedTimeout) return;
     this.#electionElapsed = 0;
-    this.step(this.#local(mayStand ? MessageType.HUP : MessageType.FORGET_LEADER));
+    this.step(this.#local(mayCampaign ? MessageType.HUP : MessageType.FORGET_LEADER));
   }
 
   #tickLeader(): void {

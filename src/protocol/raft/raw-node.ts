@@ -93,8 +93,8 @@ export class RawNode {
     );
   }
 
-  tick(mayStand = true): void {
-    this.raft.tick(mayStand);
+  tick(mayCampaign = true): void {
+    this.raft.tick(mayCampaign);
   }
 
   /** Starts an election now. */

@@ -65,14 +65,14 @@ function insert(node: Node | undefined, added: Interval): Node {
     child.isRed = false;
     return node;
   }
-  if (isInnerRed) child = lift(child, OTHER[side]);
+  if (isInnerRed) child = rotate(child, OTHER[side]);
   child.isRed = false;
   node[side] = child;
-  return lift(node, side);
+  return rotate(node, side);
 }
 
 /** A rotation: the child on `side` becomes the root of the subtree. */
-function lift(node: Node, side: Side): Node {
+function rotate(node: Node, side: Side): Node {
   const child = node[side] as Node;
   node[side] = child[OTHER[side]];
   child[OTHER[side]] = node;

@@ -56,7 +56,7 @@ async function prepare(disk: Disk): Promise<void> {
   }));
   const hardState = { term: 1, vote: 1n, commit: 5 };
   const metadata = { nodeId: 1n, clusterId: 2n };
-  const options = { clock, segmentBytes: 8192, zeroAheadBytes: 0 };
+  const options = { clock, segmentBytes: 8192, preallocateBytes: 0 };
   const wal = await createWal(disk, paths.wal, metadata, {
     ...options,
     founding: { entries, hardState },
@@ -77,7 +77,7 @@ async function install(disk: Disk, format: SnapshotFormat): Promise<void> {
   }
   const reader = await readWal(disk, PATHS.wal, OLD);
   await reader.drain();
-  const wal = await resumeWal(reader, { clock, segmentBytes: 8192, zeroAheadBytes: 0 });
+  const wal = await resumeWal(reader, { clock, segmentBytes: 8192, preallocateBytes: 0 });
   const confState = { ...emptyConfState(), voters: [1n] };
   await wal.installSnapshot({ ...NEW, confState }, { term: 3, vote: 0n, commit: NEW.index });
   await wal.close();

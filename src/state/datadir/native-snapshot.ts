@@ -109,14 +109,14 @@ class NativeSnapshot implements SnapshotSource {
    */
   async *read(offset: number): AsyncGenerator<Buffer, void, void> {
     let into = alignedBuffer(CHUNK_BYTES);
-    let spare = alignedBuffer(CHUNK_BYTES);
+    let other = alignedBuffer(CHUNK_BYTES);
     let at = offset;
     let next = this.#readChunk(at, into);
     for (;;) {
       const chunk = await next;
       if (chunk.length === 0) return;
       at += chunk.length;
-      [into, spare] = [spare, into];
+      [into, other] = [other, into];
       next = this.#readChunk(at, into);
       // A failure is reported when the chunk is requested, which may never happen.
       next.catch(() => undefined);

@@ -10,7 +10,7 @@ import { closeSync, mkdirSync, openSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { assert, AssertionError, errorText } from "#base";
 import { backendError, BackendFailed, CorruptRecord, DamagedTable } from "./errors.ts";
-import { giveBack } from "./give-back.ts";
+import { closeGradually } from "./close-gradually.ts";
 import { openEnvironment } from "./lmdb-env.ts";
 import type { BinaryDatabase, Environment, EnvironmentSize } from "./lmdb-env.ts";
 import { type StartedSnapshot, startSnapshot } from "./lmdb-snapshot.ts";
@@ -61,7 +61,7 @@ interface Waiting {
 interface OpenFile {
   readonly environment: Environment;
   readonly path: string;
-  /** Keeps a removed file's blocks allocated until `giveBack` frees them gradually. */
+  /** Keeps a removed file's blocks allocated until `closeGradually` frees them. */
   readonly descriptor: number;
   /** Open read views, including those of snapshot threads. */
   views: number;
@@ -466,7 +466,7 @@ function openFile(path: string): OpenFile {
 async function closeFile({ environment, descriptor }: OpenFile): Promise<void> {
   await environment.root.close();
   // Not awaited: it is slow, and a failure only means that the space is freed all at once.
-  void giveBack(descriptor).catch(() => undefined);
+  void closeGradually(descriptor).catch(() => undefined);
 }
 
 function failureCode(error: unknown): string {

@@ -48,7 +48,7 @@ export class PageSource {
   readonly #chunks = new Map<number, Buffer>();
   /** Reuses evicted chunks, so a page is valid only until further pages are read. */
   readonly #reusesBuffers: boolean;
-  #spare: Buffer | undefined;
+  #freeBuffer: Buffer | undefined;
   readonly meta: Meta;
   readonly path: string;
 
@@ -165,10 +165,10 @@ export class PageSource {
 
   async #readChunk(chunk: number): Promise<Buffer> {
     const remainingBytes = this.meta.pageCount * this.meta.pageBytes - chunk * CHUNK_BYTES;
-    const spare = this.#spare ?? Buffer.allocUnsafeSlow(CHUNK_BYTES);
-    this.#spare = undefined;
+    const freeBuffer = this.#freeBuffer ?? Buffer.allocUnsafeSlow(CHUNK_BYTES);
+    this.#freeBuffer = undefined;
     return this.#readInto(
-      spare.subarray(0, Math.min(CHUNK_BYTES, remainingBytes)),
+      freeBuffer.subarray(0, Math.min(CHUNK_BYTES, remainingBytes)),
       chunk * CHUNK_BYTES,
     );
   }
@@ -176,7 +176,7 @@ export class PageSource {
   #dropOldest(): void {
     for (const [chunk, bytes] of this.#chunks) {
       this.#chunks.delete(chunk);
-      if (this.#reusesBuffers && bytes.length === CHUNK_BYTES) this.#spare = bytes;
+      if (this.#reusesBuffers && bytes.length === CHUNK_BYTES) this.#freeBuffer = bytes;
       return;
     }
   }

@@ -50,7 +50,7 @@ test("readWal: a zeroed sector before the last batch is corruption, not a torn t
 });
 
 test("readWal: missing sectors in the last batch only are a torn tail (WL-06)", async () => {
-  const { disk, wal } = await newLog({ segmentBytes: 40_000, zeroAheadBytes: 0 });
+  const { disk, wal } = await newLog({ segmentBytes: 40_000, preallocateBytes: 0 });
   await wal.append(entries(1, 5), state(0));
   const { bytes: before } = await written(disk);
   // These appends share a batch, which gets a single hard state record at its end.

@@ -14,7 +14,7 @@ function entries(term: number, ...indexes: number[]): Entry[] {
 
 async function logAfter(write: (wal: Wal) => Promise<void>) {
   const disk = new SimulatedDisk();
-  const options = { clock, segmentBytes: 8192, zeroAheadBytes: 0 };
+  const options = { clock, segmentBytes: 8192, preallocateBytes: 0 };
   const wal = await createWal(disk, "/wal", { nodeId: 1n, clusterId: 2n }, options);
   await wal.append(entries(1, 1, 2, 3, 4), { term: 1, vote: 0n, commit: 1 });
   await write(wal);

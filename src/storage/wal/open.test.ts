@@ -49,7 +49,7 @@ test("resumeWal: skips the .broken copy if the disk is full, and accepts appends
   disk.failNext("write", "ENOSPC");
   const { wal: again, entries: found } = await reopen(disk, {
     segmentBytes: 8192,
-    zeroAheadBytes: 0,
+    preallocateBytes: 0,
   });
   assert.deepEqual(found, entries(1, 9));
   assert.equal(await disk.exists(`${path}.broken`), false);
@@ -68,7 +68,7 @@ test("resumeWal: zeroes what a crash left after the tail", async () => {
   bytes.copy(behind);
   behind.fill(0xab, 1024, 3000);
   disk.place(path, behind);
-  const { wal: again } = await reopen(disk, { segmentBytes: 8192, zeroAheadBytes: 0 });
+  const { wal: again } = await reopen(disk, { segmentBytes: 8192, preallocateBytes: 0 });
   const wiped = await disk.readFile(path);
   assert.ok(wiped.subarray(bytes.length).every((byte) => byte === 0));
   assert.equal(wiped.length, 8192);
@@ -87,7 +87,7 @@ test("resumeWal: removes unused preallocated segments (WL-01)", async () => {
 
 test("createWal: the initial records survive an immediate crash (WL-05)", async () => {
   for (let seed = 0; seed < 20; seed += 1) {
-    const { disk } = await newLog({ segmentBytes: 8192, zeroAheadBytes: 0 });
+    const { disk } = await newLog({ segmentBytes: 8192, preallocateBytes: 0 });
     disk.crash(new Prng(seed));
     const { reader, entries: found } = await readAll(disk);
     assert.deepEqual(found, []);
@@ -112,7 +112,7 @@ test("createWal: a crash leaves either a WAL with all bootstrap entries or no WA
     await disk.syncDirectory("/");
     isArmed = true;
     try {
-      const options = { clock, segmentBytes: 8192, zeroAheadBytes: 0, founding };
+      const options = { clock, segmentBytes: 8192, preallocateBytes: 0, founding };
       const wal = await createWal(disk.session(), DIRECTORY, METADATA, options);
       assert.equal(wal.lastIndex, 1);
       isDone = true;
@@ -131,7 +131,7 @@ test("createWal: a crash leaves either a WAL with all bootstrap entries or no WA
 
 test("resumeWal: the zeroing after the tail survives a crash", async () => {
   for (let seed = 0; seed < 20; seed += 1) {
-    const { disk, wal } = await newLog({ segmentBytes: 8192, zeroAheadBytes: 0 });
+    const { disk, wal } = await newLog({ segmentBytes: 8192, preallocateBytes: 0 });
     await wal.append(entries(1, 3), state(1));
     await wal.close();
     const { path, bytes } = await written(disk);
@@ -140,7 +140,7 @@ test("resumeWal: the zeroing after the tail survives a crash", async () => {
     bytes.copy(behind);
     bytes.copy(behind, 1024, 64, 200);
     disk.place(path, behind);
-    const { wal: again, reader } = await reopen(disk, { segmentBytes: 8192, zeroAheadBytes: 0 });
+    const { wal: again, reader } = await reopen(disk, { segmentBytes: 8192, preallocateBytes: 0 });
     // Append a record that ends exactly at the stale one, which would be read next if it survived.
     const gapBytes = 1024 - (reader.tail?.offset ?? 0);
     await again.append([entry(3, Buffer.alloc(gapBytes - 30, 1))]);
@@ -155,14 +155,14 @@ test("resumeWal: the zeroing after the tail survives a crash", async () => {
 // The next process appended to the segment, and a power loss then undid the rename.
 test("resumeWal: syncs the directory before anything is appended (WL-05)", async () => {
   for (let seed = 0; seed < 20; seed += 1) {
-    const { disk, wal } = await newLog({ segmentBytes: 8192, zeroAheadBytes: 0 });
+    const { disk, wal } = await newLog({ segmentBytes: 8192, preallocateBytes: 0 });
     await wal.append(entries(1, 3), state(1));
     await wal.close();
     const { path } = await written(disk);
     await disk.rename(path, `${DIRECTORY}/0.tmp`);
     await disk.syncDirectory(DIRECTORY);
     await disk.rename(`${DIRECTORY}/0.tmp`, path);
-    const { wal: again } = await reopen(disk, { segmentBytes: 8192, zeroAheadBytes: 0 });
+    const { wal: again } = await reopen(disk, { segmentBytes: 8192, preallocateBytes: 0 });
     await again.append(entries(3, 5), state(2));
     disk.crash(new Prng(seed));
     assert.deepEqual((await readAll(disk)).entries, entries(1, 5));

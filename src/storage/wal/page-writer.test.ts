@@ -48,7 +48,7 @@ test("PageWriter: consecutive writes of any length leave the data followed by ze
 });
 
 test("Wal: writes all records and zeros with O_DIRECT, across reopens and segments", async () => {
-  const options = { segmentBytes: 700_001, zeroAheadBytes: 10_001 };
+  const options = { segmentBytes: 700_001, preallocateBytes: 10_001 };
   const disk = new StrictDisk();
   const prng = new Prng(1);
   let { wal } = await newLog(options, disk);

@@ -25,7 +25,7 @@ async function outcome(read: Promise<Entry[]>): Promise<Entry[] | "refused"> {
 
 test("RangeReader: any flipped bit yields the original entries or WalCorrupt (WL-04)", async () => {
   const prng = new Prng(5);
-  const { disk, wal } = await newLog({ segmentBytes: 4000, zeroAheadBytes: 0 });
+  const { disk, wal } = await newLog({ segmentBytes: 4000, preallocateBytes: 0 });
   for (let lo = 1; lo <= LAST; lo += 12) await wal.append(entries(lo, lo + 12), state(lo));
   const { segments } = wal;
   let refused = 0;

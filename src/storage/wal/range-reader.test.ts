@@ -80,7 +80,7 @@ test("RangeReader: returns the entries after an installed snapshot (WL-08)", asy
 });
 
 test("RangeReader: consecutive reads touch each byte of the WAL about once", async () => {
-  const { disk: plain, wal } = await newLog({ segmentBytes: 8_000_000, zeroAheadBytes: 0 });
+  const { disk: plain, wal } = await newLog({ segmentBytes: 8_000_000, preallocateBytes: 0 });
   const data = Buffer.alloc(1000, "x");
   for (let lo = 1; lo < 16_000; lo += 500) {
     await wal.append(Array.from({ length: 500 }, (_, at) => entry(lo + at, data)));

@@ -4,7 +4,7 @@ import { WalCorrupt } from "./errors.ts";
 import { entry, newLog, readAll, state } from "../../../test/fixtures/wal.ts";
 import { verifyLog } from "./verify.ts";
 
-const OPTIONS = { segmentBytes: 8192, zeroAheadBytes: 0 };
+const OPTIONS = { segmentBytes: 8192, preallocateBytes: 0 };
 
 async function threeSegments() {
   const made = await newLog(OPTIONS);
@@ -65,7 +65,7 @@ test("verifyLog: skips a segment that is purged meanwhile", async () => {
 });
 
 test("Wal.cut: starts a new segment, so that earlier ones can be purged (WL-01)", async () => {
-  const { disk, wal } = await newLog({ zeroAheadBytes: 0 });
+  const { disk, wal } = await newLog({ preallocateBytes: 0 });
   for (let index = 1; index <= 5; index += 1) await wal.append([entry(index)], state(index - 1));
   assert.equal(await wal.cut(), 6);
   assert.equal(wal.segments.length, 2);

@@ -70,8 +70,8 @@ class World {
 
   async open(): Promise<Wal> {
     const disk = this.disk.session();
-    const zeroAheadBytes = this.prng.chance(0.5) ? 0 : 4096;
-    const options = { clock, segmentBytes: SEGMENT_BYTES, zeroAheadBytes };
+    const preallocateBytes = this.prng.chance(0.5) ? 0 : 4096;
+    const options = { clock, segmentBytes: SEGMENT_BYTES, preallocateBytes };
     if (!(await walExists(disk, DIRECTORY))) {
       assert.equal(this.acknowledged, 0);
       await disk.makeDirectory("/member");

@@ -44,7 +44,7 @@ test("Wal.append: entries, hard state and metadata are read back (WL-03, WL-05)"
 });
 
 test("Wal.append: calls made during a write share the next write (WL-07)", async () => {
-  const { disk, wal } = await newLog({ zeroAheadBytes: 0 });
+  const { disk, wal } = await newLog({ preallocateBytes: 0 });
   const before = disk.counts.get("writeDurable") ?? 0;
   const promises = [];
   for (let index = 1; index <= 100; index += 1) promises.push(wal.append([entry(index)]));
@@ -179,7 +179,7 @@ test("Wal.saveSnapshot: the record is read back with its conf state (WL-03, WL-0
 });
 
 test("Wal: a failed write rejects its batch and all later calls, and is not retried", async () => {
-  const { disk, wal } = await newLog({ zeroAheadBytes: 0 });
+  const { disk, wal } = await newLog({ preallocateBytes: 0 });
   await wal.append([entry(1)]);
   disk.failNext("writeDurable", "EIO");
   const failed = wal.append([entry(2)]);
@@ -245,7 +245,7 @@ test("Wal: a record in flight is not acknowledged if preallocation fails meanwhi
 
 test("Wal: an append rejects if its new segment cannot be created", async () => {
   for (const operation of ["rename", "open", "truncate", "sync"] as const) {
-    const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES, zeroAheadBytes: 0 });
+    const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES, preallocateBytes: 0 });
     await wal.append([entry(1, Buffer.alloc(7000))]);
     disk.failNext(operation, "ENOSPC");
     // A failed preallocation is retried when the segment is needed, so fail that too.
@@ -268,7 +268,7 @@ test("Wal: an append rejects if its new segment cannot be created", async () => 
  */
 test("Wal: a segment preallocation that hit ENOSPC is retried when the segment is needed", async () => {
   for (const operation of ["open", "truncate", "write", "sync"] as const) {
-    const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES, zeroAheadBytes: 512 });
+    const { disk, wal } = await newLog({ segmentBytes: SEGMENT_BYTES, preallocateBytes: 512 });
     await wal.append([entry(1, Buffer.alloc(10))]);
     disk.failNext(operation, "ENOSPC");
     for (let index = 2; index < 40; index += 1) {
@@ -303,7 +303,7 @@ test("Wal: ENOSPC while zeros are written ahead does not fail an append", async 
   disk.onCall = (operation, _path, _offset, bytes) => {
     if (bytes === 512 * 1024) disk.failNext(operation, "ENOSPC", 0);
   };
-  const { wal } = await newLog({ segmentBytes: 4_000_000, zeroAheadBytes: 65_536 }, disk);
+  const { wal } = await newLog({ segmentBytes: 4_000_000, preallocateBytes: 65_536 }, disk);
   for (let index = 1; index <= 3; index += 1) {
     await wal.append([{ ...entry(index), data: Buffer.alloc(50_000, 1) }]);
   }

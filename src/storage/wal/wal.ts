@@ -28,14 +28,14 @@ import {
   type WalSnapshot,
 } from "./record.ts";
 import { joinPath, type Segment, SEGMENT_BYTES, segmentName } from "./segment.ts";
-import { ZeroAhead } from "./zero-ahead.ts";
+import { Preallocator } from "./preallocator.ts";
 
 export interface WalOptions {
   readonly clock: Clock;
   /** Size at which a segment is cut. */
   readonly segmentBytes?: number;
   /** How far ahead of the tail zeros are written; 0 turns it off. */
-  readonly zeroAheadBytes?: number;
+  readonly preallocateBytes?: number;
 }
 
 /**
@@ -77,7 +77,7 @@ interface Batch {
 const WAITING_BYTES_MAX = 512 * 1024 * 1024;
 /** The next segment is preallocated when this many bytes remain in the active one. */
 const PREALLOCATE_BEFORE_BYTES = 16_000_000;
-const ZERO_AHEAD_BYTES = 4 * 1024 * 1024;
+const PREALLOCATE_BYTES = 4 * 1024 * 1024;
 /** No zeros are written after a larger batch: the disk is busy (docs/design/storage.md). */
 const ZERO_AHEAD_BATCH_BYTES_MAX = 128 * 1024;
 
@@ -88,14 +88,14 @@ export class Wal {
   readonly #segmentBytes: number;
   /** The next batch begins a segment. */
   #isCutDue = false;
-  readonly #zeroAheadBytes: number;
+  readonly #preallocateBytes: number;
   readonly #metadata: Buffer;
   readonly #pages: PageWriter;
   readonly metrics = new WalMetrics();
 
   #segments: Segment[];
   #file: OpenFile;
-  #zeros: ZeroAhead;
+  #preallocator: Preallocator;
   /** The preallocated next segment. Resolves to undefined if creating it failed. */
   #preallocated: Promise<OpenFile | undefined> | undefined;
   /** Offset of the next byte in the tail segment. */
@@ -124,7 +124,7 @@ export class Wal {
     this.#directory = directory;
     this.#clock = options.clock;
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
-    this.#zeroAheadBytes = options.zeroAheadBytes ?? ZERO_AHEAD_BYTES;
+    this.#preallocateBytes = options.preallocateBytes ?? PREALLOCATE_BYTES;
     this.#metadata = marshalMetadata(position.metadata);
     this.#pages = new PageWriter(position.lastPage);
     this.#segments = [...position.segments];
@@ -134,8 +134,8 @@ export class Wal {
     this.#lastIndex = position.lastIndex;
     this.#hardState = position.hardState;
     this.#snapshotIndex = position.snapshotIndex;
-    this.#zeros = this.#newZeros(position.file, position.offset);
-    this.#zeros.advance(position.offset);
+    this.#preallocator = this.#newPreallocator(position.file, position.offset);
+    this.#preallocator.advance(position.offset);
   }
 
   get lastIndex(): number {
@@ -273,7 +273,7 @@ export class Wal {
     }
     this.#failure ??= new WalFailed("the write-ahead log is closed");
     await this.#writing;
-    await this.#zeros.stop();
+    await this.#preallocator.stop();
     await this.#dropPreallocated();
     await this.#file.close();
   }
@@ -324,7 +324,7 @@ export class Wal {
         const bytes = records.written;
         if (segment !== undefined) await this.#switchSegment(segment);
         const offset = segment === undefined ? this.#offset : 0;
-        const overlap = this.#zeros.claim(pageEnd(offset + bytes.length));
+        const overlap = this.#preallocator.claim(pageEnd(offset + bytes.length));
         if (overlap !== undefined) await overlap;
         const startMs = this.#clock.monotonicMs();
         await this.#pages.write(this.#file, bytes, offset);
@@ -370,11 +370,11 @@ export class Wal {
   }
 
   async #switchSegment(segment: Segment): Promise<void> {
-    await this.#zeros.stop();
+    await this.#preallocator.stop();
     const ended = this.#file;
     this.#file = (await this.#preallocated) ?? (await this.#preallocate(segment.sequence));
     this.#preallocated = undefined;
-    this.#zeros = this.#newZeros(this.#file, this.#zeroAheadBytes);
+    this.#preallocator = this.#newPreallocator(this.#file, this.#preallocateBytes);
     try {
       // Trim a full segment to its records, as etcd does. Zeros left by a crash are harmless.
       await ended.truncate(Math.max(this.#offset, this.#segmentBytes));
@@ -391,7 +391,7 @@ export class Wal {
 
   /** Starts background preallocation: zeros ahead of the tail, and the next segment. */
   #prepare(writtenBytes: number): void {
-    if (writtenBytes <= ZERO_AHEAD_BATCH_BYTES_MAX) this.#zeros.advance(this.#offset);
+    if (writtenBytes <= ZERO_AHEAD_BATCH_BYTES_MAX) this.#preallocator.advance(this.#offset);
     if (this.#preallocated !== undefined || this.#batch.segment !== undefined) return;
     if (this.#offset < this.#segmentBytes - PREALLOCATE_BEFORE_BYTES) return;
     const { sequence } = this.#segments.at(-1) as Segment;
@@ -403,7 +403,7 @@ export class Wal {
     const file = await this.#disk.open(this.#preallocatedPath(sequence), "create");
     try {
       await file.truncate(this.#segmentBytes);
-      const zeros = Math.min(this.#zeroAheadBytes, this.#segmentBytes);
+      const zeros = Math.min(this.#preallocateBytes, this.#segmentBytes);
       if (zeros > 0) await file.write(Buffer.alloc(zeros), 0);
       await file.sync();
       return file;
@@ -432,10 +432,10 @@ export class Wal {
     return joinPath(this.#directory, `${sequence % 2}.tmp`);
   }
 
-  #newZeros(file: OpenFile, at: number): ZeroAhead {
+  #newPreallocator(file: OpenFile, at: number): Preallocator {
     const limit = pageStart(this.#segmentBytes);
-    const limits = { at: pageEnd(at), limit, aheadBytes: this.#zeroAheadBytes };
-    return new ZeroAhead(file, limits, (error) => this.#fail(error, undefined));
+    const limits = { at: pageEnd(at), limit, aheadBytes: this.#preallocateBytes };
+    return new Preallocator(file, limits, (error) => this.#fail(error, undefined));
   }
 
   /** Fails the WAL permanently, rejecting the failed batch, the queued one and all later calls. */

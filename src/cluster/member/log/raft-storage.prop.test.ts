@@ -15,7 +15,7 @@ const RUNS = Number(process.env["PROP_RUNS"] ?? 40);
 const STEPS = 400;
 const DIRECTORY = "/wal";
 const clock = { wallMs: () => 0, monotonicMs: () => 0 };
-const walOptions = { clock, segmentBytes: 6000, zeroAheadBytes: 0 };
+const walOptions = { clock, segmentBytes: 6000, preallocateBytes: 0 };
 
 class History {
   readonly prng: Prng;

@@ -46,7 +46,11 @@ function setUp(isStateVoid = false) {
   const store = { isApplyHeld: false };
   const changed: number[] = [];
   const installed: number[] = [];
-  const filter = { mayStand: true, takes: () => filter.mayStand, sends: () => filter.mayStand };
+  const filter = {
+    mayCampaign: true,
+    takes: () => filter.mayCampaign,
+    sends: () => filter.mayCampaign,
+  };
   const driver: Driver = new Driver({
     id: 1n,
     log,
@@ -149,7 +153,7 @@ test("Driver: a leader that is barred from Raft steps down (thesis 6.2)", async 
   receive({ type: MessageType.VOTE_RESP, term: 2 });
   await run(5);
   assert.equal(driver.isLeader, true);
-  filter.mayStand = false;
+  filter.mayCampaign = false;
   for (let tick = 0; tick < 20; tick += 1) driver.tick();
   assert.deepEqual([driver.isLeader, driver.leader], [false, 0n]);
   // It does not campaign again.

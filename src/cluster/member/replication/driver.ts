@@ -106,7 +106,7 @@ export interface StateDigests {
 /** Filters peer traffic while a disk rollback is suspected or proven (integrity/). */
 export interface PeerFilter {
   /** Whether this member may campaign. */
-  readonly mayStand: boolean;
+  readonly mayCampaign: boolean;
   /** Whether Raft may receive the message. */
   takes(message: Message): boolean;
   /** Attaches the watermarks that the peer needs; false drops the message. */
@@ -285,9 +285,9 @@ export class Driver {
   tick(): void {
     // A member that may not campaign must still notice that its leader is gone, or it would
     // refuse the vote that another candidate needs.
-    const { mayStand } = this.#host.filter;
-    if (this.#isStopped || (!mayStand && this.leader === NONE)) return;
-    this.#node.tick(mayStand);
+    const { mayCampaign } = this.#host.filter;
+    if (this.#isStopped || (!mayCampaign && this.leader === NONE)) return;
+    this.#node.tick(mayCampaign);
     this.wake();
   }
 
@@ -315,7 +315,7 @@ export class Driver {
   }
 
   campaign(): void {
-    if (this.#isStopped || !this.#host.filter.mayStand) return;
+    if (this.#isStopped || !this.#host.filter.mayCampaign) return;
     this.#node.campaign();
     this.wake();
   }

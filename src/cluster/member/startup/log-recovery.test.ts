@@ -14,7 +14,7 @@ const EMPTY: LogPoint = { index: 0, term: 0 };
 const walOptions = {
   clock: { wallMs: () => 0, monotonicMs: () => 0 },
   segmentBytes: 3000,
-  zeroAheadBytes: 0,
+  preallocateBytes: 0,
 };
 
 function run(lo: number, hi: number, term = 1): Entry[] {

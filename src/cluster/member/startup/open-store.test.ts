@@ -18,7 +18,7 @@ async function setUp(write: (wal: Wal) => Promise<void>) {
   const disk = new SimulatedDisk();
   const clock = new ManualTime();
   const paths = await openDataDirectory(disk, "/data");
-  const options = { clock, zeroAheadBytes: 0, segmentBytes: 8192 };
+  const options = { clock, preallocateBytes: 0, segmentBytes: 8192 };
   const wal = await createWal(disk, paths.wal, { nodeId: 1n, clusterId: 2n }, options);
   for (let index = 1; index <= 5; index += 1) {
     const entry = { type: EntryType.NORMAL, term: 1, index, data: Buffer.from("x") };

@@ -13,7 +13,7 @@ const STEP_BYTES = 4 * 1024 * 1024;
  * Closes the descriptor, which must be open for writing. The file must no longer be read or, above
  * all, memory-mapped.
  */
-export async function giveBack(descriptor: number): Promise<void> {
+export async function closeGradually(descriptor: number): Promise<void> {
   try {
     const { nlink, size } = await promisify(fstat)(descriptor);
     if (nlink > 0) return;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { OpenFile } from "#io";
-import { ZeroAhead } from "./zero-ahead.ts";
+import { Preallocator } from "./preallocator.ts";
 
 /** A file that finishes writes when told to. */
 class SlowFile {
@@ -24,12 +24,12 @@ class SlowFile {
 
 const RUN = 512 * 1024;
 
-function make(slow: SlowFile, failures: unknown[] = []): ZeroAhead {
+function make(slow: SlowFile, failures: unknown[] = []): Preallocator {
   const options = { at: 1000, limit: 3 * RUN, aheadBytes: RUN + 1 };
-  return new ZeroAhead(slow.file, options, (error) => failures.push(error));
+  return new Preallocator(slow.file, options, (error) => failures.push(error));
 }
 
-test("ZeroAhead: writes one run at a time and stops at the end of the segment", async () => {
+test("Preallocator: writes one run at a time and stops at the end of the segment", async () => {
   const slow = new SlowFile();
   const zeros = make(slow);
   zeros.advance(1000);
@@ -51,7 +51,7 @@ test("ZeroAhead: writes one run at a time and stops at the end of the segment", 
   );
 });
 
-test("ZeroAhead.claim: waits only for a run of zeros that overlaps the claimed range", async () => {
+test("Preallocator.claim: waits only for a run of zeros that overlaps the claimed range", async () => {
   const slow = new SlowFile();
   const zeros = make(slow);
   zeros.advance(1000);
@@ -68,7 +68,7 @@ test("ZeroAhead.claim: waits only for a run of zeros that overlaps the claimed r
   assert.equal(other.writes[0]?.lo, RUN);
 });
 
-test("ZeroAhead: stops silently on ENOSPC and reports any other error", async () => {
+test("Preallocator: stops silently on ENOSPC and reports any other error", async () => {
   const failures: unknown[] = [];
   const slow = new SlowFile();
   const zeros = make(slow, failures);

@@ -14,7 +14,7 @@ const RUN_BYTES = 512 * 1024;
 /** Allocated lazily, because tools that only read a WAL also load this module. */
 let zeros: Buffer | undefined;
 
-export class ZeroAhead {
+export class Preallocator {
   readonly #file: OpenFile;
   readonly #limit: number;
   readonly #aheadBytes: number;

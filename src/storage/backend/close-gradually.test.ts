@@ -11,24 +11,24 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { giveBack } from "./give-back.ts";
+import { closeGradually } from "./close-gradually.ts";
 
 const MiB = 1024 * 1024;
 
 // Regression: defragmenting 1 GB ended with a one-second stall, because the main thread closed the
 // old file and so freed all its blocks at once.
-test("giveBack: shrinks a removed file before closing it, and leaves a linked file intact", async () => {
+test("closeGradually: shrinks a removed file before closing it, and leaves a linked file intact", async () => {
   const directory = mkdtempSync(join(tmpdir(), "give-back-"));
   const path = join(directory, "store");
   try {
     writeFileSync(path, Buffer.alloc(9 * MiB, 1));
-    await giveBack(openSync(path, "r+"));
+    await closeGradually(openSync(path, "r+"));
     assert.equal(statSync(path).size, 9 * MiB);
 
     const descriptor = openSync(path, "r+");
     const watching = openSync(path, "r");
     rmSync(path);
-    await giveBack(descriptor);
+    await closeGradually(descriptor);
     assert.equal(fstatSync(watching).size, MiB);
     closeSync(watching);
     assert.throws(() => fstatSync(descriptor), { code: "EBADF" });
