@@ -201,7 +201,7 @@ async function lead(seconds: number): Promise<void> {
   };
   peers.network.add(FOLLOWER, [await line()]);
   child.stdin.write(`${url}\n`);
-  while (peers.measures()[0]?.streams !== 4) await pause(20);
+  while (peers.metrics()[0]?.streams !== 4) await pause(20);
   const childCpu = async (): Promise<number> => {
     child.stdin.write("cpu\n");
     return Number(await line());

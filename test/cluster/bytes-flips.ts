@@ -202,14 +202,14 @@ function isWell(cluster: Cluster, { member }: ClusterNode): boolean {
 
 /** Whether background verification of store and log has completed a pass since the start. */
 function isVerified({ member }: ClusterNode): boolean {
-  return (member?.measures.care?.verifyPasses ?? 0) > 0;
+  return (member?.metrics.care?.verifyPasses ?? 0) > 0;
 }
 
 /** Corrupts a running member, waits long enough for a verification pass, then kills it. */
 async function underIt(cluster: Cluster, node: ClusterNode, corrupt: () => void): Promise<void> {
   await cluster.settled(node.start());
   await cluster.untilEven();
-  assert.equal(node.running.measures.care?.verifiedBytes, 0);
+  assert.equal(node.running.metrics.care?.verifiedBytes, 0);
   corrupt();
   await cluster.put("k3", "under it");
   await cluster.run(VERIFIED_MS);

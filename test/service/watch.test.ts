@@ -195,7 +195,7 @@ test("watch service: a client that stops reading becomes a slow watcher and lose
     await service.put({ key: `k${at}`, value });
     await service.round();
   }
-  assert.equal(service.member.measures.watch.slowWatchers, 1);
+  assert.equal(service.member.metrics.watch.slowWatchers, 1);
   stream.call.resumeMessages();
   const seen: string[] = [];
   while (seen.length < 100) seen.push(...eventsOf(await next(stream)));

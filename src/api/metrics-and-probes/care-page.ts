@@ -15,7 +15,7 @@ export function careOf(member: Member, audience: Audience, warnings: readonly Fi
     name: member.name,
     clusterId: member.clusterId.toString(16),
     incarnation: member.incarnation ?? null,
-    keys: member.measures.keys,
+    keys: member.metrics.keys,
     revision: member.currentRevision,
     isQuarantined: member.isQuarantined,
   };

@@ -10,20 +10,20 @@ export interface MemberMetricsOptions {
   readonly serverVersion: string;
 }
 
-/** Call once per scrape: it reads `member.measures` once. */
+/** Call once per scrape: it reads `member.metrics` once. */
 export function memberMetrics(options: MemberMetricsOptions, checks: CheckCounts): MetricSource[] {
   const { member } = options;
-  const { measures } = member;
+  const { metrics } = member;
   return [
     ...serverMetrics(options),
-    ...proposalMetrics(member, measures),
-    ...clusterMetrics(measures),
-    ...storeMetrics(member, measures),
-    ...compactionMetrics(measures),
-    ...diskMetrics(measures),
-    ...watchMetrics(measures),
-    ...leaseMetrics(measures),
-    ...integrityMetrics(member, measures),
+    ...proposalMetrics(member, metrics),
+    ...clusterMetrics(metrics),
+    ...storeMetrics(member, metrics),
+    ...compactionMetrics(metrics),
+    ...diskMetrics(metrics),
+    ...watchMetrics(metrics),
+    ...leaseMetrics(metrics),
+    ...integrityMetrics(member, metrics),
     ...checkMetrics(checks),
   ];
 }
@@ -78,7 +78,7 @@ function serverMetrics({ member, serverVersion }: MemberMetricsOptions): MetricS
   ];
 }
 
-function proposalMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
+function proposalMetrics(member: Member, metrics: MemberMetrics): MetricSource[] {
   return [
     gauge(
       "etcd_server_proposals_committed_total",
@@ -93,12 +93,12 @@ function proposalMetrics(member: Member, measures: MemberMetrics): MetricSource[
     gauge(
       "etcd_server_proposals_pending",
       "Proposals waiting for a result.",
-      () => measures.proposalsPending,
+      () => metrics.proposalsPending,
     ),
     counter(
       "etcd_server_proposals_failed_total",
       "Proposals that failed.",
-      () => measures.proposalsFailed,
+      () => metrics.proposalsFailed,
     ),
   ];
 }
@@ -146,7 +146,7 @@ function clusterMetrics({ cluster }: MemberMetrics): MetricSource[] {
 }
 
 /** Integrity and repair metrics, which etcd does not have (docs/design/integrity.md). */
-function integrityMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
+function integrityMetrics(member: Member, metrics: MemberMetrics): MetricSource[] {
   return [
     gauge("holdfast_quarantined", "1 while this member is quarantined.", () =>
       member.isQuarantined ? 1 : 0,
@@ -154,7 +154,7 @@ function integrityMetrics(member: Member, measures: MemberMetrics): MetricSource
     counter(
       "holdfast_digest_mismatch_total",
       "State digest mismatches detected.",
-      () => measures.care?.mismatches ?? 0,
+      () => metrics.care?.mismatches ?? 0,
     ),
     gauge(
       "holdfast_digest_index",
@@ -164,19 +164,19 @@ function integrityMetrics(member: Member, measures: MemberMetrics): MetricSource
     counter(
       "holdfast_verified_bytes_total",
       "Bytes of store and WAL checked by the scrubber.",
-      () => measures.care?.verifiedBytes ?? 0,
+      () => metrics.care?.verifiedBytes ?? 0,
     ),
     counter(
       "holdfast_verify_passes_total",
       "Completed scrubber passes over store and WAL.",
-      () => measures.care?.verifyPasses ?? 0,
+      () => metrics.care?.verifyPasses ?? 0,
     ),
     {
       name: "holdfast_care_events_total",
       help: "Integrity and repair events, by kind.",
       type: "counter",
       samples: () =>
-        [...(measures.care?.events ?? [])].map(([kind, value]) => ({
+        [...(metrics.care?.events ?? [])].map(([kind, value]) => ({
           labels: { kind },
           value,
         })),
@@ -188,7 +188,7 @@ function failureSample([id, value]: [string, number]): Sample {
   return { labels: { Reason: errors[id as ErrorId]?.message ?? id }, value };
 }
 
-function storeMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
+function storeMetrics(member: Member, metrics: MemberMetrics): MetricSource[] {
   return [
     gauge(
       "etcd_mvcc_db_total_size_in_bytes",
@@ -200,27 +200,27 @@ function storeMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
       "Bytes in use in the database file.",
       () => member.status().dbSizeInUseBytes,
     ),
-    counter("etcd_mvcc_put_total", "Keys put.", () => measures.operations.puts),
-    counter("etcd_mvcc_delete_total", "Keys deleted.", () => measures.operations.deletes),
-    counter("etcd_mvcc_txn_total", "Transactions applied.", () => measures.operations.txns),
-    counter("etcd_mvcc_range_total", "Range requests served.", () => measures.operations.ranges),
-    counter("etcd_debugging_mvcc_put_total", "Keys put.", () => measures.operations.puts),
+    counter("etcd_mvcc_put_total", "Keys put.", () => metrics.operations.puts),
+    counter("etcd_mvcc_delete_total", "Keys deleted.", () => metrics.operations.deletes),
+    counter("etcd_mvcc_txn_total", "Transactions applied.", () => metrics.operations.txns),
+    counter("etcd_mvcc_range_total", "Range requests served.", () => metrics.operations.ranges),
+    counter("etcd_debugging_mvcc_put_total", "Keys put.", () => metrics.operations.puts),
     gauge(
       "etcd_debugging_mvcc_total_put_size_in_bytes",
       "Bytes of keys and values put.",
-      () => measures.store.putBytes,
+      () => metrics.store.putBytes,
     ),
     gauge(
       "etcd_mvcc_db_open_read_transactions",
       "Long reads that hold a revision against compaction.",
-      () => measures.store.pinnedReads,
+      () => metrics.store.pinnedReads,
     ),
     gauge(
       "etcd_debugging_auth_revision",
       "Revision of the users and roles.",
-      () => measures.authRevision,
+      () => metrics.authRevision,
     ),
-    gauge("etcd_debugging_mvcc_keys_total", "Keys in the store.", () => measures.keys),
+    gauge("etcd_debugging_mvcc_keys_total", "Keys in the store.", () => metrics.keys),
     gauge(
       "etcd_debugging_mvcc_current_revision",
       "Current revision of the store.",
@@ -229,7 +229,7 @@ function storeMetrics(member: Member, measures: MemberMetrics): MetricSource[] {
     gauge(
       "etcd_debugging_mvcc_compact_revision",
       "Revision of the last compaction.",
-      () => measures.compactRevision,
+      () => metrics.compactRevision,
     ),
   ];
 }
@@ -254,87 +254,87 @@ function compactionMetrics({ store, compactionPauseMs }: MemberMetrics): MetricS
   ];
 }
 
-function diskMetrics(measures: MemberMetrics): MetricSource[] {
+function diskMetrics(metrics: MemberMetrics): MetricSource[] {
   return [
     histogramOf(
       "etcd_disk_wal_fsync_duration_seconds",
       "Latency of durable WAL writes.",
-      measures.fsyncSeconds,
+      metrics.fsyncSeconds,
     ),
     histogramOf(
       "etcd_disk_wal_write_duration_seconds",
       "Equal to the fsync duration: one system call writes and syncs.",
-      measures.fsyncSeconds,
+      metrics.fsyncSeconds,
     ),
     histogramOf(
       "etcd_disk_backend_commit_duration_seconds",
       "Latency of backend commits.",
-      measures.commitSeconds,
+      metrics.commitSeconds,
     ),
     histogramOf(
       "etcd_snap_db_save_total_duration_seconds",
       "Time to receive and save a peer's snapshot file.",
-      measures.snapshotSaveSeconds,
+      metrics.snapshotSaveSeconds,
     ),
     gauge("etcd_disk_defrag_inflight", "1 during a defragmentation.", () =>
-      measures.isDefragmenting ? 1 : 0,
+      metrics.isDefragmenting ? 1 : 0,
     ),
     counter(
       "etcd_disk_wal_write_bytes_total",
       "Bytes written to the WAL.",
-      () => measures.walWriteBytes.value,
+      () => metrics.walWriteBytes.value,
     ),
   ];
 }
 
-function watchMetrics(measures: MemberMetrics): MetricSource[] {
+function watchMetrics(metrics: MemberMetrics): MetricSource[] {
   return [
     gauge(
       "etcd_debugging_mvcc_watch_stream_total",
       "Open watch streams.",
-      () => measures.watch.streams,
+      () => metrics.watch.streams,
     ),
-    gauge("etcd_debugging_mvcc_watcher_total", "Active watchers.", () => measures.watch.watchers),
+    gauge("etcd_debugging_mvcc_watcher_total", "Active watchers.", () => metrics.watch.watchers),
     gauge(
       "etcd_debugging_mvcc_slow_watcher_total",
       "Watchers that are catching up from history.",
-      () => measures.watch.slowWatchers,
+      () => metrics.watch.slowWatchers,
     ),
     counter(
       "etcd_debugging_mvcc_events_total",
       "Events sent to watches.",
-      () => measures.watch.eventsSent,
+      () => metrics.watch.eventsSent,
     ),
     gauge(
       "etcd_debugging_mvcc_pending_events_total",
       "Watch events waiting to be sent.",
-      () => measures.watch.pendingChanges,
+      () => metrics.watch.pendingChanges,
     ),
   ];
 }
 
-function leaseMetrics(measures: MemberMetrics): MetricSource[] {
+function leaseMetrics(metrics: MemberMetrics): MetricSource[] {
   return [
     counter(
       "etcd_debugging_lease_granted_total",
       "Leases granted.",
-      () => measures.operations.leasesGranted,
+      () => metrics.operations.leasesGranted,
     ),
     counter(
       "etcd_debugging_lease_revoked_total",
       "Leases revoked.",
-      () => measures.operations.leasesRevoked,
+      () => metrics.operations.leasesRevoked,
     ),
     histogramOf(
       "etcd_debugging_lease_ttl_total",
       "TTLs of granted leases, in seconds.",
-      measures.leaseTtlSeconds,
+      metrics.leaseTtlSeconds,
     ),
-    counter("etcd_debugging_lease_renewed_total", "Leases renewed.", () => measures.leases.renewed),
+    counter("etcd_debugging_lease_renewed_total", "Leases renewed.", () => metrics.leases.renewed),
     counter(
       "etcd_debugging_server_lease_expired_total",
       "Leases that expired.",
-      () => measures.leases.expired,
+      () => metrics.leases.expired,
     ),
   ];
 }

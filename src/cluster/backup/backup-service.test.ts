@@ -32,9 +32,9 @@ test("BackupService: takes and verifies a snapshot at start, then archives the W
     segments.map(({ first, last, revision }) => [first, last, revision]),
     [[42, 66, fixture.member.position.revision]],
   );
-  assert.equal(fixture.service.measures.snapshots, 1);
-  assert.equal(fixture.service.measures.segments, 1);
-  assert.equal(fixture.service.measures.archivedIndex, 66);
+  assert.equal(fixture.service.metrics.snapshots, 1);
+  assert.equal(fixture.service.metrics.segments, 1);
+  assert.equal(fixture.service.metrics.archivedIndex, 66);
   assert.ok((await fixture.disk.list(DIRECTORY)).every((name) => !name.endsWith(".part")));
 });
 
@@ -123,7 +123,7 @@ test("BackupService: a restart continues the chain without a gap or an early sna
   const closing = fixture.service.close();
   await fixture.settle();
   await closing;
-  assert.equal(fixture.service.measures.archivedIndex, 41);
+  assert.equal(fixture.service.metrics.archivedIndex, 41);
   await fixture.member.write(20);
   fixture.start();
   await fixture.pass(12_000);
@@ -143,7 +143,7 @@ test("BackupService: a new snapshot closes the gap when the log released unarchi
   await fixture.member.write(5);
   const lost = fixture.member.position.revision - 3;
   await fixture.pass(1_000);
-  assert.equal(fixture.service.measures.gaps, 1);
+  assert.equal(fixture.service.metrics.gaps, 1);
   await fixture.member.write(10);
   await fixture.pass(80_000);
   assert.equal((await fixture.chain()).snapshots.length, 2);
@@ -227,8 +227,8 @@ test("BackupService: a full location is reported, leaves no partial file, and is
   await fixture.member.write(20);
   await fixture.pass(930_000);
   assert.deepEqual(await fixture.disk.list(DIRECTORY), names);
-  assert.ok(fixture.service.measures.snapshotFailures > 1);
-  assert.ok(fixture.service.measures.segmentFailures > 1);
+  assert.ok(fixture.service.metrics.snapshotFailures > 1);
+  assert.ok(fixture.service.metrics.segmentFailures > 1);
   assert.ok(
     fixture.lines.some(({ level, message }) => level === "error" && /archive/.test(message)),
   );
@@ -247,7 +247,7 @@ test("BackupService: a snapshot whose HashKV differs from the store's is discard
   fixture.member.hashKv = () => Promise.resolve({ hash: 1, compactRevision: -1, hashRevision: 1 });
   await fixture.pass(2_000);
   assert.deepEqual((await fixture.chain()).snapshots, []);
-  assert.equal(fixture.service.measures.snapshotMismatches, 1);
+  assert.equal(fixture.service.metrics.snapshotMismatches, 1);
   assert.ok(fixture.lines.some(({ fields }) => /HashKV/.test(String(fields["error"]))));
   fixture.member.hashKv = hashKv;
   await fixture.pass(20_000);
@@ -317,7 +317,7 @@ test("BackupService: closes the snapshot after writes to the location stall for 
   back.resolve();
   isHanging = false;
   await fixture.settle();
-  assert.equal(service.measures.snapshotFailures, 1);
+  assert.equal(service.metrics.snapshotFailures, 1);
   assert.deepEqual((await fixture.chain()).snapshots, []);
 });
 
@@ -338,7 +338,7 @@ test("BackupService: takes snapshots of a large store that is compacted constant
   };
   time.every(146, () => void compact());
   await fixture.pass(4_000);
-  assert.equal(fixture.service.measures.snapshots, 1);
+  assert.equal(fixture.service.metrics.snapshots, 1);
 });
 
 /** Regression: the directory was created only at startup, so backups stopped until a restart. */
@@ -389,7 +389,7 @@ test("BackupService: an expired file that cannot be removed is logged and does n
   disk.remove = (wanted) =>
     wanted === path ? Promise.reject(new Error("EPERM: not permitted")) : remove(wanted);
   await fixture.pass(600_000);
-  assert.equal(fixture.service.measures.snapshots, 11);
+  assert.equal(fixture.service.metrics.snapshots, 11);
   assert.ok(fixture.lines.some(({ fields }) => fields["path"] === path && fields["error"]));
   assert.equal((await fixture.chain()).snapshots.length, 4);
 });
@@ -403,17 +403,17 @@ test("BackupService: a gap found during pruning triggers a snapshot within a min
   const list = disk.list.bind(disk);
   let isSlow = true;
   disk.list = async (directory) => {
-    if (isSlow && fixture.service.measures.snapshots === 1) {
+    if (isSlow && fixture.service.metrics.snapshots === 1) {
       isSlow = false;
       await member.write(30);
       member.firstIndex = member.entries.length - 2;
-      while (fixture.service.measures.gaps === 0) await new Promise((next) => setImmediate(next));
+      while (fixture.service.metrics.gaps === 0) await new Promise((next) => setImmediate(next));
     }
     return list(directory);
   };
   await member.write(20);
   await fixture.pass(30_000);
-  assert.equal(fixture.service.measures.gaps, 1);
+  assert.equal(fixture.service.metrics.gaps, 1);
   await fixture.pass(60_000);
   assert.equal((await fixture.chain()).snapshots.length, 2);
 });

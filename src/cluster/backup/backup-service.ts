@@ -32,7 +32,7 @@ import { expiredFiles } from "./retention.ts";
 import type { BackupMetrics, BackupParts } from "./types.ts";
 
 export class BackupService {
-  readonly measures: BackupMetrics = {
+  readonly metrics: BackupMetrics = {
     snapshots: 0,
     snapshotFailures: 0,
     snapshotMismatches: 0,
@@ -145,7 +145,7 @@ export class BackupService {
     const { clock, logger, settings } = this.#parts;
     // The disk may have been replaced: start over with a new archiver.
     if ((error as { code?: string }).code === "ENOENT") this.#archiver = undefined;
-    this.measures.segmentFailures += 1;
+    this.metrics.segmentFailures += 1;
     this.#collectFromMs = clock.monotonicMs() + RETRY_MS;
     if (this.#isCollectFailing) return;
     this.#isCollectFailing = true;
@@ -172,11 +172,11 @@ export class BackupService {
       directory,
       pace: this.#logPace,
       periodMs: settings.logPeriodMs,
-      measures: this.measures,
+      metrics: this.metrics,
       onGap: () => this.#gapFound(directory),
     });
     const newest = chain.snapshots.at(-1);
-    if (newest !== undefined) this.measures.lastSnapshot = newest;
+    if (newest !== undefined) this.metrics.lastSnapshot = newest;
     const dueMs = newest === undefined ? 0 : newest.timeMs + settings.periodMs - clock.wallMs();
     this.#scheduleSnapshot(directory, Math.min(Math.max(0, dueMs), settings.periodMs));
     logger.info("scheduled backups started", {
@@ -274,8 +274,8 @@ export class BackupService {
       await this.#prune(directory);
     } catch (error) {
       if (error instanceof BackupStopped) return;
-      this.measures.snapshotFailures += 1;
-      if (error instanceof SnapshotMismatch) this.measures.snapshotMismatches += 1;
+      this.metrics.snapshotFailures += 1;
+      if (error instanceof SnapshotMismatch) this.metrics.snapshotMismatches += 1;
       this.#retries = this.#retries >= RETRIES_MAX ? 0 : this.#retries + 1;
       if (this.#retries > 0) nextMs = Math.min(nextMs, RETRY_MS);
       logger.error("cannot back up the store", {
@@ -327,11 +327,11 @@ export class BackupService {
       const named = nameSnapshotFile({ timeMs, revision, index: applied.index });
       await disk.rename(path, `${directory}/${named.name}`);
       await disk.syncDirectory(directory);
-      this.measures.snapshots += 1;
-      this.measures.bytesWritten += bytes;
-      this.measures.lastSnapshot = named;
-      this.measures.lastSnapshotBytes = bytes;
-      this.measures.lastSnapshotSeconds = (clock.monotonicMs() - startMs) / 1000;
+      this.metrics.snapshots += 1;
+      this.metrics.bytesWritten += bytes;
+      this.metrics.lastSnapshot = named;
+      this.metrics.lastSnapshotBytes = bytes;
+      this.metrics.lastSnapshotSeconds = (clock.monotonicMs() - startMs) / 1000;
       logger.info("created and verified a backup", {
         path: `${directory}/${named.name}`,
         revision,

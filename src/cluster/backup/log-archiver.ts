@@ -27,7 +27,7 @@ export interface LogArchiverOptions {
   readonly pace: Pick<Pace, "spend">;
   readonly directory: string;
   readonly periodMs: number;
-  readonly measures: BackupMetrics;
+  readonly metrics: BackupMetrics;
   /** Called when entries were released before they were archived, so a snapshot is needed. */
   readonly onGap: () => void;
 }
@@ -142,11 +142,11 @@ export class LogArchiver {
   }
 
   async #gap(): Promise<void> {
-    const { logger, measures, onGap } = this.#options;
+    const { logger, metrics, onGap } = this.#options;
     const after = this.#archived?.index;
     await this.#drop();
     this.#restartAtApplied();
-    measures.gaps += 1;
+    metrics.gaps += 1;
     logger.warn(
       "WAL entries were released before they were archived; a new snapshot will close the gap",
       {
@@ -201,7 +201,7 @@ export class LogArchiver {
   }
 
   async #seal(): Promise<void> {
-    const { disk, directory, measures } = this.#options;
+    const { disk, directory, metrics } = this.#options;
     const open = this.#open as OpenSegment;
     const { writer, file, first, timeMs, revision } = open;
     writer.end();
@@ -216,8 +216,8 @@ export class LogArchiver {
     await disk.rename(this.#partPath, `${directory}/${name}`);
     await disk.syncDirectory(directory);
     this.#count += 1;
-    measures.segments += 1;
-    measures.bytesWritten += open.offset + bytes.length;
+    metrics.segments += 1;
+    metrics.bytesWritten += open.offset + bytes.length;
     this.#setArchived({ index, term, revision }, timeMs);
   }
 
@@ -230,8 +230,8 @@ export class LogArchiver {
 
   #setArchived(archived: Archived, timeMs: number): void {
     this.#archived = archived;
-    this.#options.measures.archivedIndex = archived.index;
-    this.#options.measures.archivedTimeMs = timeMs;
+    this.#options.metrics.archivedIndex = archived.index;
+    this.#options.metrics.archivedTimeMs = timeMs;
   }
 }
 

@@ -164,7 +164,7 @@ export class RaftMember implements Member {
     return this.parts.cluster.leadership.onChange(run);
   }
 
-  get measures(): MemberMetrics {
+  get metrics(): MemberMetrics {
     return collectMetrics(this.parts);
   }
 

@@ -161,7 +161,7 @@ export interface MemberDiagnostics {
   readonly name: string;
   /** What is wrong with this member now, and what to do about it. */
   findings(): readonly MemberFinding[];
-  readonly measures: MemberMetrics;
+  readonly metrics: MemberMetrics;
   /** Faults found and repairs made, oldest first, across restarts. */
   readonly repairEvents: readonly RepairEventRow[];
   /** The digest of the applied state; undefined while it is unknown. */

@@ -135,7 +135,7 @@ test("Peers: a real etcd wins an election and commits writes through this transp
     assert.ok(entries.length >= 21, `${entries.length} entries`);
     assert.ok(commit >= 21, `commit ${commit}`);
     // The entries arrived over the streams, in order.
-    const row = member.peers.measures()[0];
+    const row = member.peers.metrics()[0];
     assert.equal(row?.streams, 4);
     const indexes = [...new Set(entries.map((entry) => entry.index))];
     assert.deepEqual(

@@ -206,7 +206,7 @@ test("Prober: measures round-trip time and clock difference, and warns of skew (
   const b = await startTestMember(t, 0xbn, { clock: ahead });
   a.peers.network.add(b.id, [b.url]);
   await a.log.line("clock skew with a peer");
-  const [row] = a.peers.measures();
+  const [row] = a.peers.metrics();
   assert.ok((row?.roundTripSeconds.count ?? 0) >= 1);
   assert.ok(Math.abs((row?.clockDifferenceSeconds ?? 0) - 10) < 2);
   const { status, text } = await ask(t, b.url, { target: "/raft/probing" });

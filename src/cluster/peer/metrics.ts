@@ -6,7 +6,7 @@ import type { PeerMetrics, PeerTraffic } from "#io";
 const ROUND_TRIP_BOUNDS = exponentialBounds(0.0001, 2, 16);
 const SNAPSHOT_BOUNDS = exponentialBounds(0.1, 2, 10);
 
-export class Measures implements PeerMetrics, PeerTraffic {
+export class TransportMetrics implements PeerMetrics, PeerTraffic {
   readonly id: bigint;
   isActive = false;
   streams = 0;

@@ -10,7 +10,7 @@ import type { HttpHeaders, HttpStreamResponse, PeerRelease, SnapshotSource } fro
 import { type Message, MessageType } from "#wire";
 import type { Context } from "./context.ts";
 import type { StreamKind } from "./frame-encoder.ts";
-import { Measures } from "./metrics.ts";
+import { TransportMetrics } from "./metrics.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
 import { releaseOf } from "./release.ts";
@@ -35,7 +35,7 @@ export interface PeerEvents {
 export class Peer {
   readonly id: bigint;
   readonly picker: UrlPicker;
-  readonly measures: Measures;
+  readonly metrics: TransportMetrics;
   readonly processes: ProcessCheck;
   readonly questions: ForwardedRequests;
   /** Monotonic time since which at least one inbound stream has been up. */
@@ -68,33 +68,33 @@ export class Peer {
     this.#context = context;
     this.#events = events;
     const picker = new UrlPicker(options.urls);
-    const measures = new Measures(id);
+    const metrics = new TransportMetrics(id);
     const { onRemoved } = events;
     this.picker = picker;
     this.questions = new ForwardedRequests(context, picker);
-    this.measures = measures;
+    this.metrics = metrics;
     this.processes = new ProcessCheck(context, {
       id,
       urls: () => picker.all(),
-      isActive: () => measures.isActive,
+      isActive: () => metrics.isActive,
     });
     this.#pipeline = new Pipeline(context, {
       id,
       picker,
-      sentBytes: measures.sentBytes,
-      sentFailures: measures.sentFailures,
+      sentBytes: metrics.sentBytes,
+      sentFailures: metrics.sentFailures,
       onUnreachable: () => this.#reportUnreachable(),
       onRemoved,
     });
     const isHoldfast = (): boolean => this.isHoldfast;
-    this.#snapshots = new SnapshotSender(context, { id, picker, measures, isHoldfast, onRemoved });
-    this.#prober = new Prober(context, { id, picker, measures });
+    this.#snapshots = new SnapshotSender(context, { id, picker, metrics, isHoldfast, onRemoved });
+    this.#prober = new Prober(context, { id, picker, metrics });
     this.#readers = options.isRemote ? [] : [this.#reader("msgapp"), this.#reader("message")];
     for (const reader of this.#readers) reader.start();
   }
 
   #reader(kind: StreamKind): StreamReader {
-    const { receivedBytes } = this.measures;
+    const { receivedBytes } = this.metrics;
     const events = {
       onUp: (reader: StreamReader) => {
         this.#wasUp = true;
@@ -102,13 +102,13 @@ export class Peer {
         this.#changed();
       },
       onDown: (reader: StreamReader, reason: string) => {
-        if (!this.#isStopped) this.measures.receivedFailures.add();
+        if (!this.#isStopped) this.metrics.receivedFailures.add();
         this.#context.logger.info("lost a stream from a peer", this.#fields(reader.kind, reason));
         this.#changed();
       },
       onRefused: () => this.#onRefused(),
       onMessage: (message: Message) => {
-        if (message.type === MessageType.APP) this.measures.appendsReceived += 1;
+        if (message.type === MessageType.APP) this.metrics.appendsReceived += 1;
         this.#events.onMessage(this, message);
       },
       onBytes: (count: number) => receivedBytes.add(count),
@@ -155,7 +155,7 @@ export class Peer {
     const writer = new StreamWriter({
       kind,
       response,
-      sentBytes: this.measures.sentBytes,
+      sentBytes: this.metrics.sentBytes,
       writeTimeoutMs: this.#context.writeTimeoutMs,
       schedule: this.#events.schedule,
       soon: (run) => this.#context.timers.soon(run),
@@ -177,7 +177,7 @@ export class Peer {
     else if (this.#message === writer) this.#message = undefined;
     else return;
     this.#context.logger.info("lost a stream to a peer", this.#fields(writer.kind, reason));
-    this.measures.sentFailures.add();
+    this.metrics.sentFailures.add();
     // The stream's queued messages are lost.
     this.#reportUnreachable();
     this.#changed();
@@ -185,16 +185,16 @@ export class Peer {
 
   #changed(): void {
     const inbound = this.#readers.filter((reader) => reader.isUp).length;
-    this.measures.streams =
+    this.metrics.streams =
       Number(this.#msgapp !== undefined) + Number(this.#message !== undefined) + inbound;
     // Only inbound streams count: the kernel accepts writes to a frozen or dead peer for minutes.
     const isActive = inbound > 0;
-    if (isActive === this.measures.isActive) return;
-    this.measures.isActive = isActive;
+    if (isActive === this.metrics.isActive) return;
+    this.metrics.isActive = isActive;
     this.activeSinceMs = isActive ? this.#context.clock.monotonicMs() : undefined;
     const fields = { "remote-peer-id": formatId(this.id) };
     if (isActive) return this.#context.logger.info("peer became active", fields);
-    this.measures.disconnects.add();
+    this.metrics.disconnects.add();
     if (!this.#isStopped) this.#context.logger.warn("peer became inactive", fields);
   }
 
@@ -205,9 +205,9 @@ export class Peer {
       stream === undefined || message.type === MessageType.SNAP
         ? this.#pipeline.send(message)
         : stream.send(message);
-    if (isTaken && message.type === MessageType.APP) this.measures.appendsSent += 1;
+    if (isTaken && message.type === MessageType.APP) this.metrics.appendsSent += 1;
     if (isTaken) return;
-    this.measures.sentFailures.add();
+    this.metrics.sentFailures.add();
     this.#reportUnreachable();
   }
 

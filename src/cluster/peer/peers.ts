@@ -33,11 +33,11 @@ export function openPeers(options: PeerOptions): Peers {
   const network = new Network(context);
   const router = new Router({
     context,
-    snapshots: new SnapshotReceiver(context, (id) => network.peerOf(id)?.measures),
+    snapshots: new SnapshotReceiver(context, (id) => network.peerOf(id)?.metrics),
     peerOf: (id) => network.peerOf(id),
     addRemote: (id, urls) => network.addRemote(id, urls),
   });
-  return { network, handle: router.handle, measures: () => network.measures() };
+  return { network, handle: router.handle, metrics: () => network.metrics() };
 }
 
 class Network implements PeerNetwork {
@@ -76,8 +76,8 @@ class Network implements PeerNetwork {
     return this.#peers.get(id);
   }
 
-  measures(): (PeerMetrics & PeerTraffic)[] {
-    return [...this.#peers.values()].map((peer) => peer.measures);
+  metrics(): (PeerMetrics & PeerTraffic)[] {
+    return [...this.#peers.values()].map((peer) => peer.metrics);
   }
 
   add(id: bigint, urls: readonly string[]): void {
@@ -139,7 +139,7 @@ class Network implements PeerNetwork {
   #onMessage(from: Peer, message: Message): void {
     if (this.#isClosed) return;
     const receipt = this.#context.handler.receive(message);
-    if (receipt !== "taken") from.measures.receivedFailures.add();
+    if (receipt !== "taken") from.metrics.receivedFailures.add();
   }
 
   #onRemoved(): void {

@@ -3,13 +3,13 @@ import { formatId } from "#datadir";
 import { readAll } from "./body.ts";
 import { type Context, reasonOf, requestHeaders } from "./context.ts";
 import { CLOCK_DIFFERENCE_SECONDS_MAX, FORWARDED_BYTES_MAX } from "./limits.ts";
-import type { Measures } from "./metrics.ts";
+import type { TransportMetrics } from "./metrics.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
 export interface ProberOptions {
   readonly id: bigint;
   readonly picker: UrlPicker;
-  readonly measures: Measures;
+  readonly metrics: TransportMetrics;
 }
 
 export class Prober {
@@ -44,7 +44,7 @@ export class Prober {
 
   async #probe(url: string): Promise<void> {
     const { clock, dialTimeoutMs, http, readTimeoutMs } = this.#context;
-    const { measures } = this.#options;
+    const { metrics } = this.#options;
     const startMs = clock.monotonicMs();
     const answer = await http.request({
       method: "GET",
@@ -62,9 +62,9 @@ export class Prober {
     const { OK: isOk, Now: now } = JSON.parse(text) as Record<string, unknown>;
     const theirMs = typeof now === "string" ? Date.parse(now) : Number.NaN;
     if (isOk !== true || Number.isNaN(theirMs)) throw new Error("invalid probe response");
-    measures.observeRoundTrip(roundTripMs);
+    metrics.observeRoundTrip(roundTripMs);
     const difference = (theirMs - (clock.wallMs() - roundTripMs / 2)) / 1000;
-    measures.clockDifferenceSeconds = difference;
+    metrics.clockDifferenceSeconds = difference;
     if (Math.abs(difference) > CLOCK_DIFFERENCE_SECONDS_MAX) {
       this.#warnOnce("clock skew with a peer exceeds the limit", {
         "clock-difference-seconds": difference,

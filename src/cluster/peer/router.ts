@@ -190,7 +190,7 @@ export class Router {
       throw new Refused(400, `error reading the raft message: ${reasonOf(error)}`);
     }
     const { from } = message;
-    this.#options.peerOf(from)?.measures.receivedBytes.add(body.length);
+    this.#options.peerOf(from)?.metrics.receivedBytes.add(body.length);
     const receipt = handler.isRemoved(from) ? "senderRemoved" : handler.receive(message);
     if (receipt === "senderRemoved") throw new Refused(403, "the sender was removed");
     if (receipt === "notForMe") throw new Refused(403, "the message is for another member");

@@ -6,7 +6,7 @@ import { decodeRaftMessage, type Message, MessageType } from "#wire";
 import { BodyStream } from "./body-stream.ts";
 import { answerHeaders, type Context, reasonOf } from "./context.ts";
 import { SNAPSHOT_MESSAGE_BYTES_MAX, SNAPSHOT_SILENCE_MS } from "./limits.ts";
-import type { Measures } from "./metrics.ts";
+import type { TransportMetrics } from "./metrics.ts";
 import { HEADER, parseId, STORE_FORMAT } from "./versions.ts";
 
 interface Arriving {
@@ -16,10 +16,10 @@ interface Arriving {
 
 export class SnapshotReceiver {
   readonly #context: Context;
-  readonly #metricsOf: (id: bigint) => Measures | undefined;
+  readonly #metricsOf: (id: bigint) => TransportMetrics | undefined;
   readonly #arriving = new Map<bigint, Arriving>();
 
-  constructor(context: Context, metricsOf: (id: bigint) => Measures | undefined) {
+  constructor(context: Context, metricsOf: (id: bigint) => TransportMetrics | undefined) {
     this.#context = context;
     this.#metricsOf = metricsOf;
   }
@@ -155,7 +155,7 @@ async function readMessage(stream: BodyStream): Promise<Message> {
 
 async function* countedChunks(
   stream: BodyStream,
-  metrics: Measures | undefined,
+  metrics: TransportMetrics | undefined,
 ): AsyncGenerator<Buffer> {
   for await (const chunk of stream.chunks()) {
     metrics?.receivedBytes.add(chunk.length);

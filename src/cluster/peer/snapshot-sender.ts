@@ -18,7 +18,7 @@ import {
   SNAPSHOT_RETRY_MS,
   SNAPSHOT_SILENCE_MS,
 } from "./limits.ts";
-import type { Measures } from "./metrics.ts";
+import type { TransportMetrics } from "./metrics.ts";
 import { isRemoval } from "./pipeline.ts";
 import type { UrlPicker } from "./url-picker.ts";
 import { HEADER, STORE_FORMAT } from "./versions.ts";
@@ -26,7 +26,7 @@ import { HEADER, STORE_FORMAT } from "./versions.ts";
 export interface SnapshotSenderOptions {
   readonly id: bigint;
   readonly picker: UrlPicker;
-  readonly measures: Measures;
+  readonly metrics: TransportMetrics;
   /** Whether the peer is Holdfast, and so supports resuming at an offset. */
   readonly isHoldfast: () => boolean;
   readonly onRemoved: () => void;
@@ -72,7 +72,7 @@ export class SnapshotSender {
 
   async #run(message: Message, source: SnapshotSource): Promise<void> {
     const { clock, handler, logger } = this.#context;
-    const { id, measures } = this.#options;
+    const { id, metrics } = this.#options;
     const fields = {
       "remote-peer-id": formatId(id),
       "snapshot-index": message.snapshot?.metadata.index,
@@ -82,7 +82,7 @@ export class SnapshotSender {
     };
     logger.info("sending a snapshot", fields);
     const startMs = clock.monotonicMs();
-    measures.snapshotsBeingSent += 1;
+    metrics.snapshotsBeingSent += 1;
     let failure: string | undefined;
     try {
       await this.#attempts(message, source);
@@ -90,14 +90,14 @@ export class SnapshotSender {
       failure = reasonOf(error);
     }
     this.#isBusy = false;
-    measures.snapshotsBeingSent -= 1;
+    metrics.snapshotsBeingSent -= 1;
     source.close();
     if (failure === undefined) {
-      measures.snapshotsSent.add();
-      measures.snapshotSendSeconds.observe((clock.monotonicMs() - startMs) / 1000);
+      metrics.snapshotsSent.add();
+      metrics.snapshotSendSeconds.observe((clock.monotonicMs() - startMs) / 1000);
       logger.info("sent database snapshot", fields);
     } else {
-      measures.snapshotSendFailures.add();
+      metrics.snapshotSendFailures.add();
       logger.warn("cannot send a snapshot", { ...fields, error: failure });
     }
     handler.snapshotSent(id, failure !== undefined);
@@ -131,7 +131,7 @@ export class SnapshotSender {
 
   async #post(url: string, message: Message, transfer: Transfer): Promise<void> {
     const { dialTimeoutMs, http, readTimeoutMs } = this.#context;
-    const { isHoldfast, measures, onRemoved } = this.#options;
+    const { isHoldfast, metrics, onRemoved } = this.#options;
     const { source } = transfer;
     const asked = isHoldfast() ? await this.#offset(url, message, source) : 0;
     const kept = asked <= source.sizeBytes ? asked : 0;
@@ -148,7 +148,7 @@ export class SnapshotSender {
       ...(source.isCold === true ? { [HEADER.snapshotCold]: "1" } : {}),
       ...(offset > 0 ? { [HEADER.snapshotOffset]: String(offset) } : {}),
     };
-    const reading = new Reading(bodyOf(message, transfer, offset), measures.sentBytes);
+    const reading = new Reading(bodyOf(message, transfer, offset), metrics.sentBytes);
     let answer: HttpClientResponse;
     try {
       answer = await http.request({

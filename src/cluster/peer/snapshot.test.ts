@@ -93,10 +93,10 @@ test("SnapshotSender: delivers the file and its checksum, and reports success (P
   assert.equal(arrival.checksum()?.toString("hex"), source.checksum());
   assert.deepEqual(await a.handler.sent.next(), { id: b.id, isFailure: false });
   assert.equal(source.closed, 1);
-  const [row] = a.peers.measures();
+  const [row] = a.peers.metrics();
   assert.equal(row?.snapshotsSent.value, 1);
   assert.equal(row?.snapshotsBeingSent, 0);
-  assert.equal(b.peers.measures()[0]?.snapshotsReceived.value, 1);
+  assert.equal(b.peers.metrics()[0]?.snapshotsReceived.value, 1);
 });
 
 test("SnapshotSender: tells the receiver that the store is cold", async (t) => {

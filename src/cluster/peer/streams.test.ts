@@ -39,7 +39,7 @@ test("Peers: two members open four streams and exchange messages in both directi
 
 test("Peers: consecutive appends arrive intact on the msgapp stream, in compact form (PE-32, PE-33)", async (t) => {
   const [a, b] = await startConnectedPair(t);
-  const sentBefore = a.peers.measures()[0]?.sentBytes.value ?? 0;
+  const sentBefore = a.peers.metrics()[0]?.sentBytes.value ?? 0;
   const first = appendOf(a, b, {
     term: 2,
     logTerm: 1,
@@ -60,7 +60,7 @@ test("Peers: consecutive appends arrive intact on the msgapp stream, in compact 
   assert.deepEqual(await b.handler.messages.next(), second);
   assert.deepEqual(await b.handler.messages.next(), third);
   // The third frame holds only its kind, entry count and commit index.
-  const sent = (a.peers.measures()[0]?.sentBytes.value ?? 0) - sentBefore;
+  const sent = (a.peers.metrics()[0]?.sentBytes.value ?? 0) - sentBefore;
   assert.ok(sent < 100_000 + 250, `${sent} bytes`);
 });
 
@@ -266,7 +266,7 @@ test("Peer: outbound streams alone do not count as connected (PE-34, CL-04)", as
 });
 
 function rowOf(member: TestMember, other: TestMember) {
-  return member.peers.measures().find((row) => row.id === other.id);
+  return member.peers.metrics().find((row) => row.id === other.id);
 }
 
 test("Peers: close delivers queued messages, then rejects new streams", async (t) => {

@@ -40,5 +40,5 @@ export interface Peers {
   /** Handles all requests on the peer URLs. */
   readonly handle: HttpStreamHandler;
   /** Metrics of all current peers. */
-  measures(): (PeerMetrics & PeerTraffic)[];
+  metrics(): (PeerMetrics & PeerTraffic)[];
 }

@@ -176,7 +176,7 @@ export class MemberRepair {
     });
   }
 
-  get measures(): RepairMetrics {
+  get metrics(): RepairMetrics {
     const { eventLog, stateRepair } = this.#options;
     return {
       events: eventLog.counts,

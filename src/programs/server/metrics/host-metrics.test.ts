@@ -41,7 +41,7 @@ function memberAtRest(): Member {
       dbSizeInUseBytes: 4,
       quotaBytes: 5,
     }),
-    measures: {
+    metrics: {
       fsyncSeconds: histogram,
       commitSeconds: histogram,
       walWriteBytes: { value: 0 },

@@ -127,8 +127,8 @@ function processMetrics(
     ...hostMetrics(),
     ...connectionMetrics(gate),
     ...tlsMetrics(tls),
-    ...peerMetrics(member.id, () => peers?.measures() ?? []),
-    ...backupMetrics(backups?.measures),
+    ...peerMetrics(member.id, () => peers?.metrics() ?? []),
+    ...backupMetrics(backups?.metrics),
     ...(extension?.metrics ?? []),
   ];
 }
@@ -141,7 +141,7 @@ function startV2Api(
 ): V2Api {
   const options = {
     member,
-    traffic: () => peers?.measures() ?? [],
+    traffic: () => peers?.metrics() ?? [],
     trustsCertificates: flags["client-cert-auth"],
     clock: systemClock,
     timers: systemTimers,
