@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Code } from "#errors";
-import { counter, gauge, openGateway } from "#metrics-and-probes";
+import { counter, gauge, openMonitoring } from "#metrics-and-probes";
 import type { HttpResponse } from "#io";
 import {
   encodeAlarmRequest,
@@ -13,7 +13,7 @@ import { Service } from "./harness.ts";
 
 async function setUp(minorVersion = 7) {
   const service = await Service.open();
-  const gateway = openGateway({
+  const monitoring = openMonitoring({
     member: service.member,
     timers: service.time,
     serverVersion: `3.${minorVersion}.1`,
@@ -23,7 +23,7 @@ async function setUp(minorVersion = 7) {
     variables: () => ({ cmdline: ["holdfast"] }),
   });
   const ask =
-    (handler: typeof gateway.handler) =>
+    (handler: typeof monitoring.handler) =>
     (target: string, method = "GET") => {
       const url = new URL(target, "http://localhost");
       const request = {
@@ -44,19 +44,24 @@ async function setUp(minorVersion = 7) {
       "/etcdserverpb.Maintenance/Alarm",
       marshal(encodeAlarmRequest, { action, memberId: service.member.id, alarm: type }),
     );
-  return { service, alarm, get: ask(gateway.handler), getMetrics: ask(gateway.metricsHandler) };
+  return {
+    service,
+    alarm,
+    get: ask(monitoring.handler),
+    getMetrics: ask(monitoring.metricsHandler),
+  };
 }
 
 const answer = ({ status, body }: HttpResponse) => [status, String(body)];
 
-test("gateway: /health says true, with a reason from 3.5 on (HT-01)", async () => {
+test("monitoring: /health says true, with a reason from 3.5 on (HT-01)", async () => {
   const { get } = await setUp();
   assert.deepEqual(answer(await get("/health")), [200, '{"health":"true","reason":""}']);
   const older = await setUp(4);
   assert.deepEqual(answer(await older.get("/health")), [200, '{"health":"true"}']);
 });
 
-test("gateway: /health names the alarm, unless it is excluded (HT-01, HT-03)", async () => {
+test("monitoring: /health names the alarm, unless it is excluded (HT-01, HT-03)", async () => {
   const { get, alarm } = await setUp();
   await alarm(1, 1);
   const sick = [503, '{"health":"false","reason":"ALARM NOSPACE"}'];
@@ -70,12 +75,12 @@ test("gateway: /health names the alarm, unless it is excluded (HT-01, HT-03)", a
   ]);
 });
 
-test("gateway: /health?serializable=true reads without a leader round (HT-02)", async () => {
+test("monitoring: /health?serializable=true reads without a leader round (HT-02)", async () => {
   const { get } = await setUp();
   assert.equal((await get("/health?serializable=true")).status, 200);
 });
 
-test("gateway: a stopped member is not healthy (HT-01)", async () => {
+test("monitoring: a stopped member is not healthy (HT-01)", async () => {
   const { get, service } = await setUp();
   service.disk.failNext("writeDurable", "EIO");
   const put = service.put({ key: "k" });
@@ -86,7 +91,7 @@ test("gateway: a stopped member is not healthy (HT-01)", async () => {
   assert.equal(service.fatal.length, 1, "a failed write is fatal and never tried again");
 });
 
-test("gateway: /livez and /readyz, alone, verbose and with exclusions (HT-04, HT-05)", async () => {
+test("monitoring: /livez and /readyz, alone, verbose and with exclusions (HT-04, HT-05)", async () => {
   const { get, alarm } = await setUp();
   assert.deepEqual(answer(await get("/livez")), [200, "ok\n"]);
   assert.deepEqual(answer(await get("/readyz")), [200, "ok\n"]);
@@ -104,7 +109,7 @@ test("gateway: /livez and /readyz, alone, verbose and with exclusions (HT-04, HT
   assert.equal((await get("/livez")).status, 200);
 });
 
-test("gateway: a read hits a corrupt record → DataLoss, one CORRUPT alarm, and /health reports it (HT-01, MA-02)", async () => {
+test("monitoring: a read hits a corrupt record → DataLoss, one CORRUPT alarm, and /health reports it (HT-01, MA-02)", async () => {
   const { get, alarm, service } = await setUp();
   await service.put({ key: "bad" });
   await service.put({ key: "good" });
@@ -132,7 +137,7 @@ test("gateway: a read hits a corrupt record → DataLoss, one CORRUPT alarm, and
   await service.untilTrue(() => service.member.alarms().length === 1);
 });
 
-test("gateway: /version has etcd's compatible version and our own (HT-07)", async () => {
+test("monitoring: /version has etcd's compatible version and our own (HT-07)", async () => {
   const { get } = await setUp();
   const { incarnation, ...versions } = JSON.parse(String((await get("/version")).body)) as Record<
     string,
@@ -150,7 +155,7 @@ test("gateway: /version has etcd's compatible version and our own (HT-07)", asyn
   assert.deepEqual(Object.keys(body), ["etcdserver", "etcdcluster", "holdfast", "incarnation"]);
 });
 
-test("gateway: /metrics has what tools and dashboards look for (HT-06)", async () => {
+test("monitoring: /metrics has what tools and dashboards look for (HT-06)", async () => {
   const { get, service } = await setUp();
   await service.put({ key: "a" });
   await service.put({ key: "b" });
@@ -174,7 +179,7 @@ test("gateway: /metrics has what tools and dashboards look for (HT-06)", async (
   assert.match(text, /^etcd_disk_wal_fsync_duration_seconds_bucket\{le="\+Inf"\} [1-9]/m);
 });
 
-test("gateway: the exposition escapes labels and leaves out what has no sample (HT-06)", async () => {
+test("monitoring: the exposition escapes labels and leaves out what has no sample (HT-06)", async () => {
   const { exposition } = await import("#prometheus");
   const text = exposition([
     {
@@ -192,7 +197,7 @@ test("gateway: the exposition escapes labels and leaves out what has no sample (
   );
 });
 
-test("gateway: /debug/vars shows the raft state as JSON (HT-08)", async () => {
+test("monitoring: /debug/vars shows the raft state as JSON (HT-08)", async () => {
   const { get, service } = await setUp();
   const body = JSON.parse(String((await get("/debug/vars")).body)) as Record<string, unknown>;
   assert.deepEqual(body["cmdline"], ["holdfast"]);
@@ -201,7 +206,7 @@ test("gateway: /debug/vars shows the raft state as JSON (HT-08)", async () => {
   assert.equal(status["raftState"], "StateLeader");
 });
 
-test("gateway: the metrics port has the health pages and no more (HT-11)", async () => {
+test("monitoring: the metrics port has the health pages and no more (HT-11)", async () => {
   const { getMetrics } = await setUp();
   for (const path of ["/metrics", "/health", "/livez", "/readyz"]) {
     assert.equal((await getMetrics(path)).status, 200);
@@ -209,7 +214,7 @@ test("gateway: the metrics port has the health pages and no more (HT-11)", async
   assert.equal((await getMetrics("/version")).status, 404);
 });
 
-test("gateway: an unknown path → 404; a method other than GET → 405 (HT-01)", async () => {
+test("monitoring: an unknown path → 404; a method other than GET → 405 (HT-01)", async () => {
   const { get } = await setUp();
   assert.equal((await get("/nothing")).status, 404);
   const refused = await get("/health", "POST");

@@ -13,7 +13,7 @@ import { exposition, type MetricSource } from "#prometheus";
 import { HealthPage } from "./health.ts";
 import { healthMetrics, memberMetrics } from "./member-metrics.ts";
 
-export interface GatewayOptions {
+export interface MonitoringOptions {
   readonly member: Member;
   readonly timers: Timers;
   /** "3.7.1". */
@@ -45,14 +45,14 @@ const CHECK_PAGES: readonly (readonly [string, Checks])[] = [
 
 type Route = (request: HttpRequest) => Promise<HttpResponse>;
 
-export interface Gateway {
+export interface Monitoring {
   /** All routes, for the client URLs. */
   readonly handler: HttpHandler;
   /** Only /metrics and the health endpoints (HT-11). */
   readonly metricsHandler: HttpHandler;
 }
 
-export function openGateway(options: GatewayOptions): Gateway {
+export function openMonitoring(options: MonitoringOptions): Monitoring {
   const { member, timers, minorVersion } = options;
   const probe = { member, timers };
   const counts = new CheckCounts();
@@ -105,7 +105,7 @@ function json(body: unknown): HttpResponse {
 }
 
 /** A page whose content depends on who asks. Wrong credentials get 401. */
-function byAudience(options: GatewayOptions, page: (audience: Audience) => unknown): Route {
+function byAudience(options: MonitoringOptions, page: (audience: Audience) => unknown): Route {
   const { member, trustsCertificates = false } = options;
   return async (request) => {
     try {
@@ -120,7 +120,7 @@ function byAudience(options: GatewayOptions, page: (audience: Audience) => unkno
 }
 
 /** GET /version (HT-07), with Holdfast's version added. */
-function version({ member, serverVersion, minorVersion, holdfastVersion }: GatewayOptions) {
+function version({ member, serverVersion, minorVersion, holdfastVersion }: MonitoringOptions) {
   const cluster = member.clusterVersion ?? "not_decided";
   return json({
     etcdserver: serverVersion,
@@ -140,7 +140,7 @@ function metricsPage(sources: readonly MetricSource[]): HttpResponse {
 }
 
 /** HT-08. The command line is for root: it may hold a cluster token or a password. */
-function debugVariables({ member, variables }: GatewayOptions, audience: Audience): object {
+function debugVariables({ member, variables }: MonitoringOptions, audience: Audience): object {
   const now = member.status();
   const isLeader = now.leader === member.id;
   return {

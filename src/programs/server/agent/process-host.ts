@@ -112,13 +112,14 @@ export class ProcessHost implements MemberHost {
     // HTTP/2 connections are closed before their handshake, so that a gRPC client never takes this
     // host for ready and sends it a write. Monitors that offer both protocols must get HTTP/1.1.
     this.#standbyPorts = await bindClientPorts(config, logger, { prefersHttp1: true });
-    const { door, metricsDoor } = this.#standbyPorts;
+    const { clientListener, metricsListener } = this.#standbyPorts;
     const etcdserver = serverVersionOf(config.minorVersion);
     const routes = standbyRoutes(agent(), publicHostId, { etcdserver, holdfast: HOLDFAST_VERSION });
     const { cors: corsOrigins, "host-whitelist": hostWhitelist } = config.flags;
-    door.answer(withAccessControl({ corsOrigins, hostWhitelist }, routes));
-    metricsDoor.answer(routes);
-    for (const listener of [door, metricsDoor]) listener.open((connection) => connection.destroy());
+    clientListener.answer(withAccessControl({ corsOrigins, hostWhitelist }, routes));
+    metricsListener.answer(routes);
+    for (const listener of [clientListener, metricsListener])
+      listener.open((connection) => connection.destroy());
   }
 
   async releaseClientPorts(): Promise<void> {

@@ -17,8 +17,8 @@ import { loadTls } from "./tls-files.ts";
 const LAST_BYTES_MS = 500;
 
 export interface ClientPorts {
-  readonly door: ClientListener;
-  readonly metricsDoor: ClientListener;
+  readonly clientListener: ClientListener;
+  readonly metricsListener: ClientListener;
   readonly gate: ConnectionGate;
   /** With port 0 replaced by the bound port. */
   readonly clientUrls: readonly string[];
@@ -39,8 +39,8 @@ export async function bindClientPorts(
   const metricsGate = new ConnectionGate(metrics.open, logger, metrics.waiting);
   const pair = await loadTls(config, "client", logger);
   const tls = pair?.listening;
-  const door = new ClientListener();
-  const metricsDoor = new ClientListener();
+  const clientListener = new ClientListener();
+  const metricsListener = new ClientListener();
   const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config;
   const reusePort = config.flags["socket-reuse-port"];
   const listeners: Listener[] = [];
@@ -72,7 +72,7 @@ export async function bindClientPorts(
     metricsGate.destroyAll();
   };
   try {
-    const { onConnection, http } = door;
+    const { onConnection, http } = clientListener;
     const hasOwnHttp = listenClientHttpUrls.length > 0;
     const clientUrls = await bind(
       listenClientUrls,
@@ -80,10 +80,19 @@ export async function bindClientPorts(
     );
     await bind(listenClientHttpUrls, { http });
     const metricsUrls = await bind(listenMetricsUrls, {
-      http: metricsDoor.http,
+      http: metricsListener.http,
       gate: metricsGate,
     });
-    return { door, metricsDoor, gate, clientUrls, metricsUrls, tls, stopAccepting, close };
+    return {
+      clientListener,
+      metricsListener,
+      gate,
+      clientUrls,
+      metricsUrls,
+      tls,
+      stopAccepting,
+      close,
+    };
   } catch (error) {
     await close();
     throw error;

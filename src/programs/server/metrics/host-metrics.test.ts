@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { type MetricSource, openGateway, peerMetrics } from "#metrics-and-probes";
+import { type MetricSource, openMonitoring, peerMetrics } from "#metrics-and-probes";
 import { MethodStats, ServerStats } from "#grpc";
 import type { Member } from "#member";
 import { Counter, Histogram } from "#base";
@@ -140,7 +140,7 @@ async function metricsPage(): Promise<string> {
       }),
     }),
   ];
-  const gateway = openGateway({
+  const monitoring = openMonitoring({
     member: memberAtRest(),
     timers: new ManualTime(),
     serverVersion: "3.7.1",
@@ -156,8 +156,8 @@ async function metricsPage(): Promise<string> {
     body: Buffer.alloc(0),
     peer: { address: "", isTls: false },
   };
-  await gateway.handler({ ...request, path: "/livez" });
-  return String((await gateway.handler({ ...request, path: "/metrics" })).body);
+  await monitoring.handler({ ...request, path: "/livez" });
+  return String((await monitoring.handler({ ...request, path: "/metrics" })).body);
 }
 
 test("metrics: docs/reference/metrics.md lists the name, type and help of every metric (HT-06)", async () => {

@@ -2,7 +2,7 @@
 import type { BackupService } from "#backup";
 import { GRPC_OVERHEAD_BYTES } from "#base";
 import type { Finding } from "#runbook";
-import { openGateway, peerMetrics } from "#metrics-and-probes";
+import { openMonitoring, peerMetrics } from "#metrics-and-probes";
 import { type MethodTable, GrpcServer } from "#grpc";
 import { HTTP2_LIMITS_DEFAULT } from "#http2";
 import { systemClock, systemTimers } from "#host";
@@ -63,7 +63,7 @@ export function serveClientApi(
   ports: ClientPorts,
   parts: ServedParts,
 ): ClientApi {
-  const { door: listener, metricsDoor: metricsListener } = ports;
+  const { clientListener, metricsListener } = ports;
   const { peers, warnings, extension } = parts;
   const { minorVersion, flags } = config;
   const serverVersion = serverVersionOf(minorVersion);
@@ -83,9 +83,9 @@ export function serveClientApi(
   const calls = new CallObserver(flags, systemClock, logger.child("rpc"));
   const applies = new ApplyObserver(flags["warning-apply-duration"], systemClock, logger);
   member.timeApplies(applies);
-  const grpc = serveGrpc(config, logger, rpc, calls, hasOwnHttp ? undefined : listener.http);
+  const grpc = serveGrpc(config, logger, rpc, calls, hasOwnHttp ? undefined : clientListener.http);
   const v2 = startV2Api(config, logger, member, peers);
-  const monitoring = openGateway({
+  const monitoring = openMonitoring({
     member,
     timers: systemTimers,
     serverVersion,
@@ -106,14 +106,14 @@ export function serveClientApi(
   const withFleet = extension?.routes ?? ((handler: HttpHandler) => handler);
   const isAuthEnabled = (): boolean => member.auth.store.isEnabled;
   const routes = { v2, isAuthEnabled, methods: rpc.methods, stats: grpc.stats.methods };
-  listener.answer(
+  clientListener.answer(
     clientHttpHandler(config, { ...routes, monitoring: withFleet(monitoring.handler) }),
   );
   metricsListener.answer(withFleet(monitoring.metricsHandler));
   metricsListener.open((connection) => connection.destroy());
   member.onBatchApplied(() => grpc.flush());
   return {
-    open: () => listener.open((connection) => grpc.serve(connection)),
+    open: () => clientListener.open((connection) => grpc.serve(connection)),
     close: () => closeCalls(rpc, v2, grpc),
   };
 }
