@@ -141,7 +141,7 @@ export class Follower {
   readonly #cluster: Cluster;
   readonly #key: string;
   readonly #rangeEnd: string;
-  #life: object | undefined;
+  #run: object | undefined;
   #close: () => void = () => undefined;
   /** All events up to this revision were seen. */
   #revision = 0;
@@ -157,11 +157,11 @@ export class Follower {
   /** Closes the current watch and resumes on `node` after the last revision seen. */
   follow(node: ClusterNode): void {
     this.#close();
-    const life = {};
-    this.#life = life;
+    const run = {};
+    this.#run = run;
     const recorder = new WatchRecorder();
     recorder.onResponse = (response) => {
-      if (this.#life !== life) return;
+      if (this.#run !== run) return;
       if (response.kind === "canceled") return this.#canceled(response.compactRevision);
       if (response.kind !== "events") return;
       for (const event of response.events) this.#take(event, node.host);
@@ -170,8 +170,8 @@ export class Follower {
     this.#close = () => stream.close();
     const { process } = node;
     process.onEnd(() => {
-      if (this.#life !== life) return;
-      this.#life = undefined;
+      if (this.#run !== run) return;
+      this.#run = undefined;
       this.#close = () => undefined;
     });
     stream.create({
@@ -189,13 +189,13 @@ export class Follower {
 
   /** The start revision was compacted: the next `resume` resumes after the compact revision. */
   #canceled(compactRevision: number): void {
-    this.#life = undefined;
+    this.#run = undefined;
     this.#compacted = compactRevision;
     this.#revision = Math.max(this.#revision, compactRevision);
   }
 
   get isFollowing(): boolean {
-    return this.#life !== undefined;
+    return this.#run !== undefined;
   }
 
   /** Resumes on a live member if the watch has ended. */

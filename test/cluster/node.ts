@@ -170,7 +170,7 @@ export class ClusterNode {
     this.counts.starts += 1;
     this.fatal.length = 0;
     this.isRunning = true;
-    const life = this.process;
+    const process = this.process;
     await this.disk.makeDirectory("/data");
     await this.disk.syncDirectory("/");
     const disk = this.disk.session();
@@ -178,7 +178,7 @@ export class ClusterNode {
     const discovery: Discovery = {
       peerUrls: this.peerUrls,
       hints: () => this.listedUrls,
-      survey: (urls) => survey(network, this.host, life, urls),
+      survey: (urls) => survey(network, this.host, process, urls),
     };
     const opened = openMember({
       auth: { hasher: plainHasher(), signer: undefined, simpleTokenTtlMs: 300_000 },
@@ -192,25 +192,25 @@ export class ClusterNode {
       forceNewCluster: options.forceNewCluster === true,
       witnessDirectory: this.witnessDirectory,
       acceptsRollback: options.acceptsRollback === true,
-      onReplaced: () => void this.#reopen(life),
+      onReplaced: () => void this.#reopen(process),
       serverVersion: "3.7.1",
       progressIntervalMs: 600_000,
       settings: options.detects === true ? { ...settings, rollbackProtection: "detect" } : settings,
       disk,
-      clock: life,
-      timers: life,
+      clock: process,
+      timers: process,
       entropy: { bytes: (count: number) => entropy.bytes(count) },
       digests: systemDigests,
       logger: logger((level, message, fields) => {
         log(this.host, level, message, fields);
         this.#logged(message, fields);
       }),
-      openBackend: (directory: string) => this.#openBackend(disk, directory, life),
-      onFatal: (error: Error) => this.#onFatal(life, error),
+      openBackend: (directory: string) => this.#openBackend(disk, directory, process),
+      onFatal: (error: Error) => this.#onFatal(process, error),
       onRemoved: () => {
         this.wasRemoved = true;
         log(this.host, "info", "removed from the cluster");
-        life.after(1, () => this.#end());
+        process.after(1, () => this.#end());
       },
       beginning: async () => {
         if (this.beginning === undefined) throw new Error(`${this.host} has no beginning`);
@@ -218,15 +218,15 @@ export class ClusterNode {
         return this.wasWiped ? startAfterWipe(configured, discovery) : configured;
       },
       openNetwork: (handler) =>
-        network.open({ host: this.host, urls: this.peerUrls, process: life, handler }),
+        network.open({ host: this.host, urls: this.peerUrls, process, handler }),
     });
     try {
       const member = await this.whileRunning(opened);
-      if (life === this.process) this.member = member;
+      if (process === this.process) this.member = member;
       return member;
     } catch (error) {
       // A process that cannot start ends.
-      if (life === this.process && !life.hasEnded) {
+      if (process === this.process && !process.hasEnded) {
         this.counts.startsRefused += 1;
         this.#end();
       }
@@ -235,10 +235,10 @@ export class ClusterNode {
   }
 
   /** Restarts the member as the server does; the data directory determines its identity. */
-  async #reopen(life: SimulatedProcess, options = {}): Promise<void> {
+  async #reopen(process: SimulatedProcess, options = {}): Promise<void> {
     const member = await this.whileRunning(this.running.close()).catch(() => undefined);
     void member;
-    if (life !== this.process || life.hasEnded) return;
+    if (process !== this.process || process.hasEnded) return;
     this.#end();
     await this.start(options).catch(() => undefined);
   }
@@ -253,8 +253,8 @@ export class ClusterNode {
     if (message.startsWith("integrity: rejoined as ")) counts.comebacks += 1;
     // Act as an operator who knows that the missing members were removed: drop strict mode.
     if (state === "rollback-check-pending" && this.#context.areGone(fields?.["missing"])) {
-      const life = this.process;
-      life.after(1, () => void this.#reopen(life, { detects: true }));
+      const process = this.process;
+      process.after(1, () => void this.#reopen(process, { detects: true }));
     }
     if (!message.startsWith("integrity: ")) return;
     // Ignore findings that were caused by the simulated crash itself.
@@ -366,14 +366,14 @@ export class ClusterNode {
     this.wasWiped = true;
   }
 
-  #onFatal(life: SimulatedProcess, error: Error): void {
-    if (life.hasEnded) return;
+  #onFatal(process: SimulatedProcess, error: Error): void {
+    if (process.hasEnded) return;
     if (!this.mayFail) this.#context.invariants.fatal(this.host, error);
     this.fatal.push(error);
     this.counts.failures += 1;
     this.#context.log(this.host, "fatal", error.message);
     // A process exits shortly after a fatal error.
-    life.after(1, () => this.#end());
+    process.after(1, () => this.#end());
   }
 
   /** Settles like `promise`, but rejects if the process ends first. */
@@ -393,7 +393,7 @@ export class ClusterNode {
   }
 
   /** A file in the store directory names the in-memory medium, so it follows directory renames. */
-  async #openBackend(disk: Disk, directory: string, life: SimulatedProcess): Promise<Backend> {
+  async #openBackend(disk: Disk, directory: string, process: SimulatedProcess): Promise<Backend> {
     const path = `${directory}/${MEDIUM_FILE}`;
     const number = (await mediumIn(disk, path)) ?? (await this.#newMedium(disk, directory));
     const medium = this.#media[number];
@@ -407,7 +407,7 @@ export class ClusterNode {
       invariants: this.#context.invariants,
       medium,
       strike: () => this.#strikeOn(medium),
-      later: (run) => life.after(this.prng.below(30), run),
+      later: (run) => process.after(this.prng.below(30), run),
     });
   }
 

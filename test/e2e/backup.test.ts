@@ -27,9 +27,9 @@ const IS_LONG = process.env["LONG_SUITE"] === "1";
 const RUNS = Number(process.env["BACKUP_RUNS"] ?? (IS_LONG ? "100" : "3"));
 const KILLS = IS_LONG ? 20 : 1;
 /** Limit on the writes between two kills, so that the store does not grow while the test waits. */
-const LIFE_WRITES = 1_000;
+const RUN_WRITES = 1_000;
 /** Timeout for a start and two snapshots on a busy machine. */
-const LIFE_MS_MAX = 60_000;
+const RUN_MS_MAX = 60_000;
 /** Roughly how long a snapshot of a small store takes. */
 const SNAPSHOT_MS = 600;
 const SNAPSHOT_PART = "/image.part";
@@ -198,13 +198,13 @@ describe("backups", () => {
     const options = { flags: flags(location, "200ms", "100ms") };
     let server = await begin("holdfast", options);
     let kills = 0;
-    for (let life = 0; life < KILLS; life += 1) {
-      const loaded = load(server.address, life * 1_000, LIFE_WRITES);
+    for (let boot = 0; boot < KILLS; boot += 1) {
+      const loaded = load(server.address, boot * 1_000, RUN_WRITES);
       // A snapshot follows soon after the start, whatever the previous process left behind.
-      await poll("a snapshot", () => backedUp(server) > 0, LIFE_MS_MAX);
+      await poll("a snapshot", () => backedUp(server) > 0, RUN_MS_MAX);
       const isWriting = (): boolean =>
         filesIn(location).some((path) => path.endsWith(SNAPSHOT_PART));
-      await poll("the next snapshot is begun", isWriting, LIFE_MS_MAX);
+      await poll("the next snapshot is begun", isWriting, RUN_MS_MAX);
       await delay(prng.below(SNAPSHOT_MS));
       await server.kill();
       await loaded.stop();
@@ -221,7 +221,7 @@ describe("backups", () => {
       await poll(
         "scheduled backups started",
         () => server.log.includes("scheduled backups started"),
-        LIFE_MS_MAX,
+        RUN_MS_MAX,
       );
       if (wasWriting) await server.says(/removed an incomplete backup.*image\.part/);
     }
@@ -231,7 +231,7 @@ describe("backups", () => {
     await poll("writes", () => loaded.count > 50);
     const { revision } = await loaded.stop();
     const archived = (): boolean => Math.max(...revisionsOf(location, "log")) >= revision;
-    await poll("archived", archived, LIFE_MS_MAX);
+    await poll("archived", archived, RUN_MS_MAX);
     assert.doesNotMatch(server.log, /WAL entries were released before they were archived/);
     const found = await restored(join(root, "state"), "--from", location, "--bump-revision", "0");
     assert.deepEqual(found, await hashOf(server.address, 0));
@@ -294,7 +294,7 @@ describe("backups", () => {
   });
 
   test("snapshot restore: from backups, with the default revision bump → a new incarnation, and no revision is reused", async () => {
-    const location = join(root, "life");
+    const location = join(root, "incarnation");
     const server = await begin("holdfast", { flags: flags(location) });
     const loaded = load(server.address);
     await poll("a snapshot and the log", () => {
@@ -308,7 +308,7 @@ describe("backups", () => {
     };
     const before = await incarnation(server);
     await server.stop();
-    const directory = join(root, "new life");
+    const directory = join(root, "new incarnation");
     const peer = `http://127.0.0.1:${server.ports.peer}`;
     const cluster = ["--initial-cluster", `default=${peer}`, "--initial-advertise-peer-urls", peer];
     await restored(directory, "--from", location, ...cluster);
@@ -326,7 +326,7 @@ describe("backups", () => {
   });
 
   test("--initial-restore-from: an empty data directory starts from the backups; a multi-member cluster is refused", async () => {
-    const location = join(root, "life");
+    const location = join(root, "incarnation");
     const dataDirectory = join(root, "next host");
     const from = ["--initial-restore-from", location];
     const server = await begin("holdfast", { dataDirectory, flags: from });
@@ -347,7 +347,7 @@ describe("backups", () => {
   });
 
   test("backups: etcdctl accepts a backup snapshot like any other (UT-02, UT-03)", async () => {
-    const snapshot = filesIn(join(root, "life")).find((path) => path.endsWith(".db"));
+    const snapshot = filesIn(join(root, "incarnation")).find((path) => path.endsWith(".db"));
     assert.ok(snapshot !== undefined);
     const env = { ETCDCTL_API: "3" };
     const status = await run("etcdctl", ["snapshot", "status", snapshot, "-w", "json"], { env });

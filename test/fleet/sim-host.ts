@@ -189,16 +189,16 @@ export class SimulatedHost {
       return start.kind === "join" ? start : { kind: "found", founders };
     };
     const member = await node.start();
-    const life = node.process;
+    const memberProcess = node.process;
     const ended = new Promise<"removed" | "replaced">((resolve) => {
-      life.onEnd(() => {
+      memberProcess.onEnd(() => {
         if (!process.hasEnded) resolve(node.wasRemoved ? "removed" : "replaced");
       });
     });
     const close = async (): Promise<void> => {
-      if (life.hasEnded) return;
+      if (memberProcess.hasEnded) return;
       await node.stop().catch((error: unknown) => {
-        if (!life.hasEnded) throw error;
+        if (!memberProcess.hasEnded) throw error;
       });
     };
     return { member, ended, close };

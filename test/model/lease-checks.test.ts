@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RunOfHand } from "./fixture.ts";
 
-/** A watched key on a lease with a TTL of 2 s. The lease expires after `lifeMs`. */
-function story(lifeMs: number): RunOfHand {
+/** A watched key on a lease with a TTL of 2 s. The lease expires after `lifetimeMs`. */
+function story(lifetimeMs: number): RunOfHand {
   const run = new RunOfHand();
   const watch = run.watch();
   run.call({ kind: "grant", lease: "7", ttlSeconds: 2 }).done(1);
   run.show(watch, run.putNow("l/a", "1", "7"));
-  run.pause(lifeMs);
+  run.pause(lifetimeMs);
   run.show(watch, run.delete("l/a"));
   return run;
 }

@@ -3,7 +3,7 @@ import type { ClientSide } from "./client-side.ts";
 import type { WatchHandle } from "./endpoint.ts";
 import type { WatchRecord, WatchRequest } from "./history.ts";
 
-const LIFE_MAX_MS = 6_000;
+const LIFETIME_MS_MAX = 6_000;
 /** A range that covers all keys that the clients write. */
 const EVERYTHING = { key: "a", rangeEnd: "z" };
 
@@ -25,7 +25,7 @@ export class Spectator {
       if (this.#watch === undefined) this.#open();
       const steps = 1 + side.prng.below(5);
       for (let left = steps; left > 0 && !side.isOver; left -= 1) {
-        await side.rest(LIFE_MAX_MS / steps);
+        await side.rest(LIFETIME_MS_MAX / steps);
         if (side.prng.chance(0.5)) this.#handle?.requestProgress();
       }
       if (!side.isOver) this.#close();

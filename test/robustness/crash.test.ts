@@ -39,9 +39,9 @@ test(
       for (let run = 0; run < RUNS; run++) {
         // Mostly under load, at times while it is still warming up.
         const isEarly = random.chance(0.2);
-        const lifeMs = random.below(isEarly ? 100 : 700);
+        const lifetimeMs = random.below(isEarly ? 100 : 700);
         const killLater = (): void => {
-          setTimeout(() => server.signal("SIGKILL"), lifeMs);
+          setTimeout(() => server.signal("SIGKILL"), lifetimeMs);
         };
         if (isEarly) killLater();
         const load = await workload.run(server.address, isEarly ? () => undefined : killLater);
@@ -49,7 +49,7 @@ test(
         await server.exited;
         server = await start(UNDER_TEST, { dataDirectory });
         const problems = await workload.check(server.address);
-        assert.deepEqual(problems, [], `run ${run}, killed after ${lifeMs} ms, seed ${SEED}`);
+        assert.deepEqual(problems, [], `run ${run}, killed after ${lifetimeMs} ms, seed ${SEED}`);
       }
       t.diagnostic(`${acknowledgements} acknowledged writes over ${RUNS} crashes`);
       assert.ok(acknowledgements > 0);

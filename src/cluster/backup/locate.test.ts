@@ -29,30 +29,30 @@ function segment(first: number, last: number, timeMs = last * 1000): string {
 }
 
 const MEMBERS = {
-  "/b/life-1": [snapshot(100), segment(101, 130)],
-  "/b/life-2": [snapshot(110), segment(111, 125), "image.part"],
-  "/b/life-3": [],
+  "/b/incarnation-1": [snapshot(100), segment(101, 130)],
+  "/b/incarnation-2": [snapshot(110), segment(111, 125), "image.part"],
+  "/b/incarnation-3": [],
 };
 
 test("locatePlan: picks the member whose backups reach furthest, or contain the target", async () => {
   const disk = await locationWith(MEMBERS);
   const chosen = async (target: object): Promise<string> =>
     (await locatePlan(disk, "/b", target)).directory;
-  assert.equal(await chosen({}), "/b/life-1");
-  assert.equal(await chosen({ revision: 105 }), "/b/life-1");
-  assert.equal(await chosen({ revision: 110 }), "/b/life-1");
-  assert.equal(await chosen({ timeMs: 127_000 }), "/b/life-2");
-  assert.equal((await locatePlan(disk, "/b/life-2", {})).directory, "/b/life-2");
+  assert.equal(await chosen({}), "/b/incarnation-1");
+  assert.equal(await chosen({ revision: 105 }), "/b/incarnation-1");
+  assert.equal(await chosen({ revision: 110 }), "/b/incarnation-1");
+  assert.equal(await chosen({ timeMs: 127_000 }), "/b/incarnation-2");
+  assert.equal((await locatePlan(disk, "/b/incarnation-2", {})).directory, "/b/incarnation-2");
 });
 
 test("locatePlan: picks by log index, even if a member that is behind has a later clock", async () => {
   // Regression: the latest time won even within one incarnation, losing the other member's entries.
   const disk = await locationWith({
-    "/b/life-1": [snapshot(100), segment(101, 900, 500_000)],
-    "/b/life-3": [snapshot(100), segment(101, 500, 510_000)],
+    "/b/incarnation-1": [snapshot(100), segment(101, 900, 500_000)],
+    "/b/incarnation-3": [snapshot(100), segment(101, 500, 510_000)],
   });
   const { directory, segments } = await locatePlan(disk, "/b", {});
-  assert.deepEqual([directory, segments.at(-1)?.last], ["/b/life-1", 900]);
+  assert.deepEqual([directory, segments.at(-1)?.last], ["/b/incarnation-1", 900]);
 });
 
 test("locatePlan: lists unrelated incarnations for the operator to choose from", async () => {
@@ -104,7 +104,10 @@ test("locatePlan: a slow clock on one member does not admit entries from after t
     const segments = ends.map((last) => segment(last - 9, last, last * 1000 - behindMs));
     return [snapshot(100, 100_000 - behindMs), ...segments];
   };
-  const disk = await locationWith({ "/b/life-1": archived(0), "/b/life-2": archived(20_000) });
+  const disk = await locationWith({
+    "/b/incarnation-1": archived(0),
+    "/b/incarnation-2": archived(20_000),
+  });
   const at = async (timeMs: number) =>
     (await locatePlan(disk, "/b", { timeMs })).segments.at(-1)?.last;
   assert.equal(await at(150_000), 150);
@@ -115,9 +118,13 @@ test("locatePlan: a slow clock on one member does not admit entries from after t
 test("locatePlan: finds an early target time among very many WAL files", async () => {
   const later = Array.from({ length: 50_000 }, (_, at) => segment(101 + at, 101 + at));
   const names = [snapshot(100), ...later];
-  const disk = await locationWith({ "/b/life-1": [], "/b/life-2": [], "/b/life-3": [] });
+  const disk = await locationWith({
+    "/b/incarnation-1": [],
+    "/b/incarnation-2": [],
+    "/b/incarnation-3": [],
+  });
   const list = disk.list.bind(disk);
-  disk.list = (path) => (path.startsWith("/b/life") ? Promise.resolve(names) : list(path));
+  disk.list = (path) => (path.startsWith("/b/incarnation") ? Promise.resolve(names) : list(path));
   const { segments } = await locatePlan(disk, "/b", { timeMs: 103_000 });
   assert.equal(segments.at(-1)?.last, 103);
 });
@@ -130,12 +137,21 @@ test("locatePlan: reports the highest revision of all backups, whichever one is 
 
 test("locatePlan: an unreachable target or an empty location is refused with the reason", async () => {
   const disk = await locationWith(MEMBERS);
-  await assert.rejects(locatePlan(disk, "/b", { revision: 131 }), /life-1 reach revision 130/);
-  await assert.rejects(locatePlan(disk, "/b", { revision: 99 }), /oldest backup in \/b\/life-1/);
-  await assert.rejects(locatePlan(disk, "/b/life-3", {}), /\/b\/life-3 holds no backups/);
+  await assert.rejects(
+    locatePlan(disk, "/b", { revision: 131 }),
+    /incarnation-1 reach revision 130/,
+  );
+  await assert.rejects(
+    locatePlan(disk, "/b", { revision: 99 }),
+    /oldest backup in \/b\/incarnation-1/,
+  );
+  await assert.rejects(
+    locatePlan(disk, "/b/incarnation-3", {}),
+    /\/b\/incarnation-3 holds no backups/,
+  );
   await assert.rejects(locatePlan(disk, "/c", {}), /backup location \/c does not exist/);
   assert.equal(await hasBackups(disk, "/b"), true);
-  assert.equal(await hasBackups(disk, "/b/life-3"), false);
+  assert.equal(await hasBackups(disk, "/b/incarnation-3"), false);
   assert.equal(await hasBackups(disk, "/c"), false);
 });
 
@@ -152,9 +168,9 @@ test("locatePlan: an unreadable directory is refused with its path, not skipped"
     return Promise.reject(Object.assign(new Error("permission denied"), { code: "EACCES" }));
   };
   assert.equal(await hasBackups(disk, "/b"), true);
-  unreadable.add("/b/life-2");
+  unreadable.add("/b/incarnation-2");
   const message =
-    /^\/b\/life-2 cannot be read \(EACCES\), .*: run as its owner, give this user read/;
+    /^\/b\/incarnation-2 cannot be read \(EACCES\), .*: run as its owner, give this user read/;
   await assert.rejects(hasBackups(disk, "/b"), { name: "BackupRefused", message });
   await assert.rejects(locatePlan(disk, "/b", {}), { name: "BackupRefused", message });
 });
@@ -172,7 +188,7 @@ function afterListing(disk: SimulatedDisk, directory: string, change: () => Prom
 }
 
 test("locatePlan: tolerates a file that is renamed or removed after the listing", async () => {
-  const own = "/b/life-2";
+  const own = "/b/incarnation-2";
   const changes = [
     (disk) => disk.rename(`${own}/image.part`, `${own}/${snapshot(125)}`),
     (disk) => disk.remove(`${own}/${snapshot(90)}`),
@@ -187,14 +203,14 @@ test("locatePlan: tolerates a file that is renamed or removed after the listing"
 
 test("locatePlan: uses the other members if a directory is removed after the listing", async () => {
   const disk = await locationWith(MEMBERS);
-  afterListing(disk, "/b", () => disk.remove("/b/life-1"));
-  assert.equal((await locatePlan(disk, "/b", {})).directory, "/b/life-2");
+  afterListing(disk, "/b", () => disk.remove("/b/incarnation-1"));
+  assert.equal((await locatePlan(disk, "/b", {})).directory, "/b/incarnation-2");
 });
 
 test("locatePlan: a link to an unmounted volume is refused, not skipped", async (t) => {
   const location = mkdtempSync(join(tmpdir(), "holdfast-locate-"));
   t.after(() => rmSync(location, { recursive: true }));
-  symlinkSync(join(location, "volume", "life-1"), join(location, "life-1"));
-  const message = /life-1 cannot be read \(ENOENT\)/;
+  symlinkSync(join(location, "volume", "incarnation-1"), join(location, "incarnation-1"));
+  const message = /incarnation-1 cannot be read \(ENOENT\)/;
   await assert.rejects(hasBackups(hostDisk, location), { name: "BackupRefused", message });
 });

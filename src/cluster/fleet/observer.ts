@@ -124,8 +124,8 @@ export class Observer {
     const lagMs = LAG_TIMEOUTS * electionTimeoutMs;
     const hasLog = local.match(id) >= (this.#committedAt(nowMs - lagMs) ?? 0);
     if (agent === undefined) return { isActive, isCaughtUp: hasLog && !isManaged, downMs };
-    const floor = this.#committedAt((askedMs(agent) ?? nowMs) - lagMs) ?? 0;
-    const hasApplied = report?.isServing === true && report.applied >= floor;
+    const committed = this.#committedAt((askedMs(agent) ?? nowMs) - lagMs) ?? 0;
+    const hasApplied = report?.isServing === true && report.applied >= committed;
     return { isActive, isCaughtUp: hasLog && hasApplied, downMs };
   }
 

@@ -1,6 +1,6 @@
 /**
  * Runs Raft nodes with rollback detectors, and rolls back one node's disk while its votes and
- * acknowledgements are still in flight. LIVES_SCHEDULES sets the number of random schedules.
+ * acknowledgements are still in flight. ROLLBACK_SCHEDULES sets the number of random schedules.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,14 +9,14 @@ import { ETCD_RAFT_OPTIONS, MemoryStorage, NONE, RawNode } from "#raft";
 import { emptyConfState, type Watermark, type Message, MessageType } from "#wire";
 import { RollbackDetector, type RollbackProtection } from "./rollback-detector.ts";
 
-const SCHEDULES = Number(process.env["LIVES_SCHEDULES"] ?? 300);
+const SCHEDULES = Number(process.env["ROLLBACK_SCHEDULES"] ?? 300);
 const THREE = [1n, 2n, 3n];
 const FIVE = [...THREE, 4n, 5n];
 const ROLLED_BACK = 3n;
 
 class Disk extends MemoryStorage {
   epoch = 0;
-  floors: Watermark[] = [];
+  watermarks: Watermark[] = [];
   readonly #ids: readonly bigint[];
 
   constructor(ids: readonly bigint[]) {
@@ -31,7 +31,7 @@ class Disk extends MemoryStorage {
   image(): Disk {
     const copy = new Disk(this.#ids);
     copy.epoch = this.epoch;
-    copy.floors = [...this.floors];
+    copy.watermarks = [...this.watermarks];
     const entries = this.entries(1, this.lastIndex() + 1, Number.POSITIVE_INFINITY);
     assert.ok(typeof entries !== "string");
     copy.append(entries);
@@ -69,8 +69,8 @@ class Host {
     this.detector = new RollbackDetector({
       isRemoved: () => false,
       id,
-      life: { epoch: disk.epoch, nonce: 1 + prng.below(1_000_000), base: 0 },
-      floors: disk.floors,
+      bootEpoch: { epoch: disk.epoch, nonce: 1 + prng.below(1_000_000), base: 0 },
+      watermarks: disk.watermarks,
       protection,
       nowMs: 0,
       waitMs: 10,
@@ -90,8 +90,8 @@ class Host {
         if (this.detector.sends(message)) this.#world.send(message);
       },
       save: () => {
-        disk.floors = this.detector.floors.all();
-        this.detector.floors.isDirty = false;
+        disk.watermarks = this.detector.watermarks.all();
+        this.detector.watermarks.isDirty = false;
         return Promise.resolve(true);
       },
       reborn: (other) => {
@@ -103,10 +103,10 @@ class Host {
     });
     if (!isMutant) return;
     // The mutant accepts messages from stale boot epochs.
-    const { floors } = this.detector;
-    const sighted = floors.sighted.bind(floors);
-    floors.sighted = (from, life) => {
-      const sighting = sighted(from, life);
+    const { watermarks } = this.detector;
+    const sighted = watermarks.sighted.bind(watermarks);
+    watermarks.sighted = (from, bootEpoch) => {
+      const sighting = sighted(from, bootEpoch);
       return sighting === "stale" ? "known" : sighting;
     };
   }

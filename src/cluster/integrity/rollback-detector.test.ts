@@ -19,8 +19,8 @@ function pair(isRemoved: (id: bigint) => boolean = () => false, isStrict = false
     views.set(id, { ...view, isLeader: false, isLeaderOnDisk: false });
     const detector = new RollbackDetector({
       id,
-      life: { epoch: isStrict ? 2 : 1, nonce: Number(id), base: 0 },
-      floors: [],
+      bootEpoch: { epoch: isStrict ? 2 : 1, nonce: Number(id), base: 0 },
+      watermarks: [],
       protection: isStrict ? "strict" : "detect",
       nowMs: 0,
       waitMs: 300,
@@ -59,10 +59,10 @@ test("RollbackDetector: a leader's term enters its watermark only once its own v
     deliver({ ...emptyRaftMessage(), type, from: 1n, to: 2n, term: 7 });
   views.set(1n, leads);
   for (const type of [MessageType.HEARTBEAT, MessageType.APP]) says(type);
-  assert.equal(two.floors.of(1n).term, 0);
+  assert.equal(two.watermarks.of(1n).term, 0);
   views.set(1n, { ...leads, isLeaderOnDisk: true });
   says(MessageType.HEARTBEAT);
-  assert.deepEqual([two.floors.of(1n).term, two.floors.of(1n).votedTerm], [7, 7]);
+  assert.deepEqual([two.watermarks.of(1n).term, two.watermarks.of(1n).votedTerm], [7, 7]);
 });
 
 // Regression: each replacement left an ID behind, and the 256th member could not be tracked. Its
@@ -74,17 +74,17 @@ test("RollbackDetector: removed members are forgotten, so that a full watermark 
     RollbackDetector,
   ];
   const old = { nonce: 1, base: 0, term: 1, votedTerm: 1, ackTerm: 0, match: 0, stable: 0 };
-  for (let id = 3n; one.floors.all().length < MEMBERS_MAX; id += 1n) {
-    one.floors.merge({ ...old, id, epoch: 1 });
+  for (let id = 3n; one.watermarks.all().length < MEMBERS_MAX; id += 1n) {
+    one.watermarks.merge({ ...old, id, epoch: 1 });
   }
   one.forgetRemoved();
-  assert.deepEqual(one.floors.all(), []);
-  two.floors.merge({ ...old, id: 3n, epoch: 2 });
+  assert.deepEqual(one.watermarks.all(), []);
+  two.watermarks.merge({ ...old, id: 3n, epoch: 2 });
   for (const detector of [one, two]) detector.tick(0);
   await new Promise(setImmediate);
   deliver({ ...emptyRaftMessage(), type: MessageType.HEARTBEAT, from: 2n, to: 1n, term: 7 });
   assert.deepEqual(one.missing, []);
-  assert.equal(one.floors.of(3n).epoch, 0, "others may know them still");
+  assert.equal(one.watermarks.of(3n).epoch, 0, "others may know them still");
 });
 
 test("RollbackDetector: silentMs is the time since a peer's last response", async () => {

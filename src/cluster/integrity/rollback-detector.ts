@@ -48,9 +48,9 @@ export interface RollbackDetectorView {
 
 export interface RollbackDetectorOptions {
   readonly id: bigint;
-  readonly life: StoredBootEpoch;
+  readonly bootEpoch: StoredBootEpoch;
   /** The peer watermarks read from disk. */
-  readonly floors: readonly Watermark[];
+  readonly watermarks: readonly Watermark[];
   readonly protection: RollbackProtection;
   /** Start time, on the monotonic clock that `tick` receives. */
   readonly nowMs: number;
@@ -101,8 +101,8 @@ const HANDSHAKES_EAGER = 20;
 
 interface Heard {
   readonly note: Buffer;
-  /** `Watermarks.livesVersion` after the note was processed. */
-  readonly livesVersion: number;
+  /** `Watermarks.epochsVersion` after the note was processed. */
+  readonly epochsVersion: number;
   /** When the note was last received. */
   atMs: number;
 }
@@ -115,7 +115,7 @@ interface Position {
 }
 
 export class RollbackDetector {
-  readonly floors: Watermarks;
+  readonly watermarks: Watermarks;
   readonly #options: RollbackDetectorOptions;
   readonly #bootEpochNote: Buffer;
   #ackNote: Buffer | undefined;
@@ -134,10 +134,14 @@ export class RollbackDetector {
   constructor(options: RollbackDetectorOptions) {
     this.#options = options;
     this.#nowMs = options.nowMs;
-    this.floors = new Watermarks(options.floors);
-    const { epoch, base } = options.life;
+    this.watermarks = new Watermarks(options.watermarks);
+    const { epoch, base } = options.bootEpoch;
     if (base === epoch) this.#acceptedAtCommit = options.view().committed;
-    this.#bootEpochNote = encodePeerNote({ life: options.life, floors: [], epochs: [] });
+    this.#bootEpochNote = encodePeerNote({
+      bootEpoch: options.bootEpoch,
+      watermarks: [],
+      epochs: [],
+    });
   }
 
   get isQuarantined(): boolean {
@@ -178,10 +182,10 @@ export class RollbackDetector {
 
   /** Quarantines this member if it lacks state that the watermark says it has acknowledged. */
   #check(watermark: Watermark): void {
-    const { life, view } = this.#options;
-    const evidence = lossOf({ life, ...view() }, watermark);
+    const { bootEpoch, view } = this.#options;
+    const evidence = lossOf({ bootEpoch, ...view() }, watermark);
     if (evidence !== undefined) return this.prove({ reason: "rolled-back", evidence });
-    const earlier = earlierLossOf(life, watermark);
+    const earlier = earlierLossOf(bootEpoch, watermark);
     if (earlier !== undefined) this.prove({ reason: "forked", evidence: earlier });
   }
 
@@ -213,13 +217,14 @@ export class RollbackDetector {
   }
 
   #isComparedEnough(): boolean {
-    const { protection, life, waitMs, others, nowMs } = this.#options;
+    const { protection, bootEpoch, waitMs, others, nowMs } = this.#options;
     const voters = others().filter(({ isVoter }) => isVoter);
     const compared = voters.filter(({ id }) => this.#compared.has(id));
     const isAll = compared.length === voters.length;
     // A member on its first boot has acknowledged nothing. Nor has one with an empty log whose loss
     // an operator accepted.
-    const isNew = life.epoch === 1 || (life.base > 0 && this.#options.view().lastIndex === 0);
+    const isNew =
+      bootEpoch.epoch === 1 || (bootEpoch.base > 0 && this.#options.view().lastIndex === 0);
     if (protection === "strict") return (isAll && isNew) || this.#isCovered(this.#options.view());
     return isAll || isNew || this.#nowMs - nowMs >= waitMs;
   }
@@ -272,25 +277,29 @@ export class RollbackDetector {
 
   /** A leader that counts an acknowledgement must learn every boot epoch its sender knows. */
   #ackNoteNow(): Buffer {
-    const { life } = this.#options;
-    this.#ackNote ??= encodePeerNote({ life, floors: [], epochs: this.floors.epochs() });
+    const { bootEpoch } = this.#options;
+    this.#ackNote ??= encodePeerNote({
+      bootEpoch,
+      watermarks: [],
+      epochs: this.watermarks.epochs(),
+    });
     return this.#ackNote;
   }
 
   #fullNote({ to, type }: Message): Buffer {
-    const { id, life, view } = this.#options;
-    const floors = this.floors
+    const { id, bootEpoch, view } = this.#options;
+    const watermarks = this.watermarks
       .all()
       .filter((watermark) => watermark.id !== to && watermark.id !== id);
     const { isLeaderOnDisk, term, applied } = view();
-    const own = { ...this.floors.of(id), ...life };
+    const own = { ...this.watermarks.of(id), ...bootEpoch };
     // A leader vouches for itself: its vote and its applied entries are on its disk.
-    floors.push(isLeaderOnDisk ? { ...own, term, votedTerm: term, stable: applied } : own);
+    watermarks.push(isLeaderOnDisk ? { ...own, term, votedTerm: term, stable: applied } : own);
     const superseded =
-      type === HELLO || type === HELLO_RESP ? this.floors.superseded(to) : undefined;
-    if (superseded !== undefined) floors.push(superseded);
-    floors.push(this.floors.of(to));
-    return encodePeerNote({ life, floors, epochs: [] });
+      type === HELLO || type === HELLO_RESP ? this.watermarks.superseded(to) : undefined;
+    if (superseded !== undefined) watermarks.push(superseded);
+    watermarks.push(this.watermarks.of(to));
+    return encodePeerNote({ bootEpoch, watermarks, epochs: [] });
   }
 
   /* Messages in */
@@ -320,7 +329,7 @@ export class RollbackDetector {
   /** Fast path: appends and their responses repeat the same note thousands of times a second. */
   #hasHeard(from: bigint, note: Buffer): boolean {
     const heard = this.#heard.get(from);
-    if (heard?.livesVersion !== this.floors.livesVersion) return false;
+    if (heard?.epochsVersion !== this.watermarks.epochsVersion) return false;
     if (compareShort(heard.note, 0, heard.note.length, note, 0, note.length) !== 0) return false;
     heard.atMs = this.#nowMs;
     return true;
@@ -329,30 +338,30 @@ export class RollbackDetector {
   #learn(message: Message, note: PeerNote): Sighting {
     const { id: self, reborn, isRemoved } = this.#options;
     const { from } = message;
-    const before = this.floors.of(from).epoch;
-    const { acceptedLosses } = this.floors;
-    const sighting = this.floors.sighted(from, note.life);
+    const before = this.watermarks.of(from).epoch;
+    const { acceptedLosses } = this.watermarks;
+    const sighting = this.watermarks.sighted(from, note.bootEpoch);
     if (sighting === "new") {
       this.#ackNote = undefined;
       this.#compared.delete(from);
       if (before > 0) reborn(from);
     }
-    for (const watermark of note.floors) {
+    for (const watermark of note.watermarks) {
       if (watermark.id === self) this.#checkOwnWatermark(message, watermark);
-      else if (!isRemoved(watermark.id) && this.floors.merge(watermark))
+      else if (!isRemoved(watermark.id) && this.watermarks.merge(watermark))
         this.#epochRaised(watermark.id);
     }
     for (const row of note.epochs) {
       if (row.id === self || isRemoved(row.id)) continue;
-      if (this.floors.raise(row)) this.#epochRaised(row.id);
+      if (this.watermarks.raise(row)) this.#epochRaised(row.id);
     }
-    if (this.floors.acceptedLosses > acceptedLosses) {
+    if (this.watermarks.acceptedLosses > acceptedLosses) {
       this.#acceptedAtCommit = this.#options.view().committed;
     }
-    if (note.floors.length === 0 && sighting !== "stale" && this.#holdfastPeers.has(from)) {
-      const { livesVersion } = this.floors;
+    if (note.watermarks.length === 0 && sighting !== "stale" && this.#holdfastPeers.has(from)) {
+      const { epochsVersion } = this.watermarks;
       const bytes = Buffer.from(message.note as Buffer);
-      this.#heard.set(from, { note: bytes, livesVersion, atMs: this.#nowMs });
+      this.#heard.set(from, { note: bytes, epochsVersion, atMs: this.#nowMs });
     }
     return sighting;
   }
@@ -364,11 +373,12 @@ export class RollbackDetector {
 
   /** Any watermark can prove a loss, but only one of this boot epoch completes the handshake. */
   #checkOwnWatermark(message: Message, watermark: Watermark): void {
-    const { life } = this.#options;
+    const { bootEpoch } = this.#options;
     this.#check(watermark);
-    const isCurrentEpoch = watermark.epoch === life.epoch && watermark.nonce === life.nonce;
+    const isCurrentEpoch =
+      watermark.epoch === bootEpoch.epoch && watermark.nonce === bootEpoch.nonce;
     if (message.type !== HELLO_RESP || !isCurrentEpoch || this.#isQuarantined) return;
-    this.floors.shown(message.from);
+    this.watermarks.shown(message.from);
     const { rejectHint, logTerm, index } = message;
     this.#compared.set(message.from, { term: rejectHint, lastTerm: logTerm, lastIndex: index });
   }
@@ -377,19 +387,19 @@ export class RollbackDetector {
   #recordPromise({ type, from, term, reject, index }: Message): void {
     if (!this.#holdfastPeers.has(from)) return;
     if (type === VOTE_RESP) {
-      this.floors.promised(from, { term, isVote: !reject });
+      this.watermarks.promised(from, { term, isVote: !reject });
     } else if (type === APP_RESP) {
       const { isLeader, term: own, committed } = this.#options.view();
       const isCounted = !reject && isLeader && term === own;
       const match = isCounted ? index : 0;
-      this.floors.promised(from, { term, match, stable: Math.min(match, committed) });
+      this.watermarks.promised(from, { term, match, stable: Math.min(match, committed) });
     }
   }
 
   /** Forgets removed members. `#learn` ignores what peers still report about them. */
   forgetRemoved(): void {
     const { isRemoved } = this.#options;
-    this.floors.forget(isRemoved);
+    this.watermarks.forget(isRemoved);
     for (const id of this.#holdfastPeers) {
       if (!isRemoved(id)) continue;
       this.#holdfastPeers.delete(id);

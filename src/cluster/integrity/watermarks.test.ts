@@ -4,7 +4,7 @@ import type { Watermark } from "#wire";
 import { Watermarks, type Holdings, lossOf, MEMBERS_MAX } from "./watermarks.ts";
 
 const BOOT_EPOCH = { epoch: 3, nonce: 30, base: 0 };
-const HOLDINGS: Holdings = { life: BOOT_EPOCH, term: 5, votedTerm: 4, lastIndex: 100 };
+const HOLDINGS: Holdings = { bootEpoch: BOOT_EPOCH, term: 5, votedTerm: 4, lastIndex: 100 };
 const NOTHING = { term: 0, votedTerm: 0, ackTerm: 0, match: 0, stable: 0 };
 const WATERMARK: Watermark = { id: 1n, epoch: 2, nonce: 20, base: 0, ...NOTHING };
 
@@ -15,7 +15,11 @@ function loss(watermark: Partial<Watermark>, holdings: Partial<Holdings> = {}): 
 test("lossOf: an intact disk shows no loss", () => {
   assert.equal(loss({}), undefined);
   assert.equal(loss({ epoch: 0, nonce: 0 }), undefined, "nothing is known");
-  assert.equal(loss({ ...BOOT_EPOCH, term: 5, votedTerm: 4, stable: 100 }), undefined, "this life");
+  assert.equal(
+    loss({ ...BOOT_EPOCH, term: 5, votedTerm: 4, stable: 100 }),
+    undefined,
+    "this boot epoch",
+  );
   assert.equal(loss({ epoch: 3, nonce: 0 }), undefined, "told without its nonce");
   assert.equal(loss({ ackTerm: 4, match: 120 }), undefined, "a later leader took it back");
   assert.equal(loss({ ackTerm: 5, match: 100 }), undefined);
@@ -31,12 +35,15 @@ test("lossOf: describes each kind of lost epoch, index, term or vote", () => {
 });
 
 test("Watermarks: promises from before an accepted loss do not count", () => {
-  const life = { epoch: 9, nonce: 90, base: 9 };
-  assert.equal(loss({ stable: 500, term: 50 }, { life }), undefined);
-  assert.match(loss({ stable: 500, base: 9, epoch: 9, nonce: 90 }, { life }) ?? "", /index 500/);
+  const bootEpoch = { epoch: 9, nonce: 90, base: 9 };
+  assert.equal(loss({ stable: 500, term: 50 }, { bootEpoch }), undefined);
+  assert.match(
+    loss({ stable: 500, base: 9, epoch: 9, nonce: 90 }, { bootEpoch }) ?? "",
+    /index 500/,
+  );
   const watermarks = new Watermarks([{ ...WATERMARK, stable: 500 }]);
-  assert.equal(watermarks.sighted(1n, life), "new");
-  assert.deepEqual(watermarks.of(1n), { ...WATERMARK, ...life, stable: 0 });
+  assert.equal(watermarks.sighted(1n, bootEpoch), "new");
+  assert.deepEqual(watermarks.of(1n), { ...WATERMARK, ...bootEpoch, stable: 0 });
   assert.equal(watermarks.merge({ ...WATERMARK, stable: 600 }), false, "others know of before");
   assert.equal(watermarks.of(1n).stable, 0);
 });

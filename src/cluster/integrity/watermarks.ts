@@ -21,7 +21,7 @@ export interface Promised {
 
 /** What a member has on its disk now. */
 export interface Holdings {
-  readonly life: BootEpoch;
+  readonly bootEpoch: BootEpoch;
   readonly term: number;
   readonly votedTerm: number;
   readonly lastIndex: number;
@@ -47,7 +47,7 @@ export class Watermarks {
   /** Members that have been shown their superseded row. */
   readonly #shown = new Set<bigint>();
   /** Incremented whenever a member is added or dropped, or its boot epoch changes. */
-  livesVersion = 0;
+  epochsVersion = 0;
 
   constructor(rows: readonly Watermark[] = []) {
     for (const row of rows) this.#rows.set(row.id, row);
@@ -69,7 +69,7 @@ export class Watermarks {
   #set(row: Watermark): void {
     const before = this.#rows.get(row.id);
     if (before === undefined && this.#rows.size >= MEMBERS_MAX) return;
-    if (before?.epoch !== row.epoch || before.nonce !== row.nonce) this.livesVersion += 1;
+    if (before?.epoch !== row.epoch || before.nonce !== row.nonce) this.epochsVersion += 1;
     if (row.base > (before?.base ?? 0)) this.acceptedLosses += 1;
     if (before !== undefined && row.epoch > before.epoch) {
       const isReplaced = this.#shown.delete(row.id) || !this.#superseded.has(row.id);
@@ -93,13 +93,13 @@ export class Watermarks {
   }
 
   /** Records a sender's boot epoch. A higher base epoch (accepted loss) resets its watermark. */
-  sighted(id: bigint, life: BootEpoch): Sighting {
+  sighted(id: bigint, bootEpoch: BootEpoch): Sighting {
     const row = this.of(id);
-    if (life.epoch === row.epoch && life.nonce === row.nonce) return "known";
+    if (bootEpoch.epoch === row.epoch && bootEpoch.nonce === row.nonce) return "known";
     // The epoch was already learned from other peers, without its nonce.
-    const isNamed = life.epoch === row.epoch && row.nonce === 0;
-    if (life.epoch <= row.epoch && !isNamed) return "stale";
-    this.#set({ ...row, ...(life.base > row.base ? NO_PROMISE : {}), ...life });
+    const isNamed = bootEpoch.epoch === row.epoch && row.nonce === 0;
+    if (bootEpoch.epoch <= row.epoch && !isNamed) return "stale";
+    this.#set({ ...row, ...(bootEpoch.base > row.base ? NO_PROMISE : {}), ...bootEpoch });
     return "new";
   }
 
@@ -147,7 +147,7 @@ export class Watermarks {
       this.#rows.delete(id);
       this.#superseded.delete(id);
       this.#shown.delete(id);
-      this.livesVersion += 1;
+      this.epochsVersion += 1;
       this.isDirty = true;
     }
   }
@@ -156,16 +156,16 @@ export class Watermarks {
 function merge(one: Watermark, other: Watermark): Watermark {
   const later = other.epoch > one.epoch || (other.epoch === one.epoch && one.nonce === 0);
   const { epoch, nonce } = later ? other : one;
-  const life = { epoch, nonce };
-  if (other.base < one.base) return { ...one, ...life };
-  if (other.base > one.base) return { ...other, ...life };
+  const boot = { epoch, nonce };
+  if (other.base < one.base) return { ...one, ...boot };
+  if (other.base > one.base) return { ...other, ...boot };
   const acked =
     other.ackTerm > one.ackTerm || (other.ackTerm === one.ackTerm && other.match > one.match)
       ? other
       : one;
   return {
     ...one,
-    ...life,
+    ...boot,
     term: Math.max(one.term, other.term),
     votedTerm: Math.max(one.votedTerm, other.votedTerm),
     ackTerm: acked.ackTerm,
@@ -189,14 +189,18 @@ function sameWatermark(one: Watermark, other: Watermark): boolean {
 
 /** Describes, for operators, what `holdings` lacks of the watermark; undefined if nothing. */
 export function lossOf(holdings: Holdings, watermark: Watermark): string | undefined {
-  const { life, term, votedTerm, lastIndex } = holdings;
+  const { bootEpoch, term, votedTerm, lastIndex } = holdings;
   // A watermark with an older base predates a loss that an operator accepted.
-  const isCurrent = watermark.base >= life.base;
-  if (watermark.epoch > life.epoch) {
-    return `peers saw boot epoch ${watermark.epoch}, its local epoch is ${life.epoch}`;
+  const isCurrent = watermark.base >= bootEpoch.base;
+  if (watermark.epoch > bootEpoch.epoch) {
+    return `peers saw boot epoch ${watermark.epoch}, its local epoch is ${bootEpoch.epoch}`;
   }
-  if (watermark.epoch === life.epoch && watermark.nonce !== 0 && watermark.nonce !== life.nonce) {
-    return `boot epoch ${life.epoch} was used twice, by two copies of its disk`;
+  if (
+    watermark.epoch === bootEpoch.epoch &&
+    watermark.nonce !== 0 &&
+    watermark.nonce !== bootEpoch.nonce
+  ) {
+    return `boot epoch ${bootEpoch.epoch} was used twice, by two copies of its disk`;
   }
   if (!isCurrent) return undefined;
   if (watermark.stable > lastIndex) {
@@ -217,11 +221,11 @@ export function lossOf(holdings: Holdings, watermark: Watermark): string | undef
  * against the member's boot history. All its promises were made in its epoch or earlier.
  */
 export function earlierLossOf(
-  life: BootEpoch & { readonly boots?: readonly BootRecord[] },
+  bootEpoch: BootEpoch & { readonly boots?: readonly BootRecord[] },
   watermark: Watermark,
 ): string | undefined {
-  if (watermark.base < life.base) return undefined;
-  for (const { epoch, nonce, lastIndex } of life.boots ?? []) {
+  if (watermark.base < bootEpoch.base) return undefined;
+  for (const { epoch, nonce, lastIndex } of bootEpoch.boots ?? []) {
     if (epoch === watermark.epoch && watermark.nonce !== 0 && watermark.nonce !== nonce) {
       return `boot epoch ${epoch} was used twice, by two copies of its disk`;
     }

@@ -7,8 +7,8 @@ import { decodePeerNote, encodePeerNote, type PeerNote } from "./peer-note.ts";
 import { decodeRaftMessage, emptyRaftMessage, encodeRaftMessage } from "./raft.ts";
 
 const NOTE: PeerNote = {
-  life: { epoch: 7, nonce: 0xffff_ffff, base: 3 },
-  floors: [
+  bootEpoch: { epoch: 7, nonce: 0xffff_ffff, base: 3 },
+  watermarks: [
     {
       id: 2n ** 64n - 1n,
       epoch: 6,
@@ -42,6 +42,6 @@ test("decodePeerNote: never throws on truncated or corrupt bytes", () => {
       bytes[prng.below(bytes.length)] = prng.below(256);
     }
     const note = decodePeerNote(bytes.subarray(0, prng.below(bytes.length + 1)));
-    for (const { match } of note?.floors ?? []) assert.ok(Number.isSafeInteger(match));
+    for (const { match } of note?.watermarks ?? []) assert.ok(Number.isSafeInteger(match));
   }
 });

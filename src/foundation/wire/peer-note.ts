@@ -39,8 +39,8 @@ export interface MemberEpoch {
 }
 
 export interface PeerNote {
-  readonly life: BootEpoch;
-  readonly floors: readonly Watermark[];
+  readonly bootEpoch: BootEpoch;
+  readonly watermarks: readonly Watermark[];
   readonly epochs: readonly MemberEpoch[];
 }
 
@@ -54,12 +54,12 @@ const EPOCH_BYTES = 12;
 const WATERMARKS_MAX = 255;
 
 /** Writes at most 255 watermarks. */
-export function encodePeerNote({ life, floors, epochs }: PeerNote): Buffer {
-  const count = Math.min(WATERMARKS_MAX, floors.length);
+export function encodePeerNote({ bootEpoch, watermarks, epochs }: PeerNote): Buffer {
+  const count = Math.min(WATERMARKS_MAX, watermarks.length);
   const bytes = Buffer.alloc(HEAD_BYTES + count * WATERMARK_BYTES + epochs.length * EPOCH_BYTES);
-  let at = writeBootEpoch(bytes, 0, life);
+  let at = writeBootEpoch(bytes, 0, bootEpoch);
   at = bytes.writeUInt8(count, at);
-  for (const watermark of floors.slice(0, count)) {
+  for (const watermark of watermarks.slice(0, count)) {
     at = writeUint64Le(bytes, watermark.id, at);
     at = writeBootEpoch(bytes, at, watermark);
     at = bytes.writeDoubleLE(watermark.term, at);
@@ -88,17 +88,17 @@ export function decodePeerNote(bytes: Buffer): PeerNote | undefined {
   const watermarksEnd = HEAD_BYTES + count * WATERMARK_BYTES;
   if (watermarksEnd > bytes.length || (bytes.length - watermarksEnd) % EPOCH_BYTES !== 0)
     return undefined;
-  const floors: Watermark[] = [];
+  const watermarks: Watermark[] = [];
   for (let at = HEAD_BYTES; at < watermarksEnd; at += WATERMARK_BYTES) {
     const watermark = readWatermark(bytes, at);
     if (watermark === undefined) return undefined;
-    floors.push(watermark);
+    watermarks.push(watermark);
   }
   const epochs: MemberEpoch[] = [];
   for (let at = watermarksEnd; at < bytes.length; at += EPOCH_BYTES) {
     epochs.push({ id: readUint64Le(bytes, at), epoch: bytes.readUInt32LE(at + 8) });
   }
-  return { life: readBootEpoch(bytes, 0), floors, epochs };
+  return { bootEpoch: readBootEpoch(bytes, 0), watermarks, epochs };
 }
 
 function readBootEpoch(bytes: Buffer, at: number): BootEpoch {

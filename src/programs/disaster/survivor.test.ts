@@ -151,16 +151,21 @@ test("inspectSurvivor: reports the committed index from peer watermarks, and the
     quarantine: undefined,
     isRejoining: false,
   });
-  const { life, floors } = bootEpochPaths(pathsOf(directory));
+  const { bootEpoch, watermarks } = bootEpochPaths(pathsOf(directory));
   const none = { epoch: 1, nonce: 2, base: 0, term: 4, votedTerm: 4, ackTerm: 4 };
-  await writeWatermarks(hostDisk, floors, [
+  await writeWatermarks(hostDisk, watermarks, [
     { id: 2n, ...none, match: 50, stable: 40 },
     { id: 3n, ...none, match: 44, stable: 41 },
   ]);
-  await writeBootEpoch(hostDisk, life, { epoch: 1, nonce: 2, base: 0, lost: "its disk went back" });
+  await writeBootEpoch(hostDisk, bootEpoch, {
+    epoch: 1,
+    nonce: 2,
+    base: 0,
+    lost: "its disk went back",
+  });
   const { care, faults } = await inspect(directory);
   assert.deepEqual(faults, []);
   assert.deepEqual(care, { committed: 41, quarantine: "its disk went back", isRejoining: false });
-  writeFileSync(floors, "nonsense");
+  writeFileSync(watermarks, "nonsense");
   assert.equal((await inspect(directory)).care.committed, 0);
 });

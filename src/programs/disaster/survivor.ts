@@ -291,11 +291,11 @@ class Inspection {
 
   /** A corrupt watermark file is ignored: it only refines the estimate of lost entries. */
   async #readRepairFacts(): Promise<void> {
-    const { life, floors } = bootEpochPaths(this.#paths);
-    const known = (await readWatermarks(hostDisk, floors)) ?? [];
+    const { bootEpoch, watermarks } = bootEpochPaths(this.#paths);
+    const known = (await readWatermarks(hostDisk, watermarks)) ?? [];
     this.#repair = {
       committed: Math.max(0, ...known.map(({ stable }) => stable)),
-      quarantine: (await readBootEpoch(hostDisk, life))?.lost,
+      quarantine: (await readBootEpoch(hostDisk, bootEpoch))?.lost,
       isRejoining: await hostDisk.exists(`${this.#paths.root}/${REJOIN_NOTE}`),
     };
   }

@@ -13,12 +13,12 @@ async function newDisk(): Promise<SimulatedDisk> {
 
 test("nextBootEpoch: increments the epoch, sets a new nonce and keeps the quarantine reason", async () => {
   const disk = await newDisk();
-  const { life: first } = await nextBootEpoch(disk, "/m/epoch", { nonce: 7, wallMs: 0 });
+  const { bootEpoch: first } = await nextBootEpoch(disk, "/m/epoch", { nonce: 7, wallMs: 0 });
   assert.deepEqual(first, { epoch: 1, nonce: 7, base: 0 });
   await writeBootEpoch(disk, "/m/epoch", { ...first, lost: "it did" });
   const second = await nextBootEpoch(disk, "/m/epoch", { nonce: 8, wallMs: 0 });
-  const life = { epoch: 2, nonce: 8, base: 0, lost: "it did" };
-  assert.deepEqual(second, { life, isDamaged: false });
+  const bootEpoch = { epoch: 2, nonce: 8, base: 0, lost: "it did" };
+  assert.deepEqual(second, { bootEpoch, isDamaged: false });
 });
 
 test("nextBootEpoch: takes the epoch from the clock if the file is corrupt", async () => {
@@ -27,8 +27,8 @@ test("nextBootEpoch: takes the epoch from the clock if the file is corrupt", asy
     for (const bytes of [Buffer.from(text), sealed(text)]) {
       disk.place("/m/epoch", bytes);
       const next = await nextBootEpoch(disk, "/m/epoch", { nonce: 7, wallMs: 1_795_000_000_000 });
-      const life = { epoch: 1_795_000_000, nonce: 7, base: 0 };
-      assert.deepEqual(next, { life, isDamaged: true });
+      const bootEpoch = { epoch: 1_795_000_000, nonce: 7, base: 0 };
+      assert.deepEqual(next, { bootEpoch, isDamaged: true });
     }
   }
 });
@@ -40,5 +40,5 @@ test("nextBootEpoch: retries a read that fails once", async () => {
   await writeBootEpoch(disk, "/m/epoch", { epoch: 5, nonce: 7, base: 0 });
   disk.failNext("read", "EIO");
   const next = await nextBootEpoch(disk, "/m/epoch", { nonce: 8, wallMs: 1_000 });
-  assert.deepEqual(next, { life: { epoch: 6, nonce: 8, base: 0 }, isDamaged: false });
+  assert.deepEqual(next, { bootEpoch: { epoch: 6, nonce: 8, base: 0 }, isDamaged: false });
 });

@@ -87,12 +87,12 @@ export async function nextBootEpoch(
   disk: Disk,
   path: string,
   { nonce, wallMs }: { readonly nonce: number; readonly wallMs: number },
-): Promise<{ life: StoredBootEpoch; isDamaged: boolean }> {
+): Promise<{ bootEpoch: StoredBootEpoch; isDamaged: boolean }> {
   const stored = await readBootEpoch(disk, path);
   if (stored === undefined) {
-    return { life: { epoch: Math.floor(wallMs / 1_000), nonce, base: 0 }, isDamaged: true };
+    return { bootEpoch: { epoch: Math.floor(wallMs / 1_000), nonce, base: 0 }, isDamaged: true };
   }
-  return { life: { ...stored, epoch: stored.epoch + 1, nonce }, isDamaged: false };
+  return { bootEpoch: { ...stored, epoch: stored.epoch + 1, nonce }, isDamaged: false };
 }
 
 /** Returns epoch 0 if the file is missing, and undefined if it is corrupt. */
@@ -139,6 +139,6 @@ export function writeBootEpoch(disk: Disk, path: string, stored: StoredBootEpoch
   return writeSealed(disk, path, JSON.stringify(stored));
 }
 
-export function bootEpochPaths({ root }: DataDirectory): { life: string; floors: string } {
-  return { life: `${root}/member/epoch`, floors: `${root}/member/floors` };
+export function bootEpochPaths({ root }: DataDirectory): { bootEpoch: string; watermarks: string } {
+  return { bootEpoch: `${root}/member/epoch`, watermarks: `${root}/member/floors` };
 }

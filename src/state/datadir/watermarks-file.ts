@@ -17,10 +17,10 @@ const HEADER_BYTES = 8;
 export async function writeWatermarks(
   disk: Disk,
   path: string,
-  floors: readonly Watermark[],
+  watermarks: readonly Watermark[],
 ): Promise<void> {
-  const note = encodePeerNote({ life: NO_BOOT_EPOCH, floors, epochs: [] });
-  assert(HEADER_BYTES + note.length <= SLOT_BYTES, "floors: all members fit into a slot");
+  const note = encodePeerNote({ bootEpoch: NO_BOOT_EPOCH, watermarks, epochs: [] });
+  assert(HEADER_BYTES + note.length <= SLOT_BYTES, "the watermarks of all members fit into a slot");
   const header = Buffer.alloc(HEADER_BYTES);
   header.writeUInt32LE(note.length, 0);
   header.writeUInt32LE(crc32c(0, note) >>> 0, 4);
@@ -43,7 +43,7 @@ export async function readWatermarks(disk: Disk, path: string): Promise<Watermar
   const bytes = await readWhole(disk, path);
   if (bytes === undefined) return [];
   const note = noteIn(bytes) ?? noteIn(bytes.subarray(SLOT_BYTES));
-  return note === undefined ? undefined : [...(decodePeerNote(note)?.floors ?? [])];
+  return note === undefined ? undefined : [...(decodePeerNote(note)?.watermarks ?? [])];
 }
 
 function noteIn(slot: Buffer): Buffer | undefined {

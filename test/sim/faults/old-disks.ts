@@ -56,6 +56,6 @@ async function replaceDisk(
 /** The stable index recorded in the witness file, or 0. */
 async function witnessed({ disk, host, witnessDirectory }: ClusterNode): Promise<number> {
   const path = `${witnessDirectory}/${host}.witness`;
-  const floors = (await disk.exists(path)) ? await readWatermarks(disk, path) : undefined;
-  return floors?.[0]?.stable ?? 0;
+  const watermarks = (await disk.exists(path)) ? await readWatermarks(disk, path) : undefined;
+  return watermarks?.[0]?.stable ?? 0;
 }

@@ -24,7 +24,7 @@ async function setUp({
   const recovery = new RollbackRecovery({
     id: 3n,
     clusterId: 9n,
-    boot: { paths, stored: { epoch: 2, nonce: 7, base: 0 }, floors: [], rejoin: undefined },
+    boot: { paths, stored: { epoch: 2, nonce: 7, base: 0 }, watermarks: [], rejoin: undefined },
     knownPeers,
     settings: { rollbackProtection: "detect", heartbeatMs: 100, electionTimeoutMs: 1_000 },
     disk,
@@ -89,7 +89,11 @@ test("RollbackRecovery: a repeated handshake is not answered before the peer's n
   const disk = new SimulatedDisk({ delay: () => (isSlow ? gate.promise : Promise.resolve()) });
   const { recovery, sent } = await setUp({ disk });
   isSlow = true;
-  const note = encodePeerNote({ life: { epoch: 5, nonce: 1, base: 0 }, floors: [], epochs: [] });
+  const note = encodePeerNote({
+    bootEpoch: { epoch: 5, nonce: 1, base: 0 },
+    watermarks: [],
+    epochs: [],
+  });
   const handshake = { ...emptyRaftMessage(), type: MessageType.HELLO, from: 1n, to: 3n, note };
   const answers = async (): Promise<number> => {
     for (let turn = 0; turn < 50; turn += 1) await new Promise((resolve) => setImmediate(resolve));

@@ -45,10 +45,12 @@ const BLOCKED_TIMEOUTS = 4;
 export interface BootState {
   readonly paths: DataDirectory;
   readonly stored: StoredBootEpoch;
-  readonly floors: readonly Watermark[];
+  readonly watermarks: readonly Watermark[];
   readonly rejoin: Rejoin | undefined;
   /** The witness file on another volume, and the watermarks that it held. */
-  readonly witness: { readonly path: string; readonly floors: readonly Watermark[] } | undefined;
+  readonly witness:
+    | { readonly path: string; readonly watermarks: readonly Watermark[] }
+    | undefined;
 }
 
 export interface RollbackRecoveryOptions {
@@ -99,8 +101,8 @@ export class RollbackRecovery {
     const view = (): RollbackDetectorView => this.#view();
     const detector = new RollbackDetector({
       id,
-      life: this.#bootEpoch,
-      floors: boot.floors,
+      bootEpoch: this.#bootEpoch,
+      watermarks: boot.watermarks,
       protection: settings.rollbackProtection,
       nowMs,
       waitMs: CONTACT_HEARTBEATS * settings.heartbeatMs,
@@ -113,7 +115,7 @@ export class RollbackRecovery {
       proven: (loss) => this.#lossFound(loss),
     });
     this.detector = detector;
-    const path = bootEpochPaths(boot.paths).floors;
+    const path = bootEpochPaths(boot.paths).watermarks;
     this.#watermarks = new PeerWatermarkFile({ path, disk, logger, detector, nowMs });
     const own = { id, bootEpoch: boot.stored, view, isDurable: () => driver.isDurable };
     this.#witness = boot.witness && new WitnessFile({ ...own, ...boot.witness, disk, logger });
@@ -127,7 +129,7 @@ export class RollbackRecovery {
     const loss = lossIn(stored);
     if (loss !== undefined) return this.detector.prove(loss);
     this.#bootRecorded = this.#recordBoot();
-    for (const floor of witness?.floors ?? []) this.detector.witnessed(floor);
+    for (const watermark of witness?.watermarks ?? []) this.detector.witnessed(watermark);
   }
 
   /* Status */
@@ -303,7 +305,7 @@ export class RollbackRecovery {
 
   #writeEpoch(content: StoredBootEpoch): Promise<void> {
     const { disk, boot } = this.#options;
-    return writeBootEpoch(disk, bootEpochPaths(boot.paths).life, content);
+    return writeBootEpoch(disk, bootEpochPaths(boot.paths).bootEpoch, content);
   }
 
   #request({ wasVoter }: Loss): Promise<ReplacementOutcome> {

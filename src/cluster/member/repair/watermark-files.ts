@@ -13,7 +13,7 @@ interface FileOptions {
 }
 
 export interface PeerWatermarkFileOptions extends FileOptions {
-  readonly detector: Pick<RollbackDetector, "floors" | "forgetRemoved">;
+  readonly detector: Pick<RollbackDetector, "watermarks" | "forgetRemoved">;
   readonly nowMs: number;
 }
 
@@ -34,7 +34,7 @@ export class PeerWatermarkFile {
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     const isDue = nowMs - this.#savedAtMs >= WATERMARKS_SAVE_MS;
-    if (isDue && this.#options.detector.floors.isDirty) void this.save();
+    if (isDue && this.#options.detector.watermarks.isDirty) void this.save();
   }
 
   /** Resolves to whether the current watermarks are durable. Never rejects. */
@@ -45,16 +45,16 @@ export class PeerWatermarkFile {
 
   async #write(): Promise<boolean> {
     const { detector, disk, path, logger } = this.#options;
-    const { floors } = detector;
-    if (!floors.isDirty || this.#isClosed) return !this.#isClosed;
+    const { watermarks } = detector;
+    if (!watermarks.isDirty || this.#isClosed) return !this.#isClosed;
     detector.forgetRemoved();
-    floors.isDirty = false;
+    watermarks.isDirty = false;
     this.#savedAtMs = this.#nowMs;
     try {
-      await writeWatermarks(disk, path, floors.all());
+      await writeWatermarks(disk, path, watermarks.all());
       return true;
     } catch (error) {
-      floors.isDirty = true;
+      watermarks.isDirty = true;
       logger.warn("cannot write the peer watermark file", { error: errorText(error) });
       return false;
     }

@@ -45,9 +45,9 @@ export async function abandonLog(options: AbandonLogOptions, cause: Error): Prom
   const others = voters.filter(({ id }) => id !== known?.id);
   if (known === undefined || others.length < quorumSize(voters.length)) throw cause;
   const at = bootEpochPaths(paths);
-  const life = await bootEpochOf(disk, at.life, clock);
-  const lost = life.lost ?? cause.message;
-  await writeBootEpoch(disk, at.life, { ...life, lost });
+  const bootEpoch = await bootEpochOf(disk, at.bootEpoch, clock);
+  const lost = bootEpoch.lost ?? cause.message;
+  await writeBootEpoch(disk, at.bootEpoch, { ...bootEpoch, lost });
   eventLog.note({
     kind: "damage",
     found: lost,
@@ -75,5 +75,5 @@ export async function checkLost(disk: Disk, paths: DataDirectory): Promise<void>
 
 /** The loss that an earlier start recorded, if any. */
 export async function knownLoss(disk: Disk, paths: DataDirectory): Promise<string | undefined> {
-  return (await readBootEpoch(disk, bootEpochPaths(paths).life))?.lost;
+  return (await readBootEpoch(disk, bootEpochPaths(paths).bootEpoch))?.lost;
 }

@@ -309,9 +309,9 @@ async function beginBootEpoch(
   const at = bootEpochPaths(paths);
   const nonce = Math.max(1, entropy.bytes(4).readUInt32LE(0));
   const wallMs = clock.wallMs();
-  const { life: next, isDamaged } = await nextBootEpoch(disk, at.life, { nonce, wallMs });
+  const { bootEpoch: next, isDamaged } = await nextBootEpoch(disk, at.bootEpoch, { nonce, wallMs });
   if (isDamaged)
-    logger.warn("cannot read the boot epoch file; starting a new epoch", { path: at.life });
+    logger.warn("cannot read the boot epoch file; starting a new epoch", { path: at.bootEpoch });
   const join = mode?.kind === "join" ? mode : undefined;
   const isForced = acceptsRollback || forceNewCluster || join?.recovery === "accept-loss";
   const epoch = isForced ? withNewBase(next, wallMs) : next;
@@ -321,15 +321,15 @@ async function beginBootEpoch(
     rejoin = { ...rejoinNote(join, "empty"), stage: "joining" };
     await writeRejoin(disk, paths.root, rejoin);
   }
-  await writeBootEpoch(disk, at.life, stored);
-  const floors = await readWatermarks(disk, at.floors);
-  if (floors === undefined) {
+  await writeBootEpoch(disk, at.bootEpoch, stored);
+  const watermarks = await readWatermarks(disk, at.watermarks);
+  if (watermarks === undefined) {
     logger.warn("cannot read the peer watermark file; rebuilding it from peers", {
-      path: at.floors,
+      path: at.watermarks,
     });
   }
   const witness = await openWitness(options);
-  return { paths, stored, floors: floors ?? [], rejoin, witness };
+  return { paths, stored, watermarks: watermarks ?? [], rejoin, witness };
 }
 
 /** Members on one host may share the directory. */
@@ -343,10 +343,10 @@ async function openWitness({
   await disk.makeDirectory(witnessDirectory, 0o700);
   await disk.syncDirectory(parentOf(witnessDirectory));
   const path = `${witnessDirectory}/${name}.witness`;
-  const floors = await readWatermarks(disk, path);
-  if (floors === undefined)
+  const watermarks = await readWatermarks(disk, path);
+  if (watermarks === undefined)
     logger.warn("cannot read the rollback witness file; recreating it", { path });
-  return { path, floors: floors ?? [] };
+  return { path, watermarks: watermarks ?? [] };
 }
 
 /** An epoch above any that peers have seen, which makes them drop their older watermarks. */

@@ -76,7 +76,7 @@ async function requireHealthy(place: ConversionPlace): Promise<void> {
   if (!(await walExists(disk, paths.wal))) {
     throw refusal(place, `there is no WAL in ${paths.wal}; pass the member's --wal-dir`);
   }
-  const epoch = await readBootEpoch(disk, bootEpochPaths(paths).life);
+  const epoch = await readBootEpoch(disk, bootEpochPaths(paths).bootEpoch);
   if (epoch?.lost === undefined && !(await disk.exists(`${paths.root}/${REJOIN_NOTE}`))) return;
   throw refusal(place, "the member lost data and is rejoining; start it and let it finish");
 }
